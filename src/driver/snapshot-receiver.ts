@@ -73,6 +73,8 @@ export class SnapshotReceiver {
   // ── messages of the sender ──
 
   offered(from: AgentId, offer: OfferedSnapshot): void {
+    // To receive that snapshot again would delete the file that is about to become the base.
+    if (this.#snapshots.isHashing) return;
     const { name, core } = this.#group;
     const snapshot = { ...offer, group: name };
     if (this.#snapshots.isLate(snapshot.index)) {

@@ -275,8 +275,14 @@ export class GroupSnapshots {
     this.#tellCore(() => {
       const hash = this.#group.options.hashSnapshot?.();
       if (hash === undefined) this.#accept(from, snapshot);
-      else this.#hashing = { from, snapshot, steps: hashOf(this.read(snapshot.index), hash) };
+      else if (!this.isLate(snapshot.index))
+        this.#hashing = { from, snapshot, steps: hashOf(this.read(snapshot.index), hash) };
     });
+  }
+
+  /** A received snapshot is on disk, and the core has not heard of it yet. */
+  get isHashing(): boolean {
+    return this.#hashing !== undefined;
   }
 
   /** The state here is already that far, or about to be. */

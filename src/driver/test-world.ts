@@ -321,6 +321,7 @@ export interface WorldOptions {
   readonly pieceBytes?: number;
   readonly snapshotLogBytes?: number;
   readonly snapshotPatience?: () => number;
+  readonly hashSnapshot?: HostOptions<TestProtocol>["hashSnapshot"];
 }
 
 interface Timer {
@@ -414,6 +415,7 @@ export class World {
       state: this.state,
       snapshotLogBytes: this.#options.snapshotLogBytes,
       snapshotPatience: this.#options.snapshotPatience,
+      hashSnapshot: this.#options.hashSnapshot,
       observer: {
         applied: (bytes, offset) => this.told.push(`applied ${entryIndex(bytes, offset)}`),
         refused: (session, sequence, refusal) =>

@@ -409,6 +409,31 @@ describe("a receiver", () => {
     expect(world.group.applied).toBe(10);
   });
 
+  /** A receiver that hashes snapshots, as with PBFT. It hears a second offer that many turns after the last piece. */
+  function offeredWhileHashing(turns: number, again: OfferedSnapshot): World {
+    const world = receiver({ hashSnapshot: () => ({ add: () => {}, finish: () => new Uint8Array(32) }) });
+    world.hear(offered);
+    for (const piece of pieces.slice(0, -1)) world.hear(piece);
+    world.driver.receive(peer, groupName("main"), pieces.at(-1)!);
+    while (!world.told.includes("received 10")) world.turn();
+    for (let turn = 0; turn < turns; turn++) world.turn();
+    world.hear({ kind: "snapshotOffer", snapshot: again }, third);
+    world.sync();
+    return world;
+  }
+
+  it("pitfall 16: D36: keeps a snapshot that it is hashing, although another member offers it, too", () => {
+    for (let turns = 0; turns <= pieces.length; turns++) {
+      const world = offeredWhileHashing(turns, offer);
+      expect(world.files(), `after ${turns} turns`).toEqual(["0000000000000a@main.snapshot"]);
+      expect(world.group.applied).toBe(10);
+    }
+  });
+
+  it("D36: installs a snapshot that it is hashing, although a member offers one that is not needed", () => {
+    expect(offeredWhileHashing(1, { ...offer, index: logIndex(0) }).group.applied).toBe(10);
+  });
+
   it("D34: ignores pieces that it did not request, has already, or that are damaged", () => {
     const world = receiver();
     world.hear(pieces[0]!);

@@ -1,8 +1,10 @@
 /** Child processes that run one of our scripts and write lines. Each is ended by its id after the test. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
-import { onTestFinished } from "vitest";
+import { onTestFailed, onTestFinished } from "vitest";
 import { compiled } from "./compiled.ts";
+
+const linesShown = 15;
 
 export class Child {
   readonly process: ChildProcess;
@@ -28,6 +30,10 @@ export class Child {
     }
     this.process.stderr?.on("data", (text: Buffer) => this.errors.push(text.toString()));
     onTestFinished(() => this.kill("SIGKILL"));
+    onTestFailed(() => {
+      const last = [...this.said.slice(-linesShown), ...this.errors].join("\n");
+      process.stderr.write(`${script} ${args[0] ?? ""} (process ${this.pid}) wrote last:\n${last}\n`);
+    });
   }
 
   /** The next line that the child writes. */

@@ -28,6 +28,16 @@ export const snapshotBugs = [
   },
   {
     pitfall: 16,
+    bug: "a snapshot is received again while it is hashed",
+    file: "src/driver/snapshot-receiver.ts",
+    text: "    if (this.#snapshots.isHashing) return;",
+    becomes: "",
+    unseen: "only groups of PBFT hash snapshots, and their simulated members have no driver",
+    test: "src/driver/transfers.test.ts",
+    title: "pitfall 16: D36: keeps a snapshot that it is hashing, although another member offers it, too",
+  },
+  {
+    pitfall: 16,
     bug: "a snapshot that contradicts what is decided is acknowledged",
     file: "src/log/snapshots.ts",
     text: `    stopOnEntryConflict(state, from, index, { term: anchor.term });
