@@ -8,12 +8,19 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../../test/support/ports.ts";
 import { failure, Notes, until } from "../../../test/support/runtime.ts";
 import { Unpacker } from "./msgpack.ts";
-import { SerfAgent, type SerfOptions } from "./serf-agent.ts";
+import { SerfAgent, type SerfAnswer, type SerfOptions } from "./serf-agent.ts";
 
 async function start(name: string, options: Partial<SerfOptions> = {}): Promise<SerfAgent> {
   const agent = await SerfAgent.start({ name, listen: "127.0.0.1:0", profile: "local", ...options });
   onTestFinished(() => agent.close());
   return agent;
+}
+
+/** A query is gossip: it may miss a member, or its answer may come late. So we ask until one answers. */
+async function answersTo(ask: () => Promise<readonly SerfAnswer[]>): Promise<readonly SerfAnswer[]> {
+  let answers: readonly SerfAnswer[] = [];
+  await until(async () => (answers = await ask()).length > 0, "a member answers");
+  return answers;
 }
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
@@ -40,7 +47,7 @@ describe("two agents", () => {
     await until(() => events.length > 0, "the event arrives");
     expect(events).toEqual(["deploy v42"]);
     const ask = async (role: string) => second.ask("how are you", "", { timeoutMs: 700, tags: { role } });
-    const [clerks, bosses] = await Promise.all([ask("clerk"), ask("boss")]);
+    const [clerks, bosses] = await Promise.all([answersTo(async () => ask("clerk")), ask("boss")]);
     expect(clerks.map(({ from, payload }) => `${from}, ${text(payload)}`)).toEqual([
       "first, how are you: well",
     ]);
@@ -79,7 +86,9 @@ describe("two agents", () => {
     // serf asks this before the agent that fewer members know gives up.
     const asker = await start("asker", { join: [web.address] });
     await asker.joined();
-    const [answer] = await asker.ask("_serf_conflict", "model", { names: ["web"], timeoutMs: 700 });
+    const [answer] = await answersTo(async () =>
+      asker.ask("_serf_conflict", "model", { names: ["web"], timeoutMs: 700 }),
+    );
     expect(answer?.payload[0]).toBe(6);
     const told = new Unpacker(answer!.payload, 1).fields();
     expect(told.text("Name")).toBe("model");
