@@ -177,7 +177,10 @@ describe("after a restart", () => {
     member.restart().settle();
     expect(member.core.executed).toBe(1 as Sequence);
     member.decide(2, member.batch("x"));
+    member.settle();
     expect(member.texts).toEqual(["x"]);
+    // Neither batch was executed twice.
+    expect(member.records.filter(({ kind }) => kind === "executed")).toHaveLength(2);
   });
 
   test("B13: no request number is used twice, even if the request itself never reached the disk", () => {
