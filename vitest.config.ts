@@ -2,12 +2,14 @@ import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { playsAllSeeds } from "./test/support/seeds.ts";
+import { bindImports } from "./tools/bind-imports.mjs";
 
 const source = fileURLToPath(new URL("./src/", import.meta.url));
 
 const sources = {
   // Node 20 knows Symbol.asyncDispose but not `await using`, so that syntax is compiled away.
   oxc: { target: "node20" },
+  plugins: [bindImports],
   resolve: {
     alias: [
       { find: /^quorate$/, replacement: `${source}index.ts` },
@@ -21,6 +23,8 @@ const everywhere = {
   testTimeout: playsAllSeeds ? 100_000 : 20_000,
   // To load the sources anew for each of 190 files takes as long as most of the tests in them.
   isolate: false,
+  // With V8's defaults, optimizing takes a quarter of the time: each file makes other code hot, and only for a moment.
+  execArgv: ["--interrupt-budget=600000", "--min-semi-space-size=32", "--max-semi-space-size=32"],
   setupFiles: fileURLToPath(new URL("./test/support/every-test.ts", import.meta.url)),
 };
 

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { ensureBuilt, root } from "../cli/harness.ts";
+import { environmentOfUser } from "../support/environment.ts";
 
 test.runIf(process.platform === "linux" && process.arch === "x64")(
   "five models that add are better together than most of them, and at least four of five hardly err",
@@ -26,7 +27,10 @@ test.runIf(process.platform === "linux" && process.arch === "x64")(
         encoding: "utf8",
         stdio: ["ignore", "pipe", "ignore"],
       };
-      execFileSync("npm", ["install", "--omit=optional", "--no-package-lock"], options);
+      execFileSync("npm", ["install", "--omit=optional", "--no-package-lock"], {
+        ...options,
+        env: environmentOfUser,
+      });
       const lines = execFileSync(process.execPath, ["panel.mjs"], options);
       const right = (title: string): number =>
         Number(new RegExp(`^${title} +([\\d.]+) %`, "m").exec(lines)?.[1]);

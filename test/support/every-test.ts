@@ -1,5 +1,6 @@
 /** Setup for every test file. Vitest runs it for each file in the same process, so everything here must be repeatable. Anything else is in its own module. */
 import fc from "fast-check";
+import "./environment.ts";
 import "./equal-bytes.ts";
 
 // Use the full `maxLength`: by default, fast-check draws at most ten items. If long ones take too long, a test can set fewer runs or a `size`.
