@@ -1,6 +1,6 @@
 /**
  * Builds `dist` from `src`. The compiler checks the types and writes the declarations; esbuild bundles each entry point with shared chunks, and the
- * commands of clients into one CommonJS file, which Node loads soonest. `--clean` removes `dist` first. `--lenient` is for `prepare`: type errors are shown, but
+ * commands of clients into one CommonJS file, which Node loads soonest. Does nothing if no source has changed. `--clean` removes `dist` first. `--lenient` is for `prepare`: type errors are shown, but
  * don't stop `npm ci`.
  */
 import { spawnSync } from "node:child_process";
@@ -12,6 +12,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   utimesSync,
   writeFileSync,
 } from "node:fs";
@@ -21,6 +22,10 @@ import { fileURLToPath } from "node:url";
 const startedAt = new Date();
 const root = fileURLToPath(new URL("..", import.meta.url));
 process.chdir(root);
+
+/** Its time is that at which the last build without errors began. The compiler's own files don't tell: it may have run without this script. */
+const stamp = "dist/.built";
+if (!process.argv.includes("--clean") && isUpToDate()) process.exit(0);
 
 const { build } = await import("esbuild").catch(() => {
   // `npm install ../quorate` in another project runs `prepare` here, and installs nothing here.
@@ -120,9 +125,21 @@ const unreached = readdirSync("dist", { recursive: true, encoding: "utf8" }).fil
 );
 replace("dist/.npmignore", Buffer.from(unreached.map((name) => `/${name}\n`).join("")));
 
-// Tests build again if a source is newer. The compiler's own files don't tell: it may have run without this script.
-writeFileSync("dist/.built", "");
-utimesSync("dist/.built", startedAt, startedAt);
+if (status === 0) {
+  writeFileSync(stamp, "");
+  utimesSync(stamp, startedAt, startedAt);
+}
+
+/** Folders count, too: their time changes when a file is removed or renamed. */
+function isUpToDate() {
+  if (![stamp, "dist/cli/quorate.cjs", "dist/index.js"].every((path) => existsSync(path))) return false;
+  const sources = readdirSync("src", { recursive: true, encoding: "utf8" }).map((name) => join("src", name));
+  const settings = readdirSync(".").filter((name) => /^(package|tsconfig).*\.json$/.test(name));
+  const builtAt = statSync(stamp).mtimeMs;
+  return ["src", "tools/build.mjs", ...settings, ...sources].every(
+    (path) => path.endsWith(".test.ts") || statSync(path).mtimeMs < builtAt,
+  );
+}
 
 /** @param {string} path @param {Uint8Array} contents */
 function replace(path, contents) {

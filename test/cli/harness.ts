@@ -153,14 +153,14 @@ export class Workplace implements AsyncDisposable {
     if (this.#program !== todaysProgram || !onlyAsks(args)) return this.runProcess(args);
     let stdout = "";
     let stderr = "";
-    const patience = interrupts ?? AbortSignal.timeout(commandMsMax);
-    setMaxListeners(0, patience);
+    const signal = interrupts ?? AbortSignal.timeout(commandMsMax);
+    setMaxListeners(0, signal);
     const world = {
       out: { write: (text: string) => (stdout += text) },
       err: { write: (text: string) => (stderr += text) },
       environment: plainEnvironment(),
     };
-    const code = await run(args, allCommands, world, patience);
+    const code = await run(args, allCommands, world, signal);
     return { code, stdout, stderr };
   }
 
@@ -286,12 +286,10 @@ export function ensureBuilt(): void {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
   }
   try {
-    if (isStale()) {
-      const { status, stdout } = spawnSync(process.execPath, [join(root, "tools/build.mjs")], {
-        encoding: "utf8",
-      });
-      if (status !== 0) throw new Error(`the sources do not compile:\n${stdout}`);
-    }
+    const { status, stdout } = spawnSync(process.execPath, [join(root, "tools/build.mjs")], {
+      encoding: "utf8",
+    });
+    if (status !== 0) throw new Error(`the sources do not compile:\n${stdout}`);
     isBuilt = true;
   } finally {
     rmdirSync(lock);
@@ -305,18 +303,6 @@ function tookLock(lock: string): boolean {
   } catch {
     return false;
   }
-}
-
-function isStale(): boolean {
-  const stamp = join(root, "dist/.built");
-  if (!existsSync(todaysProgram) || !existsSync(stamp)) return true;
-  const builtAt = statSync(stamp).mtimeMs;
-  return filesBelow(join(root, "src")).some(
-    (name) =>
-      name.endsWith(".ts") &&
-      !name.endsWith(".test.ts") &&
-      statSync(join(root, "src", name)).mtimeMs > builtAt,
-  );
 }
 
 /** Removes the test runner's colour settings: Node 22 warns if both are set. */
