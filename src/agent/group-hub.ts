@@ -388,15 +388,15 @@ export class GroupHub implements GroupObserver {
     if (hosted === undefined || this.#closed) return this.#refuse(done);
     const before = hosted.status().term;
     const waitsUntil = this.#clock.monotonic() + microsFromMs(campaignCheckMs);
-    let stood = false;
+    let hasCampaigned = false;
     if (hosted.role !== "leader") hosted.campaign();
     this.#checkPollsIn(campaignCheckMs);
     return this.#poll(() => {
       const { role, leader, term } = hosted.status();
       // A candidate follows no leader.
       const isFollowing = role !== "candidate" && leader !== undefined;
-      stood ||= !isFollowing;
-      const isOver = stood || term > before || this.#clock.monotonic() >= waitsUntil;
+      hasCampaigned ||= !isFollowing;
+      const isOver = hasCampaigned || term > before || this.#clock.monotonic() >= waitsUntil;
       if (role !== "leader" && !(isFollowing && isOver)) return false;
       done({ kind: "over", leading: role === "leader" });
       return true;

@@ -94,16 +94,16 @@ export class ClientPool {
     return new Promise((resolve, reject) => {
       let asked = 0;
       let failed = 0;
-      let patience: NodeJS.Timeout | undefined;
+      let timer: NodeJS.Timeout | undefined;
       const askNext = (): void => {
-        clearTimeout(patience);
+        clearTimeout(timer);
         const target = this.#closed ? undefined : agents[asked];
         if (target === undefined) return;
         asked += 1;
-        if (asked < agents.length) patience = setTimeout(askNext, silenceMs);
+        if (asked < agents.length) timer = setTimeout(askNext, silenceMs);
         this.#reportFrom(target, Math.max(1, endsAt - performance.now())).then(
           (report) => {
-            clearTimeout(patience);
+            clearTimeout(timer);
             resolve({ target, report });
           },
           (error: QuorateError) => {

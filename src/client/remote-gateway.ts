@@ -33,7 +33,7 @@ import { requests, type Answers, type Questions, type RequestKind } from "../net
 /** If the leader can't be reached, we try again after so long. */
 const leaderRetryMs = 1000;
 /** If an agent is silent for so long, we try the next one; in each further round we wait twice as long. */
-const patienceMsMin = 300;
+const answerTimeoutMsMin = 300;
 /** By then an election is usually over. If not, this agent may be cut off from the others. */
 const leaderlessMsMax = 1000;
 
@@ -48,7 +48,7 @@ interface Call {
 }
 
 /** An agent that this gateway uses or tries. */
-interface Post {
+interface Contact {
   readonly target: string;
   link: ClientLink | undefined;
   report: StatusReport | undefined;
@@ -65,13 +65,13 @@ export class RemoteGateway extends AskingGateway {
   #lastCall = 0;
   readonly #backOff = new BackOff();
   /** In use; it has answered. */
-  #current: Post | undefined;
+  #current: Contact | undefined;
   /** Being tried: the first agent, the next one after a loss, or the leader. */
-  #candidate: Post | undefined;
+  #candidate: Contact | undefined;
   #tried = 0;
   #retry: NodeJS.Timeout | undefined;
-  #patience: NodeJS.Timeout | undefined;
-  #patienceMs = patienceMsMin;
+  #answerTimer: NodeJS.Timeout | undefined;
+  #answerTimeoutMs = answerTimeoutMsMin;
   /** Since when the agent in use has known of no leader, on `performance.now()`. */
   #leaderlessSinceMs: number | undefined;
   #status: GroupStatus | undefined;
@@ -239,8 +239,8 @@ export class RemoteGateway extends AskingGateway {
     if (current === undefined) return targets;
     if (this.#pool.pin) return undefined;
     if (this.#leaderlessSinceMs !== undefined) {
-      const isPatient = this.#leaderlessSinceMs + leaderlessMsMax > performance.now();
-      return isPatient ? [] : targets.filter((target) => target !== current.target);
+      const mayBeElecting = this.#leaderlessSinceMs + leaderlessMsMax > performance.now();
+      return mayBeElecting ? [] : targets.filter((target) => target !== current.target);
     }
     const { leader, self } = current.report?.status ?? {};
     const target = leader === undefined || leader === self ? undefined : this.#pool.addressOf(leader);
@@ -249,7 +249,7 @@ export class RemoteGateway extends AskingGateway {
 
   #pauseMs(): number {
     if (this.#current === undefined) {
-      this.#patienceMs = Math.min(this.#patienceMs * 2, limits.handshakeMsMax);
+      this.#answerTimeoutMs = Math.min(this.#answerTimeoutMs * 2, limits.handshakeMsMax);
       return this.#backOff.next();
     }
     const leftMs = (this.#leaderlessSinceMs ?? 0) + leaderlessMsMax - performance.now();
@@ -257,70 +257,74 @@ export class RemoteGateway extends AskingGateway {
   }
 
   #try(target: string): void {
-    const post: Post = { target, link: undefined, report: undefined, leave: [] };
-    this.#candidate = post;
-    this.#awaitWord(post);
-    post.leave.push(
+    const contact: Contact = { target, link: undefined, report: undefined, leave: [] };
+    this.#candidate = contact;
+    this.#startAnswerTimer(contact);
+    contact.leave.push(
       this.#pool.watch(target, {
-        opened: (link) => this.#opened(post, link),
-        lost: (error) => this.#drop(post, error),
+        opened: (link) => this.#opened(contact, link),
+        lost: (error) => this.#drop(contact, error),
       }),
     );
   }
 
   /** A stopped process accepts connections, and says nothing. We wait for it only while we have nobody else to ask, or need nobody. */
-  #awaitWord(post: Post): void {
-    this.#patience = setTimeout(() => {
+  #startAnswerTimer(contact: Contact): void {
+    this.#answerTimer = setTimeout(() => {
       const isNeeded = this.#current === undefined || this.#leaderlessSinceMs !== undefined;
-      if (!isNeeded || this.#pool.targets().length < 2) this.#awaitWord(post);
-      else this.#drop(post, unreachableAgent(post.target, `nothing came back within ${this.#patienceMs} ms`));
-    }, this.#patienceMs);
+      if (!isNeeded || this.#pool.targets().length < 2) this.#startAnswerTimer(contact);
+      else
+        this.#drop(
+          contact,
+          unreachableAgent(contact.target, `nothing came back within ${this.#answerTimeoutMs} ms`),
+        );
+    }, this.#answerTimeoutMs);
   }
 
   #leaveCandidate(): void {
-    clearTimeout(this.#patience);
+    clearTimeout(this.#answerTimer);
     if (this.#candidate !== undefined) leave(this.#candidate);
     this.#candidate = undefined;
   }
 
-  #opened(post: Post, link: ClientLink): void {
-    post.link = link;
-    post.leave.push(
+  #opened(contact: Contact, link: ClientLink): void {
+    contact.link = link;
+    contact.leave.push(
       link.use({
         group: this.group,
         answered: (session, sequence, answer) => this.answered(session, sequence, answer),
         refused: (session, sequence, refusal) => this.refused(session, sequence, refusal),
         progressed: (session, sequence, state) => this.progressed(session, sequence, state),
-        reported: (report) => this.#reported(post, report),
-        groupFailed: (failure) => this.#groupFailed(post, failure),
+        reported: (report) => this.#reported(contact, report),
+        groupFailed: (failure) => this.#groupFailed(contact, failure),
       } satisfies LinkUser),
       link.ask("status", this.group, true, (report, failure) => {
-        if (report !== undefined) this.#reported(post, report);
-        else if (failure !== undefined) this.#groupFailed(post, failure);
+        if (report !== undefined) this.#reported(contact, report);
+        else if (failure !== undefined) this.#groupFailed(contact, failure);
       }),
     );
   }
 
-  #reported(post: Post, report: StatusReport): void {
+  #reported(contact: Contact, report: StatusReport): void {
     if (this.#closed) return;
     const { status } = report;
     const stopped = status && problemOf(status);
     if (!this.#pool.pin && (status === undefined || !takesPart(status) || stopped !== undefined)) {
       this.#pool.learn(report);
-      this.#drop(post, stopped ?? noMember(this.group, report.agent));
+      this.#drop(contact, stopped ?? noMember(this.group, report.agent));
       return;
     }
     const knowsNoMore = status?.leader === undefined && this.#leaderlessSinceMs !== undefined;
-    if (post === this.#candidate && this.#current !== undefined && knowsNoMore) {
+    if (contact === this.#candidate && this.#current !== undefined && knowsNoMore) {
       this.#pool.learn(report);
-      this.#drop(post);
+      this.#drop(contact);
       return;
     }
-    const first = post.report === undefined;
-    const before = leadership(post.report?.status);
-    post.report = report;
-    if (post === this.#candidate && first) this.#settle(post);
-    if (post !== this.#current) return;
+    const first = contact.report === undefined;
+    const before = leadership(contact.report?.status);
+    contact.report = report;
+    if (contact === this.#candidate && first) this.#settle(contact);
+    if (contact !== this.#current) return;
     this.#learn(report);
     const now = leadership(report.status);
     // Commands that this agent forwarded to the last leader may be lost.
@@ -338,15 +342,15 @@ export class RemoteGateway extends AskingGateway {
   }
 
   /** The candidate has answered: it is used from now on. */
-  #settle(post: Post): void {
-    const link = post.link;
+  #settle(contact: Contact): void {
+    const link = contact.link;
     if (link === undefined) return;
     const before = this.#current;
     this.#candidate = undefined;
-    this.#current = post;
+    this.#current = contact;
     this.#tried = 0;
-    clearTimeout(this.#patience);
-    this.#patienceMs = patienceMsMin;
+    clearTimeout(this.#answerTimer);
+    this.#answerTimeoutMs = answerTimeoutMsMin;
     this.#problem = undefined;
     this.#backOff.reset();
     for (const call of this.#calls.toArray()) {
@@ -358,17 +362,17 @@ export class RemoteGateway extends AskingGateway {
     setImmediate(() => this.interrupted());
   }
 
-  #groupFailed(post: Post | undefined, failure: LinkFailure): void {
-    if (post !== undefined) this.#drop(post, withoutGroup(this.group, post.target, failure));
+  #groupFailed(contact: Contact | undefined, failure: LinkFailure): void {
+    if (contact !== undefined) this.#drop(contact, withoutGroup(this.group, contact.target, failure));
   }
 
   /** Uses or tries this agent no more. `because` is what callers are told while there is no other. */
-  #drop(post: Post, because: QuorateError | undefined = this.#problem): void {
+  #drop(contact: Contact, because: QuorateError | undefined = this.#problem): void {
     if (this.#closed) return;
     this.#problem = because;
-    leave(post);
-    if (post === this.#candidate) this.#leaveCandidate();
-    if (post === this.#current) {
+    leave(contact);
+    if (contact === this.#candidate) this.#leaveCandidate();
+    if (contact === this.#current) {
       this.#current = undefined;
       // We start again with the first address, not with the lost agent: the others know sooner who leads now.
       this.#tried = 0;
@@ -419,9 +423,9 @@ function withoutGroup(group: GroupName, target: string, failure: LinkFailure): Q
   });
 }
 
-function leave(post: Post): void {
-  for (const step of post.leave.splice(0).reverse()) step();
-  post.link = undefined;
+function leave(contact: Contact): void {
+  for (const step of contact.leave.splice(0).reverse()) step();
+  contact.link = undefined;
 }
 
 /** The leader and its term; empty if no leader is known. */

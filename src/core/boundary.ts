@@ -63,7 +63,7 @@ export type Refusal =
 
 /** One mechanism without I/O: never async, no clock, randomness only from the given `Prng`, one input at a time. */
 export interface Core<P extends Protocol> {
-  /** When to call `wake` next (monotonic), or Infinity. A late wake shows the core that it was asleep, and may end its lease. */
+  /** When to call `wake` next (monotonic), or Infinity. A late wake shows the core that its process was paused, and may end its lease. */
   readonly deadline: Micros;
   wake(now: Now, out: Outbox<P>): void;
   receive(from: AgentId | Address, message: P["message"] | P["promise"], now: Now, out: Outbox<P>): void;

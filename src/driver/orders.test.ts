@@ -77,7 +77,7 @@ describe("orders that a member's wire version does not support", () => {
     const peer = (id: AgentId, matched: number): PeerStatus => {
       return { id, matched: logIndex(matched), mode: "replicate", heardAt: 0 as Micros };
     };
-    world.core.standing = { role: "leader", members: membersOf([a, b, c]), peers: [peer(b, 3), peer(c, 7)] };
+    world.core.reported = { role: "leader", members: membersOf([a, b, c]), peers: [peer(b, 3), peer(c, 7)] };
     for (const [id, version] of versions) world.versions.set(id, version);
     return world;
   }
@@ -124,7 +124,7 @@ describe("orders that a member's wire version does not support", () => {
 
   it("D18: a member that is not leader says just that", () => {
     const world = leading([b, 1]);
-    world.core.standing = {};
+    world.core.reported = {};
     world.core.onOrder = () => ({ kind: "notLeader" });
     const results = given(world, add);
     world.settle();

@@ -82,7 +82,7 @@ class ScriptedCore implements LogCore<TestProtocol> {
   readAt = 0;
   readonly recordOfIndex = new Map<number, number>();
   /** Overrides for the status of an idle follower. */
-  standing: Partial<LogStatus> = {};
+  reported: Partial<LogStatus> = {};
   onWake: (out: Out, now: Now) => void = () => {};
   onReceive: (text: string, out: Out) => void = () => {};
   onApplied: (through: LogIndex, out: Out) => void = () => {};
@@ -159,7 +159,7 @@ class ScriptedCore implements LogCore<TestProtocol> {
       decidedMembers: this.members,
       peers: [],
       successor: undefined,
-      ...this.standing,
+      ...this.reported,
     };
   }
   read(now: Now, out: Out): Reading {

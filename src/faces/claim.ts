@@ -41,7 +41,7 @@ export class Claim {
   /** Infinity without a `timeoutMs`. */
   readonly #deadlineMs: number;
   /** How long to wait for an answer where there is no `timeoutMs`. */
-  patienceMs: number = ordinaryCall.timeoutMs;
+  answerTimeoutMs: number = ordinaryCall.timeoutMs;
 
   /** Throws `BAD_OPTION`. */
   constructor(table: TableClient, name: string, options: ClaimOptions) {
@@ -63,11 +63,11 @@ export class Claim {
   /** Asks the group for it. `askedAtMs` is when that was sent. Rejects with `TIMEOUT` when the time is over. */
   async ask<T>(command: string, details: Details): Promise<Answered<T> & { readonly askedAtMs: number }> {
     const askedAtMs = this.table.client.clock.passedMs();
-    const timeoutMs = Number.isFinite(this.#deadlineMs) ? this.leftMs : this.patienceMs;
+    const timeoutMs = Number.isFinite(this.#deadlineMs) ? this.leftMs : this.answerTimeoutMs;
     if (timeoutMs <= 0) throw unansweredError("TIMEOUT", "notDone");
     const call = { timeoutMs, signal: this.signal, requestId: "" };
     const answered = await this.send<T>(command, details, call);
-    this.patienceMs = silenceMsMax;
+    this.answerTimeoutMs = silenceMsMax;
     return { ...answered, askedAtMs };
   }
 

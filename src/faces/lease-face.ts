@@ -139,7 +139,7 @@ class Acquisition {
   }
 
   async wait(): Promise<Lease> {
-    this.#claim.patienceMs = silenceMsMax;
+    this.#claim.answerTimeoutMs = silenceMsMax;
     let busy: Waiting | undefined;
     const wait = async (): Promise<Lease> => {
       for (;;) {

@@ -263,8 +263,8 @@ async function findFree(folder: string): Promise<number> {
   }
 }
 
-/** `patienceMs`: how long to wait for a rewrite if there is no other evidence. */
-async function isHeldBy(folder: string, number: number, owner: Owner, patienceMs: number): Promise<boolean> {
+/** `waitMs`: how long to wait for a rewrite if there is no other evidence. */
+async function isHeldBy(folder: string, number: number, owner: Owner, waitMs: number): Promise<boolean> {
   if (owner.released) return false;
   // The socket of an ending process may still accept connections for a moment.
   if (hasLocalPid(owner) && !isRunning(owner)) return false;
@@ -276,7 +276,7 @@ async function isHeldBy(folder: string, number: number, owner: Owner, patienceMs
     // Earlier programs don't rewrite the file, so silence proves nothing.
     if (owner.kernel === undefined) return true;
   }
-  return !(await isSilent(folder, number, patienceMs));
+  return !(await isSilent(folder, number, waitMs));
 }
 
 /**

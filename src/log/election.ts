@@ -63,8 +63,8 @@ export function electionTimerFired(state: LogState, election: Election): void {
     return;
   }
   // After a pause, the leader's messages may still be unread. If the disk hangs, no vote could be sent anyway.
-  const asleep = state.now.monotonic - state.deadline > state.electionTimeoutMin;
-  if (asleep || state.diskStalls) {
+  const wasPaused = state.now.monotonic - state.deadline > state.electionTimeoutMin;
+  if (wasPaused || state.diskStalls) {
     resetElectionTimer(state);
     return;
   }

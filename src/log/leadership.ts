@@ -32,8 +32,8 @@ export function becomeLeader(state: LogState): void {
  */
 export function heartbeatDue(state: LogState, leading: LeaderState): void {
   const lateness = state.now.monotonic - state.deadline;
-  const asleep = lateness > state.electionTimeoutMax && !state.isSoleVoter;
-  if (asleep || state.diskStalls || !hearsQuorum(state, leading)) {
+  const wasPaused = lateness > state.electionTimeoutMax && !state.isSoleVoter;
+  if (wasPaused || state.diskStalls || !hearsQuorum(state, leading)) {
     becomeFollower(state, undefined);
     return;
   }

@@ -266,13 +266,13 @@ describe("a connection", () => {
 
   test("on which somebody waits for a word is asked once, and given up when none comes back in time", async () => {
     const [one] = await ends();
-    one.connection.awaitWord(100);
+    one.connection.expectData(100);
     const [a, b] = await socketPair();
     const asked = new Promise((resolve) => {
       b.on("data", resolve);
     });
     const alone = new End(a);
-    for (let time = 0; time < 3; time++) alone.connection.awaitWord(100);
+    for (let time = 0; time < 3; time++) alone.connection.expectData(100);
     expect(new Uint8Array((await asked) as Buffer)).toEqual(
       encodeFrame("ping", "", new Uint8Array(0)).parts[0],
     );

@@ -169,7 +169,7 @@ export class Connection {
    * Pings the other side, and closes the connection if nothing comes back for so long. Connections that are often silent call this with
    * each message: then it pings once in that time, and not at all while nothing is sent.
    */
-  awaitWord(withinMs: number): void {
+  expectData(withinMs: number): void {
     if (this.#closed || this.#awaited !== undefined) return;
     const askedAtMs = performance.now();
     const look = (): void => {
@@ -185,8 +185,8 @@ export class Connection {
   end(parts: readonly Uint8Array[], reason: string): void {
     if (this.#closed) return;
     this.#socket.end(Buffer.concat(parts));
-    const patience = setTimeout(() => this.#socket.destroy(), farewellMs).unref();
-    this.#socket.once("close", () => clearTimeout(patience));
+    const timer = setTimeout(() => this.#socket.destroy(), farewellMs).unref();
+    this.#socket.once("close", () => clearTimeout(timer));
     this.close(reason);
   }
 

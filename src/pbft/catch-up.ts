@@ -94,7 +94,7 @@ function sendMissing(state: PbftState, to: Place, status: Status): void {
 }
 
 function sendViewState(state: PbftState, to: Place, status: Status): void {
-  const { view, isActive, newView, change } = state.standing;
+  const { view, isActive, newView, change } = state.currentView;
   const isThere = status.view > view || (status.view === view && status.isActive);
   if (isThere) return;
   // Don't resend our own new-view message after leaving its view (B3): after a crash, this might be the first time that

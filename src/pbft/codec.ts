@@ -108,7 +108,7 @@ const snapshotName: Layout<SnapshotName> = struct({ digest: bytes, byteLength: u
 /** The entries follow from the decision and its stamp. */
 type StoredRecord = Exclude<PbftRecord, ExecutedRecord> | Omit<ExecutedRecord, "run">;
 
-const standing: Layout<Omit<ViewRecord, "kind">> = struct({
+const viewRecord: Layout<Omit<ViewRecord, "kind">> = struct({
   view,
   isActive: boolean,
   numbersThrough: uint53,
@@ -125,7 +125,7 @@ const base: Layout<Omit<BaseRecord, "kind">> = struct({
 
 /** Disk format: never change a number. */
 const record: Layout<StoredRecord> = union("a record", {
-  standing: [1, standing],
+  standing: [1, viewRecord],
   accepted: [2, struct({ view, sequence, proposed: signature, batch })],
   prepared: [3, struct({ proof: preparedProof })],
   executed: [4, struct({ stamp, content: optional(embedded(content)), decision })],

@@ -2,6 +2,7 @@
  * A member of a PBFT group, as a core: passes every input to the file that handles it. SPEC.md has the rules and the
  * invariants (B1 and on).
  */
+import type { ReplicaStatus } from "../core/boundary.ts";
 import {
   assert,
   never,
@@ -21,7 +22,6 @@ import {
   type Run,
   type Sequence,
   type Snapshot,
-  type Standing,
   type Term,
   type Ticket,
 } from "../core/index.ts";
@@ -208,7 +208,7 @@ export class PbftCore implements LogCore<PbftProtocol> {
     const state = this.#state;
     state.woken = true;
     if (state.baseRecord === 0) foundGroup(state);
-    state.nextNumber = state.standing.numbersThrough + 1;
+    state.nextNumber = state.currentView.numbersThrough + 1;
     reserveNumbers(state);
     resumeView(state);
     resumeCheckpoint(state);
@@ -378,7 +378,7 @@ export class PbftCore implements LogCore<PbftProtocol> {
   }
 }
 
-function replicaStatuses(state: PbftState): readonly Standing[] {
+function replicaStatuses(state: PbftState): readonly ReplicaStatus[] {
   return state.peers.flatMap((peer) => {
     const status = peer.id === state.self ? statusOf(state, false) : peer.status;
     if (status === undefined) return [];

@@ -55,7 +55,7 @@ export function submitRequest(state: PbftState, commands: Uint8Array): Request {
   const { place } = state;
   const number = state.nextNumber;
   state.nextNumber += 1;
-  if (state.nextNumber + limits.requestNumbersMax > state.standing.numbersThrough) reserveNumbers(state);
+  if (state.nextNumber + limits.requestNumbersMax > state.currentView.numbersThrough) reserveNumbers(state);
   const unsigned = { proposer: place, number, commands, signature: emptyBytes };
   const signature = state.sign("request", place, number, state.digests.ofRequest(unsigned));
   const request: Request = { ...unsigned, signature };
@@ -74,7 +74,7 @@ export function changeRules(state: PbftState, payload: Uint8Array): { kind: "acc
 
 /** Reserves request numbers on disk before any of them is sent, so that a restart never reuses one (B13). */
 export function reserveNumbers(state: PbftState): void {
-  const numbersThrough = state.standing.numbersThrough + numbersAhead;
+  const numbersThrough = state.currentView.numbersThrough + numbersAhead;
   state.onceDurable(persistView(state, { numbersThrough }), () => {
     const { numbersDurable } = state;
     state.numbersDurable = numbersThrough;

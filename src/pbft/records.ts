@@ -51,8 +51,8 @@ function foldView(state: PbftState, record: ViewRecord, number: RecordNumber): v
     isActive || view > state.view || !state.isActive,
     "B3: a member never returns to a view that it left",
   );
-  assert(numbersThrough >= state.standing.numbersThrough, "B13: no number is used for two requests");
-  state.standing = record;
+  assert(numbersThrough >= state.currentView.numbersThrough, "B13: no number is used for two requests");
+  state.currentView = record;
   state.viewRecord = number;
 }
 
@@ -224,9 +224,9 @@ function flushDeferred(state: PbftState): void {
 }
 
 export function persistView(state: PbftState, changed: Partial<Omit<ViewRecord, "kind">>): RecordNumber {
-  const { change, ...standing } = { ...state.standing, ...changed };
+  const { change, ...view } = { ...state.currentView, ...changed };
   // A member that takes part in its view repeats no view change.
-  return persist(state, standing.isActive || change === undefined ? standing : { ...standing, change });
+  return persist(state, view.isActive || change === undefined ? view : { ...view, change });
 }
 
 /** Rebuilds the state from the journal. The last record has the number before `next`. */
@@ -253,8 +253,8 @@ export function recover(state: PbftState, recovered: Recovered<PbftProtocol>): v
  */
 export function planRelease(state: PbftState): void {
   if (state.isReleasing || !state.woken) return;
-  const { baseRecord, provenRecord, viewRecord: standingRecord, stableRecord, executedRecords } = state;
-  const needed = [baseRecord, provenRecord, standingRecord, stableRecord, executedRecords[0] ?? 0];
+  const { baseRecord, provenRecord, viewRecord, stableRecord, executedRecords } = state;
+  const needed = [baseRecord, provenRecord, viewRecord, stableRecord, executedRecords[0] ?? 0];
   for (const { firstRecord } of state.slots.values()) if (firstRecord !== undefined) needed.push(firstRecord);
   const from = Math.min(...needed.filter((record) => record > 0)) as RecordNumber;
   if (from <= state.neededFrom) return;

@@ -96,7 +96,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   readonly statusInterval: Micros;
 
   // ── durable state, changed only by `fold` in records.ts ──
-  standing: ViewRecord = { kind: "standing", view: firstView, isActive: true, numbersThrough: 0 };
+  currentView: ViewRecord = { kind: "standing", view: firstView, isActive: true, numbersThrough: 0 };
   stable: CheckpointProof = firstCheckpoint;
   readonly slots: Map<Sequence, Slot> = new Map();
   /** Last executed sequence number. Never falls. */
@@ -223,12 +223,12 @@ export class PbftState extends MemberState<PbftProtocol> {
 
   /** Never falls. */
   get view(): Term {
-    return this.standing.view;
+    return this.currentView.view;
   }
 
   /** True if this member takes part in `view`. False during a view change to `view`, when it votes in no view. */
   get isActive(): boolean {
-    return this.standing.isActive;
+    return this.currentView.isActive;
   }
 
   /** The low end of the window: nothing up to this number is voted on any more. */

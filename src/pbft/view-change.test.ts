@@ -17,8 +17,7 @@ function waiting(options: ConstructorParameters<typeof TestMember>[0] = {}): Tes
 }
 
 /** Its last view: `left` if it is in a view change, `in` if it is active. */
-const standing = ({ core }: TestMember): string =>
-  `${core.role === "candidate" ? "left" : "in"} ${core.view}`;
+const viewOf = ({ core }: TestMember): string => `${core.role === "candidate" ? "left" : "in"} ${core.view}`;
 
 describe("a member that waits too long", () => {
   test("B12: complains, but keeps voting in its view", () => {
@@ -26,7 +25,7 @@ describe("a member that waits too long", () => {
     expect(member.sentOf("status").some(({ complains }) => complains)).toBe(false);
     member.advance(60_000);
     expect(member.sentOf("status").at(-1)).toMatchObject({ complains: true, isActive: true, view: 1 });
-    expect([standing(member), member.sentOf("viewChange")]).toEqual(["in 1", []]);
+    expect([viewOf(member), member.sentOf("viewChange")]).toEqual(["in 1", []]);
     member.receive(0, member.messages.prePrepare(1, member.batch("late")));
     expect(member.sentOf("prepare")).toHaveLength(1);
   });
@@ -34,19 +33,19 @@ describe("a member that waits too long", () => {
   test("leaves the view once f + 1 members complain", () => {
     const member = waiting().advance(patienceMs[1] + 100);
     member.receive(2, complaint);
-    expect(standing(member)).toBe("left 2");
+    expect(viewOf(member)).toBe("left 2");
     expect(member.sentOf("viewChange")).toHaveLength(1);
     member.clearSent().receive(0, member.messages.prePrepare(1, member.batch("late")));
     expect(member.sentOf("prepare"), "B3: and says nothing more in it").toEqual([]);
     member.restart().settle();
     member.receive(0, member.messages.prePrepare(1, member.batch("late")));
-    expect([standing(member), member.sentOf("prepare")]).toEqual(["left 2", []]);
+    expect([viewOf(member), member.sentOf("prepare")]).toEqual(["left 2", []]);
   });
 
   test("stays in its view while others complain, if it waits for nothing itself", () => {
     const member = TestMember.woken();
     for (const place of member.others) member.receive(place, complaint);
-    expect(standing(member)).toBe("in 1");
+    expect(viewOf(member)).toBe("in 1");
   });
 
   test("withdraws its complaint once something is executed", () => {
@@ -56,7 +55,7 @@ describe("a member that waits too long", () => {
     member.receive(3, status({ asks: true }));
     expect(member.sentOf("status").at(-1)?.complains).toBe(false);
     member.receive(2, complaint);
-    expect(standing(member)).toBe("in 1");
+    expect(viewOf(member)).toBe("in 1");
   });
 
   test("pitfall 43: does not wait for a request that was executed before it arrived", () => {
@@ -67,7 +66,7 @@ describe("a member that waits too long", () => {
     expect(member.sentOf("request"), "nor is it passed on").toEqual([]);
     expect(member.sentOf("status").some(({ complains }) => complains)).toBe(false);
     member.receive(2, complaint);
-    expect(standing(member)).toBe("in 1");
+    expect(viewOf(member)).toBe("in 1");
   });
 
   test("restarts its timeout after it was suspended itself", () => {
@@ -83,16 +82,16 @@ describe("a member that learns of view changes", () => {
   test("pitfall 45: stays while all of their senders may be faulty, however far or many the views are", () => {
     const member = TestMember.woken();
     for (const later of [1000, 1001, 2000]) member.receive(2, member.messages.viewChange(2, later));
-    expect(standing(member)).toBe("in 1");
+    expect(viewOf(member)).toBe("in 1");
     member.receive(2, member.messages.prepare(2, 1, member.batch("x"), 1_000_000));
-    expect(standing(member)).toBe("in 1");
+    expect(viewOf(member)).toBe("in 1");
   });
 
   test("joins f + 1 of them, in the lowest of their views", () => {
     const member = TestMember.woken();
     member.receive(2, member.messages.viewChange(2, 1000));
     member.receive(3, member.messages.viewChange(3, 3));
-    expect(standing(member)).toBe("left 3");
+    expect(viewOf(member)).toBe("left 3");
     expect(member.sentOf("viewChange").map((change) => change.view)).toEqual([3]);
   });
 
@@ -103,16 +102,16 @@ describe("a member that learns of view changes", () => {
       ...member.messages.viewChange(3, 2),
       view: view(3),
     });
-    expect(standing(member)).toBe("in 1");
+    expect(viewOf(member)).toBe("in 1");
   });
 
   test("follows a primary that resigns, but only to the next view", () => {
     const member = TestMember.woken();
     member.receive(0, member.messages.viewChange(0, 3));
-    expect(standing(member)).toBe("in 1");
+    expect(viewOf(member)).toBe("in 1");
     const other = TestMember.woken();
     other.receive(0, other.messages.viewChange(0, 2));
-    expect(standing(other)).toBe("left 2");
+    expect(viewOf(other)).toBe("left 2");
   });
 });
 
@@ -123,9 +122,9 @@ describe("a primary that transfers leadership", () => {
   test("resigns only in favour of the next view's primary", () => {
     const primary = TestMember.woken({ place: 0 });
     expect(transfer(primary, "m3")).toEqual({ kind: "notReady", agents: ["m3"] });
-    expect(standing(primary)).toBe("in 1");
+    expect(viewOf(primary)).toBe("in 1");
     expect(transfer(primary, "m2")).toEqual({ kind: "accepted" });
-    expect(standing(primary)).toBe("left 2");
+    expect(viewOf(primary)).toBe("left 2");
   });
 
   test("is the only member that can do so", () => {
@@ -139,7 +138,7 @@ describe("during a view change", () => {
   function leftWithQuorum(): TestMember {
     const member = TestMember.woken({ place: 3 });
     for (const place of [0, 2]) member.receive(place, member.messages.viewChange(place, 2));
-    expect(standing(member)).toBe("left 2");
+    expect(viewOf(member)).toBe("left 2");
     return member;
   }
 
@@ -147,7 +146,7 @@ describe("during a view change", () => {
     const member = TestMember.woken({ members: 7, place: 3 });
     for (const place of [0, 1, 2]) member.receive(place, member.messages.viewChange(place, 2));
     member.advance(100_000);
-    expect(standing(member)).toBe("left 2");
+    expect(viewOf(member)).toBe("left 2");
     member.receive(4, member.messages.viewChange(4, 2)).advance(100_000);
     expect(member.core.view).toBe(3);
   });
@@ -195,7 +194,7 @@ describe("during a view change", () => {
       .receive(2, messages.newView(3, changes))
       .clearSent()
       .advance(10 * patienceMs[1]);
-    expect([standing(member), member.texts]).toEqual(["in 3", ["x"]]);
+    expect([viewOf(member), member.texts]).toEqual(["in 3", ["x"]]);
     expect(member.sentOf("status").some(({ complains }) => complains)).toBe(false);
   });
 
@@ -210,7 +209,7 @@ describe("during a view change", () => {
     const changes = [0, 1, 2].map((place) => ({ place, change: member.messages.viewChange(place, 2) }));
     const newView = member.messages.newView(2, changes);
     member.receive(1, newView);
-    expect(standing(member)).toBe("in 2");
+    expect(viewOf(member)).toBe("in 2");
     member
       .clearSent()
       .advance(40)
@@ -225,17 +224,17 @@ describe("during a view change", () => {
     const member = leftWithQuorum();
     const decision = member.messages.decision(1, member.batch("x", 3), [0, 1, 2], 3);
     member.receive(1, { kind: "decisions", decisions: [decision] });
-    expect([standing(member), member.texts]).toEqual(["left 3", ["x"]]);
+    expect([viewOf(member), member.texts]).toEqual(["left 3", ["x"]]);
     const changes = [0, 1, 2].map((place) => ({ place, change: member.messages.viewChange(place, 3) }));
     member.receive(2, member.messages.newView(3, changes));
-    expect(standing(member)).toBe("in 3");
+    expect(viewOf(member)).toBe("in 3");
   });
 
   test("decisions of the old view are executed, and do not end the view change", () => {
     const member = leftWithQuorum();
     const decision = member.messages.decision(1, member.batch("x"), [0, 1, 2]);
     member.receive(1, { kind: "decisions", decisions: [decision] });
-    expect([standing(member), member.texts]).toEqual(["left 2", ["x"]]);
+    expect([viewOf(member), member.texts]).toEqual(["left 2", ["x"]]);
     expect(member.core.executed).toBe(1 as Sequence);
   });
 

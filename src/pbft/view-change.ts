@@ -171,7 +171,7 @@ function adoptPlan(state: PbftState, { proposed }: NewView, { stable, digests }:
 
 /** After a restart, continues in the same view and restores the votes that this member sent in it. */
 export function resumeView(state: PbftState): void {
-  const { newView, change, view, isActive } = state.standing;
+  const { newView, change, view, isActive } = state.currentView;
   state.viewSince = state.now.monotonic;
   if (!isActive) {
     state.changes[state.place] = present(change, "a member that left a view has its view change");

@@ -96,7 +96,7 @@ class Stream implements ConnectionHandler, FrameSource {
   #flush(): void {
     const saysSomething = this.#queue.byteLength > 0;
     this.#connection?.flush();
-    if (saysSomething) this.#connection?.awaitWord(limits.linkSilenceMsMax);
+    if (saysSomething) this.#connection?.expectData(limits.linkSilenceMsMax);
   }
 
   #used(): void {

@@ -172,7 +172,7 @@ test("pitfall 71: G3: a stream is closed if an answer is overdue, but not if it 
   const streams = new Streams({ self: "a" as AgentId, cluster: fleet, received: () => {} });
   onTestFinished(() => streams.close());
   const awaited: number[] = [];
-  const connection = { flush: () => {}, close: () => {}, awaitWord: (ms: number) => awaited.push(ms) };
+  const connection = { flush: () => {}, close: () => {}, expectData: (ms: number) => awaited.push(ms) };
   streams.accept(connection as never, "b" as AgentId);
   expect(awaited).toEqual([]);
   streams.send("stream 1" as Address, nack(1));

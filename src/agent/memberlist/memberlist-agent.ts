@@ -17,7 +17,7 @@ import {
 import { Envelope, labelBytesMax } from "./envelope.ts";
 import { metadataOf, newsBytes, noteBytesMax, noteOf, tagsOf, type ProtocolVersions } from "./memberlist.ts";
 import { isKey, Keyring } from "./seal.ts";
-import type { FullState } from "./streams.ts";
+import type { FullState } from "./tcp-messages.ts";
 import type { Note } from "../../gossip/messages.ts";
 import { formatAddress, parseAddress } from "../../platform/address.ts";
 import { systemClock } from "../../platform/clock.ts";

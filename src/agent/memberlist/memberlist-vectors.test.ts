@@ -11,7 +11,7 @@ import { bodiesOf, metadataOf, packetsOf, readBody, tagsOf } from "./memberlist.
 import { Keyring } from "./seal.ts";
 import { SerfBroadcasts } from "./serf-broadcasts.ts";
 import { decodeSerf, encodeSerf, decodeTags, serfVersions } from "./serf.ts";
-import { MessageAssembler, readStreamBody, type FullState } from "./streams.ts";
+import { MessageAssembler, readStreamBody, type FullState } from "./tcp-messages.ts";
 import { hex, readVectors } from "../../net/test-vector.ts";
 
 const path = fileURLToPath(new URL("../../../test/vectors/memberlist/messages.txt", import.meta.url));

@@ -9,7 +9,7 @@ import { limits } from "../../core/limits.ts";
 import type { Card, GossipMessage } from "../../gossip/index.ts";
 import type { Envelope } from "./envelope.ts";
 import { bodiesOf, packetsOf, readBody } from "./memberlist.ts";
-import { MessageAssembler, readStreamBody, stateBody, type FullState } from "./streams.ts";
+import { MessageAssembler, readStreamBody, stateBody, type FullState } from "./tcp-messages.ts";
 import { formatAddress, parseAddress, type HostPort } from "../../platform/address.ts";
 import type { GossipWire } from "../gossip/gossip-host.ts";
 

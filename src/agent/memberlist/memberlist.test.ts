@@ -10,7 +10,7 @@ import type { Card } from "../../gossip/claims.ts";
 import type { Note, Rumour } from "../../gossip/messages.ts";
 import { bodiesOf, kinds, metadataOf, newsBytes, noteBytesMax, packetsOf, readBody } from "./memberlist.ts";
 import { serfVersions } from "./serf.ts";
-import { MessageAssembler, readStreamBody, stateBody } from "./streams.ts";
+import { MessageAssembler, readStreamBody, stateBody } from "./tcp-messages.ts";
 import { harmless, outcomeOf } from "./test-outcome.ts";
 
 const noCard = () => undefined;

@@ -21,7 +21,7 @@ export interface AgentProcessOptions extends AgentFolder {
   readonly onChange: () => void;
 }
 
-/** An agent that runs, whoever started it. */
+/** A running agent, started by this process or by another. */
 export interface SeenAgent {
   /** Undefined if it has not told its status yet. */
   readonly status: GroupStatus | undefined;

@@ -1,4 +1,4 @@
-/** Finds out which agents run and what they tell, whoever started them: `up`, a person, or `members add`. */
+/** Finds out which agents run and what they report, whether `up`, a person or `members add` started them. */
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 

@@ -33,7 +33,7 @@ function woken(options: Options = {}): TestCluster {
 }
 
 /** Has won its pre-vote and campaigns. Nothing is durable yet. */
-function standing(cluster: TestCluster, agent: TestAgent): void {
+function becomeCandidate(cluster: TestCluster, agent: TestAgent): void {
   cluster.step(agent, (core, out) => core.campaign(cluster.now, out));
   for (const { id } of cluster.agents) {
     if (id !== agent.id) cluster.tell(agent, id, preVoteAnswerOf(agent.preVote, "granted"));
@@ -74,7 +74,7 @@ describe("persist before promise", () => {
   test("pitfall 1: R3: a candidate asks for votes only once its own is durable", () => {
     const cluster = woken();
     const agent = cluster.agent(1);
-    standing(cluster, agent);
+    becomeCandidate(cluster, agent);
     expect([agent.core.role, cluster.wire]).toEqual(["candidate", []]);
     cluster.sync(agent);
     expect(cluster.wire.map(({ message }) => message.kind)).toEqual([kindOf.voteRequest, kindOf.voteRequest]);
@@ -83,7 +83,7 @@ describe("persist before promise", () => {
   test("pitfall 2: R3: a candidate's own vote counts only once it is durable", () => {
     const cluster = woken();
     const agent = cluster.agent(1);
-    standing(cluster, agent);
+    becomeCandidate(cluster, agent);
     cluster.tell(agent, "a2", voteAnswer(1, "granted"));
     expect(agent.core.role).toBe("candidate");
     cluster.sync(agent);
@@ -139,7 +139,7 @@ describe("committing", () => {
     cluster.tell(leader, "a5", append(2, [0, 0], 0, runOf(1, 2)));
     cluster.sync(leader);
     cluster.pass(400);
-    standing(cluster, leader);
+    becomeCandidate(cluster, leader);
     cluster.sync(leader);
     for (const from of ["a2", "a3"]) cluster.tell(leader, from, voteAnswer(3, "granted"));
     expect([leader.core.role, leader.core.lastIndex]).toEqual(["leader", 2]);
@@ -228,7 +228,7 @@ describe("reads", () => {
     cluster.crash(cluster.agent(1));
     const agent = cluster.agent(2);
     cluster.pass(400);
-    standing(cluster, agent);
+    becomeCandidate(cluster, agent);
     cluster.sync(agent);
     cluster.tell(agent, "a3", voteAnswer(2, "granted"));
     expect(cluster.read(agent).kind).toBe("ticket");
@@ -326,8 +326,8 @@ describe("elections", () => {
   test("pitfall 20: R12: a repeated vote counts once, and one for an earlier candidacy does not count", () => {
     const cluster = woken({ voters: 5 });
     const agent = cluster.agent(1);
-    standing(cluster, agent);
-    standing(cluster, agent);
+    becomeCandidate(cluster, agent);
+    becomeCandidate(cluster, agent);
     cluster.sync(agent);
     expect(agent.core.term).toBe(2);
     const vote = (from: string, term: number): void => cluster.tell(agent, from, voteAnswer(term, "granted"));

@@ -19,7 +19,7 @@ function started(priorities: readonly number[], options: ClusterOptions = {}): T
 }
 
 /** How long until this agent starts a pre-vote if it hears no one. */
-const patienceMs = (cluster: TestCluster, agent: TestAgent): number =>
+const timeLeftMs = (cluster: TestCluster, agent: TestAgent): number =>
   (agent.core.deadline - cluster.now.monotonic) / 1000;
 
 describe("after the leader fails", () => {
@@ -53,11 +53,11 @@ describe("after the leader fails", () => {
     cluster.isolate(agent);
     const longest: number[] = [];
     for (let attempt = 0; attempt < 6; attempt++) {
-      cluster.pass(patienceMs(cluster, agent));
+      cluster.pass(timeLeftMs(cluster, agent));
       cluster.wake(agent);
       // The first wake only finds that the leader was heard meanwhile.
       if (cluster.take(is(kindOf.preVoteRequestOf)).length === 0) continue;
-      longest.push(patienceMs(cluster, agent));
+      longest.push(timeLeftMs(cluster, agent));
       // The others are available, so the timeouts do not grow (R96).
       for (const id of ["a4", "a5"]) cluster.tell(agent, id, preVoteAnswerOf(agent.preVote, "refused", 1));
     }
@@ -82,7 +82,7 @@ describe("after the leader fails", () => {
     cluster.crash(cluster.agent(1));
     cluster.run(1);
     for (let looks = 0; looks < 5; looks++) {
-      expect(patienceMs(cluster, cluster.agent(3))).toBeLessThanOrEqual(electionTimeoutMaxMs);
+      expect(timeLeftMs(cluster, cluster.agent(3))).toBeLessThanOrEqual(electionTimeoutMaxMs);
       cluster.run(100);
     }
   });
@@ -92,7 +92,7 @@ describe("after the leader fails", () => {
     cluster.crash(cluster.agent(1));
     cluster.run(1);
     for (const number of [2, 3]) {
-      expect(patienceMs(cluster, cluster.agent(number))).toBeLessThanOrEqual(electionTimeoutMaxMs);
+      expect(timeLeftMs(cluster, cluster.agent(number))).toBeLessThanOrEqual(electionTimeoutMaxMs);
     }
   });
 });

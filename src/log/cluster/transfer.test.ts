@@ -55,15 +55,15 @@ describe("from one leader to the next", () => {
     cluster.propose(cluster.agent(1), "x", "y");
     cluster.settle();
     cluster.transfer(cluster.agent(1), 2);
-    let lengthWhenSummoned = 0;
+    let lengthWhenAsked = 0;
     cluster.onSent = ({ message }) => {
-      if (message.kind === "campaignNow") lengthWhenSummoned = cluster.agent(2).durableLength;
+      if (message.kind === "campaignNow") lengthWhenAsked = cluster.agent(2).durableLength;
     };
     cluster.settle();
-    expect(lengthWhenSummoned).toBe(0);
+    expect(lengthWhenAsked).toBe(0);
     cluster.heal();
     cluster.run(200);
-    expect(lengthWhenSummoned).toBe(3);
+    expect(lengthWhenAsked).toBe(3);
     expect(leads(cluster.agent(2))).toBe(true);
   });
 
@@ -341,18 +341,18 @@ describe("if a transfer fails", () => {
 
   test("a successor that restarts campaigns in the next term, though it forgot the leader", () => {
     const cluster = handingOver();
-    const [summons] = cluster.take(is("campaignNow"));
+    const [campaignNow] = cluster.take(is("campaignNow"));
     cluster.crash(cluster.agent(2));
     cluster.restart(cluster.agent(2));
     expect(cluster.agent(2).core.leader).toBeUndefined();
-    cluster.deliver(summons!);
+    cluster.deliver(campaignNow!);
     cluster.settle();
     expect(leads(cluster.agent(2))).toBe(true);
   });
 });
 
 describe("a request to campaign that is late, repeated or sent to the wrong agent", () => {
-  const summons = (term: number) => ({ kind: "campaignNow", term: term as Term }) as const;
+  const campaignNow = (term: number) => ({ kind: "campaignNow", term: term as Term }) as const;
 
   test("R41: of an older term: has no effect", () => {
     const cluster = handingOver();
@@ -361,7 +361,7 @@ describe("a request to campaign that is late, repeated or sent to the wrong agen
     cluster.transfer(cluster.agent(2), 3);
     cluster.settle();
     for (const sent of repeated) cluster.deliver(sent);
-    for (const { id } of cluster.agents) cluster.tell(cluster.agent(1), id, summons(2));
+    for (const { id } of cluster.agents) cluster.tell(cluster.agent(1), id, campaignNow(2));
     cluster.settle();
     expect(cluster.agents.map(({ core }) => [core.role, core.term])).toEqual([
       ["follower", 3],
@@ -384,7 +384,7 @@ describe("a request to campaign that is late, repeated or sent to the wrong agen
 
   test("R41: of a term that this agent has not reached: has no effect", () => {
     const cluster = started();
-    cluster.tell(cluster.agent(2), "a3", summons(7));
+    cluster.tell(cluster.agent(2), "a3", campaignNow(7));
     expect([cluster.agent(2).core.role, cluster.agent(2).core.term]).toEqual(["follower", 1]);
   });
 
@@ -406,8 +406,8 @@ describe("a request to campaign that is late, repeated or sent to the wrong agen
 
   test("R41: from an agent that does not lead its term, or to its leader: has no effect", () => {
     const cluster = started();
-    cluster.tell(cluster.agent(2), "a3", summons(1));
-    cluster.tell(cluster.agent(1), "a3", summons(1));
+    cluster.tell(cluster.agent(2), "a3", campaignNow(1));
+    cluster.tell(cluster.agent(1), "a3", campaignNow(1));
     expect(cluster.agents.map(({ core }) => core.role)).toEqual(["leader", "follower", "follower"]);
     expect(cluster.wire).toEqual([]);
   });
@@ -415,7 +415,7 @@ describe("a request to campaign that is late, repeated or sent to the wrong agen
   test("R12: a learner does not campaign on any request", () => {
     const cluster = started({ voters: 3, learners: 1 });
     const learner = cluster.agent(4);
-    cluster.tell(learner, "a1", summons(1));
+    cluster.tell(learner, "a1", campaignNow(1));
     expect([learner.core.role, learner.core.term, cluster.wire]).toEqual(["learner", 1, []]);
   });
 

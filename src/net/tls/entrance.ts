@@ -22,7 +22,7 @@ export class Entrance {
   readonly #entered: (socket: Socket, visitor: Visitor) => void;
   readonly #server: Server;
   /** Those who have yet to prove who they are, by where they come from. */
-  readonly #waiting = new Map<string, { readonly socket: Socket; readonly patience: NodeJS.Timeout }>();
+  readonly #waiting = new Map<string, { readonly socket: Socket; readonly timer: NodeJS.Timeout }>();
   /** Those who have proven it. */
   readonly #inside = new Set<Socket>();
 
@@ -51,8 +51,8 @@ export class Entrance {
     const where = placeOf(socket);
     const [oldest] = this.#waiting.values();
     if (this.#waiting.size >= limits.strangersMax) oldest?.socket.destroy();
-    const patience = setTimeout(() => socket.destroy(), limits.handshakeMsMax).unref();
-    this.#waiting.set(where, { socket, patience });
+    const timer = setTimeout(() => socket.destroy(), limits.handshakeMsMax).unref();
+    this.#waiting.set(where, { socket, timer });
     socket.on("error", () => {});
     socket.once("close", () => this.#forget(where, socket));
     socket.once("readable", () => {
@@ -92,7 +92,7 @@ export class Entrance {
   #forget(where: string, socket?: Socket): void {
     const waiting = this.#waiting.get(where);
     if (waiting === undefined || (socket !== undefined && waiting.socket !== socket)) return;
-    clearTimeout(waiting.patience);
+    clearTimeout(waiting.timer);
     this.#waiting.delete(where);
   }
 }

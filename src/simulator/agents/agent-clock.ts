@@ -20,7 +20,7 @@ export class AgentClock implements Clock {
   /** While suspended: `#running` at the start of the suspension. */
   #suspendedFrom: number | undefined;
   #jumpedMicros = 0;
-  /** Total length of the stalls before `#standing`. */
+  /** Total length of the stalls before `#lastStall`. */
   #stalledMicros = 0;
   /** The latest stall of both clocks, in simulated time. */
   #lastStall = { from: 0, until: 0 };

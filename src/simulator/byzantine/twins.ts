@@ -16,7 +16,7 @@ const processes = members + 1;
 const viewMicros = 20_000;
 const askEveryMicros = 50_000;
 /** Time for all members to enter the next view. */
-const patienceMicros = 400_000;
+const viewChangeMicros = 400_000;
 
 export interface TwinSchedule {
   /** The place of the member that has a twin. */
@@ -72,7 +72,7 @@ export function playTwins(schedule: TwinSchedule, seed = 1): ByzantineResult {
     group.note(
       `${group.names[twin]} has a twin; sides by view: ${sides.map((bits) => bits.toString(2)).join(", ")}`,
     );
-    for (let left = sides.length * patienceMicros; left > 0; left -= askEveryMicros) {
+    for (let left = sides.length * viewChangeMicros; left > 0; left -= askEveryMicros) {
       group.propose(group.prng.pick(group.members));
       group.run(askEveryMicros);
     }

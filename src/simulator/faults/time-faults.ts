@@ -44,8 +44,8 @@ export class TimeFaults {
     const { faultSchedule, events, options } = this.#stage;
     const micros = this.#micros(options.clockStalls.lastsSeconds);
     const { clock } = this.#note("clockStall", faultSchedule.anyone(), micros);
-    const stood = clock.stall(micros);
-    if (faultSchedule.prng.chance(0.5)) events.after(micros, () => clock.jumpAhead(stood));
+    const stalledMicros = clock.stall(micros);
+    if (faultSchedule.prng.chance(0.5)) events.after(micros, () => clock.jumpAhead(stalledMicros));
   }
 
   #note(what: string, agent: SimulatedAgent, micros: number): SimulatedAgent {

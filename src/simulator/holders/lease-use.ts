@@ -44,7 +44,7 @@ const workShare = 0.1;
 /** Probability that it is finished at a check of its clock. */
 const doneShare = 0.2;
 /** Mean delay before it asks again, as a share of the TTL. */
-const patienceShare = 1 / 6;
+const waitShare = 1 / 6;
 
 export function* useLease(use: LeaseUse): Script {
   const { process, lease, ledger } = use;
@@ -96,8 +96,8 @@ function* acquire(use: LeaseUse): Script<Grant | undefined> {
       yield* ask(use, "release", {});
       return undefined;
     }
-    const news = yield* process.listen<LeaseNews>(patienceShare, (tell) =>
-      process.after(patienceShare / 2, () =>
+    const news = yield* process.listen<LeaseNews>(waitShare, (tell) =>
+      process.after(waitShare / 2, () =>
         process.nextMessage<LeaseNews>("leases", leaseTopic(lease, claim), index, (told) => {
           if (told.kind === "held" && place.isCertain) tell(told);
         }),

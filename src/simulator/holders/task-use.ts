@@ -15,7 +15,7 @@ const queue = "errands";
 /** Duration of a task as a share of the TTL: sometimes longer than a claim that is not extended. */
 const workShare = 0.5;
 /** Mean delay before it asks again, as a share of the TTL. */
-const patienceShare = 0.3;
+const waitShare = 0.3;
 
 /** `worker`: must be unique. `isEnding`: no more tasks are enqueued, and the worker stays until all have ended. */
 export function* useQueue(
@@ -37,12 +37,12 @@ export function* useQueue(
       if (!isEnding) return;
     } else if (isEnding) {
       if (yield* isEmpty(process, ledger)) return;
-      yield* process.pause(patienceShare);
+      yield* process.pause(waitShare);
     } else if (process.chance(0.3)) {
       yield* ask(process, "leave", { worker });
       return;
     } else {
-      yield* process.listen(Math.min(answer.dueMs / ttlMs, patienceShare), (tell) =>
+      yield* process.listen(Math.min(answer.dueMs / ttlMs, waitShare), (tell) =>
         process.nextMessage("queues", queueTopic(queue, worker), index, tell),
       );
     }

@@ -126,10 +126,10 @@ export const electionBugs = [
   },
   {
     pitfall: 23,
-    bug: "a leader that was asleep goes on",
+    bug: "a leader that was paused goes on",
     file: "src/log/leadership.ts",
-    text: "const asleep = lateness > state.electionTimeoutMax && !state.isSoleVoter;",
-    becomes: "const asleep = lateness < 0;",
+    text: "const wasPaused = lateness > state.electionTimeoutMax && !state.isSoleVoter;",
+    becomes: "const wasPaused = lateness < 0;",
     unseen: "it has heard nobody for as long, and resigns for that",
     test: unit,
     title:
@@ -137,10 +137,10 @@ export const electionBugs = [
   },
   {
     pitfall: 23,
-    bug: "a follower that was asleep campaigns",
+    bug: "a follower that was paused campaigns",
     file: "src/log/election.ts",
-    text: "const asleep = state.now.monotonic - state.deadline > state.electionTimeoutMin;",
-    becomes: "const asleep = state.now.monotonic < state.deadline;",
+    text: "const wasPaused = state.now.monotonic - state.deadline > state.electionTimeoutMin;",
+    becomes: "const wasPaused = state.now.monotonic < state.deadline;",
     unseen: "it costs an election, and nothing else",
     test: unit,
     title:
@@ -173,7 +173,7 @@ export const electionBugs = [
     pitfall: 23,
     bug: "a leader goes on until it hears of another",
     file: "src/log/leadership.ts",
-    text: "if (asleep || state.diskStalls || !hearsQuorum(state, leading)) {",
+    text: "if (wasPaused || state.diskStalls || !hearsQuorum(state, leading)) {",
     becomes: "if (lateness < 0) {",
     test: scenarioTests,
     title: "pitfall 23: a leader that was paused and can then only reach its clients steps down",

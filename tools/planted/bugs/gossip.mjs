@@ -184,7 +184,7 @@ export const gossipBugs = [
     pitfall: 71,
     bug: "a stream is kept however long nothing comes back on it",
     file: "src/agent/gossip/streams.ts",
-    text: "if (saysSomething) this.#connection?.awaitWord(limits.linkSilenceMsMax);",
+    text: "if (saysSomething) this.#connection?.expectData(limits.linkSilenceMsMax);",
     becomes: "",
     unseen: "simulated fleets have no sockets",
     test: "src/agent/gossip/wire.test.ts",

@@ -47,7 +47,7 @@ export const leaseBugs = [
   },
   {
     pitfall: 11,
-    bug: "a lease outlives the summons of a successor",
+    bug: "a lease outlives the transfer to a successor",
     file: "src/log/transfer.ts",
     text: "  leading.lease.isRevoked = true;\n",
     becomes: "",

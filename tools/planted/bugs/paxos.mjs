@@ -77,7 +77,7 @@ export const paxosSwarmBugs = [
     file,
     text: 'const heard = because === "preVote" && role.kind',
     becomes: "const heard = role.kind",
-    unseen: "2,000 seeds had no summons that was late enough; `transfer.test.ts` has one",
+    unseen: "2,000 seeds had no `campaignNow` that was late enough; `transfer.test.ts` has one",
   },
   {
     mechanism,

@@ -194,7 +194,7 @@ const promises = [
     40,
     "a restart begins with the first request number again",
     "pbft.ts",
-    "state.nextNumber = state.standing.numbersThrough + 1;",
+    "state.nextNumber = state.currentView.numbersThrough + 1;",
     "state.nextNumber = 1;",
   ),
   mutant(
