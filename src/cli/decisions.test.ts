@@ -184,6 +184,27 @@ describe("a file of decisions", () => {
     ]);
   });
 
+  test.each([
+    ["mixed line ends", "id,value\r\na,x\r\nb,y\nc,z\n"],
+    ["carriage returns alone", "id,value\ra,x\rb,y\rc,z\r"],
+    [
+      "carriage returns alone, in JSON",
+      '{"id":"a","value":"x"}\r{"id":"b","value":"y"}\r{"id":"c","value":"z"}',
+    ],
+    ["a blank behind each comma", "id, value\na, x\nb, y\nc, z\n"],
+    ["a Markdown fence", "```csv\nid,value\na,x\nb,y\nc,z\n```\n"],
+    [
+      "a Markdown fence around JSON",
+      '```json\n[{"id":"a","value":"x"},\n{"id":"b","value":"y"},{"id":"c","value":"z"}]\n```',
+    ],
+  ])("a file with %s has the same decisions as a clean one", async (_form, content) => {
+    expect(await decisionsOf(content)).toMatchObject([
+      { id: "a", value: "x" },
+      { id: "b", value: "y" },
+      { id: "c", value: "z" },
+    ]);
+  });
+
   test("a table without a header, and cells that belong to no column, are refused", async () => {
     expect((await errorOf("a,5\nb,6")).message).toMatch(/^Line 2 of d\.jsonl has cells below 5/);
     expect((await errorOf("id,pay\na,bob, jr")).message).toContain(

@@ -161,7 +161,7 @@ function* decisionsIn(
     let line = 0;
     for (const text of lines) {
       line += 1;
-      if (text.trim() !== "") yield { line, id: undefined, value: text.replace(/\r$/, "") };
+      if (text.trim() !== "") yield { line, id: undefined, value: text };
     }
     return;
   }

@@ -28,7 +28,8 @@ interface RecordOptions {
 type Records = Generator<FileRecord, void, undefined>;
 
 /** Throws what `fail` makes of a line, and `TOO_LARGE` if too much has to be held. */
-export function* recordsIn(lines: IterableIterator<string>, options: RecordOptions): Records {
+export function* recordsIn(given: Iterable<string>, options: RecordOptions): Records {
+  const lines = withoutFences(given);
   let line = 0;
   let isArray: boolean | undefined;
   // Of an array, what has begun and not ended.
@@ -63,6 +64,15 @@ export function* recordsIn(lines: IterableIterator<string>, options: RecordOptio
   if (depth === 0) return;
   if (held !== "") parsed(held, heldSince, options);
   throw options.fail(line, "is the last, and the array does not end there", "The file may be cut off.");
+}
+
+/** Language models put a Markdown fence around what they write. It counts as a blank line. */
+function* withoutFences(lines: Iterable<string>): Generator<string, void, undefined> {
+  let isFenced: boolean | undefined;
+  for (const text of lines) {
+    if (text.trim() !== "") isFenced ??= text.startsWith("```");
+    yield isFenced === true && /^```\w*\s*$/.test(text) ? "" : text;
+  }
 }
 
 /** Whether a file that begins with this line is a table: it is no JSON, and not meant as such. */
@@ -108,13 +118,20 @@ function* rowsOf(lines: readonly string[], firstLine: number, options: RecordOpt
   const { delimiter } = Papa.parse(text, { preview: 1, skipEmptyLines: "greedy" }).meta;
   let next = firstLine + top;
   let header: readonly string[] | undefined;
+  /** The header has a blank behind each delimiter, so those in the rows are no part of the cells either. */
+  let isSpaced = false;
   // Blank lines count, so that each row knows its line.
-  for (const cells of Papa.parse<string[]>(text, { delimiter }).data) {
+  for (const cells of Papa.parse<string[]>(text, { delimiter, newline: "\n" }).data) {
     const line = next;
     next += 1 + newlinesIn(cells.join(""));
     if (cells.every((cell) => cell.trim() === "")) continue;
-    if (header !== undefined) yield { line, cells: cellsBelow(header, cells, line, options) };
-    else if (isHeader(cells)) header = cells.map((name) => name.trim());
+    if (header !== undefined) {
+      const bare = isSpaced ? cells.map((cell) => cell.trimStart()) : cells;
+      yield { line, cells: cellsBelow(header, bare, line, options) };
+    } else if (isHeader(cells)) {
+      header = cells.map((name) => name.trim());
+      isSpaced = cells.slice(1).every((name) => name.startsWith(" "));
+    }
   }
   if (header === undefined) throw fail(firstLine, "is not JSON, and no header of a table follows", tableHint);
 }

@@ -4,21 +4,36 @@ import { TextDecoder } from "node:util";
 import { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 
-/** The lines of a text that comes in pieces, without a byte order mark. Throws `BAD_VALUE` and `TOO_LARGE`. */
-export function* linesOf(pieces: Iterable<Uint8Array>, name: string): Generator<string, void, undefined> {
+/** Decodes a text that comes in pieces, without a byte order mark. Throws `BAD_VALUE`. */
+export function* textsOf(pieces: Iterable<Uint8Array>, name: string): Generator<string, void, undefined> {
   let decoder: TextDecoder | undefined;
-  let rest = "";
   for (const piece of pieces) {
     decoder ??= new TextDecoder(piece[0] === 0xff && piece[1] === 0xfe ? "utf-16le" : "utf-8", {
       fatal: true,
     });
-    const lines = decoded(decoder, piece, name).split("\n");
+    yield decoded(decoder, piece, name);
+  }
+  if (decoder !== undefined) yield decoded(decoder, undefined, name);
+}
+
+/** Its lines, without their ends. Also throws `TOO_LARGE`. */
+export function* linesOf(pieces: Iterable<Uint8Array>, name: string): Generator<string, void, undefined> {
+  let rest = "";
+  let hasLineFeed = false;
+  for (const text of textsOf(pieces, name)) {
+    const lines = text.split("\n");
     lines[0] = rest + lines[0]!;
     rest = lines.pop()!;
     if (rest.length > limits.lineCharactersMax) throw tooLong(name, "in one line", limits.lineCharactersMax);
-    yield* lines;
+    hasLineFeed ||= lines.length > 0;
+    for (const line of lines) yield withoutReturn(line);
   }
-  yield rest + (decoder === undefined ? "" : decoded(decoder, undefined, name));
+  // Some spreadsheets on a Mac end lines with a carriage return alone.
+  yield* hasLineFeed ? [withoutReturn(rest)] : withoutReturn(rest).split("\r");
+}
+
+function withoutReturn(line: string): string {
+  return line.endsWith("\r") ? line.slice(0, -1) : line;
 }
 
 /** Without a piece, checks that the text does not end within a character. */

@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import type { CommandContext } from "./context.ts";
 import { usageFailure } from "./failure.ts";
 import { wholeNumber } from "./options.ts";
-import { linesOf } from "./text-lines.ts";
+import { textsOf } from "./text-lines.ts";
 
 interface InputOptions {
   readonly text?: true;
@@ -64,6 +64,6 @@ export function withValue(
 /** Without the last line end, which `quorate get` prints again. `-` is stdin. */
 async function readText(file: string): Promise<string> {
   const bytes = file === "-" ? await buffer(process.stdin) : await readFile(file);
-  const text = [...linesOf([bytes], file === "-" ? "stdin" : file)].join("\n");
+  const text = [...textsOf([bytes], file === "-" ? "stdin" : file)].join("");
   return text.replace(/\r?\n$/, "");
 }
