@@ -12,7 +12,7 @@ import { expect, onTestFinished, test } from "vitest";
 
 import { TestKeys } from "../support/keys.ts";
 import { temporaryFolder } from "../support/runtime.ts";
-import { agentByHttp } from "./agent-by-http.ts";
+import { agentByHttp } from "../../src/http/test-agent-by-http.ts";
 
 const guide = readFileSync(new URL("../../docs/guides/several-machines.md", import.meta.url), "utf8");
 const run = promisify(execFile);

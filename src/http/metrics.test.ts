@@ -6,8 +6,8 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 
-import { metrics } from "../../src/http/exposition.ts";
-import { agentByHttp } from "./agent-by-http.ts";
+import { metrics } from "./exposition.ts";
+import { agentByHttp } from "./test-agent-by-http.ts";
 
 const read = (path: string): string =>
   readFileSync(fileURLToPath(new URL(`../../${path}`, import.meta.url)), "utf8");

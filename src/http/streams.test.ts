@@ -1,7 +1,7 @@
 /** Goal: a program hears of every change, also when its connection breaks. Method: server-sent events of a running agent, read with `fetch`. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 
-import { type AgentByHttp, agentByHttp } from "./agent-by-http.ts";
+import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 
 let agent: AgentByHttp;
 beforeAll(async () => {

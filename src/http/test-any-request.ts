@@ -3,8 +3,8 @@ import fc from "fast-check";
 import type { GenericSchema } from "valibot";
 
 import type { Json } from "quorate";
-import { common } from "../../src/http/query.ts";
-import type { Route } from "../../src/http/route.ts";
+import { common } from "./query.ts";
+import type { Route } from "./route.ts";
 
 const odd = fc.oneof(
   fc.constantFrom(

@@ -1,7 +1,7 @@
 /** Goal: any program can use an agent by HTTP, as safely as by the library. Method: a running agent, and `fetch`. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 
-import { type AgentByHttp, agentByHttp } from "./agent-by-http.ts";
+import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 
 let agent: AgentByHttp;
 beforeAll(async () => {

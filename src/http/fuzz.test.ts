@@ -8,10 +8,10 @@ import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
-import { routes } from "../../src/http/routes.ts";
-import { type AgentByHttp, agentByHttp } from "./agent-by-http.ts";
-import { anyRequest } from "./any-request.ts";
-import { rawRequest } from "./raw-request.ts";
+import { routes } from "./routes.ts";
+import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
+import { anyRequest } from "./test-any-request.ts";
+import { rawRequest } from "./test-raw-request.ts";
 
 let agent: AgentByHttp;
 let port = 0;

@@ -6,8 +6,8 @@ import * as v from "valibot";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
 import type { Json } from "quorate";
-import { routes } from "../../src/http/routes.ts";
-import { type AgentByHttp, agentByHttp } from "./agent-by-http.ts";
+import { routes } from "./routes.ts";
+import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 
 let agent: AgentByHttp;
 const called = new Set<string>();

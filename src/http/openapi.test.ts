@@ -2,8 +2,8 @@
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { expect, test } from "vitest";
 
-import { openApi } from "../../src/http/openapi.ts";
-import { routes } from "../../src/http/routes.ts";
+import { openApi } from "./openapi.ts";
+import { routes } from "./routes.ts";
 
 test("the description of the API is valid, and names each operation once", async () => {
   const described = openApi(routes) as {

@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { Agent } from "quorate";
-import { AgentRuntime } from "../../src/agent/agent.ts";
-import { makeMachines } from "../../src/faces/make-machines.ts";
-import { standardState } from "../../src/faces/state-kinds.ts";
-import { serveHttp } from "../../src/http/entry.ts";
+import { AgentRuntime } from "../agent/agent.ts";
+import { makeMachines } from "../faces/make-machines.ts";
+import { standardState } from "../faces/state-kinds.ts";
+import { createDataFolder } from "../files/data-folder.ts";
+import { serveHttp } from "./entry.ts";
 
 export interface AgentByHttp {
   readonly url: string;
@@ -29,7 +29,7 @@ export interface AgentByHttp {
 export async function agentByHttp(keys?: string): Promise<AgentByHttp> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-http-"));
   const dataDir = join(folder, "a");
-  Agent.init({ id: "a", dataDir });
+  createDataFolder(dataDir, { agent: "a" });
   const agent = await AgentRuntime.start({
     id: "a",
     dataDir,

@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 
-import { limits } from "../../src/core/limits.ts";
-import { until } from "../support/runtime.ts";
-import { type AgentByHttp, agentByHttp } from "./agent-by-http.ts";
+import { limits } from "../core/limits.ts";
+import { until } from "../../test/support/runtime.ts";
+import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 
 const health = "GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n";
 const longPoll = "GET /v1/map?from=1000000&wait=10m HTTP/1.1\r\nhost: localhost\r\n\r\n";
