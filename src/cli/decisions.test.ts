@@ -143,6 +143,14 @@ describe("a file of decisions", () => {
     }
   });
 
+  test.each([
+    ["in a line", `{"id":"a"}\n{"id":"b","value":"${"long ".repeat(100)}}\n{"id":"c"}\n`],
+    ["in an array", `[{"id":"a"},\n{"id":"b","value":"${"long ".repeat(100)}},\n{"id":"c"}]\n`],
+    ["among many escaped ones", `{"id":"a"}\n{"id":"b","value":"${'\\"'.repeat(400_000)}}\n`],
+  ])("a quote that does not end is named %s, however long the text behind it is", async (_where, content) => {
+    expect((await errorOf(content)).message).toMatch(/^Line 2 .* a quote that does not end/);
+  });
+
   test("an array may go over several lines", async () => {
     const many =
       '\uFEFF[{"id":"a","value":1},\r\n  {\r\n    "id": "b",\r\n "value": [2]\r\n  },\r\n\r\n 3, "4]"\r\n]\r\n';

@@ -5,6 +5,7 @@
 import Papa from "papaparse";
 
 import { QuorateError } from "../core/errors.ts";
+import { stringOrNumber } from "../core/json-text.ts";
 import { limits } from "../core/limits.ts";
 import type { Json } from "../state/index.ts";
 import { tooLong } from "./text-lines.ts";
@@ -105,7 +106,7 @@ function parsed(text: string, line: number, { fail }: RecordOptions): GivenValue
 
 /** How many brackets are open at the end of a line. */
 function depthOf(text: string): number {
-  const bare = text.replaceAll(/"(?:[^"\\]+|\\.)*"/g, "");
+  const bare = text.replaceAll(stringOrNumber, "");
   return bare.replaceAll(/[^[{]/g, "").length - bare.replaceAll(/[^\]}]/g, "").length;
 }
 

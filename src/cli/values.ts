@@ -51,7 +51,9 @@ const faults: Readonly<Record<string, string>> = {
 /** What people write that JSON lacks, and where. Undefined if it is something else. */
 export function faultIn(text: string): { readonly at: number; readonly what: string } | undefined {
   // Zeros, since a string may hold anything.
-  const bare = text.replaceAll(stringOrNumber, (token) => "0".repeat(token.length));
+  const bare = text.replaceAll(stringOrNumber, (token, closing?: string) =>
+    closing === "" ? token : "0".repeat(token.length),
+  );
   const found = /\/[/*]|["'#“‘]|,\s*(?=$|[\]}])|\b(?!(?:true|false|null)\b)[a-z_$][\w$]*/i.exec(bare);
   if (found === null) return undefined;
   return { at: found.index, what: faults[found[0].slice(0, 1)] ?? `the word ${found[0]} without quotes` };

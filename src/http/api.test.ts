@@ -89,3 +89,14 @@ test("what a state machine refuses comes as a bad request, with its reason", asy
     detail: expect.stringContaining("id is not a whole number") as string,
   });
 });
+
+test("a body is stored as it is meant, or refused", async () => {
+  const put = async (body: string | Buffer): Promise<number> => {
+    const headers = { "content-type": "application/json" };
+    return (await fetch(`${agent.url}/v1/map/name`, { method: "PUT", headers, body })).status;
+  };
+  expect(await put('\uFEFF"Zoë"')).toBe(200);
+  expect(await put(Buffer.from('"Zoë"', "latin1"))).toBe(400);
+  expect(await put(`1.${"0".repeat(900_000)}1`)).toBe(400);
+  expect(await agent.ask("GET", "/v1/map/name")).toMatchObject({ value: "Zoë" });
+});

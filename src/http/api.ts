@@ -1,4 +1,5 @@
 /** Answers one request: finds its route, checks it, runs it, and writes what came out. */
+import { isUtf8 } from "node:buffer";
 import { STATUS_CODES, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import * as v from "valibot";
@@ -155,9 +156,11 @@ async function readJson(request: IncomingMessage): Promise<unknown> {
       );
     pieces.push(piece);
   }
-  const text = Buffer.concat(pieces).toString("utf8");
+  const bytes = Buffer.concat(pieces);
+  if (!isUtf8(bytes)) throw new HttpError("BAD_REQUEST", "The body is not UTF-8.", "Encode it as UTF-8.");
   try {
-    return parseJson(text);
+    // Files that were saved on Windows may begin with a byte order mark.
+    return parseJson(bytes.toString().replace(/^\uFEFF/, ""));
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     throw new HttpError(
