@@ -1,7 +1,9 @@
 /** Goal: any program can use an agent by HTTP, as safely as by the library. Method: a running agent, and `fetch`. */
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 
+import { collectGarbage } from "../../test/support/collect-garbage.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
+import { rawRequest } from "./test-raw-request.ts";
 
 let agent: AgentByHttp;
 beforeAll(async () => {
@@ -99,4 +101,38 @@ test("a body is stored as it is meant, or refused", async () => {
   expect(await put(Buffer.from('"Zoë"', "latin1"))).toBe(400);
   expect(await put(`1.${"0".repeat(900_000)}1`)).toBe(400);
   expect(await agent.ask("GET", "/v1/map/name")).toMatchObject({ value: "Zoë" });
+});
+
+test.each(["/v1/map", "/v1/decisions", "/v1/shared"])(
+  "a long poll of %s ends when its time is over, also after a garbage collection",
+  async (path) => {
+    const { next } = await agent.ask("GET", path);
+    const collecting = setInterval(collectGarbage, 150);
+    onTestFinished(() => clearInterval(collecting));
+    const from = encodeURIComponent(String(next));
+    expect(await agent.ask("GET", `${path}?from=${from}&wait=500ms`)).toHaveProperty("next");
+  },
+);
+
+test.each(["constructor", "prototype", "__proto__"])(
+  "a transaction compares and writes the key %s",
+  async (key) => {
+    const put = Object.fromEntries([[key, 1]]);
+    const absent = Object.fromEntries([[key, 0]]);
+    expect(await agent.ask("POST", "/v1/map", { compare: absent, put })).toMatchObject({ status: 200 });
+    expect(await agent.ask("GET", `/v1/map/${key}`)).toMatchObject({ value: 1 });
+    expect(await agent.ask("POST", "/v1/map", { compare: absent, put })).toMatchObject({ status: 409 });
+  },
+);
+
+test.each(["src/../notes", "./notes", "src\\notes"])("the name %s in a path stays as it is", async (key) => {
+  const request = `GET /v1/map/${key} HTTP/1.1\r\nConnection: close\r\n\r\n`;
+  await agent.ask("POST", "/v1/map", { put: { [key]: "meant" } });
+  const answer = await rawRequest(Number(new URL(agent.url).port), request);
+  expect(JSON.parse(answer!.body)).toMatchObject({ key, value: "meant" });
+});
+
+test("a time to wait that no call takes is refused", async () => {
+  for (const query of ["timeout=2d", "from=1&wait=90d"])
+    expect(await agent.ask("GET", `/v1/map?${query}`)).toMatchObject({ status: 400 });
 });

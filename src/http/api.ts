@@ -35,17 +35,18 @@ export async function answer(
   const { signal } = left;
   try {
     const { method = "GET", headers } = request;
-    const { pathname, searchParams } = new URL(request.url ?? "/", "http://agent");
+    // Not by `URL`: it would take the key a/../b for b.
+    const [, pathname = "", search] = /^(?:https?:\/\/[^/]*)?([^?]*)(.*)/.exec(request.url ?? "/") ?? [];
     const { route, query: schema, path } = find(method === "HEAD" ? "GET" : method, pathname);
-    const asked = single(searchParams);
+    const asked = single(new URLSearchParams(search));
     // Browsers send it when they connect again.
     const lastEvent = headers["last-event-id"];
     if (route.stream !== undefined && typeof lastEvent === "string") asked["from"] = lastEvent;
     const { group, as, timeout, ...query } = checked("The query", schema, asked);
     const client = nameOf(as, proven);
     const requestId = headers["idempotency-key"] as string | undefined;
-    const body = route.body && checked("The body", route.body, await readJson(request));
-    const { body: _, ...call } = {
+    const body = route.body && checkedBody(route.body, await readJson(request));
+    const call = {
       path,
       query,
       body,
@@ -55,11 +56,10 @@ export async function answer(
       signal,
       group: () => callers.group(group, client),
       shared: () => callers.shared(group),
-    };
-    const checkedRequest = { ...call, body } as unknown as Request;
+    } as unknown as Request;
     if (route.stream !== undefined && headers.accept?.includes("text/event-stream") === true) {
-      await sendEvents(response, route.stream(checkedRequest), signal);
-    } else send(response, 200, route.type ?? "application/json", await route.run(checkedRequest));
+      await sendEvents(response, route.stream(call), signal);
+    } else send(response, 200, route.type ?? "application/json", await route.run(call));
   } catch (error) {
     if (!signal.aborted) refuse(response, error);
   }
@@ -135,6 +135,15 @@ function checked<Schema extends v.GenericSchema>(
   const at = v.getDotPath(issue);
   const message = `${what} does not fit${at === null ? "" : ` at ${at}`}: ${issue.message}.`;
   throw new HttpError("BAD_REQUEST", message, "/v1/openapi.json describes it.");
+}
+
+/**
+ * The body as it was sent, with its defaults. Valibot's own copy lacks keys like `constructor`: a transaction would
+ * neither compare nor write them. The handles check what stands under such keys.
+ */
+function checkedBody(schema: v.GenericSchema, body: unknown): unknown {
+  const copy = checked("The body", schema, body);
+  return copy === body || Array.isArray(body) ? body : { ...(copy as object), ...(body as object) };
 }
 
 async function readJson(request: IncomingMessage): Promise<unknown> {

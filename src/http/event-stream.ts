@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 
+import { endsWithin } from "../platform/ends-within.ts";
 import { problemOf } from "./problem.ts";
 import type { Event } from "./route.ts";
 
@@ -25,7 +26,7 @@ export async function sendEvents(
         `${id === undefined ? "" : `id: ${id}\n`}data: ${JSON.stringify(data)}\n\n`,
       );
       if (isRead) continue;
-      await once(response, "drain", { signal: AbortSignal.any([signal, AbortSignal.timeout(unreadMsMax)]) });
+      await once(response, "drain", { signal: endsWithin(signal, unreadMsMax) });
     }
     response.end();
   } catch (error) {

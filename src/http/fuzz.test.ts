@@ -3,11 +3,10 @@
  * routes, and connections that break. A failure prints the seed.
  */
 import { setImmediate as turn } from "node:timers/promises";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
+import { collectGarbage } from "../../test/support/collect-garbage.ts";
 import { routes } from "./routes.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 import { anyRequest } from "./test-any-request.ts";
@@ -57,11 +56,9 @@ test("a client that sends a single byte, and waits, holds nobody up", async () =
 });
 
 test("clients that break off leave nothing behind", async () => {
-  setFlagsFromString("--expose-gc");
-  const collect = runInNewContext("gc") as () => void;
   const usage = async () => {
     await turn();
-    collect();
+    collectGarbage();
     return process.memoryUsage().heapUsed;
   };
   const breakOff = async (count: number) => {

@@ -1,6 +1,7 @@
 /** Long polls: answers that wait until there is something new. */
 import { QuorateError } from "../core/errors.ts";
 import type { Call, ReadAt, ReadCall, WatchOptions } from "../faces/options.ts";
+import { endsWithin } from "../platform/ends-within.ts";
 import type { CallerGroup } from "./callers.ts";
 import type { Event } from "./route.ts";
 
@@ -33,8 +34,7 @@ export async function readWithNews<T extends object>(
   read: (call: ReadCall) => Promise<T>,
 ): Promise<T & { readonly next: number }> {
   const { from, wait } = query;
-  if (from !== undefined)
-    await firstOf(changes({ from, signal: AbortSignal.any([signal, AbortSignal.timeout(wait)]) }));
+  if (from !== undefined) await firstOf(changes({ from, signal: endsWithin(signal, wait) }));
   const next = group().log.status().applied + 1;
   return { ...(await read({ signal, timeoutMs, at: atOf({ query }) })), next };
 }

@@ -1,6 +1,7 @@
 /** The parts of queries. A query is text, so each kind of value is read from one. */
 import * as v from "valibot";
 
+import { limits } from "../core/limits.ts";
 import { timeFrom } from "../core/time-text.ts";
 
 /** A part of a query. `T`: what it is read as. */
@@ -22,6 +23,12 @@ export const time: v.GenericSchema<string, number> = v.pipe(
   v.string(),
   v.check((text) => timeFrom(text) > 0, "Give a time like 500ms, 10s or 5m"),
   v.transform((text) => Math.max(1, Math.round(timeFrom(text)))),
+);
+
+/** How long a request may take. */
+export const waitTime: v.GenericSchema<string, number> = v.pipe(
+  time,
+  v.check((ms) => ms <= limits.callTimeoutMsMax, "Give at most 1d"),
 );
 
 export function optional<T>(schema: v.GenericSchema<string, T>, description: string): Part<T | undefined> {
@@ -47,13 +54,13 @@ export const common: {
     v.pipe(v.string(), v.minLength(1)),
     "The name in which the client acts. Default: the one in its certificate; without any, http",
   ),
-  timeout: optional(time, "How long to wait for the group. Default: 5s"),
+  timeout: optional(waitTime, "How long to wait for the group. Default: 5s"),
 };
 
 /** For routes that can wait for news: `?from=INDEX&wait=30s`. */
 export const waiting: { readonly from: Part<number | undefined>; readonly wait: Part<number> } = {
   from: optional(whole, "The `next` of an earlier answer: wait for changes since then."),
-  wait: withDefault(time, "30s", "How long to wait for changes."),
+  wait: withDefault(waitTime, "30s", "How long to wait for changes."),
 };
 
 export const reading: { readonly local: Part<boolean> } = {

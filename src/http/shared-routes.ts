@@ -3,6 +3,7 @@ import * as v from "valibot";
 
 import { unlessEnded } from "../faces/call.ts";
 import type { SharedChange } from "../net/fleet-wire.ts";
+import { endsWithin } from "../platform/ends-within.ts";
 import { HttpError } from "./problem.ts";
 import { flag, optional, time, waiting, withDefault, type Part } from "./query.ts";
 import { route, type Event, type Request, type Route } from "./route.ts";
@@ -84,7 +85,7 @@ async function* events(
 /** Waits for a change if the client says since when. Resolves to where to go on. */
 async function newsOf(request: Watching, prefix: string, isMeant: (key: string) => boolean): Promise<string> {
   const { from, wait } = request.query;
-  const until = AbortSignal.any([request.signal, AbortSignal.timeout(wait)]);
+  const until = endsWithin(request.signal, wait);
   if (from !== undefined)
     for await (const { changes: all } of changes({ ...request, signal: until }, prefix, from))
       if (all.some(({ key }) => isMeant(key))) break;

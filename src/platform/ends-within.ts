@@ -6,6 +6,9 @@ import { Timer } from "./timer.ts";
  */
 export function endsWithin(signal: AbortSignal, timeoutMs: number): AbortSignal {
   const late = new AbortController();
-  new Timer(timeoutMs, () => late.abort());
-  return AbortSignal.any([signal, late.signal]);
+  const timer = new Timer(timeoutMs, () => late.abort());
+  const either = AbortSignal.any([signal, late.signal]);
+  if (either.aborted) timer.clear();
+  else either.addEventListener("abort", () => timer.clear(), { once: true });
+  return either;
 }
