@@ -41,7 +41,7 @@ const seenSoon: readonly (readonly [bug: string, checks: readonly string[]])[] =
 ];
 
 describe("planted bugs", () => {
-  it.each(seenSoon)(
+  it.concurrent.each(seenSoon)(
     "%s: chance finds it",
     async (name, checks) => {
       const mutant = mutants.find(({ bug }) => bug === name);

@@ -1,9 +1,10 @@
 /**
  * Checks the models in `spec`: `npm run spec`. Random runs must not violate an invariant, runs of models with errors must, and the real cores must do
  * the same as the models. `-- --runs 5000` uses more runs, `-- --seed 123` repeats earlier ones. `-- --record` only writes the few runs that are
- * replayed with the other tests. `-- --half` plays every second error: another half in the next run, mostly.
+ * replayed with the other tests. `-- --changed` skips the errors if `spec/flaws.sha256` says that they were found in these very models.
  */
 import { execFile, execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
@@ -18,6 +19,7 @@ import { packed, stepsOf } from "./traces.mjs";
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const spec = join(root, "spec");
 const scratch = join(root, ".cache/spec");
+const flawsFound = join(spec, "flaws.sha256");
 const quint = join(spec, "node_modules/@informalsystems/quint/dist/src/cli.js");
 /** File, steps per run, and the function that extracts the steps to replay. @typedef {[string, number, (text: string) => readonly unknown[]]} Model */
 /** @type {Readonly<Record<string, Model>>} */
@@ -57,7 +59,17 @@ function simulate(folder, model, options) {
   const [file] = /** @type {Model} */ (models[model]);
   const asked = Object.entries(options).map(([name, value]) => `--${name}=${value}`);
   return run(
-    [quint, "run", file, `--main=${model}`, "--backend=typescript", "--verbosity=1", ...asked],
+    [
+      "--min-semi-space-size=32",
+      "--max-semi-space-size=32",
+      quint,
+      "run",
+      file,
+      `--main=${model}`,
+      "--backend=typescript",
+      "--verbosity=1",
+      ...asked,
+    ],
     folder,
   );
 }
@@ -111,6 +123,19 @@ async function breakRule({ model, flaw, file, text, becomes }, at) {
   report(name, { isFine: output.includes("[violation]"), output });
 }
 
+/** Runs with errors have a fixed seed, so they depend only on the models, on Quint's version, and on the scripts here. */
+function hashOfFlawRuns() {
+  const inSpec = readdirSync(spec).filter((name) => name.endsWith(".qnt") || name === "package-lock.json");
+  const paths = [
+    ...inSpec.toSorted().map((name) => `spec/${name}`),
+    "tools/spec/flaws.mjs",
+    "tools/spec/run.mjs",
+  ];
+  const hash = createHash("sha256");
+  for (const path of paths) hash.update(readFileSync(join(root, path)));
+  return `${hash.digest("hex")}\n`;
+}
+
 /** Runs as many checks at a time as there are processors. @param {readonly (() => Promise<void>)[]} checks */
 async function all(checks) {
   const waiting = checks.values();
@@ -126,7 +151,7 @@ const { values } = parseArgs({
     seed: { type: "string" },
     runs: { type: "string" },
     record: { type: "boolean" },
-    half: { type: "boolean" },
+    changed: { type: "boolean" },
   },
 });
 if (!existsSync(quint)) execFileSync("npm", ["ci"], { cwd: spec, stdio: "inherit" });
@@ -138,12 +163,14 @@ if (values.record === true) {
 } else {
   const seed = Number(values.seed ?? Date.now());
   const runs = Number(values.runs ?? 60);
+  const hash = hashOfFlawRuns();
+  const isKnown = values.changed === true && readFileSync(flawsFound, "utf8") === hash;
+  if (isKnown) console.log(`– ${flaws.length} errors: found before, and nothing has changed`);
   await all([
     ...names.map((model) => () => checkModel(model, seed, runs, scratch)),
-    ...flaws.flatMap((flaw, at) =>
-      values.half === true && (at + seed) % 2 === 0 ? [] : [() => breakRule(flaw, at)],
-    ),
+    ...(isKnown ? [] : flaws.map((flaw, at) => () => breakRule(flaw, at))),
   ]);
+  if (failures === 0) writeFileSync(flawsFound, hash);
   await replay();
   console.log(`spec: ${failures === 0 ? "all is well" : `${failures} failed`}, with seed ${seed}`);
 }
