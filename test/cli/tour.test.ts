@@ -81,7 +81,7 @@ describe("the tour", { timeout: 90_000 }, () => {
 
   test("byzantine: one of four lies, the others go on and prove it; no process is left", async () => {
     await using place = new Workplace();
-    // So many that the last decision comes long after the lie, also on a busy machine.
+    // So many that the last decision is not sent before half of them are decided.
     writeFew(place, 400);
     const tour = await place.run(["tour", "byzantine", "--file", "few.jsonl"]);
     expect(tour.stderr).toBe("");

@@ -109,7 +109,7 @@ async function evidenceFile({ folder, interrupts }: TourRun): Promise<string> {
   }
 }
 
-/** For the last decision. It was made without the liar, unless it had its sequence number before the lie. */
+/** For the last decision. It was made without the liar, unless the file is so short that it was sent before the lie. */
 async function showCertificate(run: TourRun, agents: readonly string[], members: Uint8Array): Promise<void> {
   const decision = present(run.decisions.at(-1), "a file holds a decision");
   const reach = { agents, credentials: undefined };

@@ -122,7 +122,11 @@ export class TourRun {
     const sender: DecisionSender = new DecisionSender({
       decisions,
       concurrency,
-      propose: async (value, requestId) => log.log.propose(value, { requestId, ...this.call }),
+      propose: async (value, requestId) => {
+        // On a busy machine, the others may all be decided before the fault takes effect.
+        if (requestId === decisions.at(-1)?.id) await result;
+        return log.log.propose(value, { requestId, ...this.call });
+      },
       onDecided: () => {
         if (sender.decided === half) {
           result = atHalf(sender);
