@@ -5,7 +5,7 @@
 import * as v from "valibot";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
-import type { Json } from "quorate";
+import type { Json } from "../core/json.ts";
 import { routes } from "./routes.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 

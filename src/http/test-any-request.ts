@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import type { GenericSchema } from "valibot";
 
-import type { Json } from "quorate";
+import type { Json } from "../core/json.ts";
 import { common } from "./query.ts";
 import type { Route } from "./route.ts";
 
