@@ -202,6 +202,7 @@ export class Workplace implements AsyncDisposable {
     for (;;) {
       const { agents } = (await this.json(["status"])) as { agents: { status?: { committed: number } }[] };
       if (agents.some(({ status }) => (status?.committed ?? 0) > moreThan)) return;
+      await sleep(20);
     }
   }
 

@@ -3,6 +3,7 @@
  * agents of both programs in one cluster, and clients that record what was acknowledged.
  */
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { connect, map } from "../../src/index.ts";
 import type { GroupStatus } from "../../src/net/gateway.ts";
@@ -95,7 +96,9 @@ describe.each(releases)("from %s to today's program", { timeout: 180_000 }, (rel
     let acknowledged = 0;
     let goesOn = true;
     const load = (async () => {
-      for (; goesOn; acknowledged += 1) await state.map.put(`n${acknowledged}`, acknowledged);
+      // With pauses, so that the load leaves the processors to agents that start.
+      for (; goesOn; acknowledged += 1)
+        await Promise.all([state.map.put(`n${acknowledged}`, acknowledged), sleep(20)]);
     })();
     const progress = async (): Promise<void> => {
       const before = acknowledged;
