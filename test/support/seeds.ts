@@ -1,5 +1,5 @@
 /**
- * How much chance tests play. Continuous integration sets `QUORATE_SEEDS=all`. `npm test` plays the first quarter of the
+ * How much chance tests play. Continuous integration sets `QUORATE_SEEDS=all` unless its machine is slow. `npm test` plays the first quarter of the
  * seeds, to be quick.
  */
 export const playsAllSeeds: boolean = process.env["QUORATE_SEEDS"] === "all";
