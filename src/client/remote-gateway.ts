@@ -92,6 +92,10 @@ export class RemoteGateway extends AskingGateway {
     return this.#current?.report?.agent;
   }
 
+  get prefersParts(): boolean {
+    return this.#status?.members.length === 1;
+  }
+
   propose(commands: readonly Uint8Array[], options?: ProposeOptions): void {
     const link = this.#current?.link;
     // Without an agent they are lost; the listeners hear `interrupted` once there is one.

@@ -29,6 +29,24 @@ describe("a session", () => {
     expect(texts(it.gateway.applied)).toEqual(["a", "b", "c"]);
   });
 
+  test.each([
+    [true, 4],
+    [false, 1],
+  ])(
+    "sends many calls of one tick in order; if its gateway prefers parts (%s), in %i",
+    async (prefersParts, parts) => {
+      const it = await opened();
+      it.gateway.prefersParts = prefersParts;
+      const sent = Array.from({ length: 64 }, (_, at) => `call ${at}`);
+      const answers = sent.map((text) => run(it, text));
+      it.clock.tick();
+      expect(it.gateway.proposals).toBe(parts);
+      it.gateway.deliverAll();
+      expect(await Promise.all(answers)).toEqual(sent);
+      expect(texts(it.gateway.applied)).toEqual(sent);
+    },
+  );
+
   test("pipelines: it sends a second batch while the first is unanswered", async () => {
     const it = await opened();
     const one = run(it, "one");

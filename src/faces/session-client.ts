@@ -356,7 +356,8 @@ export class SessionClient implements CommandOwner {
     if (earlier === undefined) {
       this.#queue.push(pending);
       this.#flushSoon();
-      if (this.#queue.count >= this.#partSize && this.#session !== 0) this.#leftEarly += this.#send();
+      const isPart = this.#queue.count >= this.#partSize && this.#gateway.prefersParts === true;
+      if (isPart && this.#session !== 0) this.#leftEarly += this.#send();
     } else {
       this.#retry(pending, earlier.session, earlier.sequence);
     }

@@ -54,6 +54,7 @@ interface Asked<R> {
  * one.
  */
 export class FakeGateway extends AskingGateway {
+  prefersParts = true;
   readonly group: GroupName = groupName("fake");
   inFlight: Batch[] = [];
   readonly applied: Applied[] = [];

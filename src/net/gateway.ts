@@ -11,10 +11,7 @@ import type { Changes } from "../core/machine.ts";
 import type { QuorumSizes } from "../core/quorum.ts";
 import type { Order, OrderResult } from "../driver/orders.ts";
 
-/**
- * Many callers often wake up together. Their next commands leave in about four parts, at once, so that the agent works on the
- * first while the client prepares the others. A part has at least so many.
- */
+/** The fewest commands that leave as a part of their own; see `Gateway.prefersParts`. */
 export const batchPartMin = 16;
 
 export interface ReplicaStatusView extends Omit<ReplicaStatus, "id"> {
@@ -161,6 +158,12 @@ export interface ProposeOptions {
 
 export interface Gateway {
   readonly group: GroupName;
+  /**
+   * Many callers often wake up together. True: their next commands should leave in about four parts, so that the agent works on the
+   * first while the client prepares the others. That gains a tenth with a single agent in another process. With three it loses as
+   * much, because each part costs a round of messages and syncs.
+   */
+  readonly prefersParts?: boolean;
   /**
    * Hands in commands (each in the form of an entry, `core/entry.ts`), fire and forget: their fate comes to the
    * listeners, or never. Order is kept; commands that belong to one session must be given in the order of their sequence.
