@@ -37,6 +37,24 @@ describe("the ledger of a queue", () => {
     expect(() => ledger.claimed(claim(1, "ann", 6))).toThrow("behind task 2");
   });
 
+  it("S35: accepts a task that was enqueued after the removal of the one that it waits for", () => {
+    ledger.removing(1);
+    ledger.claimed(claim(5, "", 6, 1, [1]));
+    expect(() => ledger.removed(1, 4)).not.toThrow();
+  });
+
+  it.each([
+    ["only later", 6],
+    ["not at all", undefined],
+  ])(
+    "S35: finds a task that was handed out although the one that it waits for was removed %s",
+    (_when, index) => {
+      ledger.removing(1);
+      ledger.claimed(claim(5, "", 7, 1, [1]));
+      expect(() => ledger.removed(1, index)).toThrow("task 1 was not done");
+    },
+  );
+
   it("S35: finds a task that was handed out before one that it waits for was done", () => {
     const waiting = claim(2, "ann", 7, 1, [1]);
     expect(() => ledger.claimed(waiting)).toThrow("task 1 was not done");

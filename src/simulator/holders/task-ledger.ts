@@ -26,6 +26,10 @@ export class TaskLedger {
   readonly #done = new Map<number, number>();
   /** Tasks that their workers have acknowledged, whether or not they heard an answer. */
   readonly #acknowledging = new Set<number>();
+  /** Index at which a dead letter was removed, by task id. */
+  readonly #removed = new Map<number, number>();
+  /** The task of each removal that has no answer yet. */
+  readonly #removing: number[] = [];
   /** Tasks that were enqueued and have not ended, as far as known. */
   readonly #open = new Set<number>();
   /** How many workers have asked for a task and have no answer yet. */
@@ -64,9 +68,7 @@ export class TaskLedger {
       else checkOrder(claim, other);
     }
     this.#checkDone(claim);
-    for (const id of claim.after) {
-      if (!this.#acknowledging.has(id)) throw tooEarly(claim, id);
-    }
+    this.#checkWaited(claim);
     this.#claims.push(claim);
   }
 
@@ -87,6 +89,18 @@ export class TaskLedger {
       this.#checkDone(claim);
       if (claim.after.includes(id) && claim.index < index) throw tooEarly(claim, id);
     }
+  }
+
+  /** A worker removes the task if it is a dead letter, but has no answer yet. */
+  removing(id: number): void {
+    this.#removing.push(id);
+  }
+
+  /** `index`: undefined if it was no dead letter. */
+  removed(id: number, index: number | undefined): void {
+    this.#removing.splice(this.#removing.indexOf(id), 1);
+    if (index !== undefined) this.#removed.set(id, index);
+    for (const claim of this.#claims) this.#checkWaited(claim);
   }
 
   /** Removes and returns an open task that was enqueued before an index. */
@@ -114,6 +128,15 @@ export class TaskLedger {
           "attemptsAreBegun",
           `task ${id} was handed out at ${index} for attempt ${attempt}, but begun ${begun} times before`,
         );
+    }
+  }
+
+  /** S35: a task does not wait for one that was removed before it was enqueued, which was at the index that is its id. */
+  #checkWaited(claim: Claim): void {
+    for (const id of claim.after) {
+      const removedAt = this.#removed.get(id);
+      const mayBeGone = removedAt === undefined ? this.#removing.includes(id) : removedAt < claim.id;
+      if (!mayBeGone && !this.#acknowledging.has(id)) throw tooEarly(claim, id);
     }
   }
 

@@ -134,7 +134,9 @@ function* isEmpty(process: HolderProcess, ledger: TaskLedger): Script<boolean> {
   const open: number[] = [];
   for (let id = ledger.takeOpen(index); id !== undefined; id = ledger.takeOpen(index)) open.push(id);
   for (const id of open) {
-    const [{ kind }] = yield* ask<RemoveAnswer>(process, "remove", { id });
+    ledger.removing(id);
+    const [{ kind }, at] = yield* ask<RemoveAnswer>(process, "remove", { id });
+    ledger.removed(id, kind === "removed" ? at : undefined);
     if (kind === "absent" && blocked > 0) ledger.enqueued(id);
     else if (kind === "absent") ledger.missing(id);
   }
