@@ -81,7 +81,7 @@ export const swarmBugs = [
     bug: "the snapshot before goes before the disk knows of the next",
     file: "src/driver/snapshots.ts",
     text: "new Set([this.#base, offered, ...this.#previousBases.map(({ index }) => index)]);",
-    becomes: "new Set([offered, this.#previousBases.at(-1)?.index ?? this.#base]);",
+    becomes: "new Set([this.#base, offered]);",
   },
   {
     pitfall: 17,
