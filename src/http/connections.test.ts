@@ -109,7 +109,7 @@ test("a client that asks on and on without reading is closed", async () => {
   await expectHealth(agent);
 });
 
-test("an agent closes at once, whoever waits for answers, and leaves no timer and no socket", async () => {
+test("an agent closes at once, although clients wait for answers, and leaves no timer and no socket", async () => {
   const timersAndSockets = (): string[] =>
     process.getActiveResourcesInfo().filter((kind) => /Timeout|TCP|Pipe/.test(kind));
   const before = timersAndSockets().length;

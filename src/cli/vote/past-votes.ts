@@ -1,10 +1,11 @@
 /** Reads past votes as people have them: a table with a column for each voter, or JSON objects, one per line or in an array. */
 import { readFile } from "node:fs/promises";
-import { text } from "node:stream/consumers";
+import { buffer } from "node:stream/consumers";
 
 import type { PastVote } from "../../voting/index.ts";
 import { refusal } from "../failure.ts";
 import { recordsIn } from "../records.ts";
+import { linesOf } from "../text-lines.ts";
 
 const hint =
   'Give a table with a column `right` and one for each voter, or JSON like {"right":"a","ann":"b"}.';
@@ -13,9 +14,8 @@ const otherNames = ["question", "id", "name"];
 
 /** Rejects with what is wrong, and in which line. */
 export async function readPastVotes(file: string): Promise<readonly PastVote[]> {
-  const content = file === "-" ? await text(process.stdin) : await readFile(file, "utf8");
-  const lines = content.replace(/^\uFEFF/, "").split("\n");
-  const records = recordsIn(lines.values(), {
+  const bytes = file === "-" ? await buffer(process.stdin) : await readFile(file);
+  const records = recordsIn(linesOf([bytes], file), {
     name: file,
     isHeader: (cells) => cells.some(isNamed(rightNames)),
     fail: (line, what) => refusal("BAD_FILE", `Line ${line} ${what}.`, hint),
