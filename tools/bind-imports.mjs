@@ -1,6 +1,6 @@
 /**
  * A plugin that makes imported names constants in tests. Vitest turns each use of an imported name into a call of a getter
- * on a dictionary, which V8 can't inline. Simulations make billions of such calls. Reading each name once is safe because
+ * on a dictionary, which V8 can't inline. That slows simulations. Reading each name once is safe because
  * lint refuses circular imports, and no module exports a variable.
  */
 
