@@ -126,7 +126,7 @@ const isWrittenOtherwise = /[^\x20\x21\x23-\x5b\x5d-\ud7ff\ue000-\uffff]/;
 
 /** Writes plain data as JSON. */
 export function writeJson(writer: ByteWriter, plain: Json): void {
-  if (typeof plain !== "string" || isWrittenOtherwise.test(plain)) writer.characters(JSON.stringify(plain));
+  if (typeof plain !== "string" || isWrittenOtherwise.test(plain)) writer.json(plain);
   else writer.uint8(quote).characters(plain).uint8(quote);
 }
 
@@ -142,7 +142,12 @@ function notJson(cause: unknown): QuorateError {
 
 /** Throws {@link MalformedError} if the bytes are not JSON. */
 export function decodeJson(bytes: Uint8Array): Json {
-  const text = decodeText(bytes);
+  return jsonAt(bytes, 0, bytes.length);
+}
+
+/** Like {@link decodeJson}, for `bytes[from … to)`. */
+export function jsonAt(bytes: Uint8Array, from: number, to: number): Json {
+  const text = decodeText(bytes, from, to);
   try {
     return JSON.parse(text) as Json;
   } catch (cause) {

@@ -81,3 +81,8 @@ export function decodeText(bytes: Uint8Array, from = 0, to: number = bytes.lengt
     throw new MalformedError("not UTF-8", { cause });
   }
 }
+
+/** Throws {@link MalformedError} unless `bytes[from … to)` are UTF-8. */
+export function requireText(bytes: Uint8Array, from: number, to: number): void {
+  for (let at = from; at < to; at++) if (bytes[at]! > asciiMax) return void decodeText(bytes, from, to);
+}

@@ -66,9 +66,9 @@ export class Claim {
     const timeoutMs = Number.isFinite(this.#deadlineMs) ? this.leftMs : this.answerTimeoutMs;
     if (timeoutMs <= 0) throw unansweredError("TIMEOUT", "notDone");
     const call = { timeoutMs, signal: this.signal, requestId: "" };
-    const answered = await this.send<T>(command, details, call);
+    const { answer, index } = await this.send<T>(command, details, call);
     this.answerTimeoutMs = silenceMsMax;
-    return { ...answered, askedAtMs };
+    return { answer, index, askedAtMs };
   }
 
   /** Sends a command about it. */

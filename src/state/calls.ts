@@ -1,6 +1,14 @@
 /** Encodes calls of a machine's commands and queries, with plain data as argument and result. */
-import { ByteReader, type Codec, encodeWith, MalformedError, type StateMachine } from "../core/index.ts";
-import { decodeJson, type Json, writeJson } from "../core/json.ts";
+import {
+  ByteReader,
+  type Codec,
+  decodeText,
+  encodeWith,
+  MalformedError,
+  readUint16,
+  type StateMachine,
+} from "../core/index.ts";
+import { decodeJson, type Json, jsonAt, writeJson } from "../core/json.ts";
 
 export interface MachineCall {
   readonly name: string;
@@ -23,6 +31,14 @@ export const callCodec: Codec<MachineCall> = {
   decode(bytes) {
     const reader = new ByteReader(bytes);
     return { name: reader.text(), argument: resultCodec.decode(reader.rest()) };
+  },
+  decodeAt(bytes, from, to) {
+    const start = from + 2;
+    const end = start > to ? start : start + readUint16(bytes, from);
+    // The reader words the refusal, which is part of the replicated state.
+    if (end > to) return callCodec.decode(bytes.subarray(from, to));
+    const name = decodeText(bytes, start, end);
+    return { name, argument: end === to ? undefined : jsonAt(bytes, end, to) };
   },
 };
 

@@ -21,6 +21,7 @@ import {
   type Steps,
   writeUint53,
 } from "../core/index.ts";
+import { requireText } from "../core/text.ts";
 import { ChangeHistory } from "./change-history.ts";
 import { digestOf, emptyHash, HashSum, hashView } from "./hash.ts";
 import { KeyIndex } from "./key-index.ts";
@@ -209,7 +210,7 @@ export class Records {
     const slot = this.#index.find(bytes, from, to);
     if (slot >= 0) return recordAt(this.#pages, slot);
     // Stored keys are text; others have to be checked.
-    decodeText(bytes, from, to);
+    requireText(bytes, from, to);
     return undefined;
   }
 

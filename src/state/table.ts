@@ -14,9 +14,9 @@ import {
 } from "../core/index.ts";
 import { callCodec, type CallMachine, functionNamed, type MachineCall, resultCodec } from "./calls.ts";
 import { Fields } from "./fields.ts";
-import type { Json } from "../core/json.ts";
+import { type Json, jsonAt } from "../core/json.ts";
 import { type HashKey, fixedHashKey } from "./keyed-hash.ts";
-import { recordValue } from "./map-record.ts";
+import { keyEnd } from "./map-record.ts";
 import { readRecords, Records } from "./records.ts";
 
 /** A row. The machine that wrote it knows the type of its value. */
@@ -259,9 +259,9 @@ function keyBytes(key: string): Uint8Array {
 
 function recordOf(key: string, value: object): Uint8Array {
   draft.drop();
-  return draft.text(key).characters(JSON.stringify(value)).finish();
+  return draft.text(key).json(value).finish();
 }
 
 function parsed<T>(record: Uint8Array): T {
-  return JSON.parse(decodeText(recordValue(record))) as T;
+  return jsonAt(record, keyEnd(record), record.length) as T;
 }

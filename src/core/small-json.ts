@@ -1,0 +1,107 @@
+/**
+ * Writes small JSON values straight into bytes. Commands, answers and rows of leases and queues are such values, and
+ * `JSON.stringify` with the encoder takes twice as long for them. Anything else is left to the engine: escapes, characters
+ * beyond ASCII, fractions, negative numbers. A reader of the same kind was no faster than `JSON.parse`.
+ */
+
+/** The value is not small and simple, or does not fit. Bytes from the start on may have been overwritten. */
+export const notWritten = -1;
+
+/** The engine is faster beyond these. */
+const charactersMax = 64;
+const depthMax = 4;
+
+const quote = 0x22;
+const backslash = 0x5c;
+const comma = 0x2c;
+const colon = 0x3a;
+const zero = 0x30;
+/** Digits are computed in groups that fit into 32 bits. */
+const groupDigits = 8;
+const groupRange = 10 ** groupDigits;
+
+/** Writes at `at` what `JSON.stringify` gives for plain data, in UTF-8. Returns where it ends, or {@link notWritten}. */
+export function putSmallJson(value: unknown, bytes: Uint8Array, at: number, depth = 0): number {
+  // Room for any number or word, and for the sign that follows it.
+  if (at + 2 * groupDigits + 2 > bytes.length) return notWritten;
+  if (typeof value === "string") return putString(value, bytes, at);
+  if (typeof value === "number") return putNumber(value, bytes, at);
+  if (typeof value === "boolean" || value === null) return putWord(String(value), bytes, at);
+  if (typeof value !== "object" || depth === depthMax) return notWritten;
+  return Array.isArray(value) ? putArray(value, bytes, at, depth) : putObject(value, bytes, at, depth);
+}
+
+function putArray(items: readonly unknown[], bytes: Uint8Array, start: number, depth: number): number {
+  let at = start;
+  for (const item of items) {
+    at = putSmallJson(item, bytes, at + 1, depth + 1);
+    if (at === notWritten) return notWritten;
+    bytes[at] = comma;
+  }
+  return enclose(bytes, start, at, 0x5b);
+}
+
+function putObject(object: object, bytes: Uint8Array, start: number, depth: number): number {
+  let at = start;
+  // oxlint-disable-next-line guard-for-in -- `Object.keys` would make an array; inherited keys are refused below.
+  for (const key in object) {
+    if (!Object.prototype.hasOwnProperty.call(object, key)) return notWritten;
+    const value: unknown = object[key as keyof object];
+    if (value === undefined) continue;
+    at = putString(key, bytes, at + 1);
+    if (at === notWritten) return notWritten;
+    bytes[at] = colon;
+    at = putSmallJson(value, bytes, at + 1, depth + 1);
+    if (at === notWritten) return notWritten;
+    bytes[at] = comma;
+  }
+  return enclose(bytes, start, at, 0x7b);
+}
+
+/** Adds the brackets. The closing one replaces the comma at `last`, and is two places behind the opening one in ASCII. */
+function enclose(bytes: Uint8Array, start: number, last: number, opening: number): number {
+  const end = Math.max(last, start + 1);
+  if (end >= bytes.length) return notWritten;
+  bytes[start] = opening;
+  bytes[end] = opening + 2;
+  return end + 1;
+}
+
+function putString(text: string, bytes: Uint8Array, at: number): number {
+  const { length } = text;
+  if (length > charactersMax || at + length + 2 > bytes.length) return notWritten;
+  bytes[at] = quote;
+  for (let place = 0; place < length; place++) {
+    const code = text.charCodeAt(place);
+    if (code < 0x20 || code > 0x7f || code === quote || code === backslash) return notWritten;
+    bytes[at + 1 + place] = code;
+  }
+  bytes[at + length + 1] = quote;
+  return at + length + 2;
+}
+
+function putWord(word: string, bytes: Uint8Array, at: number): number {
+  for (let place = 0; place < word.length; place++) bytes[at + place] = word.charCodeAt(place);
+  return at + word.length;
+}
+
+function putNumber(number: number, bytes: Uint8Array, at: number): number {
+  if (!Number.isSafeInteger(number) || number < 0) return notWritten;
+  if (number < groupRange) return putDigits(number, 1, bytes, at);
+  const high = Math.floor(number / groupRange);
+  return putDigits(number - high * groupRange, groupDigits, bytes, putDigits(high, 1, bytes, at));
+}
+
+/** Writes a number below `groupRange`, with zeros in front up to `digitsMin`. */
+function putDigits(number: number, digitsMin: number, bytes: Uint8Array, at: number): number {
+  let left = number | 0;
+  let digits = 1;
+  for (let power = 10; power <= left; power *= 10) digits += 1;
+  const end = at + Math.max(digits, digitsMin);
+  for (let place = end - 1; place >= at; place--) {
+    const rest = (left / 10) | 0;
+    bytes[place] = zero + left - rest * 10;
+    left = rest;
+  }
+  return end;
+}
