@@ -4,6 +4,7 @@ from __future__ import annotations
 import json
 import os
 import socket
+import ssl
 import threading
 import time
 import uuid
@@ -25,11 +26,21 @@ class QuorateError(Exception):
 
 
 class Quorate:
-    """`url`: addresses of agents, with spaces between them. Default: QUORATE_URL, or the agents of this folder."""
+    """
+    `url`: addresses of agents, with spaces between them. Default: QUORATE_URL, or the agents of this folder.
+    `token`: default QUORATE_TOKEN. `keys`: for https, your file of keys, or with a token the authority's certificate.
+    """
 
-    def __init__(self, url: str = "", name: str = "python", group: str = "main") -> None:
+    def __init__(self, url: str = "", name: str = "", group: str = "main", token: str = "", keys: str = "") -> None:
         self._agents = (url or os.environ.get("QUORATE_URL", "")).split() or _sockets()
-        self._common = {"as": name, "group": group}
+        token = (token or os.environ.get("QUORATE_TOKEN", "")).strip()
+        self._proof = {"Authorization": f"Bearer {token}"} if token else {}
+        self._tls = ssl.create_default_context(cafile=keys) if keys else None
+        if self._tls and not token:
+            self._tls.load_cert_chain(keys)
+        # A token or a certificate has a name of its own.
+        name = name or ("" if token or keys else "python")
+        self._common = {"group": group, **({"as": name} if name else {})}
 
     def get(self, key: str) -> Any:
         """None if there is no such key."""
@@ -118,13 +129,13 @@ class Quorate:
 
     def ask(self, method: str, path: str, body: Any = ..., **query: Any) -> Any:
         """Any request of /v1/openapi.json. Goes to the next agent if one is gone: a repeat counts only once."""
-        headers = {"Idempotency-Key": uuid.uuid4().hex, "Content-Type": "application/json"}
+        headers = {"Idempotency-Key": uuid.uuid4().hex, "Content-Type": "application/json", **self._proof}
         content = None if body is ... else json.dumps(body)
         hint = "Start one with `quorate up --detach`, or say where one is."
         problem = {"code": "CANNOT_CONNECT", "detail": "No agent was found.", "hint": hint, "outcome": "notDone"}
         unknown = {}
         for agent in self._agents:
-            connection, sent = _Connection(agent), False
+            connection, sent = _Connection(agent, self._tls), False
             try:
                 connection.connect()
                 sent = True
@@ -179,15 +190,18 @@ class Lease:
 
 
 class _Connection(HTTPConnection):
-    """To http://host:port, or to the path of a Unix socket."""
+    """To http://host:port, https://host:port, or the path of a Unix socket."""
 
-    def __init__(self, agent: str) -> None:
+    def __init__(self, agent: str, tls: Optional[ssl.SSLContext]) -> None:
         super().__init__(urlsplit(agent).netloc or "localhost", timeout=20)
         self._path = "" if "://" in agent else agent
+        self._tls = (tls or ssl.create_default_context()) if agent.startswith("https:") else None
 
     def connect(self) -> None:
         if not self._path:
-            return super().connect()
+            super().connect()
+            self.sock = self._tls.wrap_socket(self.sock, server_hostname=self.host) if self._tls else self.sock
+            return
         self.sock = socket.socket(socket.AF_UNIX)
         self.sock.settimeout(self.timeout)
         self.sock.connect(self._path)

@@ -7,9 +7,11 @@ rule_files:
 
 scrape_configs:
   - job_name: quorate
+    # For agents with keys or roles:
+    # authorization: { credentials_file: prometheus.token }
     # For agents with keys:
     # scheme: https
-    # tls_config: { ca_file: keys/prometheus.pem, cert_file: keys/prometheus.pem, key_file: keys/prometheus.pem }
+    # tls_config: { ca_file: keys/authority.crt }
     static_configs:
       # Every agent, at the port that it listens on.
       - targets: ["127.0.0.1:7400", "127.0.0.1:7401", "127.0.0.1:7402"]

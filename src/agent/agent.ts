@@ -53,6 +53,8 @@ import { askForKeys, type Asker } from "../net/who-is-there.ts";
 import { TcpNetwork, type NetworkEvents } from "../net/tcp-network.ts";
 import { Whereabouts, type WhereaboutsOptions } from "../net/whereabouts.ts";
 import { ownCredentials } from "../net/tls/credentials.ts";
+import type { ClientId } from "../state/access.ts";
+import { Doorkeeper } from "./doorkeeper.ts";
 
 /** For how long an agent tries to reach the leader to which it passes an order on. */
 const forwardMsMax = 1000;
@@ -83,6 +85,8 @@ export interface AgentOptions extends GroupTuning, PlaceOptions {
    * does not wait for these. They can't take part any more then with an earlier program.
    */
   readonly lost?: readonly string[];
+  /** Clients that prove no name are admins at this agent, whatever its groups have decided: for when all admins' tokens are lost. */
+  readonly localAdmin?: boolean | undefined;
   /** Takes connections that begin like HTTP. */
   readonly http?: HttpEntry | undefined;
   /** For members that misbehave in tests and demonstrations: all messages of the groups pass through it. */
@@ -104,6 +108,7 @@ interface Checked extends Places {
 
 export class AgentRuntime {
   readonly id: AgentId;
+  readonly doorkeeper: Doorkeeper;
   readonly #options: AgentOptions;
   readonly #checked: Checked;
   readonly #wireVersionMax: WireVersion;
@@ -129,6 +134,11 @@ export class AgentRuntime {
     this.#options = options;
     this.#checked = checked;
     this.#wireVersionMax = options.wireVersionMax ?? wireVersionMax;
+    this.doorkeeper = new Doorkeeper({
+      hubs: () => this.groups.flatMap((name) => this.hub(name) ?? []),
+      isAgent: (name) => name === this.id || this.#network.addressOf(name as AgentId) !== undefined,
+      localAdmin: options.localAdmin,
+    });
     this.#keys = this.#makeKeys();
     this.#gossip = this.#makeGossip();
     let network: TcpNetwork | undefined;
@@ -178,6 +188,7 @@ export class AgentRuntime {
     const how = credentials === undefined ? "" : ", over TLS";
     const where = places.advertise === undefined ? "" : `; others reach it at ${agent.address}`;
     logger.info(`agent ${id} listens on ${agent.#listensOn}${how}${where}`);
+    if (options.localAdmin === true) logger.warn("clients without a token or certificate are admins here");
     return agent;
   }
 
@@ -265,9 +276,9 @@ export class AgentRuntime {
   }
 
   /** A way into a hosted group from within this process. Throws `GROUP_MISMATCH` where it is not hosted here. */
-  gateway(group: string): LocalGateway {
+  gateway(group: string, client?: ClientId): LocalGateway {
     const hub = this.hub(group);
-    if (hub !== undefined) return new LocalGateway(hub, this.#checked.scheduler);
+    if (hub !== undefined) return new LocalGateway(hub, this.#checked.scheduler, client);
     throw notDone(
       "GROUP_MISMATCH",
       `Agent ${this.id} does not host a group ${group}.`,
@@ -440,6 +451,7 @@ export class AgentRuntime {
           orderAt(new ClientPool({ ...asker, ...leaderAt }), group, order, done);
         }
       },
+      accessChanged: (hub) => this.doorkeeper.review(hub),
       memory: new GroupMemory(folder.path),
       lied: (group, found) => keepEvidence(folder.path, group, found),
       members: (addresses) => {
@@ -497,6 +509,7 @@ export class AgentRuntime {
       logger,
       clients: {
         scheduler,
+        doorkeeper: this.doorkeeper,
         hub: (group) => this.hub(group),
         report: (hub) => this.report(hub),
         fleet: () => gossip?.fleet,

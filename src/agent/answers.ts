@@ -3,6 +3,8 @@ import type { Answers, Questions } from "../net/requests.ts";
 import type { Cancel } from "../net/gateway.ts";
 import type { GatewayRequest } from "../net/asking-gateway.ts";
 import type { GroupHub } from "./group-hub.ts";
+import type { ClientId } from "../state/access.ts";
+import { type GuardedRequest, objectionToRequest } from "./group-guard.ts";
 
 /**
  * Gives how to take the question back, if that is possible. `goOn` notes where the question would go on, in case it is put off and asked anew.
@@ -32,3 +34,28 @@ export const answers: { readonly [Kind in GatewayRequest]: Answer<Kind> } = {
     return undefined;
   },
 };
+
+/** Calls `begin` if the client may make this request, and `deny` if not, never at once. Gives how to take it back. */
+export function ifAllowed<Kind extends GuardedRequest>(
+  hub: GroupHub,
+  client: ClientId,
+  kind: Kind,
+  question: Questions[Kind],
+  begin: () => Cancel | undefined,
+  deny: (why: string) => void,
+): Cancel | undefined {
+  if (objectionToRequest(hub.access, client, kind, question) === undefined) return begin();
+  let isCancelled = false;
+  let cancel: Cancel | undefined;
+  // The right may have been granted a moment ago, through another agent.
+  hub.catchUp(() => {
+    if (isCancelled) return;
+    const why = objectionToRequest(hub.access, client, kind, question);
+    if (why === undefined) cancel = begin();
+    else deny(why);
+  });
+  return () => {
+    isCancelled = true;
+    cancel?.();
+  };
+}

@@ -45,6 +45,7 @@ test("a member whose state is not the leader's answers nobody, unless it comes t
   const answers: number[] = [];
   const nothing = (): void => {};
   const client = {
+    client: "agent",
     answered: (_session: number, sequence: number) => void answers.push(sequence),
     refused: nothing,
     progressed: nothing,

@@ -30,6 +30,7 @@ function command(session: number, sequence: number): Uint8Array {
 }
 
 class Listener implements Subscriber {
+  readonly client = "agent";
   readonly log: string[] = [];
   answered(session: number, sequence: number, bytes: Uint8Array): void {
     this.log.push(`answered ${session}/${sequence} ${bytes.byteLength}`);

@@ -36,6 +36,7 @@ import type { LogEnd } from "../log/messages.ts";
 import { GroupOrders, type OrderOptions } from "./group-orders.ts";
 import { problemOf } from "../net/contradiction.ts";
 import {
+  anyQuestion,
   type CampaignResult,
   type Cancel,
   type CertificateAnswer,
@@ -45,9 +46,13 @@ import {
 } from "../net/gateway.ts";
 import { statusOf } from "./group-status.ts";
 import type { FoundEvidence, GroupProofs } from "./proofs/group-proofs.ts";
+import type { Access, ClientId } from "../state/access.ts";
+import { foreignSession, isOpening, openingFor, routeOf, routeOfCommand } from "./group-guard.ts";
 
 /** A user of the group in this process. */
 export interface Subscriber {
+  /** Who it is. */
+  readonly client: ClientId;
   answered(session: number, sequence: number, answer: Uint8Array): void;
   refused(session: number, sequence: number, refusal: Refusal): void;
   /** How far a tracked command has come. Also called if another proposer of this session has it tracked. */
@@ -88,6 +93,8 @@ export interface HubEvents {
   readonly proofs?: GroupProofs | undefined;
   /** A member of the group is proven to have lied. Called once for each. */
   readonly lied?: ((found: FoundEvidence) => void) | undefined;
+  /** Rights of clients may have changed. Called before anything of a later state is answered. */
+  readonly accessChanged?: (() => void) | undefined;
   readonly snapshot?: (news: SnapshotNews) => void;
   /** The group can't go on at this agent. */
   readonly failed?: (error: QuorateError) => void;
@@ -107,7 +114,7 @@ export class GroupHub implements GroupObserver {
   readonly #scheduler: Scheduler;
   readonly #events: HubEvents;
   readonly #subscribers = new Map<Subscriber, Set<number>>();
-  /** Session → who proposed in it. */
+  /** Session → who proposed in it; see `routeOf`. */
   readonly #routes = new Map<number, Subscriber[]>();
   readonly #polls = new Set<Poll>();
   readonly #watchers = new ChangeWaiters();
@@ -118,6 +125,8 @@ export class GroupHub implements GroupObserver {
     this.#checkPolls();
   };
   #hosted: HostedGroup | undefined;
+  #access: Access | undefined;
+  #accessRevision = 0;
   #problem: QuorateError | undefined;
   #lastBefore = Number.POSITIVE_INFINITY;
   #pollsScheduled = false;
@@ -135,8 +144,10 @@ export class GroupHub implements GroupObserver {
   }
 
   /** The driver has brought the group up. */
-  attach(hosted: HostedGroup): void {
+  attach(hosted: HostedGroup, access?: Access): void {
     this.#hosted = hosted;
+    this.#access = access;
+    this.#accessChanged();
     const { members, committed, decidedMembers, last } = hosted.status();
     this.#lastBefore = last;
     this.#lookForProblem();
@@ -147,6 +158,11 @@ export class GroupHub implements GroupObserver {
   /** Cheap, unlike `status`. */
   get leader(): AgentId | undefined {
     return this.#hosted?.leader;
+  }
+
+  /** What each client may do, as of what is applied here. Undefined until the group is up. */
+  get access(): Access | undefined {
+    return this.#access;
   }
 
   get proofs(): GroupProofs | undefined {
@@ -198,23 +214,30 @@ export class GroupHub implements GroupObserver {
       this.#events.decided?.(entryIndex(bytes, offset), decodeMembers(entryPayload(bytes, offset)));
     if (this.#polls.size > 0 || this.#watchers.count > 0) this.#schedulePolls();
     if (answer.length === 0) return;
+    if (this.#access !== undefined && this.#access.revision !== this.#accessRevision) this.#accessChanged();
     const session = entrySession(bytes, offset);
-    const routes = this.#routes.get(session);
-    if (routes === undefined || this.#problem !== undefined) return;
     const sequence = entrySequence(bytes, offset);
+    const routes = this.#routes.get(routeOf(session, sequence));
+    if (routes === undefined || this.#problem !== undefined) return;
     for (const subscriber of routes) subscriber.answered(session, sequence, answer);
     // A session is opened under a nonce, which is of no use after that.
-    if (sequence === 0) this.#forget(session, routes);
+    if (sequence === 0) this.#forget(routeOf(session, sequence), routes);
+  }
+
+  #accessChanged(): void {
+    this.#accessRevision = this.#access?.revision ?? 0;
+    this.#events.accessChanged?.();
   }
 
   refused(session: number, sequence: number, refusal: Refusal): void {
-    const routes = this.#routes.get(session);
+    const routes = this.#routes.get(routeOf(session, sequence));
     if (routes === undefined) return;
     for (const subscriber of routes) subscriber.refused(session, sequence, refusal);
   }
 
   progressed(session: number, sequence: number, state: ProgressState): void {
-    for (const subscriber of this.#routes.get(session) ?? []) subscriber.progressed(session, sequence, state);
+    for (const subscriber of this.#routes.get(routeOf(session, sequence)) ?? [])
+      subscriber.progressed(session, sequence, state);
   }
 
   statusChanged(): void {
@@ -242,6 +265,7 @@ export class GroupHub implements GroupObserver {
 
   /** Requests since the last answer may be part of the new state, and find their first answer there. */
   restored(): void {
+    this.#accessChanged();
     this.#lookForProblem();
     if (this.#polls.size > 0 || this.#watchers.count > 0) this.#schedulePolls();
     for (const subscriber of this.#subscribers.keys()) subscriber.interrupted();
@@ -296,15 +320,38 @@ export class GroupHub implements GroupObserver {
   propose(subscriber: Subscriber, commands: readonly Uint8Array[], options: ProposeOptions = {}): void {
     const sessions = this.#subscribers.get(subscriber);
     if (sessions === undefined || this.#hosted === undefined || this.#closed) return;
-    let before = -1;
-    for (const command of commands) {
-      const session = entrySession(command, 0);
-      if (session === before) continue;
-      before = session;
-      this.#route(session, subscriber, sessions);
+    const admitted: Uint8Array[] = [];
+    let before: number | undefined;
+    for (const given of commands) {
+      const isOpen = isOpening(given);
+      const command = isOpen ? openingFor(subscriber.client, given) : given;
+      const route = routeOfCommand(command);
+      // A command with the sequence 0 has the route of a nonce, so we check each of those.
+      if ((route !== before || route < 0) && !isOpen && this.#isTurnedAway(subscriber, command)) continue;
+      if (route !== before) this.#route(route, subscriber, sessions);
+      before = route;
+      admitted.push(command);
     }
     const { onlyAsLeader = false, tracked = false } = options;
-    this.#hosted.propose(commands, { onlyAsLeader, tracked });
+    if (admitted.length > 0) this.#hosted.propose(admitted, { onlyAsLeader, tracked });
+  }
+
+  /** Answers a command in a session that is not the subscriber's. */
+  #isTurnedAway(subscriber: Subscriber, command: Uint8Array): boolean {
+    const session = entrySession(command, 0);
+    const fate = this.#access && foreignSession(this.#access, subscriber.client, session, this.appliedIndex);
+    if (fate === undefined) return false;
+    const sequence = entrySequence(command, 0);
+    this.#scheduler.soon(() => {
+      if (fate instanceof Uint8Array) subscriber.answered(session, sequence, fate);
+      else subscriber.refused(session, sequence, fate);
+    });
+    return true;
+  }
+
+  /** Calls back once this agent has applied all that was acknowledged anywhere before; with false if it can't know. */
+  catchUp(done: (isCurrent: boolean) => void): void {
+    this.query(anyQuestion, "linearizable", ({ kind }) => done(kind === "reply"));
   }
 
   query(question: Uint8Array, at: "linearizable" | "local", done: (answer: QueryAnswer) => void): void {

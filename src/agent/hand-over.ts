@@ -3,6 +3,7 @@ import { microsFromMs, type Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, Scheduler } from "../driver/world.ts";
 import type { GroupHub } from "./group-hub.ts";
+import { clientIds } from "../state/access.ts";
 
 /** How often we check whether the attempt was given up: no event reports that. */
 const lookMs = 10;
@@ -29,6 +30,7 @@ export function handOver(hub: GroupHub, clock: Clock, scheduler: Scheduler, done
     else stopLooking = scheduler.at(inMs(lookMs), look);
   };
   const leave = hub.subscribe({
+    client: clientIds.agent,
     answered: () => {},
     refused: () => {},
     progressed: () => {},

@@ -90,6 +90,8 @@ export interface HostingOptions extends OrderOptions {
   readonly lied?: (group: GroupName, found: FoundEvidence) => string | undefined;
   /** The addresses of a group's members, as the group has decided them. */
   readonly members?: (addresses: ReadonlyMap<AgentId, Address>) => void;
+  /** The rights of a group's clients may have changed. */
+  readonly accessChanged?: (hub: GroupHub) => void;
   /** Absent for disks that can't hang or fill up. */
   readonly syncTimes?: SyncTimes;
   /** Silent by default. */
@@ -167,7 +169,7 @@ export class Hosting {
       );
     }
     const { clock, scheduler } = this.#options;
-    const hub = new GroupHub(group.name, clock, scheduler, {
+    const hub: GroupHub = new GroupHub(group.name, clock, scheduler, {
       closed: () => {
         this.#hubs.delete(group.name);
         this.#network.unregister?.(group.name);
@@ -182,12 +184,13 @@ export class Hosting {
       parted: (event) => this.#notePart(group.name, event),
       proofs: this.#proofsOf(group),
       lied: (found) => this.#noteLie(group.name, found),
+      accessChanged: () => this.#options.accessChanged?.(hub),
       snapshot: (news) => noteSnapshot(this.#log, group.name, news),
       failed: (error) => this.#log.error(`${group.name}: ends on this agent: ${error.message} ${error.hint}`),
     });
     this.#network.register?.(group.name, withTransfers(codecOf(group.mechanism)));
     try {
-      hub.attach(this.#bringUp(group, hub, undefined));
+      this.#bringUp(group, hub, undefined);
       this.#mayComeBack(group, hub);
     } catch (error) {
       if (!this.#isRepaired(group, hub, error)) {
@@ -261,7 +264,7 @@ export class Hosting {
     const begun = this.#options.repair?.(group.name, (removedAt) => {
       if (hub.isClosed) return;
       this.#log.warn(`${group.name}: this agent is out of the group, and begins anew with an empty memory`);
-      hub.attach(this.#bringUp({ ...group, members: unknownMembers }, hub, removedAt));
+      this.#bringUp({ ...group, members: unknownMembers }, hub, removedAt);
     });
     if (begun !== true) return false;
     this.#log.error(
@@ -276,9 +279,10 @@ export class Hosting {
     if (isFounder && hub.status()?.members.length === 0) this.#options.repair?.(group.name, undefined);
   }
 
-  #bringUp(group: CheckedGroup, hub: GroupHub, removedAt: LogEnd | undefined): ReturnType<Driver["host"]> {
+  #bringUp(group: CheckedGroup, hub: GroupHub, removedAt: LogEnd | undefined): void {
     const remembers = removedAt === undefined ? this.#options.memory?.of(group.name) : undefined;
-    return hostCore(
+    const state = new ReplicatedState(group.machines, this.#options.firstRules);
+    const hosted = hostCore(
       this.#driver,
       group,
       this.#options.identity,
@@ -286,7 +290,7 @@ export class Hosting {
       {
         name: group.name,
         mechanism: group.mechanism,
-        state: new ReplicatedState(group.machines, this.#options.firstRules),
+        state,
         observer: hub,
         lost: this.#options.lost,
         anew: removedAt !== undefined,
@@ -294,6 +298,7 @@ export class Hosting {
         snapshotPatience: () => 1 + Math.random() / 2,
       },
     );
+    hub.attach(hosted, state.access);
   }
 
   #notePart(group: GroupName, event: PartedEvent): void {

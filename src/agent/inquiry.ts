@@ -86,7 +86,7 @@ export class Inquiry {
 
   /** Any snapshot of a group says who takes part, and by which key. */
   async #askWhoTakesPart(groups: readonly GroupName[], refused: AgentId): Promise<void> {
-    const { cluster, credentials, decided } = this.#options;
+    const { self, cluster, credentials, decided } = this.#options;
     const { signal } = this.#end;
     // The refused agent knows best whether it was taken in. If it is no member, it knows nothing, and we ask the next one.
     const known = this.#options.agents();
@@ -94,7 +94,7 @@ export class Inquiry {
     const inOrder = [...known.filter(isRefused), ...known.filter((agent) => !isRefused(agent))];
     const agents = inOrder.map(({ address }) => address);
     for (const group of groups) {
-      const wanted = { cluster, credentials, agents, group, at: "local", signal } as const;
+      const wanted = { name: self, cluster, credentials, agents, group, at: "local", signal } as const;
       // oxlint-disable-next-line no-await-in-loop -- a snapshot costs the agent that takes it
       const backup = await RemoteBackup.open({ ...wanted, timeoutMs: snapshotMsMax }).catch(() => undefined);
       backup?.close();

@@ -8,6 +8,8 @@ import { answerIndex } from "../state/index.ts";
 import {
   anyQuestion,
   type Cancel,
+  deniedError,
+  type Lost,
   type GroupStatus,
   type NowResult,
   type OrderOutcome,
@@ -16,11 +18,13 @@ import {
 } from "../net/gateway.ts";
 import { AskingGateway, type GatewayRequest, type Results } from "../net/asking-gateway.ts";
 import type { Questions } from "../net/requests.ts";
-import { answers, type Answer } from "./answers.ts";
+import { answers, ifAllowed, type Answer } from "./answers.ts";
 import type { GroupHub, Subscriber } from "./group-hub.ts";
+import { type ClientId, clientIds } from "../state/access.ts";
 
 export class LocalGateway extends AskingGateway implements Subscriber {
   readonly group: GroupName;
+  readonly client: ClientId;
   #hub: GroupHub;
   readonly #scheduler: Scheduler;
   #leave: Cancel;
@@ -34,8 +38,10 @@ export class LocalGateway extends AskingGateway implements Subscriber {
   #lastCall = 0;
   #closed = false;
 
-  constructor(hub: GroupHub, scheduler: Scheduler) {
+  /** `client`: for whom it acts. Default: the program that hosts the agent, which may do everything. */
+  constructor(hub: GroupHub, scheduler: Scheduler, client: ClientId = clientIds.agent) {
     super();
+    this.client = client;
     this.group = hub.name;
     this.#hub = hub;
     this.#scheduler = scheduler;
@@ -64,13 +70,24 @@ export class LocalGateway extends AskingGateway implements Subscriber {
     done: (result: Results[Kind]) => void,
   ): Cancel {
     const answer = answers[kind] as Answer<Kind>;
-    return this.#call<Results[Kind]>(done, (settle) => answer(this.#hub, question, settle, () => {}));
+    return this.#call<Results[Kind]>(done, (settle) => {
+      const begin = (): Cancel | undefined => answer(this.#hub, question, settle, () => {});
+      return ifAllowed(this.#hub, this.client, kind, question, begin, (why) => settle(denial(why)));
+    });
   }
 
   /** An order that is given here is passed on to the leader, wherever that is. */
   override order(order: Order, done: (result: OrderOutcome) => void): Cancel {
     return this.#call(done, (settle) => {
-      this.#hub.orderAnywhere(order, settle);
+      const begin = (): undefined => {
+        this.#hub.orderAnywhere(order, settle);
+      };
+      if (this.client === clientIds.agent) return begin();
+      // The leader takes it as this agent's own order, so we must not judge by old roles.
+      this.#hub.catchUp((isCurrent) => {
+        if (isCurrent) ifAllowed(this.#hub, this.client, "order", order, begin, (why) => settle(denial(why)));
+        else settle({ kind: "notLeader" });
+      });
       return undefined;
     });
   }
@@ -143,8 +160,8 @@ export class LocalGateway extends AskingGateway implements Subscriber {
 
   /** `begin` gives what takes the question back, if there is such a thing. `done` is called at most once. */
   #call<R>(
-    done: (result: R | { readonly kind: "lost" }) => void,
-    begin: (settle: (result: R | { readonly kind: "lost" }) => void) => Cancel | undefined,
+    done: (result: R | Lost) => void,
+    begin: (settle: (result: R | Lost) => void) => Cancel | undefined,
   ): Cancel {
     this.#lastCall += 1;
     const number = this.#lastCall;
@@ -153,7 +170,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
       done({ kind: "lost" });
     });
     if (this.#closed) this.#scheduler.soon(this.#loseCalls);
-    const settle = (result: R | { readonly kind: "lost" }): void => {
+    const settle = (result: R | Lost): void => {
       if (this.#calls.delete(number) !== undefined) done(result);
     };
     const takeBack = this.#closed ? undefined : begin(settle);
@@ -161,4 +178,8 @@ export class LocalGateway extends AskingGateway implements Subscriber {
       if (this.#calls.delete(number) !== undefined) takeBack?.();
     };
   }
+}
+
+function denial(why: string): Lost {
+  return { kind: "lost", denied: deniedError(why) };
 }

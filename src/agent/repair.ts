@@ -95,7 +95,8 @@ export class Repair {
 
   /** The same reason is one line in the log, however often it is met. */
   #complain(step: Exclude<MemberOrderStep, { readonly kind: "decided" }>): void {
-    const why = step.kind === "tooOld" ? "their program is too old" : (step.refusal?.kind ?? "");
+    const whys = { tooOld: "their program is too old", denied: "they don't know it as an agent" };
+    const why = step.kind === "again" ? (step.refusal?.kind ?? "") : whys[step.kind];
     if (why === "" || why === "busy" || why === this.#complaint) return;
     this.#complaint = why;
     this.#options.logger.warn(`${this.#options.group}: the others can't repair this agent yet (${why})`);

@@ -202,7 +202,7 @@ async function openHost(options: CheckedConnect, ifNone: "wait" | "fail"): Promi
   }, options);
 }
 
-function poolFor({ agents, data, keys, timeoutMs, pin }: CheckedConnect, name: string): ClientPool {
+function poolFor({ agents, data, keys, token, timeoutMs, pin }: CheckedConnect, name: string): ClientPool {
   if (agents !== undefined && data !== undefined)
     throw badOption(
       "Both `agents` and `data` are given.",
@@ -213,6 +213,7 @@ function poolFor({ agents, data, keys, timeoutMs, pin }: CheckedConnect, name: s
     agents: agents ?? runningSocketsIn(folder),
     others: folder === undefined ? undefined : () => agentSocketsIn(folder),
     credentials: keys ?? (folder === undefined ? undefined : credentialsIn(folder)),
+    token,
     name,
     connectTimeoutMs: timeoutMs,
     pin,

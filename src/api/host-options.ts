@@ -31,6 +31,7 @@ import {
 } from "../faces/options.ts";
 import { checkKinds, type StateKinds } from "../faces/state-kinds.ts";
 import type { Mechanism } from "../faces/types.ts";
+import { checkToken, tokenOfEnvironment } from "../net/token.ts";
 
 /** How to open a group: second argument of `group`. */
 export interface GroupSpec<M extends Mechanism = Mechanism, S = StateKinds> extends QuorumOptions {
@@ -124,6 +125,11 @@ export interface ConnectOptions extends Pick<Call, "signal"> {
    * given: the keys in `data`.
    */
   readonly keys?: string | undefined;
+  /**
+   * A token from `quorate access token`, which proves this client's name and role. With it, `keys` may be just the authority's
+   * certificate. Default: `QUORATE_TOKEN`; empty: none.
+   */
+  readonly token?: string | undefined;
   /** Name of this client, recorded with each command that it proposes. Default: a random one. */
   readonly name?: string | undefined;
   /** Stay connected to the first agent that answers, instead of moving to the leader. Default false. */
@@ -184,24 +190,31 @@ export interface CheckedConnect extends CheckedWait {
   readonly agents: readonly string[] | undefined;
   readonly data: string | undefined;
   readonly keys: Credentials | undefined;
+  readonly token: Uint8Array | undefined;
   readonly name: string | undefined;
   readonly pin: boolean;
 }
 
+const checkEachOfConnect = checker("connect", '{ agents: ["127.0.0.1:7400"] }', {
+  agents: optional(checkAddresses),
+  data: optional(checkFolder),
+  keys: optional(checkKeys),
+  token: (token, name) =>
+    token === undefined ? tokenOfEnvironment() : token === "" ? undefined : checkToken(token, name),
+  name: optional(checkClientName),
+  pin: checkFlag,
+  signal: checkSignal,
+  timeoutMs: checkTimeoutMs,
+} satisfies Checks<ConnectOptions>);
+
 /** Throws `BAD_NAME` and `BAD_OPTION`. */
-export const checkConnect: (options: ConnectOptions) => CheckedConnect = checker(
-  "connect",
-  '{ agents: ["127.0.0.1:7400"] }',
-  {
-    agents: optional(checkAddresses),
-    data: optional(checkFolder),
-    keys: optional((keys) => new Credentials(checkKeys(keys))),
-    name: optional(checkClientName),
-    pin: checkFlag,
-    signal: checkSignal,
-    timeoutMs: checkTimeoutMs,
-  } satisfies Checks<ConnectOptions>,
-);
+export function checkConnect(options: ConnectOptions): CheckedConnect {
+  const { keys, ...checked } = checkEachOfConnect(options);
+  return {
+    ...checked,
+    keys: keys === undefined ? undefined : new Credentials(keys, undefined, checked.token),
+  };
+}
 
 /** A group that gossips. All agents take part, so it has no list of members. */
 export interface CheckedGossip {

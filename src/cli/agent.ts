@@ -20,7 +20,14 @@ import { untilInterrupted } from "./interrupts.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
 import { addressFrom, collected, groupDefault, newCommand, wholeNumber } from "./options.ts";
 
-type PassedOn = "keys" | "wireVersionMax" | "lost" | "electionPriority" | "leaseReads" | "speaksThrough";
+type PassedOn =
+  | "keys"
+  | "wireVersionMax"
+  | "lost"
+  | "localAdmin"
+  | "electionPriority"
+  | "leaseReads"
+  | "speaksThrough";
 
 export interface AgentOptions extends Pick<RuntimeOptions, PassedOn> {
   readonly data: string;
@@ -81,6 +88,10 @@ export function agentCommand(context: CommandContext): Command {
       "--election-priority <number>",
       "0 to 100: the running agent with the highest should lead; 0: leads only if asked to (default: 50)",
       wholeNumber(0, limits.priorityMax),
+    )
+    .option(
+      "--local-admin",
+      "let clients without a token or certificate do everything here, if all admins' tokens are lost",
     )
     .option("--lease-reads", "as the leader, answer reads without asking the others; relies on the clocks")
     .addOption(

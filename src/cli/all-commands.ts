@@ -15,6 +15,8 @@ export const allCommands: CommandsByTitle = {
   },
   "Use a group:": {
     ...clientCommands,
+    log: async () => (await import("./log.ts")).logCommand,
+    access: async () => (await import("./access.ts")).accessCommand,
     members: async () => (await import("./members.ts")).membersCommand,
     vote: async () => (await import("./vote/vote.ts")).voteCommand,
     transfer: async () => (await import("./transfer.ts")).transferCommand,

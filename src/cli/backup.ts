@@ -14,6 +14,8 @@ import { reachOf } from "./places.ts";
 import { withProgress, backupFollower } from "./progress.ts";
 import { queryFirst } from "./query-agents.ts";
 import { byteSize, count } from "./terminal/numbers.ts";
+import { accessMachine } from "../state/grants.ts";
+import { tokenOfEnvironment } from "../net/token.ts";
 
 interface BackupOptions extends ConnectionOptions {
   readonly group: string;
@@ -70,6 +72,7 @@ async function sourceOf(options: BackupOptions, context: CommandContext): Promis
           path,
           existing: options.force === true ? "replace" : "keep",
           ...reach,
+          token: tokenOfEnvironment(),
           group,
           at: options.local === true ? "local" : "linearizable",
           timeoutMs,
@@ -108,6 +111,6 @@ export function factsOf({ snapshot, byteLength, machines, proven }: BackupReport
 export function described({ snapshot, byteLength, machines, proven }: BackupReport): string {
   const what = `the group ${snapshot.group} up to entry ${count(snapshot.index)}, ${byteSize(byteLength)}`;
   if (proven === "state") return `${what}; loaded, and its state has the right digest`;
-  const own = machines.filter((name) => name !== "" && name !== "map").join(", ");
+  const own = machines.filter((name) => !["", accessMachine, "map"].includes(name)).join(", ");
   return `${what}; its checksum is right (only the program that defines ${own} can check that state)`;
 }

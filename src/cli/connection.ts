@@ -21,6 +21,8 @@ interface GroupOptions extends ConnectionOptions {
   readonly group?: string;
   /** The client's name. */
   readonly as?: string;
+  /** Stay with the first agent that answers. */
+  readonly pin?: true;
 }
 
 /** Makes `run` the action of `command`, which gets the options of a connection, and hands it the open group. */
@@ -40,7 +42,11 @@ export async function openLog(options: GroupOptions, context: CommandContext, to
   const places = agentPlaces(options);
   const reach = reachThrough(to === undefined ? runningPlaces(places) : [placeNamed(to, places)]);
   const call = { timeoutMs: options.timeout, signal: context.interrupts };
-  return openThrough(reach, { pin: to !== undefined, name: options.as, ...call }, options.group);
+  return openThrough(
+    reach,
+    { pin: options.pin ?? to !== undefined, name: options.as, ...call },
+    options.group,
+  );
 }
 
 function placeNamed(name: string, places: readonly AgentPlace[]): AgentPlace {
@@ -57,7 +63,7 @@ type HostOptions = Omit<ConnectOptions, "agents" | "keys">;
 
 /** Opens the group through these agents on this machine. With `pin`, it stays with the first that answers, instead of following the leader. */
 export async function connectTo(agents: readonly string[], options: HostOptions): Promise<OpenLog> {
-  return openThrough({ agents, credentials: undefined }, options);
+  return openThrough({ agents, credentials: undefined }, { ...options, token: "" });
 }
 
 async function openThrough(

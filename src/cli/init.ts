@@ -108,7 +108,9 @@ async function initCluster(
   const isBeyond = agents.some(({ address }) => !isLoopback(parseAddress(address).host));
   const keyFolder = options.keys ?? (isBeyond ? "keys" : undefined);
   const names = agents.map((agent) => agent.id);
-  const made = keyFolder === undefined ? undefined : await makeMissingKeys(keyFolder, names);
+  const hostsOf = (name: string): string[] =>
+    agents.filter((agent) => agent.id === name).map(({ address }) => parseAddress(address).host);
+  const made = keyFolder === undefined ? undefined : await makeMissingKeys(keyFolder, names, hostsOf);
   const restored = from === undefined ? undefined : await backupToRestore(from, gatesFrom, context);
   const places = await createClusterFolder(data, agents, {
     choice: groupChoice(options),

@@ -22,6 +22,7 @@ import {
   readAgents,
 } from "./cluster/cluster-folder.ts";
 import { type CommandFailure, refusal } from "./failure.ts";
+import { tokenOfEnvironment } from "../net/token.ts";
 
 /** How to find one agent. */
 export interface AgentPlace {
@@ -92,7 +93,7 @@ export function credentialsFor(
   keys: string | undefined,
   folder: string | undefined,
 ): Credentials | undefined {
-  if (keys !== undefined) return new Credentials(keys);
+  if (keys !== undefined) return new Credentials(keys, undefined, tokenOfEnvironment());
   return folder === undefined ? undefined : credentialsIn(folder);
 }
 

@@ -1,13 +1,15 @@
 /** Asks every agent for its own status and that of its groups, each over its own connection. */
 import { setTimeout } from "node:timers/promises";
 
-import { ClientPool } from "../client/client-pool.ts";
+import { type ClientOptions, ClientPool } from "../client/client-pool.ts";
 import { QuorateError } from "../core/errors.ts";
 import { lockHolder } from "../files/folder-lock.ts";
 import type { StatusReport } from "../net/client-wire.ts";
 import type { GroupStatus } from "../net/gateway.ts";
 import { isLoopback, parseAddress } from "../platform/address.ts";
 import { remotePlace, type AgentPlace, type Reach, reachThrough } from "./places.ts";
+import { nobody } from "../net/tls/credentials.ts";
+import { tokenOfEnvironment } from "../net/token.ts";
 
 /** Time limit for one agent's status, so that a hanging agent does not delay the answers of the others. */
 export const answerMsMax = 1500;
@@ -121,9 +123,7 @@ export async function queryAgent(place: AgentPlace, timeoutMs: number, group?: s
   try {
     const askedAtMs = Date.now();
     const { pool, report } = await ClientPool.connect({
-      ...reachThrough([place]),
-      pin: true,
-      name: "quorate-status",
+      ...forStatus(reachThrough([place])),
       connectTimeoutMs: timeoutMs,
     });
     const aheadMs = clockAheadMs(report.wallMs, askedAtMs, Date.now());
@@ -144,6 +144,12 @@ export async function queryAgent(place: AgentPlace, timeoutMs: number, group?: s
   }
 }
 
+/** A status needs no role. So we show a token only to get in at all: one of another cluster must not keep `up` from working. */
+function forStatus(reach: Reach): ClientOptions {
+  const token = reach.credentials?.party === nobody ? tokenOfEnvironment() : undefined;
+  return { ...reach, token, pin: true, name: "quorate-status" };
+}
+
 /** The agent read its clock between the two instants, so only a value outside of them proves a difference. */
 function clockAheadMs(wallMs: number | undefined, fromMs: number, toMs: number): number {
   if (wallMs === undefined) return 0;
@@ -157,7 +163,7 @@ export async function queryFirst(
   group: string,
   timeoutMs: number,
 ): Promise<{ readonly report: StatusReport; readonly status: GroupStatus | undefined }> {
-  const { pool, report } = await ClientPool.connect({ ...reach, pin: true, name: "quorate-status" });
+  const { pool, report } = await ClientPool.connect(forStatus(reach));
   const status = await queryGroupStatus(pool, timeoutMs, group).finally(() => pool.close());
   return { report, status };
 }

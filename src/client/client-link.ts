@@ -58,6 +58,7 @@ interface Request<Kind extends RequestKind = RequestKind> {
 export interface ClientLinkOptions {
   readonly to: string | HostPort;
   readonly credentials?: Credentials | undefined;
+  readonly token?: Uint8Array | undefined;
   readonly cluster: Uint8Array;
   /** For the agent's log. */
   readonly name: string;
@@ -92,6 +93,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
         cluster: options.cluster,
         from: options.name,
         to: "",
+        ...(options.token !== undefined && { key: options.token }),
       },
       source: this,
       frameBytesMax: limits.frameBytesMax,

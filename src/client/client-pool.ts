@@ -16,6 +16,8 @@ export interface ClientOptions {
   readonly others?: (() => readonly string[]) | undefined;
   /** Talk to addresses over TLS. Without them, only to those of this machine. */
   readonly credentials?: Credentials | undefined;
+  /** Proves the client's name, instead of a certificate. */
+  readonly token?: Uint8Array | undefined;
   /** Stay with the first agent that answers instead of following the leader. */
   readonly pin?: boolean;
   /** Only agents of this cluster; otherwise whichever they belong to. */
@@ -176,6 +178,7 @@ export class ClientPool {
     const link = new ClientLink({
       to: targetOf(target),
       credentials: this.#options.credentials,
+      token: this.#options.token,
       cluster: this.#options.cluster ?? anyCluster,
       name: this.#options.name ?? "",
       opened: () => {

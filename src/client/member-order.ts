@@ -5,12 +5,14 @@
 import type { Refusal } from "../core/boundary.ts";
 import type { MemberChange } from "../core/members.ts";
 import type { Cancel, Gateway, GroupStatus } from "../net/gateway.ts";
+import type { QuorateError } from "../core/errors.ts";
 
 /** `again`: not yet; try again a little later. */
 export type MemberOrderStep =
   /** `seen`: what an agent said whose log has all of it. */
   | { readonly kind: "decided"; readonly seen: GroupStatus }
   | { readonly kind: "again"; readonly refusal: Refusal | undefined }
+  | { readonly kind: "denied"; readonly error: QuorateError }
   | { readonly kind: "tooOld" };
 
 export class MemberOrder {
@@ -46,6 +48,8 @@ export class MemberOrder {
         return;
       }
       this.#seenAtRest = undefined;
+      if (result.kind === "lost" && result.denied !== undefined)
+        return done({ kind: "denied", error: result.denied });
       if (result.kind === "lost") this.begun = true;
       if (result.kind === "tooOld") done(result);
       else done({ kind: "again", refusal: result.kind === "lost" ? undefined : result });

@@ -12,6 +12,7 @@ import type { BackupAnswer, ReadAt } from "../net/requests.ts";
 import { endsWithin } from "../platform/ends-within.ts";
 import { abortedError } from "../files/backup/progress.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
+import { deniedError } from "../net/gateway.ts";
 
 export interface RemoteBackupOptions {
   /** Tried one after the other, again and again while none of them can. */
@@ -19,6 +20,9 @@ export interface RemoteBackupOptions {
   /** Theirs; absent: whichever. */
   readonly cluster?: Uint8Array;
   readonly credentials?: Credentials | undefined;
+  readonly token?: Uint8Array | undefined;
+  /** An agent's own id, if it is one that asks. */
+  readonly name?: string;
   readonly group: string;
   readonly at: ReadAt;
   /** By when one of them has to have taken the snapshot. */
@@ -76,15 +80,16 @@ export class RemoteBackup {
   /** What is under way ends with the signal. */
   static async #openAt(
     agent: string,
-    { group, at, cluster, credentials }: RemoteBackupOptions,
+    { group, at, cluster, credentials, token, name: self = "quorate-backup" }: RemoteBackupOptions,
     ends: AbortSignal,
   ): Promise<RemoteBackup> {
     const name = groupName(group);
     const pool = new ClientPool({
       agents: [agent],
       pin: true,
-      name: "quorate-backup",
+      name: self,
       credentials,
+      token,
       ...(cluster && { cluster }),
     });
     const stop = (): void => pool.close();
@@ -165,6 +170,7 @@ function tooLate(timeoutMs: number): QuorateError {
 }
 
 function notAnswered(agent: string, group: GroupName, failure: LinkFailure | undefined): QuorateError {
+  if (typeof failure === "object") return deniedError(failure.denied);
   switch (failure) {
     case undefined:
     case "unreadable":

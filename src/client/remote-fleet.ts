@@ -5,6 +5,7 @@ import type { ClientPool } from "./client-pool.ts";
 import type { Cancel } from "../net/gateway.ts";
 import { isTooLong, type FleetAnswer, type FleetRequest } from "../net/fleet-wire.ts";
 import type { FleetDone, FleetGateway } from "../net/fleet-gateway.ts";
+import { deniedStart } from "../state/access.ts";
 
 interface Asked {
   readonly request: FleetRequest;
@@ -43,10 +44,14 @@ export class RemoteFleet implements FleetGateway {
   }
 
   close(): void {
+    this.#end({ kind: "closed" });
+  }
+
+  #end(answer: FleetAnswer): void {
     this.#giveUp();
     const waiting = [...this.#waiting];
     this.#waiting.clear();
-    for (const { done } of waiting) done({ kind: "closed" });
+    for (const { done } of waiting) done(answer);
   }
 
   #send(link: ClientLink, asked: Asked): void {
@@ -64,7 +69,8 @@ export class RemoteFleet implements FleetGateway {
     this.#leave = () => void (isOver = true);
     this.#pool.find().then(
       ({ target }) => isOver || this.#use(target),
-      () => isOver || this.#seekLater(),
+      ({ message: why }: Error) =>
+        isOver || (why.startsWith(deniedStart) ? this.#end({ kind: "denied", why }) : this.#seekLater()),
     );
   }
 
@@ -107,5 +113,6 @@ function isGone({ kind }: FleetAnswer): boolean {
 /** Undefined: the connection broke. */
 function answerFor(failure: LinkFailure | undefined): FleetAnswer {
   if (failure === undefined) return { kind: "lost" };
+  if (typeof failure !== "string") return { kind: "denied", why: failure.denied };
   return { kind: failure === "overloaded" ? "busy" : "noFleet" };
 }

@@ -20,6 +20,7 @@ import { orderAt } from "./order-at.ts";
 import { unreachableAgent } from "../net/dial.ts";
 import {
   anyQuestion,
+  deniedError,
   takesPart,
   type Cancel,
   type GroupStatus,
@@ -29,6 +30,7 @@ import {
   type StatusResult,
 } from "../net/gateway.ts";
 import { requests, type Answers, type Questions, type RequestKind } from "../net/requests.ts";
+import { deniedStart } from "../state/access.ts";
 
 /** If the leader can't be reached, we try again after so long. */
 const leaderRetryMs = 1000;
@@ -167,7 +169,7 @@ export class RemoteGateway extends AskingGateway {
     return current.report?.status && problemOf(current.report.status);
   }
 
-  close(): void {
+  close(error?: QuorateError): void {
     if (this.#closed) return;
     this.#closed = true;
     clearTimeout(this.#retry);
@@ -183,7 +185,7 @@ export class RemoteGateway extends AskingGateway {
       for (const call of this.#calls.toArray()) {
         if (this.#calls.delete(call.number) !== undefined) call.settle(undefined);
       }
-      for (const listener of listeners) listener.closed();
+      for (const listener of listeners) listener.closed(error);
     });
   }
 
@@ -213,7 +215,11 @@ export class RemoteGateway extends AskingGateway {
   #ask(call: Call, link: ClientLink): void {
     call.takeBack = link.ask(call.kind, this.group, call.question, (answer, failure) => {
       call.takeBack = undefined;
-      const isOver = answer !== undefined || failure === "overloaded" || failure === "unreadable";
+      const isOver =
+        answer !== undefined ||
+        typeof failure === "object" ||
+        failure === "overloaded" ||
+        failure === "unreadable";
       if (isOver || !requests[call.kind].repeats) {
         this.#calls.delete(call.number);
         call.settle(answer, failure);
@@ -267,7 +273,9 @@ export class RemoteGateway extends AskingGateway {
     contact.leave.push(
       this.#pool.watch(target, {
         opened: (link) => this.#opened(contact, link),
-        lost: (error) => this.#drop(contact, error),
+        // Other agents would say the same, since the group has decided it.
+        lost: (error) =>
+          error.message.startsWith(deniedStart) ? this.close(error) : this.#drop(contact, error),
       }),
     );
   }
@@ -401,6 +409,7 @@ export class RemoteGateway extends AskingGateway {
 
 /** What a caller is told where no answer came. */
 function unanswered(kind: GatewayRequest, failure: LinkFailure | undefined): Results[GatewayRequest] {
+  if (typeof failure === "object") return { kind: "lost", denied: deniedError(failure.denied) };
   if (failure === "notInVersion") return { kind: "tooOld" };
   if (failure === "overloaded" && kind === "query") return { kind: "refused", refusal: tooManyRequests };
   return { kind: "lost" };

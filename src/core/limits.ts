@@ -153,6 +153,12 @@ const declared = {
   approversMax: 100,
   /** state: Motions in one state, closed ones included. More: `REJECTED`, until some are deleted. */
   motionsMax: 100_000,
+  /** state: Names with a role in one group; one with a token counts twice. More: `REJECTED`, except for revocations. */
+  grantRowsMax: 100_000,
+  /** state: Who a client is, as the entry that opens its session says it. A certificate with a longer name is refused. */
+  clientIdBytesMax: 512,
+  /** state: Prefixes to which one role may be limited. More: `REJECTED`. */
+  grantPrefixesMax: 32,
   /** state: Voters of one motion. More: `BAD_OPTION`. */
   motionVotersMax: 1000,
   /** state: Choices of one motion. More: `BAD_OPTION`. */

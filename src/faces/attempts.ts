@@ -1,7 +1,7 @@
 /** Requests that are safe to repeat, each until it succeeds or its time is over. */
 import type { Refusal } from "../core/boundary.ts";
 import type { QuorateError } from "../core/errors.ts";
-import type { Cancel } from "../net/gateway.ts";
+import type { Cancel, Lost } from "../net/gateway.ts";
 import type { FaceClock, FaceTimer } from "../platform/face-clock.ts";
 import { abortedError, asUnknownOutcome, errorForCall, rejection, unansweredError } from "./call.ts";
 import type { CheckedWait } from "./options.ts";
@@ -54,6 +54,12 @@ export class Attempt<T> extends Waiter {
     const delayMs = this.#backOffMs * (0.75 + clock.random() / 2);
     this.#backOffMs = Math.min(this.#backOffMs * 2, retryDelayMs.backOffMax);
     this.#timer = clock.after(delayMs, () => this.start());
+  }
+
+  /** No answer came: tries again, unless the client's role is the reason. */
+  lost({ denied }: Lost): void {
+    if (denied === undefined) this.again(undefined);
+    else this.fail(denied);
   }
 
   succeed(value: T): void {

@@ -3,7 +3,8 @@ import { badOption, shown } from "../core/arguments.ts";
 import type { Refusal } from "../core/boundary.ts";
 import { QuorateError, type ErrorOutcome } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
-import type { Gateway } from "../net/gateway.ts";
+import { deniedError, type Gateway } from "../net/gateway.ts";
+import { deniedStart } from "../state/access.ts";
 
 /** The form of generated request ids: the session's number and the command's sequence number in it. */
 export const ownRequestId: RegExp = /^@([1-9][0-9]{0,15})\.([1-9][0-9]{0,15})$/;
@@ -117,6 +118,7 @@ export function asNotDone(error: unknown): unknown {
 
 /** The state machine rejected the command by throwing. Every member did the same, and the state did not change. */
 export function rejectedError(message: string): QuorateError {
+  if (message.startsWith(deniedStart)) return deniedError(message);
   return new QuorateError("REJECTED", message === "" ? "The state machine refused the command." : message, {
     outcome: "notDone",
     hint: "The message is the state machine's own; the state is as it was before.",

@@ -3,7 +3,7 @@ import { unreachable } from "../core/assert.ts";
 import { entryIndex, entryKind, entryLength, entryPayload } from "../core/entry.ts";
 import { decodeCommandEnvelope, decodeProposal, type Json } from "../state/index.ts";
 import { MalformedError } from "../core/errors.ts";
-import type { Cancel } from "../net/gateway.ts";
+import type { Cancel, EntriesResult } from "../net/gateway.ts";
 import type { Attempt } from "./attempts.ts";
 import type { GroupClient } from "./group-client.ts";
 import type { CheckedWait } from "./options.ts";
@@ -25,7 +25,7 @@ export function decidedEntries(client: GroupClient, from: number | "first"): Pul
     client.gateway.entries(next, (result) => {
       switch (result.kind) {
         case "lost":
-          attempt.again(undefined);
+          attempt.lost(result);
           return;
         case "compacted":
           if (hasBegun) {
@@ -39,7 +39,7 @@ export function decidedEntries(client: GroupClient, from: number | "first"): Pul
         case "entries":
           give(attempt, () => {
             const items: DecidedEntry[] = [];
-            next = readRun(result.bytes, new Set(result.withoutEffect), items) + 1;
+            next = addValues(result.bytes, new Set(result.withoutEffect), items) + 1;
             hasBegun = true;
             return items;
           });
@@ -57,19 +57,13 @@ export interface EntriesPage {
 }
 
 /** Waits until there is an entry at `from`. Without it, reads the oldest entries that the log still has. */
-export function readEntries(
-  client: GroupClient,
-  from: number | undefined,
-  wait: CheckedWait,
-): Promise<EntriesPage> {
+export function readRun(client: GroupClient, from: number | undefined, wait: CheckedWait): Promise<Run> {
   let first = from ?? 1;
-  const read = (attempt: Attempt<EntriesPage>): Cancel =>
+  const read = (attempt: Attempt<Run>): Cancel =>
     client.gateway.entries(first, (result) => {
-      if (result.kind === "lost") attempt.again(undefined);
-      else if (result.kind === "entries") {
-        const entries: DecidedEntry[] = [];
-        attempt.succeed({ entries, next: readRun(result.bytes, new Set(result.withoutEffect), entries) + 1 });
-      } else if (from === undefined) {
+      if (result.kind === "lost") attempt.lost(result);
+      else if (result.kind === "entries") attempt.succeed(result);
+      else if (from === undefined) {
         first = result.earliest;
         attempt.start();
       } else attempt.fail(compactedError(first, result.earliest));
@@ -77,7 +71,21 @@ export function readEntries(
   return client.questions.attempt(read, wait);
 }
 
-function readRun(bytes: Uint8Array, withoutEffect: ReadonlySet<number>, items: DecidedEntry[]): number {
+type Run = Extract<EntriesResult, { readonly kind: "entries" }>;
+
+/** Like `readRun`, for the decided values in it. */
+export async function readEntries(
+  client: GroupClient,
+  from: number | undefined,
+  wait: CheckedWait,
+): Promise<EntriesPage> {
+  const { bytes, withoutEffect } = await readRun(client, from, wait);
+  const entries: DecidedEntry[] = [];
+  return { entries, next: addValues(bytes, new Set(withoutEffect), entries) + 1 };
+}
+
+/** Returns the last index. */
+function addValues(bytes: Uint8Array, withoutEffect: ReadonlySet<number>, items: DecidedEntry[]): number {
   let index = 0;
   for (let offset = 0; offset < bytes.length; offset += entryLength(bytes, offset)) {
     index = entryIndex(bytes, offset);

@@ -9,6 +9,7 @@ import { Attempts, type Attempt } from "./attempts.ts";
 import { closedError, mismatchError, unansweredError, unlessEnded } from "./call.ts";
 import type { CheckedWait } from "./options.ts";
 import { Waiters } from "./waiters.ts";
+import { deniedError } from "../net/gateway.ts";
 
 type AnswerOf<Kind extends FleetAnswer["kind"]> = Extract<FleetAnswer, { readonly kind: Kind }>;
 
@@ -103,6 +104,8 @@ function errorFor(answer: FleetAnswer): QuorateError {
         "That agent does not gossip.",
         "Start it without `gossip: false`, or connect to another one.",
       );
+    case "denied":
+      return deniedError(answer.why);
     case "busy":
       return unansweredError("OVERLOADED", "notDone");
     case "lost":

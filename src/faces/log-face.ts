@@ -37,6 +37,8 @@ import { statusChanges, unknownStatus } from "./status-board.ts";
 import { stream, type Pull } from "./stream.ts";
 import type { EntriesOptions, Log, Status, WatchStatusOptions } from "./types.ts";
 import type { HostedMechanism } from "../driver/group-options.ts";
+import { accessFace, type AccessFace } from "./access-face.ts";
+import { history, type HistoryOptions, type LoggedCommand } from "./history.ts";
 
 export interface LogHandleOptions<S> {
   readonly client: GroupClient;
@@ -78,6 +80,14 @@ export class LogHandle<S> implements Log<S> {
     this.state = makeFaces(options.client, options.kinds);
   }
 
+  get access(): AccessFace {
+    return accessFace(this.#client);
+  }
+
+  history(options?: HistoryOptions): AsyncIterable<LoggedCommand> {
+    return history(this.#client, options);
+  }
+
   propose<V extends Plain<V>>(value: V, call?: Call): Promise<V> {
     try {
       return this.#propose(value, this.#named(checkCall(call)), undefined);
@@ -111,7 +121,7 @@ export class LogHandle<S> implements Log<S> {
       begun = true;
       attempt.hasBegun = () => begun;
       return this.#client.gateway.campaign((result) => {
-        if (result.kind === "refused") begun = before;
+        if (result.kind === "refused" || "denied" in result) begun = before;
         endCampaign(attempt, result);
       });
     };
@@ -249,7 +259,7 @@ function endCampaign(attempt: Attempt<boolean>, result: CampaignResult): void {
       attempt.again(result.refusal);
       return;
     case "lost":
-      attempt.again(undefined);
+      attempt.lost(result);
       return;
   }
 }

@@ -29,7 +29,7 @@ export function watchMachine<T>(
       if (next === undefined) return beginning.find(() => attempt.start());
       const asked = next;
       return client.gateway.changes(filter, asked, (result) => {
-        if (result.kind === "lost") attempt.again(undefined);
+        if (result.kind === "lost") attempt.lost(result);
         else if (result.kind === "compacted") attempt.fail(compactedError(asked, result.earliest));
         else {
           next = result.through + 1;

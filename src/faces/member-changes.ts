@@ -87,6 +87,7 @@ export function changeMembers(
     attempt.whenLate = () => lateError(attempt.refusal, order);
     return order.attempt((step) => {
       if (step.kind === "decided") attempt.succeed();
+      else if (step.kind === "denied") attempt.fail(step.error);
       else if (step.kind === "tooOld") attempt.fail(tooOldError("leader", "to change members"));
       else if (step.refusal?.kind === "badChange") attempt.fail(faultError(step.refusal.fault));
       else attempt.again(step.refusal);

@@ -184,7 +184,7 @@ export function checkFrom(of: string, options: WatchOptions | undefined): WatchO
   return checker(of, "{ from: 1 }", checks)(options);
 }
 
-function checkIndex(from: unknown): number | undefined {
+export function checkIndex(from: unknown): number | undefined {
   if (from === undefined || (isWhole(from) && from >= 0)) return from;
   throw badOption(`from is ${shown(from)}.`, "Give the log index to start from: a whole number from 0.");
 }
@@ -255,7 +255,7 @@ export function checkRequestId(what: string, requestId: unknown): string {
 
 /** Throws `BAD_OPTION`. */
 export function checkName(
-  of: "lease" | "gate" | "approver" | "queue" | "key" | "motion",
+  of: "lease" | "gate" | "approver" | "queue" | "key" | "motion" | "grant" | "prefix",
   name: unknown,
 ): string {
   const isName =

@@ -117,7 +117,7 @@ function settle(attempt: Attempt<Uint8Array>, index: number, result: Certificate
       attempt.succeed(result.bytes);
       return;
     case "lost":
-      attempt.again(undefined);
+      attempt.lost(result);
       return;
     case "compacted":
       attempt.fail(compactedError(index, result.earliest));

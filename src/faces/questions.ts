@@ -57,10 +57,8 @@ export class Questions extends Attempts {
   }
 
   #take<T>(attempt: Attempt<T>, question: Question<T>, result: QueryResult): void {
-    if (result.kind !== "reply") {
-      attempt.again(result.kind === "refused" ? result.refusal : undefined);
-      return;
-    }
+    if (result.kind === "lost") return attempt.lost(result);
+    if (result.kind === "refused") return attempt.again(result.refusal);
     try {
       const answer = decodeAnswer(result.bytes);
       if (question.isOnlyAsked !== true) this.#lastSeen.read(answer.index, this.clock.nowMs());

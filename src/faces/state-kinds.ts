@@ -22,6 +22,7 @@ import {
   type AnySharedKind,
 } from "./shared-kinds.ts";
 import type { Mechanism } from "./types.ts";
+import { accessMachine } from "../state/grants.ts";
 
 /** A replicated map from text keys to values of type `V`. Made by {@link map}. */
 export interface MapKind<V = Json> {
@@ -228,10 +229,10 @@ const statesByName = "Give each a name, like { config: map(), counter: defineMac
 
 function checkName(name: string): string {
   const isText = !/\p{Surrogate}/u.test(name);
-  if (name !== "" && isText && encodeText(name).length <= 255) return name;
+  if (name !== "" && name !== accessMachine && isText && encodeText(name).length <= 255) return name;
   throw badOption(
     `${shown(name)} is no name for a state.`,
-    "Use 1 to 255 bytes of text; the empty name is the group's own.",
+    `Use 1 to 255 bytes of text; the empty name and ${accessMachine} are the group's own.`,
   );
 }
 

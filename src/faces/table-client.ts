@@ -39,7 +39,7 @@ type Page<T> = Readonly<Record<string, string | readonly T[]>>;
 
 /** What a table has rows of. */
 export interface Rows<Row> {
-  readonly of: "gate" | "lease" | "motion" | "queue";
+  readonly of: "gate" | "grant" | "lease" | "motion" | "queue";
   /** When the row should have changed by itself, in milliseconds since 1970. Default: never. */
   endOf?(row: Row): number;
 }
@@ -148,7 +148,7 @@ export class TableClient<Row extends object = object> {
 
   /**
    * Waits for news of `topic` after log index `after`, and resolves to the newest: null if the history is gone,
-   * undefined if none came in time. Rejects only with `ABORTED` and `CLOSED`.
+   * undefined if none came in time. Rejects only with `ABORTED`, `CLOSED` and `DENIED`.
    */
   async waitForNews(topic: string, after: number, wait: CheckedWait): Promise<Json | undefined> {
     const filter = encodeQuestion(this.#machine, encodeMapFilter(topic));
@@ -162,7 +162,7 @@ export class TableClient<Row extends object = object> {
           from = result.through + 1;
           attempt.start();
         } else if (result.kind === "lost") {
-          attempt.again(undefined);
+          attempt.lost(result);
         } else {
           attempt.succeed(null);
         }
@@ -171,7 +171,7 @@ export class TableClient<Row extends object = object> {
     try {
       return await this.client.questions.attempt(look, wait);
     } catch (error) {
-      if (error instanceof QuorateError && error.code !== "ABORTED" && error.code !== "CLOSED")
+      if (error instanceof QuorateError && !["ABORTED", "CLOSED", "DENIED"].includes(error.code))
         return undefined;
       throw error;
     }

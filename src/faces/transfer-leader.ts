@@ -39,12 +39,13 @@ export function transferLeadership(
     // Assume that it begins, until the leader refuses.
     begun = true;
     cancel = gateway.order({ kind: "transfer", to }, (result) => {
-      if (result.kind === "accepted" || result.kind === "lost") {
+      if (result.kind === "accepted" || (result.kind === "lost" && result.denied === undefined)) {
         attempt.again(undefined);
         return;
       }
       begun = hadBegun;
-      if (result.kind === "tooOld") attempt.fail(tooOldError("leader", "to hand over"));
+      if (result.kind === "lost") attempt.lost(result);
+      else if (result.kind === "tooOld") attempt.fail(tooOldError("leader", "to hand over"));
       else refused(attempt, result);
     });
   };

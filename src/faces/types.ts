@@ -10,6 +10,8 @@ import type { Call } from "./options.ts";
 import type { SharedFaceOf, SharedValue } from "./shared-kinds.ts";
 import type { SharedCall, SharedList, SharedRead, SharedSet, SharedWatch } from "./shared-options.ts";
 import type { Faces, NoState } from "./state-kinds.ts";
+import type { AccessFace } from "./access-face.ts";
+import type { HistoryOptions, LoggedCommand } from "./history.ts";
 
 /** The built-in mechanisms and the type of their handles. */
 export interface Mechanisms<S = NoState> {
@@ -69,6 +71,10 @@ export interface EntriesOptions {
 export interface Log<S = NoState> extends Group<Status> {
   /** The group's replicated state machines, by the names given under `state`. */
   readonly state: Faces<S>;
+  /** Roles and tokens of the group's clients. */
+  readonly access: AccessFace;
+  /** Yields who changed what, and when: the commands that the log still has, without their values. */
+  history(options?: HistoryOptions): AsyncIterable<LoggedCommand>;
   /**
    * Proposes a value. Resolves to that value once it is decided. Rejects with `REJECTED` if the request id was already
    * used for another value.

@@ -43,6 +43,7 @@ export const agentRoutes: readonly Route[] = [
     method: "GET",
     path: "/metrics",
     does: "Measures the agent and its groups, for Prometheus.",
+    needs: "read",
     type: "text/plain; version=0.0.4; charset=utf-8",
     answer: v.string(),
     run: async ({ agent }) => metricsOf(agent),

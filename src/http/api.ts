@@ -15,6 +15,8 @@ import { HttpError, problemOf } from "./problem.ts";
 import { common } from "./query.ts";
 import type { Request } from "./route.ts";
 import { routes } from "./routes.ts";
+import { deniedError } from "../net/gateway.ts";
+import { type ClientId, proofOf } from "../state/access.ts";
 
 const table = routes.map((route) => ({
   route,
@@ -22,13 +24,13 @@ const table = routes.map((route) => ({
   query: v.strictObject({ ...common, ...route.query }),
 }));
 
-/** `proven`: the name in the client's certificate. Never rejects. */
+/** Never rejects. */
 export async function answer(
   request: IncomingMessage,
   response: ServerResponse,
   agent: AgentRuntime,
   callers: Callers,
-  proven: string | undefined,
+  client: ClientId,
 ): Promise<void> {
   const left = new AbortController();
   response.once("close", () => left.abort());
@@ -43,7 +45,9 @@ export async function answer(
     const lastEvent = headers["last-event-id"];
     if (route.stream !== undefined && typeof lastEvent === "string") asked["from"] = lastEvent;
     const { group, as, timeout, ...query } = checked("The query", schema, asked);
-    const client = nameOf(as, proven);
+    const proposer = nameOf(as, proofOf(client)?.name);
+    const denied = route.needs && agent.doorkeeper.objectionToAgentUse(client, route.needs);
+    if (denied !== undefined) throw deniedError(denied);
     const requestId = headers["idempotency-key"] as string | undefined;
     const body = route.body && checkedBody(route.body, await readJson(request));
     const call = {
@@ -54,7 +58,7 @@ export async function answer(
       timeoutMs: timeout,
       requestId,
       signal,
-      group: () => callers.group(group, client),
+      group: () => callers.group(group, client, proposer),
       shared: () => callers.shared(group),
     } as unknown as Request;
     if (route.stream !== undefined && headers.accept?.includes("text/event-stream") === true) {
@@ -65,13 +69,13 @@ export async function answer(
   }
 }
 
-/** In whose name the client acts. A certificate proves one name, and no other. */
+/** In whose name the client acts. A certificate or token proves one name, and no other. */
 function nameOf(as: string | undefined, proven: string | undefined): string {
   if (proven === undefined || as === undefined || as === proven) return as ?? proven ?? "http";
   throw notDone(
     "DENIED",
-    `The certificate is that of ${proven}, not of ${as}.`,
-    "Leave out ?as=, or use the certificate of that name.",
+    `This client has proven the name ${proven}, not ${as}.`,
+    "Leave out ?as=, or use the certificate or token of that name.",
   );
 }
 
@@ -184,6 +188,7 @@ export function refuse(response: ServerResponse, error: unknown): void {
   const problem = problemOf(error);
   if (problem.retryAfterMs !== undefined)
     response.setHeader("retry-after", Math.ceil(problem.retryAfterMs / 1000));
+  if (problem.status === 401) response.setHeader("www-authenticate", "Bearer");
   // Most clients read no answer before they have sent their whole body. What is left of it is read and forgotten.
   response.req.resume();
   send(response, problem.status, "application/problem+json", problem);

@@ -11,6 +11,7 @@ import { TableClient } from "../faces/table-client.ts";
 import type { HostedMechanism } from "../driver/group-options.ts";
 import { keyOf, lastKind } from "../gossip/index.ts";
 import { HttpError } from "./problem.ts";
+import type { ClientId } from "../state/access.ts";
 
 /** More would keep memory for clients that are gone. */
 const openMax = 1000;
@@ -41,10 +42,10 @@ export class Callers {
     this.#agent = agent;
   }
 
-  /** `client`: its name. */
-  group(name: string, client: string): CallerGroup {
-    const key = `${name}\0${client}`;
-    const group = this.#open.get(key) ?? this.#make(name, client, key);
+  /** `proposer`: the name in which the client acts. */
+  group(name: string, id: ClientId, proposer: string): CallerGroup {
+    const key = JSON.stringify([name, id, proposer]);
+    const group = this.#open.get(key) ?? this.#make(name, id, proposer, key);
     this.#open.delete(key);
     this.#open.set(key, group);
     const [oldest] = this.#open.values();
@@ -52,7 +53,7 @@ export class Callers {
     return group;
   }
 
-  #make(name: string, proposer: string, key: string): CallerGroup {
+  #make(name: string, id: ClientId, proposer: string, key: string): CallerGroup {
     const agent = this.#agent;
     const mechanism = agent.hub(name)?.status()?.mechanism as HostedMechanism | undefined;
     if (mechanism === undefined) {
@@ -60,7 +61,7 @@ export class Callers {
       throw new HttpError("NOT_FOUND", `Agent ${agent.id} has no group ${name}.`, hint);
     }
     const onClose = (): void => void this.#open.delete(key);
-    const client = new GroupClient({ gateway: agent.gateway(name), proposer, onClose });
+    const client = new GroupClient({ gateway: agent.gateway(name, id), proposer, onClose });
     return {
       client,
       log: makeLogHandle({ client, name, mechanism, kinds: standardState, isMember: true }),

@@ -131,6 +131,15 @@ test("members", async () => {
   await call("POST /v1/transfer?to=a");
 });
 
+test("roles and the log", async () => {
+  await call("POST /v1/access/{name}/token", ["ci"], { role: "write", prefixes: ["ci/"] });
+  expect(await call("PUT /v1/access/{name}", ["ci"], { role: "read" })).toMatchObject({
+    before: { role: "write" },
+  });
+  await call("DELETE /v1/access/{name}", ["ci"]);
+  expect(await call("GET /v1/access")).toEqual({ grants: [{ name: "ci", role: "none" }] });
+});
+
 test("all others that answer JSON, which need no more than their path", async () => {
   for (const { method, path, type } of routes)
     if (type === undefined && !called.has(`${method} ${path}`)) await call(`${method} ${path}`);

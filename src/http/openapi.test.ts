@@ -4,6 +4,8 @@ import { expect, test } from "vitest";
 
 import { openApi } from "./openapi.ts";
 import { routes } from "./routes.ts";
+import { readFileSync } from "node:fs";
+import { referencePage } from "../../tools/http-reference.ts";
 
 test("the description of the API is valid, and names each operation once", async () => {
   const described = openApi(routes) as {
@@ -15,4 +17,8 @@ test("the description of the API is valid, and names each operation once", async
   );
   expect(ids).toHaveLength(routes.length);
   expect(new Set(ids).size).toBe(ids.length);
+});
+
+test("docs/http-api.md is what `npm run http-reference` writes from the routes", () => {
+  expect(readFileSync(new URL("../../docs/http-api.md", import.meta.url), "utf8")).toBe(referencePage());
 });

@@ -78,6 +78,10 @@ export function openApi(routes: readonly Route[]): object {
       description: "Locks, one-time actions, queues and shared data for agents.",
     },
     paths,
-    components: { schemas: { Problem: schemaOf(problemSchema, "output") } },
+    security: [{}, { token: [] }, { certificate: [] }],
+    components: {
+      schemas: { Problem: schemaOf(problemSchema, "output") },
+      securitySchemes: { token: { type: "http", scheme: "bearer" }, certificate: { type: "mutualTLS" } },
+    },
   };
 }

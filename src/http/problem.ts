@@ -7,6 +7,7 @@ import { describeError } from "../platform/logger.ts";
 /** What only HTTP can miss or get wrong. */
 const httpErrors = {
   BAD_REQUEST: [400, "The request does not fit the description of the API."],
+  BAD_TOKEN: [401, "The token is malformed, unknown or revoked."],
   NOT_FOUND: [404, "There is nothing under this name."],
   BAD_METHOD: [405, "This path takes other methods."],
   TOO_SLOW: [408, "The request did not come in time."],

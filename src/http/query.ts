@@ -52,7 +52,7 @@ export const common: {
   group: withDefault(v.string(), "main", "The group."),
   as: optional(
     v.pipe(v.string(), v.minLength(1)),
-    "The name in which the client acts. Default: the one in its certificate; without any, http",
+    "The name in which the client acts. Default: that of its certificate or token; without any, http",
   ),
   timeout: optional(waitTime, "How long to wait for the group. Default: 5s"),
 };

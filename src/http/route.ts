@@ -45,6 +45,8 @@ interface RouteOf<Path, Query, Body> {
   readonly body?: Body;
   /** Tests compare what `run` answers with it. */
   readonly answer: GenericSchema;
+  /** The role that it needs, if it uses what belongs to no group. Groups check their own requests. */
+  readonly needs?: "read" | "write";
   /** The media type of an answer that is a text. Default: JSON. */
   readonly type?: string;
   run(request: Request<Path, Query, Body>): Promise<object | string>;

@@ -1,6 +1,7 @@
 /** All routes. */
 import * as v from "valibot";
 
+import { accessRoutes } from "./access-routes.ts";
 import { agentRoutes } from "./agent-routes.ts";
 import { decisionRoutes } from "./decision-routes.ts";
 import { gateRoutes } from "./gate-routes.ts";
@@ -21,6 +22,7 @@ export const routes: readonly Route[] = [
   ...decisionRoutes,
   ...sharedRoutes,
   ...memberRoutes,
+  ...accessRoutes,
   ...agentRoutes,
   route({
     method: "GET",

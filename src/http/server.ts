@@ -9,7 +9,10 @@ import type { Visitor } from "../net/tls/entrance.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { answer, refuse, refuseUnreadable } from "./api.ts";
 import { Callers } from "./callers.ts";
-import { problemOf } from "./problem.ts";
+import { HttpError, problemOf } from "./problem.ts";
+import type { Cancel } from "../net/gateway.ts";
+import { tokenBytes } from "../net/token.ts";
+import { type ClientId, deniedStart } from "../state/access.ts";
 
 /** Requests of one connection that wait for their answers. Hardly any client sends the next one before it has the last answer. */
 const waitingMax = 8;
@@ -17,6 +20,8 @@ const waitingMax = 8;
 interface Guest {
   readonly visitor: Visitor;
   readonly waiting: Set<ServerResponse>;
+  /** Who has sent requests through it: a proxy uses one connection for many. Each with what stops watching its rights. */
+  readonly clients: Map<ClientId, Cancel>;
 }
 
 /** Takes one connection after the other. Without any, it leaves no timer behind. */
@@ -35,18 +40,25 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
   const server = createServer(options, (request, response) => {
     const guest = guests.get(request.socket);
     if (guest === undefined || guest.waiting.size >= waitingMax) return void request.socket.destroy();
-    const { visitor, waiting } = guest;
+    const { waiting } = guest;
     waiting.add(response);
     response.once("close", () => waiting.delete(response));
-    const objection = objectionTo(request, visitor.objection);
-    if (objection === undefined) void answer(request, response, agent, callers, visitor.party?.name);
-    else refuse(response, objection);
+    const go = (client: ClientId | Error): void => {
+      if (typeof client !== "string") return refuse(response, client);
+      if (request.socket.destroyed) return;
+      watch(guest, client, request.socket, agent);
+      void answer(request, response, agent, callers, client);
+    };
+    const client = foreignOrigin(request) ?? identify(request, guest.visitor, agent);
+    if (client instanceof Promise) void client.then(go);
+    else go(client);
   });
   server.on("clientError", refuseUnreadable);
   server.on("checkExpectation", (request, response) => server.emit("request", request, response));
   const leave = (socket: Socket): void => {
     // Node tells only the first of several.
     for (const response of guests.get(socket)?.waiting ?? []) response.emit("close");
+    for (const stop of guests.get(socket)?.clients.values() ?? []) stop();
     guests.delete(socket);
     if (guests.size === 0) server.close();
   };
@@ -59,7 +71,7 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
     }
     // Only a server that listens looks for requests that take too long.
     if (guests.size === 0) server.emit("listening");
-    guests.set(socket, { visitor, waiting: new Set() });
+    guests.set(socket, { visitor, waiting: new Set(), clients: new Map() });
     socket.once("close", () => leave(socket));
     server.emit("connection", socket);
   };
@@ -80,20 +92,58 @@ function turnAway(socket: Socket): void {
   socket.end(`${head}\r\n${type}\r\n\r\n${body}`, () => socket.destroy());
 }
 
-/**
- * Why a request is refused that has no keys, or that a web page of another origin sends through the browser of a person on this machine: browsers say
- * where a request comes from, and a foreign name that stands for this machine (DNS rebinding) is in `Host`.
- */
-function objectionTo(
-  { headers, socket }: IncomingMessage,
-  objection: string | undefined,
-): QuorateError | undefined {
-  if (objection !== undefined)
-    return notDone(
-      "DENIED",
-      `The agent refuses: ${objection}.`,
-      "Use HTTPS with a file that `quorate keys --client ann` makes: curl --cacert keys/ann.pem --cert keys/ann.pem https://…",
+/** Who sends a request, or why it is refused. */
+function identify(
+  { headers: { authorization } }: IncomingMessage,
+  visitor: Visitor,
+  { doorkeeper }: AgentRuntime,
+): ClientId | Error | Promise<ClientId | Error> {
+  const badToken = (message: string): HttpError =>
+    new HttpError(
+      "BAD_TOKEN",
+      message,
+      "Send Authorization: Bearer TOKEN, with a token from `quorate access token`.",
     );
+  const token = authorization === undefined ? undefined : tokenBytes(authorization.replace(/^bearer /i, ""));
+  if (authorization !== undefined && token === undefined) return badToken("Authorization has no token.");
+  const worded = (client: ClientId | QuorateError): ClientId | Error => {
+    if (typeof client === "string") return client;
+    const { code, message, hint } = client;
+    if (!message.startsWith(deniedStart))
+      return notDone(code, `The agent refuses: ${message}.`, code === "DENIED" ? useHttps : hint);
+    return token === undefined ? client : badToken(message);
+  };
+  const client = doorkeeper.identify(visitor, { token });
+  return client instanceof Promise ? client.then(worded) : worded(client);
+}
+
+const useHttps =
+  "Use HTTPS, with a token or with a file that `quorate keys --client ann` makes: curl --cacert keys/ann.pem --cert keys/ann.pem https://…";
+
+/** Closes the connection once this client loses a right. */
+function watch(
+  { clients, waiting }: Guest,
+  client: ClientId,
+  socket: Socket,
+  { doorkeeper }: AgentRuntime,
+): void {
+  if (clients.has(client)) return;
+  // No request of an earlier client is under way.
+  if (waiting.size === 1) {
+    for (const stop of clients.values()) stop();
+    clients.clear();
+  }
+  clients.set(
+    client,
+    doorkeeper.watch(client, () => socket.destroy()),
+  );
+}
+
+/**
+ * Refuses what a web page of another origin sends through the browser of a person on this machine: browsers say where a request
+ * comes from, and a foreign name that stands for this machine (DNS rebinding) is in `Host`.
+ */
+function foreignOrigin({ headers, socket }: IncomingMessage): QuorateError | undefined {
   const { host = "localhost", origin } = headers;
   const name = host.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
   const isExpected = "encrypted" in socket || socket.remoteAddress === undefined || isLoopback(name);

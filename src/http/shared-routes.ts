@@ -102,6 +102,7 @@ export const sharedRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/shared",
+    needs: "read",
     does: "Lists the values that agents share by gossip, as this one knows them, or streams them and their changes.",
     query: { ...watching, prefix: withDefault(v.string(), "", "Only keys that begin so.") },
     answer: v.object({ entries: v.array(v.object({ key: v.string(), value: json })), next }),
@@ -116,6 +117,7 @@ export const sharedRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/shared/{key}",
+    needs: "read",
     does: "Reads a shared value, or streams its changes.",
     query: {
       ...watching,
@@ -136,6 +138,7 @@ export const sharedRoutes: readonly Route[] = [
   route({
     method: "PUT",
     path: "/v1/shared/{key}",
+    needs: "write",
     does: "Shares a value: the other agents have it a moment later, and the last write wins. The body is the value.",
     query: {
       ...changing,
@@ -153,6 +156,7 @@ export const sharedRoutes: readonly Route[] = [
   route({
     method: "DELETE",
     path: "/v1/shared/{key}",
+    needs: "write",
     does: "Deletes a shared value.",
     query: changing,
     answer: v.object({ key: v.string(), version }),

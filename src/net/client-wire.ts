@@ -156,5 +156,16 @@ function isAgent(value: unknown): boolean {
 
 /** Why a request (0: commands) has no answer of its own kind. */
 export const failures = ["unknownGroup", "overloaded", "closed"] as const;
-export type Failure = (typeof failures)[number];
-export const failureLayout: Layout<Failure> = oneOf("a failure", failures);
+/** Or why the client's role does not allow it. Only groups with roles say that. */
+export type Failure = (typeof failures)[number] | { readonly denied: string };
+const failureKind = oneOf("a failure", [...failures, "denied"] as const);
+export const failureLayout: Layout<Failure> = {
+  write(failure, head, pieces) {
+    failureKind.write(typeof failure === "string" ? failure : "denied", head, pieces);
+    if (typeof failure !== "string") head.text(failure.denied);
+  },
+  read(head, pieces) {
+    const kind = failureKind.read(head, pieces);
+    return kind === "denied" ? { denied: head.text() } : kind;
+  },
+};

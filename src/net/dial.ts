@@ -21,6 +21,8 @@ import { anyCluster } from "../files/cluster-id.ts";
 import { throughShortPath } from "../files/socket-path.ts";
 import { lookUp } from "./name-lookup.ts";
 import { distrust, partyOf, type Credentials } from "./tls/credentials.ts";
+import { deniedStart } from "../state/access.ts";
+import { deniedError } from "./gateway.ts";
 
 export interface DialOptions {
   /** A Unix socket's path, or where an agent listens. */
@@ -170,6 +172,7 @@ function greeted(frame: Frame, options: DialOptions, connection: Connection, soc
   const { to, hello, versionMax = wireVersionMax } = options;
   if (frame.kind === "refuse") {
     const { code, message } = decodeRefuse(frame.head);
+    if (message.startsWith(deniedStart)) throw deniedError(message);
     throw notDone(
       code,
       `The agent at ${target(to)} refuses: ${message}`,

@@ -84,11 +84,19 @@ export type FleetAnswer =
   | { readonly kind: "tooLarge"; readonly byteLength: number }
   /** Too much was asked at a time. Nothing was changed. */
   | { readonly kind: "busy" }
+  /** The client's role does not allow it. */
+  | { readonly kind: "denied"; readonly why: string }
   /** The agent does not gossip. */
   | { readonly kind: "noFleet" }
   /** The outcome is unknown: the connection to the agent broke. */
   | { readonly kind: "lost" }
   | { readonly kind: "closed" };
+
+/** Every client may see who is there. */
+export function roleFor({ kind }: FleetRequest): "none" | "read" | "write" {
+  if (kind === "fleet") return "none";
+  return kind === "change" ? "write" : "read";
+}
 
 /** All that is in them was checked to be plain where it came in. */
 function encode(message: FleetRequest | FleetAnswer): Uint8Array {

@@ -5,7 +5,7 @@
  */
 import type { Contradiction, Refusal, Role, ReplicaStatus } from "../core/boundary.ts";
 import type { ProgressState } from "../core/decision.ts";
-import type { QuorateError } from "../core/errors.ts";
+import { notDone, type QuorateError } from "../core/errors.ts";
 import type { GroupName } from "../core/ids.ts";
 import type { Changes } from "../core/machine.ts";
 import type { QuorumSizes } from "../core/quorum.ts";
@@ -91,12 +91,18 @@ export function ownReplicaStatus({ self, standings = [] }: GroupStatus): Replica
   return standings.find(({ id }) => id === self);
 }
 
+/** No answer came. With `denied`, the agent refused the request because of the client's role, and did nothing. */
+export interface Lost {
+  readonly kind: "lost";
+  readonly denied?: QuorateError;
+}
+
 export type QueryResult =
   | { readonly kind: "reply"; /** An answer envelope. */ readonly bytes: Uint8Array }
   | { readonly kind: "refused"; readonly refusal: Refusal }
-  | { readonly kind: "lost" };
+  | Lost;
 
-export type ChangesResult = Changes | { readonly kind: "lost" };
+export type ChangesResult = Changes | Lost;
 
 export type EntriesResult =
   | {
@@ -106,7 +112,7 @@ export type EntriesResult =
       readonly withoutEffect: readonly number[];
     }
   | { readonly kind: "compacted"; /** The earliest index still known. */ readonly earliest: number }
-  | { readonly kind: "lost" };
+  | Lost;
 
 export type CertificateAnswer =
   /** For `verifyCertificate`. */
@@ -119,15 +125,24 @@ export type CertificateAnswer =
   | { readonly kind: "unsigned" };
 
 /** `tooOld`: the agent's program knows of no certificates. */
-export type CertificateResult = CertificateAnswer | { readonly kind: "lost" } | { readonly kind: "tooOld" };
+export type CertificateResult = CertificateAnswer | Lost | { readonly kind: "tooOld" };
 
 export type CampaignResult =
   | { readonly kind: "over"; readonly leading: boolean }
   | { readonly kind: "refused"; readonly refusal: Refusal }
-  | { readonly kind: "lost" };
+  | Lost;
 
 /** `tooOld`: the agent's program has no such order. */
-export type OrderOutcome = OrderResult | { readonly kind: "lost" } | { readonly kind: "tooOld" };
+export type OrderOutcome = OrderResult | Lost | { readonly kind: "tooOld" };
+
+/** `why`: as `state/access.ts` words it. */
+export function deniedError(why: string): QuorateError {
+  return notDone(
+    "DENIED",
+    why,
+    "Set QUORATE_TOKEN or use other keys, or ask an admin: `quorate access` changes roles.",
+  );
+}
 
 /** Empty query; only the applied index in the reply matters. */
 export const anyQuestion: Uint8Array = new Uint8Array(1);

@@ -24,7 +24,7 @@ export interface Hello {
   readonly from: string;
   /** The agent that is meant to be there; empty: whichever. */
   readonly to: string;
-  /** An agent's public key, which tells whether it is the one that it was. Absent: a client, or a program of the first version. */
+  /** An agent's public key, which tells whether it is the one that it was. For a client: its token. Absent: it has none, or is a program of the first version. */
   readonly key?: Uint8Array;
   /** The newest rules that the agent's program knows (`core/rules.ts`); only with a key. Absent: the first ones. */
   readonly rules?: number;

@@ -18,6 +18,7 @@ import {
   type VersionRange,
 } from "../core/index.ts";
 import { EnvelopeCursor } from "./envelope.ts";
+import { accessMachine } from "./grants.ts";
 
 export interface NamedMachine extends KindOfState {
   readonly nameBytes: Uint8Array;
@@ -28,8 +29,16 @@ export interface NamedMachine extends KindOfState {
   isUsed: boolean;
 }
 
-/** The kinds that every agent has by default. "" is always present. */
-const standardKinds: ReadonlySet<string> = new Set(["", "gates", "leases", "map", "motions", "queues"]);
+/** The kinds that every agent has by default. The first two are always present. */
+const standardKinds: ReadonlySet<string> = new Set([
+  "",
+  accessMachine,
+  "gates",
+  "leases",
+  "map",
+  "motions",
+  "queues",
+]);
 
 export class Machines implements RulesView {
   /** Sorted by name, so that all agents have the same order. */

@@ -38,6 +38,7 @@ import {
   writeRules,
 } from "../core/index.ts";
 import { decode } from "../log/layout.ts";
+import { Access } from "./access.ts";
 import {
   answerHeadBytes,
   answerIndex,
@@ -49,6 +50,7 @@ import {
 } from "./answers.ts";
 import { EntryContext, loggedMs } from "./entry-context.ts";
 import { decodeQuestion, EnvelopeCursor, questionStart } from "./envelope.ts";
+import { accessMachine, grantParts } from "./grants.ts";
 import { digestOf, emptyHash, hashRange, hashView } from "./hash.ts";
 import { Machines, type NamedMachine, rangeOf } from "./machines.ts";
 import { FrameReader } from "./pieces.ts";
@@ -64,6 +66,7 @@ import {
   type SnapshotHead,
   snapshotParts,
 } from "./state-snapshot.ts";
+import { TableMachine } from "./table.ts";
 
 interface ExpectedState {
   readonly index: number;
@@ -79,6 +82,8 @@ const sharedAnswerBytesMax = 64;
 const repliesBytes = 16 * 1024;
 
 export class ReplicatedState {
+  /** What each client may do, as of the last applied entry. */
+  readonly access: Access;
   readonly #machines: Machines;
   #applied = 0;
   #sessions = new Sessions();
@@ -93,13 +98,16 @@ export class ReplicatedState {
   #view: DataView = new DataView(new ArrayBuffer(0));
 
   /**
-   * `machines`: by name, in their initial states. The name "" is reserved for plain decided values. `rules`: the number
-   * of the rules that the group started with.
+   * `machines`: by name, in their initial states. The name "" is reserved for plain decided values, `@access` for roles.
+   * `rules`: the number of the rules that the group started with.
    */
   constructor(machines: Readonly<Record<string, AnyStateMachine>> = {}, rules: number = rulesNumberMax) {
     assert(!Object.hasOwn(machines, ""), "the machine without a name is the group's own");
     const proposals = proposalsMachine((id) => this.#requestIds.learn(id));
-    this.#machines = new Machines({ ...machines, "": proposals }, { number: rules });
+    const clientOf = (session: number): string | undefined => this.#sessions.find(session)?.client;
+    const own = { "": proposals, [accessMachine]: new TableMachine(grantParts(clientOf)) };
+    this.#machines = new Machines({ ...machines, ...own }, { number: rules });
+    this.access = new Access(this.#machines, clientOf);
   }
 
   /** The rules in force after the last applied entry, and the rules that this program supports. */
@@ -124,7 +132,7 @@ export class ReplicatedState {
       case "command":
         return this.#command(bytes, offset, index);
       case "openSession":
-        return this.#openSession(entrySession(bytes, offset), index);
+        return this.#openSession(entrySession(bytes, offset), entryPayload(bytes, offset), index);
       case "closeSession":
         return this.#closeSession(entrySession(bytes, offset), index);
       case "noop":
@@ -241,6 +249,7 @@ export class ReplicatedState {
     this.#sessions = sessions;
     this.#requestIds = requestIds;
     this.#skipped = new SkippedEntries();
+    this.access.changed();
   }
 
   /** Like `restoring`, in one step. */
@@ -309,8 +318,9 @@ export class ReplicatedState {
 
   // ── entries ──
 
-  #openSession(nonce: number, index: number): Uint8Array {
-    const number = this.#sessions.open(nonce, index);
+  /** `payload`: who the client is. The first release ignores it. */
+  #openSession(nonce: number, payload: Uint8Array, index: number): Uint8Array {
+    const number = this.#sessions.open(nonce, index, this.access.isAvailable ? clientIn(payload) : "");
     if (number !== index) this.#skipped.add(index);
     return encodeNumberAnswer("answered", number, number);
   }
@@ -325,6 +335,11 @@ export class ReplicatedState {
   #command(bytes: Uint8Array, offset: number, index: number): Uint8Array {
     const session = this.#sessions.find(entrySession(bytes, offset));
     if (session === undefined) return this.#skip(index, encodeAnswer("sessionExpired", index));
+    if (session.client === "" && this.access.hasGrants) {
+      // We don't know whose session this is, so its client has to open a new one (S37).
+      this.#sessions.close(session);
+      return this.#skip(index, encodeAnswer("sessionExpired", index));
+    }
     this.#sessions.touch(session, index);
     const sequence = entrySequence(bytes, offset);
     const expected = session.last + 1;
@@ -333,7 +348,7 @@ export class ReplicatedState {
       const first = this.#sessions.answerOf(session, sequence);
       return this.#skip(index, first ?? encodeAnswer("forgotten", index));
     }
-    const answer = this.#execute(bytes, offset, index);
+    const answer = this.#execute(bytes, offset, index, session.client);
     this.#sessions.addAnswer(session, answer, entryUnsettled(bytes, offset));
     return answer;
   }
@@ -344,7 +359,7 @@ export class ReplicatedState {
     return answer;
   }
 
-  #execute(bytes: Uint8Array, offset: number, index: number): Uint8Array {
+  #execute(bytes: Uint8Array, offset: number, index: number, client: string): Uint8Array {
     const cursor = this.#cursor;
     const end = offset + entryLength(bytes, offset);
     if (!cursor.read(bytes, offset + entryHeaderBytes, end)) {
@@ -353,15 +368,17 @@ export class ReplicatedState {
     const named = this.#machines.find(bytes, cursor.machine, cursor.machineEnd);
     if (named === undefined) return this.#skip(index, encodeAnswer("unknownMachine", index));
     this.#context.setEntry(bytes, offset, index, cursor.proposer, cursor.proposerEnd);
-    if (cursor.requestId === cursor.requestIdEnd) {
-      return this.#run(named, bytes, cursor.command, end, index);
-    }
-    let requestId: string;
+    let requestId = "";
     try {
-      requestId = decodeText(bytes, cursor.requestId, cursor.requestIdEnd);
+      // First, so that a refused client neither uses up a request id nor learns its answer.
+      const objection = this.access.objectionToCommand(client, named, bytes, cursor, end);
+      if (objection !== undefined) return this.#skip(index, encodeRejection(index, objection));
+      if (cursor.requestId < cursor.requestIdEnd)
+        requestId = decodeText(bytes, cursor.requestId, cursor.requestIdEnd);
     } catch (thrown) {
       return this.#skip(index, encodeRejection(index, thrown));
     }
+    if (requestId === "") return this.#run(named, bytes, cursor.command, end, index);
     return this.#runWithRequestId(named, bytes.subarray(cursor.command, end), index, requestId);
   }
 
@@ -402,6 +419,7 @@ export class ReplicatedState {
           : commands.decodeAt(bytes, from, to);
       const answer: unknown = machine.apply(command, this.#context);
       named.isUsed = true;
+      if (named.name === accessMachine) this.access.changed();
       const writer = this.#answers.begin("answered", index);
       machine.answers.write(answer, writer);
       return writer.byteLength > sharedAnswerBytesMax ? writer.finish().slice() : writer.cut();
@@ -452,6 +470,15 @@ export class ReplicatedState {
       if (thrown instanceof MalformedError) throw thrown;
       throw new MalformedError("a machine did not take its part of the snapshot", { cause: thrown });
     }
+  }
+}
+
+/** Empty if the bytes are no client: only a faulty agent writes such. */
+function clientIn(payload: Uint8Array): string {
+  try {
+    return payload.length <= limits.clientIdBytesMax ? decodeText(payload) : "";
+  } catch {
+    return "";
   }
 }
 

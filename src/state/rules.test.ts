@@ -119,6 +119,7 @@ describe("a command", () => {
     expect(hex(having.state.digest())).toBe(hex(without.state.digest()));
     expect(having.state.rules.all.map(({ name, version }) => [name, version])).toEqual([
       ["", 1],
+      ["@access", 0],
       ["counter", 0],
       ["table", 0],
     ]);

@@ -20,7 +20,7 @@ function withOne(): { sessions: Sessions; session: NonNullable<ReturnType<Sessio
 describe("a session", () => {
   it("is found by its number until it is closed", () => {
     const { sessions, session } = withOne();
-    expect(session).toMatchObject({ number: 1, nonce: 77, last: 0 });
+    expect(session).toMatchObject({ number: 1, nonce: 77, client: "", last: 0 });
     expect(sessions.find(2)).toBeUndefined();
     sessions.close(session);
     expect(sessions.find(1)).toBeUndefined();
@@ -149,6 +149,7 @@ describe("the table", () => {
       sessions.restore({
         number,
         nonce: 1,
+        client: "",
         last,
         lastIndex: 90,
         answers: texts.map((text) => answer(1, text)),
@@ -161,8 +162,22 @@ describe("the table", () => {
 
     const two = (first: string, second: string): string => {
       const sessions = new Sessions();
-      sessions.restore({ number: 1, nonce: 1, last: 1, lastIndex: 90, answers: [answer(1, first)] });
-      sessions.restore({ number: 2, nonce: 2, last: 1, lastIndex: 91, answers: [answer(1, second)] });
+      sessions.restore({
+        number: 1,
+        nonce: 1,
+        client: "",
+        last: 1,
+        lastIndex: 90,
+        answers: [answer(1, first)],
+      });
+      sessions.restore({
+        number: 2,
+        nonce: 2,
+        client: "",
+        last: 1,
+        lastIndex: 91,
+        answers: [answer(1, second)],
+      });
       return hex(sessions.digest());
     };
     expect(two("a", "b")).not.toBe(two("b", "a"));
@@ -190,19 +205,26 @@ describe("a frozen table", () => {
     expect(restored.open(88, 9)).toBe(2);
   });
 
-  const good: FrozenSession = { number: 4, nonce: 9, last: 2, lastIndex: 6, answers: [answer(5), answer(6)] };
+  const good: FrozenSession = {
+    number: 4,
+    nonce: 9,
+    client: "",
+    last: 2,
+    lastIndex: 6,
+    answers: [answer(5), answer(6)],
+  };
 
   it.each<[string, FrozenSession]>([
     ["is numbered 0", { ...good, number: 0 }],
     ["is used before it is opened", { ...good, number: 7 }],
-    ["is quieter than the one before", { ...good, number: 1, nonce: 1, lastIndex: 2 }],
+    ["is quieter than the one before", { ...good, number: 1, nonce: 1, client: "", lastIndex: 2 }],
     ["has the number of another", { ...good, number: 3 }],
     ["has the nonce of another", { ...good, nonce: 3 }],
     ["has more answers than commands", { ...good, last: 1 }],
     ["has more answers than the limit", { ...good, last: 99_999, answers: new Array(8193).fill(answer(1)) }],
   ])("S11: is refused where a session %s", (_what, wrong) => {
     const sessions = new Sessions();
-    sessions.restore({ number: 3, nonce: 3, last: 0, lastIndex: 3, answers: [] });
+    sessions.restore({ number: 3, nonce: 3, client: "", last: 0, lastIndex: 3, answers: [] });
     expect(() => {
       sessions.restore(wrong);
     }).toThrow(MalformedError);
@@ -214,7 +236,10 @@ describe("a frozen table", () => {
     for (let length = 0; length < bytes.byteLength; length++) {
       expect(() => decode(sessionLayout, bytes.subarray(0, length))).toThrow(MalformedError);
     }
-    expect(() => decode(sessionLayout, Uint8Array.from([...bytes, 0]))).toThrow("left over");
+    expect(() => decode(sessionLayout, Uint8Array.from([...bytes, 0]))).toThrow(MalformedError);
+    const withClient = encode(sessionLayout, { ...good, client: "local" });
+    expect(decode(sessionLayout, withClient).client).toBe("local");
+    expect(() => decode(sessionLayout, Uint8Array.from([...withClient, 0]))).toThrow("left over");
     expect(() =>
       decode(sessionLayout, encode(sessionLayout, { ...good, answers: [Uint8Array.of(0)] })),
     ).toThrow(MalformedError);

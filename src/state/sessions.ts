@@ -3,7 +3,15 @@
  * session and a sequence number, and this table keeps the answers that each session may still ask for. Sessions and
  * bytes are limited. The log alone decides what is dropped, so all agents drop the same.
  */
-import { assert, limits, MalformedError, writeUint32, writeUint53, Queue } from "../core/index.ts";
+import {
+  assert,
+  encodeText,
+  limits,
+  MalformedError,
+  writeUint32,
+  writeUint53,
+  Queue,
+} from "../core/index.ts";
 import { list, struct, uint32, uint53, type Layout } from "../log/layout.ts";
 import { answerLayout } from "./answers.ts";
 import { emptyHash, toSeed, hashRange, HashSum } from "./hash.ts";
@@ -19,6 +27,10 @@ export interface Session {
   /** Index of the entry that opened it. */
   readonly number: number;
   readonly nonce: number;
+  /** Who opened it (`access.ts`). */
+  readonly client: string;
+  /** Stands for `client` in the digest; 0 if that is empty. */
+  readonly clientHash: number;
   /** The last sequence that took effect. Invariant: `answers.count <= last`. */
   last: number;
   /** Index of its last entry of any kind. */
@@ -37,6 +49,7 @@ export interface Session {
 export interface FrozenSession {
   readonly number: number;
   readonly nonce: number;
+  readonly client: string;
   readonly last: number;
   readonly lastIndex: number;
   readonly answers: readonly Uint8Array[];
@@ -67,7 +80,7 @@ export class Sessions {
    * Opens a session at this entry and returns its number. A repeated nonce means a repeated request, and gets the same
    * number.
    */
-  open(nonce: number, index: number): number {
+  open(nonce: number, index: number, client = ""): number {
     const open = this.#byNonce.get(nonce);
     if (open !== undefined) {
       this.touch(open, index);
@@ -77,7 +90,7 @@ export class Sessions {
       assert(this.#leastRecent !== undefined, "a full table is not empty");
       this.close(this.#leastRecent);
     }
-    this.#insert({ number: index, nonce, last: 0, lastIndex: index });
+    this.#insert({ number: index, nonce, client, last: 0, lastIndex: index });
     return index;
   }
 
@@ -144,8 +157,8 @@ export class Sessions {
   freeze(): FrozenSession[] {
     const frozen: FrozenSession[] = [];
     for (let session = this.#leastRecent; session !== undefined; session = session.next) {
-      const { number, nonce, last, lastIndex } = session;
-      frozen.push({ number, nonce, last, lastIndex, answers: session.answers.toArray() });
+      const { number, nonce, client, last, lastIndex } = session;
+      frozen.push({ number, nonce, client, last, lastIndex, answers: session.answers.toArray() });
     }
     return frozen;
   }
@@ -162,7 +175,7 @@ export class Sessions {
     if (answers.length > Math.min(last, limits.sessionUnsettledMax)) {
       throw new MalformedError("a session has more answers than it can have");
     }
-    const session = this.#insert({ number, nonce, last, lastIndex });
+    const session = this.#insert(frozen);
     for (const answer of answers) this.#keep(session, answer);
     this.#boundUnhashed();
     if (this.#answersBytes > limits.answersBytesMax) throw new MalformedError("sessions hold too many bytes");
@@ -194,10 +207,14 @@ export class Sessions {
   }
 
   /** Adds a session as the most recently used, without answers. */
-  #insert({ number, nonce, last, lastIndex }: Omit<FrozenSession, "answers">): Session {
+  #insert({ number, nonce, client, last, lastIndex }: Omit<FrozenSession, "answers">): Session {
+    const clientBytes = encodeText(client);
+    hashRange(clientBytes, 0, clientBytes.length, this.#hash, 0);
     const session: Session = {
       number,
       nonce,
+      client,
+      clientHash: client === "" ? 0 : this.#hash.a,
       last,
       lastIndex,
       answers: new Queue(),
@@ -244,7 +261,7 @@ export class Sessions {
     writeUint53(this.#scratch, 16, session.last);
     writeUint53(this.#scratch, 24, session.lastIndex);
     writeUint32(this.#scratch, 32, session.answers.count);
-    hashRange(this.#scratch, 0, headBytes, this.#hash, 0);
+    hashRange(this.#scratch, 0, headBytes, this.#hash, session.clientHash);
   }
 
   /** Adds this session's new answers to the sum, except those that were dropped meanwhile. */
@@ -297,4 +314,9 @@ export const sessionLayout: Layout<FrozenSession> = struct({
   last: uint53,
   lastIndex: uint53,
   answers: list(answerLayout, limits.sessionUnsettledMax, uint32),
+  // Left out if it is empty, as in the first release.
+  client: {
+    write: (client, head) => client === "" || head.text(client),
+    read: (head) => (head.remaining === 0 ? "" : head.text()),
+  },
 });

@@ -85,7 +85,7 @@ export async function followPage(place: Workplace, page: string): Promise<void> 
     if (language === "ts" || language === "js") {
       const file = language === "ts" ? compiled(place.folder, code) : asWritten(place.folder, code);
       if (runnable) expectPrints(file, expectedOutput(code));
-    } else if (runnable && (language === "python" || code.includes("curl "))) {
+    } else if (runnable && (language === "python" || /curl |\$\(| \| /.test(code))) {
       expectRuns(place.folder, language === "python" ? "python3" : "bash", code);
     } else if (runnable) {
       for (const line of code.trim().split("\n")) await expectWorks(place, line);

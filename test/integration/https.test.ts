@@ -79,7 +79,7 @@ test("a client acts in the name in its certificate, and in no other", async () =
   expect(await as("bob", "POST", "/v1/gates/pay/begin?claim=one", action)).toMatchObject({
     found: { kind: "asking" },
   });
-  const denied = { status: 403, code: "DENIED", detail: "The certificate is that of bob, not of ann." };
+  const denied = { status: 403, code: "DENIED", detail: "This client has proven the name bob, not ann." };
   expect(await as("bob", "POST", "/v1/gates/pay/approve?as=ann", { args: 5 })).toMatchObject(denied);
   expect(await as("bob", "POST", "/v1/gates/pay/approve", { args: 5 })).not.toMatchObject({ approved: true });
   expect(await as("ann", "POST", "/v1/gates/pay/approve?as=ann", { args: 5 })).toMatchObject({

@@ -2,6 +2,7 @@
  * Known bugs of other libraries, as changes of our code (docs/pitfalls.md). `npm run planted` plants each one and checks that its unit test fails.
  * `npm run mutants` checks that the simulator finds it with random seeds.
  */
+import { accessBugs } from "./bugs/access.mjs";
 import { diskBugs } from "./bugs/disk.mjs";
 import { flowBugs } from "./bugs/flow.mjs";
 import { gossipStateBugs } from "./bugs/gossip-state.mjs";
@@ -56,6 +57,7 @@ const bugs = [
   ...gossipStateBugs,
   ...signatureBugs,
   ...rulesBugs,
+  ...accessBugs,
 ];
 
 /** @type {readonly PlantedBug[]} */

@@ -9,7 +9,7 @@ import { createServer, type AddressInfo, type Server, type Socket } from "node:n
 import { dirname, join } from "node:path";
 import { present } from "../../core/assert.ts";
 import { equalBytes } from "../../core/bytes.ts";
-import { MalformedError } from "../../core/errors.ts";
+import { MalformedError, QuorateError } from "../../core/errors.ts";
 import type { AgentId } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import { rulesNumberMax } from "../../core/rules.ts";
@@ -17,7 +17,7 @@ import { wireVersionMax, wireVersionMin, type WireVersion } from "../../core/wir
 import { formatAddress, requireReach, type HostPort } from "../../platform/address.ts";
 import { ClientConnection, type ClientHost } from "./client-connection.ts";
 import { Connection, type ConnectionHandler, type FrameSource } from "../../net/connection.ts";
-import { encodeFrame, type Frame } from "../../net/frame.ts";
+import { encodeFrame } from "../../net/frame.ts";
 import {
   commonVersion,
   decodeHello,
@@ -34,6 +34,8 @@ import { throughShortPath } from "../../files/socket-path.ts";
 import type { TcpNetwork } from "../../net/tcp-network.ts";
 import type { Credentials } from "../../net/tls/credentials.ts";
 import { Entrance, placeOf, type Visitor } from "../../net/tls/entrance.ts";
+import type { ClientId } from "../../state/access.ts";
+import type { Doorkeeper } from "../doorkeeper.ts";
 
 /** What a client may send in one frame: a batch of commands with some room for what is around it. */
 const clientFrameBytesMax: number = limits.batchBytesMax * 2;
@@ -199,10 +201,19 @@ export class AgentServer {
       clearTimeout(timer);
       this.#strangers.delete(connection);
     };
+    let isHeard = false;
     const stranger: ConnectionHandler = {
       frame: (frame) => {
-        done();
-        this.#greet(frame, connection, visitor);
+        if (frame.kind !== "hello" || isHeard) throw new MalformedError("the first frame is not a hello");
+        isHeard = true;
+        const hello = decodeHello(frame.head);
+        const greet = (client: ClientId | QuorateError | undefined): void => {
+          done();
+          if (!connection.isClosed) this.#greet(hello, client, connection, visitor);
+        };
+        const client = hello.role === "client" ? this.#identify(hello, visitor) : undefined;
+        if (client instanceof Promise) void client.then(greet);
+        else greet(client);
       },
       closed: (reason, malformed) => {
         done();
@@ -222,11 +233,20 @@ export class AgentServer {
     this.#strangers.add(stranger);
   }
 
-  #greet(frame: Frame, connection: Connection, visitor: Visitor): void {
-    if (frame.kind !== "hello") throw new MalformedError("the first frame is not a hello");
-    const hello = decodeHello(frame.head);
+  #identify({ key, from, cluster }: Hello, visitor: Visitor): ReturnType<Doorkeeper["identify"]> {
+    const asAgent = equalBytes(cluster, this.#options.cluster) ? from : undefined;
+    return this.#options.clients.doorkeeper.identify(visitor, { token: key, asAgent });
+  }
+
+  /** `client`: who it is, or why it may not come in; undefined for an agent. */
+  #greet(
+    hello: Hello,
+    client: ClientId | QuorateError | undefined,
+    connection: Connection,
+    visitor: Visitor,
+  ): void {
     const { agent, cluster, network } = this.#options;
-    const version = this.#versionWith(hello, visitor);
+    const version = client instanceof QuorateError ? client : this.#versionWith(hello, visitor);
     if (typeof version !== "number") {
       // Gossip dials every agent that it hears of. That one refuses is normal, and not worth a line in the log.
       if (hello.role !== "gossip") {
@@ -249,12 +269,12 @@ export class AgentServer {
       }),
     );
     connection.sendAtOnce(welcome.parts);
-    if (hello.role === "client") this.#welcomeClient(connection, visitor.where, version);
+    if (typeof client === "string") this.#welcomeClient(connection, client, visitor.where, version);
     else {
       const { handler, source } =
         hello.role === "gossip"
           ? present(this.#options.gossip, "who can't gossip is refused")(connection, hello.from as AgentId)
-          : network.accept(hello.from, hello.role, connection, version);
+          : network.accept(hello.from, hello.role as "control" | "bulk", connection, version);
       connection.use(handler, limits.frameBytesMax, source);
     }
   }
@@ -269,9 +289,9 @@ export class AgentServer {
 
   #refusal(hello: Hello, visitor: Visitor): Refuse | undefined {
     const { agent, cluster, network } = this.#options;
-    const unproven = this.#unproven(hello, visitor);
-    if (unproven !== undefined) return { code: "DENIED", message: unproven };
     const isClient = hello.role === "client";
+    const unproven = isClient ? undefined : this.#unproven(hello, visitor);
+    if (unproven !== undefined) return { code: "DENIED", message: unproven };
     // An agent that gossips need not share a group with this one yet.
     const isPeer = !isClient && hello.role !== "gossip";
     const anyIsFine = isClient && equalBytes(hello.cluster, anyCluster);
@@ -296,15 +316,15 @@ export class AgentServer {
     return undefined;
   }
 
-  /** The reason why the other side is not who it says, if this agent has keys. */
-  #unproven({ role, from }: Hello, { party, objection }: Visitor): string | undefined {
+  /** The reason why another agent is not who it says, if this agent has keys. */
+  #unproven({ from }: Hello, { party, objection }: Visitor): string | undefined {
     const isProven = party?.isAgent === true && party.name === from;
-    if (this.#options.credentials === undefined || role === "client" || isProven) return objection;
+    if (this.#options.credentials === undefined || isProven) return objection;
     return objection ?? `the other side has no certificate of agent ${from}`;
   }
 
-  #welcomeClient(connection: Connection, where: string, version: WireVersion): void {
-    const client = new ClientConnection(connection, version, this.#options.clients, this);
+  #welcomeClient(connection: Connection, id: ClientId, where: string, version: WireVersion): void {
+    const client = new ClientConnection(connection, id, version, this.#options.clients, this);
     this.#clients.set(client, where);
     connection.use(client, clientFrameBytesMax, client);
   }

@@ -30,18 +30,21 @@ import { CommandWindow } from "./command-window.ts";
 import type { Connection, ConnectionHandler, FrameSource } from "../../net/connection.ts";
 import { FrameWriter, hasFrame, type Frame, type FrameKind } from "../../net/frame.ts";
 import type { Cancel } from "../../net/gateway.ts";
-import { fleetAnswer } from "../../net/fleet-wire.ts";
+import { fleetAnswer, roleFor } from "../../net/fleet-wire.ts";
 import type { FleetGateway } from "../../net/fleet-gateway.ts";
 import type { LoopScheduler } from "../../platform/scheduler.ts";
 import type { GroupHub } from "../group-hub.ts";
 import type { AgentServer } from "./agent-server.ts";
 import { GroupUse } from "./group-use.ts";
-import { decodeQuestion, requestsIn, type RequestKind } from "../../net/requests.ts";
-import { answers, type Answer } from "../answers.ts";
+import { decodeQuestion, requestsIn, type Answers, type RequestKind } from "../../net/requests.ts";
+import { answers, ifAllowed, type Answer } from "../answers.ts";
+import type { Doorkeeper } from "../doorkeeper.ts";
+import type { ClientId } from "../../state/access.ts";
 
 /** What clients use of their agent. */
 export interface ClientHost {
   readonly scheduler: LoopScheduler;
+  readonly doorkeeper: Doorkeeper;
   hub(group: string): GroupHub | undefined;
   report(group: GroupHub | undefined): StatusReport;
   /** Absent where the agent does not gossip. */
@@ -55,7 +58,8 @@ const answerBytesMax: number = limits.frameBytesMax - 2 * limits.answerFrameByte
 type BatchKind = "answers" | "refusals" | "progress";
 
 type Answering = { readonly [Kind in Exclude<RequestKind, "status" | "fleet">]: Answer<Kind> };
-type Settle = (write: (writer: FrameWriter) => void) => void;
+/** `kind`: of the frame, if that is not the usual answer. */
+type Settle = (write: (writer: FrameWriter) => void, kind?: FrameKind) => void;
 
 /** What became of a command, for a client that does not read as fast as the group decides. */
 interface WaitingAnswer {
@@ -70,6 +74,8 @@ interface WaitingAnswer {
 const waitingAnswerBytes = 128;
 
 export class ClientConnection implements ConnectionHandler, FrameSource {
+  readonly client: ClientId;
+  readonly #stopWatching: Cancel;
   readonly #version: WireVersion;
   readonly #host: ClientHost;
   readonly #server: AgentServer;
@@ -100,7 +106,15 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
   #untakenMs = 0;
 
   /** `version`: what both sides speak. */
-  constructor(connection: Connection, version: WireVersion, host: ClientHost, server: AgentServer) {
+  constructor(
+    connection: Connection,
+    client: ClientId,
+    version: WireVersion,
+    host: ClientHost,
+    server: AgentServer,
+  ) {
+    this.client = client;
+    this.#stopWatching = host.doorkeeper.watch(client, () => this.close("it has lost a right"));
     this.#connection = connection;
     this.#version = version;
     this.#host = host;
@@ -149,6 +163,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     clearTimeout(this.#paused);
     this.#paused = undefined;
     this.#connection = undefined;
+    this.#stopWatching();
     this.#requests.clear();
     this.#backup.close();
     this.#dropWaiting();
@@ -223,8 +238,9 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
   #fleet(frame: Frame): void {
     const { request, question } = decodeQuestion("fleet", frame.head);
     const fleet = this.#host.fleet?.();
-    if (fleet === undefined) {
-      this.#fail("", request, "unknownGroup");
+    const denied = this.#host.doorkeeper.objectionToAgentUse(this.client, roleFor(question));
+    if (fleet === undefined || denied !== undefined) {
+      this.#fail("", request, denied === undefined ? "unknownGroup" : { denied });
       return;
     }
     this.#begin(request, "", "fleetAnswer", question.kind !== "change", (settle) =>
@@ -253,16 +269,13 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     const { mayWait, answer: layout } = requestsIn[this.#version][kind];
     const answer = this.#answering[kind];
     let next = question;
-    this.#begin(request, group, `${kind}Answer`, mayWait, (settle) =>
-      answer(
-        hub,
-        next,
-        (reply) => settle((writer) => writer.fields(layout, reply)),
-        (rest) => {
-          next = rest;
-        },
-      ),
-    );
+    this.#begin(request, group, `${kind}Answer`, mayWait, (settle) => {
+      const reply = (value: Answers[Kind]): void => settle((writer) => writer.fields(layout, value));
+      const begin = (): Cancel | undefined => answer(hub, next, reply, (rest) => void (next = rest));
+      const deny = (denied: string): void =>
+        settle((writer) => writer.fields(failureLayout, { denied }), "failed");
+      return ifAllowed(hub, this.client, kind, question, begin, deny);
+    });
   }
 
   /** Registers a request; `settle` sends its answer, a frame of that kind, unless it was taken back meanwhile. */
@@ -279,8 +292,8 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
       return;
     }
     this.#requests.ask(number, mayWait, (answer) =>
-      begin((write) => {
-        answer(() => this.#send(kind, group, (writer) => write(writer.uint32(number))));
+      begin((write, asKind = kind) => {
+        answer(() => this.#send(asKind, group, (writer) => write(writer.uint32(number))));
       }),
     );
   }

@@ -21,6 +21,8 @@ export interface Wanted {
   readonly days?: number | undefined;
   /** A file with certificates of further authorities to trust, for moving from one authority to another. */
   readonly alsoTrusted?: string | undefined;
+  /** Host names and IP addresses at which clients reach the agent of this name. */
+  readonly hostsOf?: ((name: string) => readonly string[]) | undefined;
   /** Replaces existing keys. */
   readonly replace?: boolean | undefined;
 }
@@ -37,7 +39,7 @@ const dayMs = 24 * 60 * 60 * 1000;
 /** Rejects with `DATA_EXISTS` if such a key exists, and `DATA_MISSING` if the authority is missing. Then nothing is changed. */
 export async function makeKeys(
   folder: string,
-  { names, isAgent, days, alsoTrusted, replace }: Wanted,
+  { names, isAgent, days, alsoTrusted, hostsOf, replace }: Wanted,
 ): Promise<Made> {
   for (const name of names) {
     if (name === authorityName) {
@@ -59,8 +61,11 @@ export async function makeKeys(
   const endsAtMs = days === undefined ? authority.endsAtMs : Date.now() + days * dayMs;
   for (const name of names) {
     // oxlint-disable-next-line no-await-in-loop -- one file after the other
-    writeFileDurably(pathOf(folder, name), await authority.issue({ name, isAgent }, endsAtMs, others), 0o600);
+    const pem = await authority.issue({ name, isAgent }, endsAtMs, others, hostsOf?.(name));
+    writeFileDurably(pathOf(folder, name), pem, 0o600);
   }
+  // No secret: curl, and clients with a token, recognise the agents by it.
+  writeFileDurably(join(folder, `${authorityName}.crt`), [authority.certificate, ...others].join(""), 0o644);
   return {
     files: names.map((name) => describe(folder, name)),
     newAuthority: isNew ? pathOf(folder, authorityName) : undefined,
@@ -68,8 +73,13 @@ export async function makeKeys(
 }
 
 /** Creates keys for the agents that have none in the folder. */
-export async function makeMissingKeys(folder: string, agents: readonly string[]): Promise<Made> {
+export async function makeMissingKeys(
+  folder: string,
+  agents: readonly string[],
+  hostsOf?: Wanted["hostsOf"],
+): Promise<Made> {
   return makeKeys(folder, {
+    hostsOf,
     names: agents.filter((name) => !existsSync(pathOf(folder, name))),
     isAgent: true,
   });

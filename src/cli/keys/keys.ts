@@ -1,4 +1,6 @@
-import type { Command } from "commander";
+import { isIP } from "node:net";
+
+import { type Command, InvalidArgumentError, Option } from "commander";
 
 import { present } from "../../core/assert.ts";
 import { agentId } from "../../core/ids.ts";
@@ -14,6 +16,7 @@ interface KeysOptions {
   readonly in: string;
   readonly client?: true;
   readonly days?: number;
+  readonly host: readonly string[];
   readonly trust?: string;
   readonly force?: true;
 }
@@ -26,7 +29,15 @@ export function keysCommand(context: CommandContext): Command {
   ])
     .argument("[names...]", "agents or clients; without names: list the existing keys")
     .option("--in <folder>", "folder of the keys and of the authority that signs them", "keys")
-    .option("--client", "create keys for clients: they can do everything except take part")
+    .option("--client", "create keys for clients: admins, until `quorate access` gives them another role")
+    .addOption(
+      new Option(
+        "--host <name>",
+        "a host name or IP address under which HTTPS clients reach these agents; may be repeated",
+      )
+        .argParser((text, before: readonly string[]) => [...before, hostFrom(text)])
+        .default([], "localhost and the agent's name"),
+    )
     .option(
       "--days <time>",
       "when they expire: 90, 90d or 36h (default: with the authority)",
@@ -52,6 +63,7 @@ export function keysCommand(context: CommandContext): Command {
       isAgent: options.client !== true,
       days: options.days,
       alsoTrusted: options.trust,
+      hostsOf: () => options.host,
       replace: options.force,
     });
     const { file, name } = present(files[0], "at least one name was given");
@@ -67,6 +79,12 @@ export function keysCommand(context: CommandContext): Command {
       `Give each file only to its owner. Then: ${use}`,
     ]);
   });
+}
+
+function hostFrom(text: string): string {
+  const host = text.replace(/^\[(.*)\]$/, "$1").toLowerCase();
+  if (isIP(host) !== 0 || /^(\*\.)?[\w.-]{1,253}$/.test(host)) return host;
+  throw new InvalidArgumentError("Give a host name or an IP address, without a port: agents.example.com");
 }
 
 /** Shown whenever an authority was created. */

@@ -13,6 +13,7 @@ import { unusable } from "../access.ts";
 import { NodeDisk } from "../node-disk.ts";
 import { inTurns } from "../../platform/turns.ts";
 import { withProgress, noListener, type ProgressListener, type Purpose } from "./progress.ts";
+import { accessMachine } from "../../state/grants.ts";
 
 /** Opens a backup. Throws `DATA_MISSING`, `DATA_CORRUPT` (not a backup, or truncated), `DATA_VERSION`, `DENIED`. */
 export function openBackup(path: string): SnapshotReader {
@@ -71,7 +72,9 @@ export async function readBackup(
     withProgress(backup.pieces(), snapshot.byteLength, purpose, follower);
   try {
     const { state, names } = await stateIn(read, snapshot, known);
-    const isKnown = names.every((name) => name === "" || Object.hasOwn(known, name));
+    const isKnown = names.every(
+      (name) => name === "" || name === accessMachine || Object.hasOwn(known, name),
+    );
     return {
       report: { snapshot, byteLength, machines: names, proven: isKnown ? "state" : "bytes" },
       state,
@@ -107,7 +110,7 @@ function machinesFor(
 ): Record<string, AnyStateMachine> {
   const unused = [...(rules.kinds ?? [])].map(([name, version]) => ({ name, version, digest: emptyBytes }));
   const found = [...unused, ...machines]
-    .filter(({ name }) => name !== "")
+    .filter(({ name }) => name !== "" && name !== accessMachine)
     .map(
       (machine) =>
         [

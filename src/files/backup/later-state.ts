@@ -9,6 +9,7 @@ import type { ReplicatedState } from "../../state/index.ts";
 import { DataFolder } from "../data-folder.ts";
 import type { BackupReport, ReadBackup } from "./backup-file.ts";
 import { storedLog, storedState } from "./stored-state.ts";
+import { accessMachine } from "../../state/grants.ts";
 
 /** Kinds of state whose actions must run at most once. */
 const onceOnlyKinds = ["gates", "queues"] as const;
@@ -23,7 +24,8 @@ export async function addLaterActions(backup: ReadBackup, dataFolder: string): P
   const log = await storedLog(folder, report.snapshot.group);
   const later = log && (await stateAfterLog(folder, log, report));
   if (log === undefined || later === undefined) throw notTheSame(dataFolder, report);
-  state.copyMachinesFrom(later, onceOnlyKinds);
+  // Roles too: what was revoked since the backup must stay so.
+  state.copyMachinesFrom(later, [...onceOnlyKinds, accessMachine]);
   return { ...backup, end: { index: log.last, time: log.time } };
 }
 

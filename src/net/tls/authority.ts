@@ -121,16 +121,21 @@ export class Authority {
   /**
    * A file for {@link Party}: its private key, its certificate, and those of this authority and of `others`, who are to be believed as well.
    * Good until `endsAtMs`, if this authority is so long. Agents look only at the name of the party, but curl and
-   * browsers compare the host in the URL: an agent's certificate names this machine and the agent.
+   * browsers compare the host in the URL: an agent's certificate names this machine, the agent, and `hosts`.
    */
-  async issue({ name, isAgent }: Party, endsAtMs: number, others: readonly string[] = []): Promise<string> {
+  async issue(
+    { name, isAgent }: Party,
+    endsAtMs: number,
+    others: readonly string[] = [],
+    hosts: readonly string[] = [],
+  ): Promise<string> {
     const keys = await webcrypto.subtle.generateKey(keyKind, true, ["sign", "verify"]);
     const certificate = await signed({
       subject: name,
       issuer: this.#certificate,
       endsAtMs: Math.min(endsAtMs, this.endsAtMs),
       uses: isAgent ? [identifiers.serverUse, identifiers.clientUse] : [identifiers.clientUse],
-      hosts: isAgent ? ["localhost", "127.0.0.1", "::1", name] : [],
+      hosts: isAgent ? [...new Set(["localhost", "127.0.0.1", "::1", name, ...hosts])] : [],
       publicKey: KeyObject.from(keys.publicKey),
       signer: this.#key,
       signerKey: this.#certificate.publicKey,

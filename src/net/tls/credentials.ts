@@ -10,12 +10,15 @@ import { badOption } from "../../core/arguments.ts";
 import { silentLogger, type Logger } from "../../platform/logger.ts";
 
 /**
- * The name in a certificate. Every certificate allows its holder to use the agents; only an agent's allows it to take part as that agent.
+ * The name in a certificate. Groups give it a role; only an agent's allows its holder to take part as that agent.
  */
 export interface Party {
   readonly name: string;
   readonly isAgent: boolean;
 }
+
+/** The party of a file that has no key of its own. */
+export const nobody: Party = { name: "", isAgent: false };
 
 /** Extended key usage "TLS server": only agents have it. One without any usage may do everything. */
 const serverUse = "1.3.6.1.5.5.7.3.1";
@@ -38,18 +41,23 @@ export const credentialsFileName = "keys.pem";
 export class Credentials {
   readonly path: string;
   readonly #logger: Logger;
+  readonly #read: (path: string) => Held;
   #held: Held;
   /** Tells one state of the file from another. */
   #stamp: string;
   #warnedAtMs = 0;
   readonly #renewed: (() => void)[] = [];
 
-  /** Throws `BAD_OPTION` where the file is missing, or does not hold what it should. */
-  constructor(path: string, logger: Logger = silentLogger) {
+  /**
+   * Throws `BAD_OPTION` where the file is missing, or does not hold what it should. A client with a `token` needs only the
+   * certificates of authorities.
+   */
+  constructor(path: string, logger: Logger = silentLogger, token?: Uint8Array) {
     this.path = path;
+    this.#read = token === undefined ? read : readTrust;
     this.#logger = logger;
     this.#stamp = stampOf(path);
-    this.#held = read(path);
+    this.#held = this.#read(path);
     this.#warn();
   }
 
@@ -100,7 +108,7 @@ export class Credentials {
     if (stamp === this.#stamp) return;
     this.#stamp = stamp;
     try {
-      const held = read(this.path);
+      const held = this.#read(this.path);
       // Some programs write the same again and again.
       if (held.text === this.#held.text) return;
       const { name, isAgent } = this.party;
@@ -235,6 +243,19 @@ function read(path: string): Held {
     options,
     context: contextOf(path, options),
   };
+}
+
+function readTrust(path: string): Held {
+  const text = textOf(path);
+  const authorities = text.includes("PRIVATE KEY") ? [] : certificatesIn(path, text);
+  if (authorities.length === 0) return read(path);
+  const options = {
+    ca: authorities.map(String),
+    allowPartialTrustChain: true,
+    minVersion: "TLSv1.3",
+  } as const;
+  const endsAtMs = Math.max(...authorities.map(({ validTo }) => Date.parse(validTo)));
+  return { text, party: nobody, endsAtMs, widest: undefined, options, context: contextOf(path, options) };
 }
 
 function isRoot(certificate: X509Certificate): boolean {

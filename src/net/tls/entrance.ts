@@ -15,6 +15,8 @@ export interface Visitor {
   readonly party?: Party;
   /** Why it has to go. */
   readonly objection?: string;
+  /** It speaks TLS and has shown no certificate: with a token it may stay. */
+  readonly needsToken?: boolean;
 }
 
 export class Entrance {
@@ -80,7 +82,8 @@ export class Entrance {
     }
     const why =
       certificate === undefined ? "there is none" : distrust(String(socket.authorizationError), "its clock");
-    this.#enter(socket, { where, objection: `it does not believe the other side's certificate: ${why}` });
+    const objection = `it does not believe the other side's certificate: ${why}`;
+    this.#enter(socket, { where, objection, needsToken: certificate === undefined });
   }
 
   #enter(socket: Socket, visitor: Visitor): void {

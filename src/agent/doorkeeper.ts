@@ -1,0 +1,147 @@
+/** Finds out who an agent's clients are, and closes the connections of those that lose a right (S39). */
+import { notDone, type QuorateError } from "../core/errors.ts";
+import { limits } from "../core/limits.ts";
+import { utf8Length } from "../core/text.ts";
+import { type Cancel, deniedError } from "../net/gateway.ts";
+import type { Visitor } from "../net/tls/entrance.ts";
+import { hashOfToken } from "../net/token.ts";
+import {
+  allows,
+  type ClientId,
+  clientIds,
+  deniedStart,
+  firstRights,
+  objectionTo,
+  proofOf,
+  type Rights,
+} from "../state/access.ts";
+import type { ClientRole } from "../state/grants.ts";
+import type { GroupHub } from "./group-hub.ts";
+
+export interface DoorkeeperOptions {
+  readonly hubs: () => readonly GroupHub[];
+  /** Whether this is the id of this agent or of one that it knows. */
+  readonly isAgent: (name: string) => boolean;
+  /** Clients that prove no name are admins here, whatever the groups have decided. */
+  readonly localAdmin?: boolean | undefined;
+}
+
+/** What a client says of itself. */
+export interface Introduction {
+  readonly token?: Uint8Array | undefined;
+  /** The name that it gives, if it also knows the cluster's id, as agents do. */
+  readonly asAgent?: string | undefined;
+}
+
+interface Guest {
+  readonly client: ClientId;
+  readonly close: () => void;
+  readonly had: Map<GroupHub, Rights>;
+}
+
+/** For an unknown token we ask the groups with roles, and so many others: there may be thousands. */
+const otherGroupsMax = 16;
+
+export class Doorkeeper {
+  readonly #options: DoorkeeperOptions;
+  readonly #guests = new Set<Guest>();
+  readonly #withGrants = new Set<GroupHub>();
+
+  constructor(options: DoorkeeperOptions) {
+    this.#options = options;
+  }
+
+  /** Who the client is, or why it may not come in. Takes a round of messages only for a token that we don't know. */
+  identify(
+    visitor: Visitor,
+    { token, asAgent }: Introduction,
+  ): ClientId | QuorateError | Promise<ClientId | QuorateError> {
+    const { party, objection } = visitor;
+    if (token !== undefined && (objection === undefined || visitor.needsToken === true)) {
+      const hash = hashOfToken(token);
+      return this.#ownerOf(hash, this.#groups) ?? this.#lookFurther(hash);
+    }
+    if (objection !== undefined) return refused(objection);
+    const { isAgent, localAdmin, hubs } = this.#options;
+    if (party === undefined || (party.isAgent && isAgent(party.name))) {
+      const isOne =
+        asAgent !== undefined && isAgent(asAgent) && (party === undefined || party.name === asAgent);
+      // Programs take an agent's keys from its folder. That proves no more than the socket there does.
+      return isOne || localAdmin === true ? clientIds.agent : clientIds.local;
+    }
+    const client = clientIds.certificate(party.name);
+    if (utf8Length(client) > limits.clientIdBytesMax) return refused("the certificate's name is too long");
+    const isShutOut = this.#groups.length > 0 && hubs().every((hub) => rightsIn(hub, client).role === "none");
+    return isShutOut ? deniedError(`${deniedStart}the certificate of ${party.name} has no role.`) : client;
+  }
+
+  /**
+   * Why the client may not use what belongs to no group: shared values and metrics. A token needs the role in its own group, other
+   * clients in every group.
+   */
+  objectionToAgentUse(client: ClientId, role: ClientRole): string | undefined {
+    const all = this.#groups.map((hub) => objectionTo(rightsIn(hub, client), { role }));
+    if (proofOf(client)?.tokenHash === undefined) return all.find((each) => each !== undefined);
+    return all.includes(undefined) ? undefined : (all[0] ?? objectionTo(firstRights(client), { role }));
+  }
+
+  /** Calls `close` once a group takes a right from the client, before this agent answers from any later state. */
+  watch(client: ClientId, close: () => void): Cancel {
+    const guest = { client, close, had: new Map(this.#groups.map((hub) => [hub, rightsIn(hub, client)])) };
+    this.#guests.add(guest);
+    return () => this.#guests.delete(guest);
+  }
+
+  /** The roles of this group may have changed. */
+  review(hub: GroupHub): void {
+    if (hub.access?.hasGrants !== true) return;
+    this.#withGrants.add(hub);
+    for (const guest of this.#guests) {
+      const { role, prefixes } = guest.had.get(hub) ?? firstRights(guest.client);
+      const now = rightsIn(hub, guest.client);
+      guest.had.set(hub, now);
+      if (allows(now, { role, names: prefixes })) continue;
+      this.#guests.delete(guest);
+      guest.close();
+    }
+  }
+
+  /** The groups that have decided on roles. */
+  get #groups(): readonly GroupHub[] {
+    for (const hub of this.#withGrants) if (hub.isClosed) this.#withGrants.delete(hub);
+    return [...this.#withGrants];
+  }
+
+  #ownerOf(hash: string, hubs: readonly GroupHub[]): ClientId | undefined {
+    const [name] = hubs.flatMap((hub) => hub.access?.ownerOf(hash) ?? []);
+    return name === undefined ? undefined : clientIds.token(hash, name);
+  }
+
+  /** The token may have been made a moment ago, through another agent. */
+  async #lookFurther(hash: string): Promise<ClientId | QuorateError> {
+    const hubs = [...new Set([...this.#groups, ...this.#options.hubs().slice(0, otherGroupsMax)])];
+    const areCurrent = await Promise.all(
+      hubs.map(async (hub) => new Promise<boolean>((resolve) => hub.catchUp(resolve))),
+    );
+    const client = this.#ownerOf(hash, hubs);
+    if (client !== undefined) return client;
+    if (areCurrent.every(Boolean)) return deniedError(`${deniedStart}the token is unknown or revoked.`);
+    return notDone(
+      "NO_QUORUM",
+      "it does not know the token, and can't ask the others",
+      "Try again when a majority of the agents runs.",
+    );
+  }
+}
+
+export function rightsIn(hub: GroupHub | undefined, client: ClientId): Rights {
+  return hub?.access?.rightsOf(client) ?? firstRights(client);
+}
+
+function refused(why: string): QuorateError {
+  return notDone(
+    "DENIED",
+    why,
+    "An admin can give you a certificate (`quorate keys`) or a token (`quorate access`).",
+  );
+}

@@ -1,0 +1,87 @@
+/**
+ * Goal: a client can neither say who it is, nor use the session of another. Method: a hub with a real state and a group that the
+ * test controls, and clients that write their own commands.
+ */
+import { setImmediate as turn } from "node:timers/promises";
+import { expect, onTestFinished, test } from "vitest";
+import { FakeGroup } from "../../test/support/fake-group.ts";
+import { StateLog } from "../../test/support/state-log.ts";
+import { decodeText, encodeCommand, encodeText, entryPayload, type EntryKind } from "../core/index.ts";
+import type { GroupName } from "../core/ids.ts";
+import { systemClock } from "../platform/clock.ts";
+import { LoopScheduler } from "../platform/scheduler.ts";
+import { accessMachine } from "../state/grants.ts";
+import { callBytes, decodeAnswer } from "../state/index.ts";
+import { GroupHub } from "./group-hub.ts";
+
+/** Session 1 is the agent's. Eve may only read, and sends what she likes. */
+function setUp() {
+  const scheduler = new LoopScheduler();
+  onTestFinished(() => scheduler.close());
+  const log = new StateLog();
+  log.append("openSession", 77, 0, encodeText("agent"));
+  log.command(1, 1, callBytes("grant", { name: "eve", role: "read" }), { machine: accessMachine });
+  const proposed: Uint8Array[] = [];
+  const group = Object.assign(new FakeGroup("main", "a"), {
+    applied: log.state.applied,
+    propose: (commands: readonly Uint8Array[]) => void proposed.push(...commands),
+  });
+  const hub = new GroupHub("main" as GroupName, systemClock, scheduler);
+  hub.attach(group, log.state.access);
+  const heard: string[] = [];
+  const nothing = (): void => {};
+  const eve = {
+    client: "certificate eve",
+    answered: (session: number, _: number, answer: Uint8Array) =>
+      void heard.push(`${session} ${decodeAnswer(answer).kind}`),
+    refused: (session: number, _: number, { kind }: { kind: string }) =>
+      void heard.push(`${session} ${kind}`),
+    progressed: nothing,
+    interrupted: nothing,
+    statusChanged: nothing,
+    closed: nothing,
+  };
+  hub.subscribe(eve);
+  const send = async (...commands: (readonly [EntryKind, number, number])[]): Promise<void> => {
+    const forged = encodeText("agent");
+    hub.propose(
+      eve,
+      commands.map(([kind, session, sequence]) =>
+        encodeCommand({ kind, session, sequence, unsettled: 1 }, forged),
+      ),
+    );
+    await turn();
+    await turn();
+  };
+  return { log, hub, proposed, heard, send };
+}
+
+test("S37: the agent writes who opens a session, whatever the client wrote there", async () => {
+  const { proposed, send } = setUp();
+  await send(["openSession", 5, 0], ["openSession", 5, 0], ["openSession", 6, 3]);
+  const clients = proposed.map((command) => decodeText(entryPayload(command, 0)));
+  expect(clients).toEqual(["certificate eve", "certificate eve", "certificate eve"]);
+});
+
+test("S37: commands in the session of another client never enter the log", async () => {
+  const { proposed, heard, send } = setUp();
+  await send(["command", 1, 2], ["command", 1, 1], ["openSession", 1, 0], ["closeSession", 1, 0]);
+  expect(proposed).toHaveLength(1);
+  expect(heard).toEqual(["1 sessionExpired", "1 sessionExpired", "1 sessionExpired"]);
+});
+
+test("S37: an agent that is behind takes no command of a session that it does not know yet", async () => {
+  const { proposed, heard, send } = setUp();
+  await send(["command", 3, 1]);
+  expect([proposed, heard]).toEqual([[], ["3 notReady"]]);
+});
+
+test("S37: a nonce that is the number of a session brings none of its answers", async () => {
+  const { log, hub, heard, send } = setUp();
+  await send(["openSession", 1, 0]);
+  const answer = log.commandBytes(1, 2, callBytes("grant", { name: "x", role: "read" }), {
+    machine: accessMachine,
+  });
+  hub.applied(log.entries.at(-1)!, 0, answer);
+  expect(heard).toEqual([]);
+});

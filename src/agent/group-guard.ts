@@ -1,0 +1,77 @@
+/** Enforces a group's roles where its state can't: on sessions, and on requests that never enter the log. */
+import type { Refusal } from "../core/boundary.ts";
+import { encodeCommand, entryKind, entrySequence, entrySession } from "../core/entry.ts";
+import { encodeText } from "../core/text.ts";
+import type { Questions } from "../net/requests.ts";
+import { type Access, type ClientId, clientIds, objectionTo } from "../state/access.ts";
+import { encodeAnswer } from "../state/index.ts";
+import type { Need } from "../state/needs.ts";
+
+/** Requests about a group, except for its status, which every client may see. */
+export type GuardedRequest = Exclude<keyof Questions, "status" | "fleet">;
+
+/** The log and backups hold everything, so a role that is limited to prefixes reads neither. */
+const needs: Readonly<Record<Exclude<GuardedRequest, "query" | "changes">, Need>> = {
+  entries: { role: "read" },
+  certificate: { role: "read" },
+  backup: { role: "read" },
+  backupPiece: { role: "read" },
+  campaign: { role: "admin" },
+  order: { role: "admin" },
+};
+
+/** Why the client may not make this request, by what this agent has applied. */
+export function objectionToRequest(
+  access: Access | undefined,
+  client: ClientId,
+  kind: GuardedRequest,
+  question: Questions[GuardedRequest],
+): string | undefined {
+  if (access === undefined || client === clientIds.agent) return undefined;
+  if (kind === "query")
+    return access.objectionToRead(client, "question", (question as Questions["query"]).question);
+  if (kind === "changes")
+    return access.objectionToRead(client, "filter", (question as Questions["changes"]).filter);
+  return objectionTo(access.rightsOf(client), needs[kind]);
+}
+
+/** The request for a new session, with who the client is. What the client wrote there itself is dropped. */
+export function openingFor(client: ClientId, command: Uint8Array): Uint8Array {
+  const header = {
+    kind: "openSession",
+    session: entrySession(command, 0),
+    sequence: 0,
+    unsettled: 0,
+  } as const;
+  return encodeCommand(header, encodeText(client));
+}
+
+/**
+ * What to tell a client that uses the session of another one: it would act with that one's rights, and hear its answers (S37).
+ * Undefined if it may use it. An admin may, to learn the outcome of another program's command.
+ */
+export function foreignSession(
+  access: Access,
+  client: ClientId,
+  session: number,
+  applied: number,
+): Uint8Array | Refusal | undefined {
+  const owner = access.clientOf(session);
+  if (owner === client || access.rightsOf(client).role === "admin") return undefined;
+  // We have yet to learn whose it is.
+  if (session > applied) return { kind: "notReady", agents: [] };
+  return owner === undefined ? undefined : encodeAnswer("sessionExpired", applied);
+}
+
+/** Under which number answers find their way to the sender. Nonces are negative, so that none can be taken for a session. */
+export function routeOf(session: number, sequence: number): number {
+  return sequence === 0 ? -session : session;
+}
+
+export function isOpening(command: Uint8Array): boolean {
+  return entryKind(command, 0) === "openSession";
+}
+
+export function routeOfCommand(command: Uint8Array): number {
+  return routeOf(entrySession(command, 0), entrySequence(command, 0));
+}

@@ -1,0 +1,114 @@
+/** Commands for the roles of a group's clients. */
+import { type Command, Option } from "commander";
+
+import { shellQuoted } from "../core/shell-quoted.ts";
+import { type ClientRole, type Grant, localClients, otherCertificates } from "../state/grants.ts";
+import { useGroup } from "./connection.ts";
+import type { CommandContext } from "./context.ts";
+import { collected, newCommand, withCommands } from "./options.ts";
+import { tableLines } from "./terminal/table.ts";
+import { shownText } from "./values.ts";
+
+interface RoleOptions {
+  readonly role: Exclude<ClientRole, "none">;
+  readonly prefix: readonly string[];
+}
+
+export function accessCommand(context: CommandContext): Command {
+  const command = newCommand("access", "say who may read, write and administer; make and revoke tokens", [
+    "quorate access token ci --role write --prefix build/",
+    "quorate access grant ann --role read       # for her certificate",
+    "quorate access revoke ci",
+    "QUORATE_TOKEN=quorate_… quorate get build/last",
+  ]);
+  return withCommands(command, [
+    listCommand(context),
+    tokenCommand(context),
+    grantCommand(context),
+    revokeCommand(context),
+  ]);
+}
+
+function listCommand(context: CommandContext): Command {
+  const command = newCommand("list", "list the roles (the default)", ["quorate access list --json"]);
+  return useGroup(context, command, async ({ log, call }) => {
+    const decided = await log.access.list(call);
+    const byDefault = [localClients, otherCertificates]
+      .filter((name) => !decided.some((grant) => grant.name === name))
+      .map((name): Grant => ({ name, role: "admin" }));
+    const grants = [...decided, ...byDefault];
+    const rows = grants.map((grant) => [shownText(grant.name), roleText(grant), proofText(grant)]);
+    context.result({ grants }, tableLines(["name", "role", "for"], rows, context.printers.out.paint));
+  });
+}
+
+function tokenCommand(context: CommandContext): Command {
+  const command = newCommand("token", "print a new token for a name; it replaces an earlier one", [
+    "quorate access token prometheus --role read > token",
+  ])
+    .argument("<name>", "whose token it is")
+    .option("--pin", "ask the first agent that answers, not the leader; for one with --local-admin");
+  return useGroup(context, withRole(command), async ({ log, call }, name: string, options: RoleOptions) => {
+    const grant = grantOf(name, options);
+    const token = await log.access.newToken(name, options.role, { ...call, prefixes: grant.prefixes });
+    context.result({ ...grant, token }, [token]);
+    // Not for scripts, which take the token from the output.
+    if (context.json || !context.printers.out.isTerminal) return;
+    context.printers.err.line(
+      `It is shown only once. Use it as QUORATE_TOKEN, or by HTTP as "Authorization: Bearer TOKEN".`,
+    );
+  });
+}
+
+function grantCommand(context: CommandContext): Command {
+  const command = newCommand("grant", "set the role of a name's certificate or token", [
+    "quorate access grant ann --role write --prefix refund:",
+    `quorate access grant ${localClients} --role read      # clients with neither`,
+    `quorate access grant ${otherCertificates} --role read     # certificates that are not listed`,
+  ]).argument("<name>", "the name in the certificate, or that of the token");
+  return useGroup(context, withRole(command), async ({ log, call }, name: string, options: RoleOptions) => {
+    const grant = grantOf(name, options);
+    const before = await log.access.grant(name, grant.role, { ...call, prefixes: grant.prefixes });
+    const line = `${shownText(name)} has the role ${roleText(grant)}, for ${proofText({ ...before, ...grant })}`;
+    context.result({ ...grant, before: before ?? null }, [line]);
+  });
+}
+
+function revokeCommand(context: CommandContext): Command {
+  const command = newCommand("revoke", "take all rights from a name, and close its connections", [
+    "quorate access revoke ci",
+  ]).argument("<name>", "the name in the certificate, or that of the token");
+  return useGroup(context, command, async ({ log, call }, name: string) => {
+    const before = await log.access.revoke(name, call);
+    context.result({ name, role: "none", before: before ?? null }, [`${shownText(name)} has no rights now`]);
+    if (before !== undefined || name.startsWith("@") || context.json) return;
+    context.printers.err.line(
+      `${shellQuoted(name)} had no token and no role of its own. If you meant another name: quorate access`,
+    );
+  });
+}
+
+function withRole(command: Command): Command {
+  const role = new Option("--role <role>", "read; write; or admin, who also changes members and roles");
+  const prefix = new Option("--prefix <text>", "only for keys and names that begin so; may be repeated");
+  return command
+    .addOption(role.choices(["read", "write", "admin"]).makeOptionMandatory())
+    .addOption(prefix.argParser(collected).default([], "all"));
+}
+
+function grantOf(name: string, { role, prefix }: RoleOptions): Grant {
+  return { name, role, ...(prefix.length > 0 && { prefixes: prefix }) };
+}
+
+function roleText({ role, prefixes }: Grant): string {
+  return prefixes === undefined
+    ? role
+    : `${role} in ${prefixes.map((each) => `${shownText(each)}…`).join(", ")}`;
+}
+
+function proofText({ name, role, tokenHash }: Grant): string {
+  if (name === localClients) return "clients without a token or certificate";
+  if (name === otherCertificates) return "all other certificates";
+  if (role === "none") return "nobody";
+  return tokenHash === undefined ? "its certificate" : "its token";
+}

@@ -1,0 +1,65 @@
+/** `quorate log`: who changed what, and when. */
+import type { Command } from "commander";
+
+import { unlessEnded } from "../faces/call.ts";
+import type { LoggedCommand } from "../faces/history.ts";
+import { useGroup } from "./connection.ts";
+import type { CommandContext } from "./context.ts";
+import { newCommand, wholeNumber } from "./options.ts";
+import { shownText } from "./values.ts";
+
+interface LogOptions {
+  readonly from?: number;
+  readonly by?: string;
+  readonly follow?: true;
+  readonly all?: true;
+}
+
+/** Clients send these all the time, to keep what they hold or to have the time noticed. */
+const routine: ReadonlySet<string> = new Set(["renew", "extend", "tick", "look"]);
+
+export function logCommand(context: CommandContext): Command {
+  const command = newCommand("log", "print who changed what, and when, as far back as the log goes", [
+    "quorate log",
+    "quorate log refund: --by ann      # keys and names that begin so",
+    "quorate log --follow --json >> audit.jsonl",
+  ])
+    .argument("[prefix]", "how the keys and names begin", "")
+    .option("--from <index>", "begin at this entry", wholeNumber(1, Number.MAX_SAFE_INTEGER))
+    .option("--by <name>", "only commands of this name, given or proven")
+    .option("-f, --follow", "go on with new commands until Ctrl-C")
+    .option("--all", "also renewals and other routine");
+  return useGroup(context, command, async ({ log, call }, prefix: string, options: LogOptions) => {
+    const { from, by, follow, all } = options;
+    const isWanted = ({ command: name, names, proposer, proven }: LoggedCommand): boolean =>
+      (all === true || !routine.has(name)) &&
+      (prefix === "" || names.some((each) => each.startsWith(prefix))) &&
+      (by === undefined || by === proposer || by === proven);
+    // The log ends where the group is now, not where some agent is.
+    await unlessEnded(log.ready(call));
+    let count = 0;
+    for await (const logged of log.history({ from, follow, signal: call.signal })) {
+      if (!isWanted(logged)) continue;
+      count += 1;
+      context.result(logged, [lineOf(logged)]);
+      await context.printers.out.drained();
+    }
+    if (count === 0 && !context.json) context.printers.err.line("The log has no such commands.");
+  });
+}
+
+function lineOf({
+  index,
+  timeMs,
+  proposer,
+  via,
+  proven,
+  state,
+  command,
+  names,
+  applied,
+}: LoggedCommand): string {
+  const who = `${shownText(proposer)} (${via}${proven === undefined ? "" : ` ${shownText(proven)}`})`;
+  const what = [...(state === "" ? [] : [state]), command, ...names].map((word) => shownText(word)).join(" ");
+  return `${index}  ${new Date(timeMs).toISOString()}  ${who}  ${what}${applied ? "" : "  (no effect)"}`;
+}

@@ -1,0 +1,173 @@
+/** Who changed what, and when: the commands in a group's log, without their values. */
+import { isRecord } from "../core/arguments.ts";
+import { entryIndex, entryKind, entryLength, entryPayload, entrySession, entryTime } from "../core/entry.ts";
+import { MalformedError } from "../core/errors.ts";
+import { decodeText } from "../core/text.ts";
+import { type ClientId, proofOf } from "../state/access.ts";
+import { callCodec } from "../state/calls.ts";
+import { accessMachine } from "../state/grants.ts";
+import { answerIndex, decodeCommandEnvelope } from "../state/index.ts";
+import { mapCommandCodec } from "../state/map-codec.ts";
+import { keysOf } from "../state/needs.ts";
+import { readRun } from "./decided-entries.ts";
+import type { GroupClient } from "./group-client.ts";
+import { checker, checkIndex, checkSignal, type CheckedWait, type Checks } from "./options.ts";
+import type { Attempt } from "./attempts.ts";
+import { unlessEnded } from "./call.ts";
+import { anyQuestion, type Cancel } from "../net/gateway.ts";
+import { TableClient } from "./table-client.ts";
+
+/** One command of the log. */
+export interface LoggedCommand {
+  readonly index: number;
+  /** Logged time, in milliseconds since 1970. */
+  readonly timeMs: number;
+  /** The name that the client gave. */
+  readonly proposer: string;
+  /** How the client got in. `unknown`: through an earlier release, or the log has forgotten it. */
+  readonly via: "agent" | "local" | "certificate" | "token" | "unknown";
+  /** The name in its certificate, or that of its token. */
+  readonly proven?: string;
+  /** The state's name, such as `map`; empty for decided values. */
+  readonly state: string;
+  readonly command: string;
+  /** The keys, or the name of the lease, gate, queue, motion or grant. */
+  readonly names: readonly string[];
+  /** False: it was refused, or a repeat. */
+  readonly applied: boolean;
+}
+
+export interface HistoryPage {
+  readonly commands: readonly LoggedCommand[];
+  readonly next: number;
+}
+
+/** Options of `history`. */
+export interface HistoryOptions {
+  /** Log index to start from. Default: the oldest that the log still has. */
+  readonly from?: number | undefined;
+  /** Goes on with new commands. Default: ends with the last one that was acknowledged before. */
+  readonly follow?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+const checkHistory = checker("history", "{ from: 1, follow: true }", {
+  from: checkIndex,
+  follow: (follow) => follow === true,
+  signal: checkSignal,
+} satisfies Checks<HistoryOptions>);
+
+/** Throws `BAD_OPTION`. */
+export function history(
+  client: GroupClient,
+  options: HistoryOptions | undefined,
+): AsyncIterable<LoggedCommand> {
+  const { from, follow, signal } = checkHistory(options);
+  const wait = { timeoutMs: Number.POSITIVE_INFINITY, signal };
+  const now = (attempt: Attempt<number>): Cancel =>
+    client.gateway.query(anyQuestion, "linearizable", (result) =>
+      result.kind === "reply" ? attempt.succeed(answerIndex(result.bytes)) : attempt.again(undefined),
+    );
+  return {
+    async *[Symbol.asyncIterator]() {
+      const reader = new History(client);
+      const last = follow ? Number.POSITIVE_INFINITY : await unlessEnded(client.questions.attempt(now, wait));
+      for (let next = from; last !== undefined && (next ?? 1) <= last;) {
+        // oxlint-disable-next-line no-await-in-loop -- one page after the other
+        const page = await unlessEnded(reader.read(next, wait));
+        if (page === undefined) return;
+        yield* page.commands;
+        next = page.next;
+      }
+    },
+  };
+}
+
+/** We remember the clients of so many sessions. */
+const sessionsMax = 65_536;
+
+export class History {
+  readonly #client: GroupClient;
+  readonly #sessions = new Map<number, ClientId>();
+
+  constructor(client: GroupClient) {
+    this.#client = client;
+  }
+
+  /** Waits until there is an entry at `from`. Without it, reads the oldest entries that the log still has. */
+  async read(from: number | undefined, wait: CheckedWait): Promise<HistoryPage> {
+    const { bytes, withoutEffect } = await readRun(this.#client, from, wait);
+    const skipped = new Set(withoutEffect);
+    const commands: LoggedCommand[] = [];
+    let index = 0;
+    for (let offset = 0; offset < bytes.length; offset += entryLength(bytes, offset)) {
+      index = entryIndex(bytes, offset);
+      const kind = entryKind(bytes, offset);
+      if (kind === "openSession") this.#remember(index, clientIn(bytes, offset));
+      const what = kind === "command" ? commandIn(entryPayload(bytes, offset)) : undefined;
+      if (what === undefined) continue;
+      const session = entrySession(bytes, offset);
+      // oxlint-disable-next-line no-await-in-loop -- once for each session
+      const client =
+        this.#sessions.get(session) ?? (session < index ? await this.#lookUp(session, wait) : "");
+      const timeMs = Math.floor(entryTime(bytes, offset) / 1000);
+      commands.push({ index, timeMs, ...what, ...wayOf(client), applied: !skipped.has(index) });
+    }
+    return { commands, next: index + 1 };
+  }
+
+  /** The state knows the sessions that are open, and the log those that were opened lately. */
+  async #lookUp(session: number, wait: CheckedWait): Promise<ClientId> {
+    const table = new TableClient(this.#client, accessMachine, { of: "grant" });
+    const read = { ...wait, at: "local" } as const;
+    let client = await table.ask<ClientId | null>("client", { session }, read).catch(() => null);
+    if (client === null) {
+      const run = await readRun(this.#client, session, wait).catch(() => undefined);
+      client = run !== undefined && entryKind(run.bytes, 0) === "openSession" ? clientIn(run.bytes, 0) : "";
+    }
+    this.#remember(session, client);
+    return client;
+  }
+
+  #remember(session: number, client: ClientId): void {
+    if (this.#sessions.size >= sessionsMax) this.#sessions.clear();
+    this.#sessions.set(session, client);
+  }
+}
+
+function clientIn(bytes: Uint8Array, offset: number): ClientId {
+  return unlessMalformed(() => decodeText(entryPayload(bytes, offset))) ?? "";
+}
+
+function wayOf(client: ClientId): Pick<LoggedCommand, "via" | "proven"> {
+  const proof = proofOf(client);
+  if (proof === undefined) return { via: client === "agent" || client === "local" ? client : "unknown" };
+  return { via: proof.tokenHash === undefined ? "certificate" : "token", proven: proof.name };
+}
+
+type What = Pick<LoggedCommand, "proposer" | "state" | "command" | "names">;
+
+/** Undefined for what no state could read. The log does not say of which kind a state is, but the first byte of a command does. */
+function commandIn(payload: Uint8Array): What | undefined {
+  return unlessMalformed(() => {
+    const { proposer, machine: state, command: bytes } = decodeCommandEnvelope(payload);
+    if (state === "")
+      return bytes.length === 0 ? undefined : { proposer, state, command: "propose", names: [] };
+    // A map has four commands, numbered from 0. Other kinds begin with the length of a name.
+    const ofMap = unlessMalformed(() => mapCommandCodec.decode(bytes));
+    if (ofMap !== undefined)
+      return { proposer, state, command: ofMap.kind, names: [...new Set(keysOf(ofMap))] };
+    const { name: command, argument } = callCodec.decode(bytes);
+    const name = isRecord(argument) ? (argument as Readonly<Record<string, unknown>>)["name"] : undefined;
+    return { proposer, state, command, names: typeof name === "string" ? [name] : [] };
+  });
+}
+
+function unlessMalformed<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof MalformedError) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,268 @@
+/**
+ * Goal: a command takes effect exactly if its client's role allows it at the command's place in the log. Method: entries are
+ * applied by hand; random logs are compared with a plain model, and with a copy that goes on from a snapshot.
+ */
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { hex, StateLog, value } from "../../test/support/state-log.ts";
+import { encodeText } from "../core/index.ts";
+import { clientIds, deniedStart } from "./access.ts";
+import { accessMachine, type ClientRole } from "./grants.ts";
+import * as state from "./index.ts";
+
+const { callBytes, mapCommands, mapQuestions, TableMachine } = state;
+
+function machines(): ConstructorParameters<typeof StateLog>[0] {
+  return {
+    map: state.mapMachine(),
+    leases: new TableMachine(state.leaseParts),
+    gates: new TableMachine(state.gateParts),
+    motions: new TableMachine(state.motionParts),
+    queues: new TableMachine(state.queueParts),
+    counter: state.machineFrom(
+      state.defineMachine({ version: 1, initial: () => ({}), commands: { add: () => 1 }, queries: {} }),
+    ),
+  };
+}
+
+type Fate = "denied" | state.Answer["kind"];
+type Send = (machine: string, command: Uint8Array, proposer?: string, requestId?: string) => Fate;
+
+class Group {
+  readonly log: StateLog;
+  readonly admin: Send;
+
+  constructor(rules?: number) {
+    this.log = new StateLog(machines(), rules === undefined ? {} : { rules });
+    this.admin = this.session(clientIds.agent);
+  }
+
+  session(client: string): Send {
+    const { log } = this;
+    const { index } = state.decodeAnswer(
+      log.append("openSession", 1e9 + log.entries.length, 0, encodeText(client)),
+    );
+    let sequence = 0;
+    return (machine, command, proposer = "ann", requestId = "") => {
+      sequence += 1;
+      const answer = log.command(index, sequence, command, { machine, proposer, requestId });
+      return answer.kind === "rejected" && answer.message.startsWith(deniedStart) ? "denied" : answer.kind;
+    };
+  }
+
+  grant(name: string, role: string, more: object = {}, by: Send = this.admin): Fate {
+    return by(accessMachine, callBytes("grant", { name, role, ...more }));
+  }
+
+  mayAsk(
+    client: string,
+    machine: string,
+    bytes: Uint8Array,
+    kind: "question" | "filter" = "question",
+  ): boolean {
+    return (
+      this.log.state.access.objectionToRead(client, kind, state.encodeQuestion(machine, bytes)) === undefined
+    );
+  }
+}
+
+const ann = clientIds.certificate("ann");
+const put = (key: string): Uint8Array => mapCommands.put(key, value("x"));
+
+describe("commands", () => {
+  const names = ["ann", "bob", "@local", "@others"] as const;
+  const clients = [
+    "local",
+    "certificate ann",
+    "certificate eve",
+    "token 1 ann",
+    "token 2 ann",
+    "token 3 bob",
+  ];
+  const step = fc.oneof(
+    fc.record({
+      name: fc.constantFrom(...names),
+      role: fc.constantFrom<ClientRole>("none", "read", "write", "admin"),
+      prefix: fc.constantFrom(undefined, "a", "ab"),
+      token: fc.constantFrom(undefined, "1", "2", "3"),
+    }),
+    fc.record({ client: fc.constantFrom(...clients), key: fc.constantFrom("a", "ab", "b") }),
+  );
+
+  it("pitfall 74: S36: take effect only with the role that holds at their index, also after a snapshot", () => {
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 40 }), fc.nat(40), (steps, cut) => {
+        const group = new Group();
+        const sessions = new Map(clients.map((client) => [client, group.session(client)]));
+        const model = new Map<
+          string,
+          { role: string; prefix: string | undefined; token: string | undefined }
+        >();
+        const copy = new state.ReplicatedState(machines());
+        for (const [at, each] of steps.entries()) {
+          if (at === cut) copy.restore(group.log.state.snapshot());
+          if ("role" in each) {
+            const { name, role, prefix, token } = each;
+            const fate = group.grant(name, role, { prefixes: prefix && [prefix], tokenHash: token });
+            const kept = role === "none" ? undefined : (token ?? model.get(name)?.token);
+            if (fate === "answered") model.set(name, { role, prefix, token: kept });
+            continue;
+          }
+          const [kind, ...proof] = each.client.split(" ");
+          const own = model.get(proof.at(-1) ?? "@local");
+          const isProven = own?.token === (kind === "token" ? proof[0] : undefined);
+          const others = kind === "certificate" ? model.get("@others") : undefined;
+          const { role, prefix = "" } = own ?? others ?? { role: "admin" };
+          const may = isProven && ["write", "admin"].includes(role) && each.key.startsWith(prefix);
+          expect(sessions.get(each.client)!("map", put(each.key))).toBe(may ? "answered" : "denied");
+        }
+        for (const entry of group.log.entries.slice(copy.applied)) copy.apply(entry, 0);
+        expect(hex(copy.digest())).toBe(hex(group.log.state.digest()));
+      }),
+    );
+  });
+
+  it("S36: of a role with prefixes may name no key outside of them, and no state whose names we can't see", () => {
+    const group = new Group();
+    group.grant("ann", "write", { prefixes: ["a/", "b/"] });
+    const send = group.session(ann);
+    const write = (key: string): state.MapChange => ({ key, value: value("x") });
+    const acquire = (name: string): Uint8Array =>
+      callBytes("acquire", { name, claim: "c", ttlMs: 1000, waitMs: 0, places: 1 });
+    expect([
+      send("map", mapCommands.transact([{ key: "a/1", version: 0 }], [write("b/1")])),
+      send("leases", acquire("a/lock")),
+      send("leases", callBytes("tick", {})),
+    ]).toEqual(["answered", "answered", "answered"]);
+    expect(
+      new Set([
+        send("map", mapCommands.transact([{ key: "secret", version: 0 }], [write("a/1")])),
+        send("map", mapCommands.transact([], [write("a/2"), { key: "secret" }])),
+        send("map", mapCommands.cas("secret", 0, value("x"))),
+        send("map", mapCommands.delete("a")),
+        send("leases", acquire("lock")),
+        send("counter", callBytes("add", { name: "a/1" })),
+        send("", state.encodeProposal([1])),
+        group.grant("a/1", "admin", {}, send),
+      ]),
+    ).toEqual(new Set(["denied"]));
+  });
+
+  it("S36: that are refused neither use up a request id nor learn its answer", () => {
+    const group = new Group();
+    group.grant("ann", "read");
+    const send = group.session(ann);
+    expect(send("map", put("k"), "ann", "id")).toBe("denied");
+    expect(group.admin("map", put("k"), "ann", "id")).toBe("answered");
+    expect(send("map", put("k"), "ann", "id")).toBe("denied");
+  });
+
+  it.each([
+    ["gates", callBytes("approve", { name: "g", hash: "h" })],
+    ["motions", callBytes("cast", { name: "m", ballot: { choice: "yes" } })],
+  ])("S36: count in %s only for the proven name", (machine, command) => {
+    const group = new Group();
+    const [proven, local] = [group.session(ann), group.session(clientIds.local)];
+    expect([proven(machine, command, "ann"), proven(machine, command, "bob")]).toEqual([
+      "answered",
+      "denied",
+    ]);
+    expect(local(machine, command, "bob")).toBe("answered");
+    group.grant("@local", "write");
+    expect(local(machine, command, "bob")).toBe("denied");
+  });
+});
+
+describe("questions and watches", () => {
+  it("S39: of a role with prefixes see nothing outside of them", () => {
+    const group = new Group();
+    group.grant("ann", "read", { prefixes: ["a/"] });
+    const range = (from: string, to?: string): Uint8Array =>
+      mapQuestions.range({ kind: "between", from, ...(to !== undefined && { to }) });
+    const allowed = [
+      group.mayAsk(ann, "map", mapQuestions.get("a/1")),
+      group.mayAsk(ann, "map", mapQuestions.range({ kind: "prefix", prefix: "a/" })),
+      group.mayAsk(ann, "map", range("a/1", "a/9")),
+      group.mayAsk(ann, "map", encodeText("a/"), "filter"),
+      group.mayAsk(ann, "queues", callBytes("get", { name: "a/q" })),
+      group.mayAsk(ann, "", new Uint8Array(0)),
+    ];
+    const denied = [
+      group.mayAsk(ann, "map", mapQuestions.get("b")),
+      group.mayAsk(ann, "map", mapQuestions.range({ kind: "prefix", prefix: "a" })),
+      group.mayAsk(ann, "map", range("a/1", "b")),
+      group.mayAsk(ann, "map", range("a/1")),
+      group.mayAsk(ann, "map", mapQuestions.size()),
+      group.mayAsk(ann, "map", encodeText("a"), "filter"),
+      group.mayAsk(ann, "map", Uint8Array.of(0xff)),
+      group.mayAsk(ann, "gates", callBytes("list", { name: "a/" })),
+      group.mayAsk(ann, "queues", callBytes("backlog", { name: "a/" })),
+      group.mayAsk(ann, accessMachine, callBytes("get", { name: "a/" })),
+      group.mayAsk(ann, "", encodeText("a/request")),
+    ];
+    expect([allowed.indexOf(false), denied.indexOf(true)]).toEqual([-1, -1]);
+  });
+});
+
+describe("sessions", () => {
+  it("S37: whose client is unknown end with the first grant", () => {
+    const group = new Group();
+    const send = group.session("");
+    expect(send("map", put("k"))).toBe("answered");
+    group.grant("ann", "none");
+    expect(send("map", put("k"))).toBe("sessionExpired");
+  });
+
+  it("S9: differ in the digest by their clients, except under the first rules", () => {
+    const digestWith = (client: string, rules: number): string => {
+      const group = new Group(rules);
+      group.session(client);
+      return hex(group.log.state.digest());
+    };
+    expect(digestWith(ann, 2)).not.toBe(digestWith(clientIds.local, 2));
+    expect(digestWith(ann, 1)).toBe(digestWith("", 1));
+  });
+});
+
+describe("grants", () => {
+  it("S38: never take the role of the admin who sends them", () => {
+    const group = new Group();
+    const [local, proven] = [group.session(clientIds.local), group.session(ann)];
+    expect([
+      group.grant("@local", "read", {}, local),
+      group.grant("@others", "none", {}, proven),
+      group.grant("ann", "write", {}, proven),
+      group.grant("ann", "admin", { tokenHash: "1" }, proven),
+    ]).toEqual(["denied", "denied", "denied", "denied"]);
+    expect([
+      group.grant("ann", "admin", {}, proven),
+      group.grant("@others", "none", {}, proven),
+      group.grant("@local", "read", {}, proven),
+    ]).toEqual(["answered", "answered", "answered"]);
+  });
+
+  it.each<[string, string, object]>([
+    ["ann", "root", {}],
+    ["ann", "admin", { prefixes: ["a"] }],
+    ["ann", "read", { prefixes: [] }],
+    ["ann", "read", { prefixes: [""] }],
+    ["ann", "none", { tokenHash: "2" }],
+    ["ann", "read", { tokenHash: "1" }],
+    ["@locals", "read", {}],
+    ["@local", "read", { tokenHash: "2" }],
+  ])("are rejected for %s as %s with %j", (name, role, more) => {
+    const group = new Group();
+    group.grant("bob", "read", { tokenHash: "1" });
+    expect(group.grant(name, role, more)).toBe("rejected");
+  });
+
+  it("forget a token that was replaced or revoked", () => {
+    const group = new Group();
+    const owners = (): unknown[] => ["1", "2"].map((hash) => group.log.state.access.ownerOf(hash));
+    group.grant("ann", "read", { tokenHash: "1" });
+    group.grant("ann", "write", { tokenHash: "2" });
+    expect(owners()).toEqual([undefined, "ann"]);
+    group.grant("ann", "none");
+    expect(owners()).toEqual([undefined, undefined]);
+  });
+});

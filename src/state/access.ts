@@ -1,0 +1,209 @@
+/**
+ * Decides what a client may do in a group (S36 to S39), by the grants of `grants.ts`.
+ *
+ * The agent that a client talks to finds out who it is, and writes that into the entry that opens the client's session. So the
+ * state judges each command at its place in the log, and all agents refuse the same ones, however far behind one of them is.
+ */
+import { decodeText, MalformedError } from "../core/index.ts";
+import type { Json } from "../core/json.ts";
+import { callCodec } from "./calls.ts";
+import { decodeQuestion, type EnvelopeCursor } from "./envelope.ts";
+import { Fields } from "./fields.ts";
+import {
+  accessMachine,
+  type ClientRole,
+  clientRoles,
+  type Grant,
+  localClients,
+  otherCertificates,
+} from "./grants.ts";
+import type { Machines, NamedMachine } from "./machines.ts";
+import { isPersonal, type Need, needOfCommand, needOfQuestion, needOfWatch } from "./needs.ts";
+
+/**
+ * Who a client is: `agent` (an agent, or the program that hosts it), `local`, `certificate NAME`, or `token HASH NAME`. Empty for
+ * sessions that were opened through an earlier program. Part of the log's format.
+ */
+export type ClientId = string;
+
+export const clientIds = {
+  agent: "agent",
+  local: "local",
+  certificate: (name: string): ClientId => `certificate ${name}`,
+  token: (hash: string, name: string): ClientId => `token ${hash} ${name}`,
+} as const;
+
+/** The name that a client has proven, and with which token, if any. */
+export function proofOf(
+  client: ClientId,
+): { readonly name: string; readonly tokenHash?: string } | undefined {
+  const [, tokenHash, name] = /^(?:certificate|token (\S+)) (.*)$/s.exec(client) ?? [];
+  return name === undefined ? undefined : { name, ...(tokenHash !== undefined && { tokenHash }) };
+}
+
+export interface Rights extends Pick<Grant, "role" | "prefixes"> {
+  /** The name that the client has proven. */
+  readonly name?: string;
+  /** The name of the grant that they come from, or would. */
+  readonly from?: string;
+}
+
+const allRights: Rights = { role: "admin" };
+/** We remember the rights of so many clients between two changes. */
+const knownMax = 4096;
+
+/** How refusals begin. They are ordinary rejections, so that programs of earlier releases understand them. */
+export const deniedStart = "The group denies this: ";
+
+/** Whether these rights are enough. */
+export function allows({ role, prefixes }: Rights, need: Need): boolean {
+  if (clientRoles.indexOf(role) < clientRoles.indexOf(need.role)) return false;
+  if (prefixes === undefined || need.role === "none") return true;
+  return need.names?.every((name) => prefixes.some((prefix) => name.startsWith(prefix))) === true;
+}
+
+/** The rights of a client in a group that has granted nothing. */
+export function firstRights(client: ClientId): Rights {
+  return rightsUnder(client, () => undefined);
+}
+
+function rightsUnder(client: ClientId, grantOf: (name: string) => Grant | undefined): Rights {
+  if (client === clientIds.agent) return allRights;
+  const proof = proofOf(client);
+  if (proof === undefined) return { ...allRights, ...limitsOf(grantOf(localClients)), from: localClients };
+  const { name, tokenHash } = proof;
+  const own = name.startsWith("@") ? undefined : grantOf(name);
+  if (own === undefined && tokenHash === undefined)
+    return { ...allRights, ...limitsOf(grantOf(otherCertificates)), name, from: otherCertificates };
+  return { role: "none", ...limitsOf(own?.tokenHash === tokenHash ? own : undefined), name, from: name };
+}
+
+function limitsOf(grant: Grant | undefined): Partial<Rights> {
+  return grant === undefined ? {} : { role: grant.role, ...(grant.prefixes && { prefixes: grant.prefixes }) };
+}
+
+/** Why these rights are not enough; undefined if they are. Replicated state: don't change the words. */
+export function objectionTo(rights: Rights, need: Need): string | undefined {
+  if (allows(rights, need)) return undefined;
+  const { name = localClients, role, prefixes = [] } = rights;
+  if (!allows({ role }, need))
+    return `${deniedStart}${name} has the role ${role}, and this needs ${need.role}.`;
+  return `${deniedStart}${name} may only use what begins with ${prefixes.map((each) => JSON.stringify(each)).join(" or ")}.`;
+}
+
+export class Access {
+  /** Rises whenever rights may have changed. */
+  revision = 0;
+  readonly #machines: Machines;
+  readonly #grants: NamedMachine;
+  readonly #known = new Map<ClientId, Rights>();
+  /** Who opened a session; undefined if it is not open. */
+  readonly clientOf: (session: number) => ClientId | undefined;
+
+  constructor(machines: Machines, clientOf: Access["clientOf"]) {
+    this.#machines = machines;
+    this.#grants = machines.named(accessMachine)!;
+    this.clientOf = clientOf;
+  }
+
+  /** Sessions remember their clients. Groups that follow the first rules have no roles. */
+  get isAvailable(): boolean {
+    return this.#grants.version > 0;
+  }
+
+  /** The group has decided on a role at least once. */
+  get hasGrants(): boolean {
+    return this.#grants.isUsed;
+  }
+
+  changed(): void {
+    this.revision += 1;
+    this.#known.clear();
+  }
+
+  rightsOf(client: ClientId): Rights {
+    let rights = this.#known.get(client);
+    if (rights === undefined) {
+      rights = rightsUnder(client, (name) => this.#ask<Grant>("get", { name }));
+      if (this.#known.size >= knownMax) this.#known.clear();
+      this.#known.set(client, rights);
+    }
+    return rights;
+  }
+
+  /** The name to which the token with this hash belongs. */
+  ownerOf(tokenHash: string): string | undefined {
+    return this.#ask("owner", { tokenHash });
+  }
+
+  /** Why the client may not have this command applied, which ends at `end`. Throws `MalformedError`. */
+  objectionToCommand(
+    client: ClientId,
+    named: NamedMachine,
+    bytes: Uint8Array,
+    envelope: EnvelopeCursor,
+    end: number,
+  ): string | undefined {
+    if (client === clientIds.agent) return undefined;
+    const rights = this.rightsOf(client);
+    const { machine } = named;
+    if (named === this.#grants) return objectionToGrant(rights, bytes.subarray(envelope.command, end));
+    // An admin without a name could give itself any, so it may as well use it.
+    if (rights.role === "admin" && rights.name === undefined) return undefined;
+    if (isPersonal(machine, bytes, envelope.command)) {
+      const claimed = decodeText(bytes, envelope.proposer, envelope.proposerEnd);
+      const proven = rights.name ?? "no name";
+      if (claimed !== rights.name)
+        return `${deniedStart}approvals and ballots need a proven name, and this client proves ${proven}, not ${claimed}.`;
+    }
+    if (allows(rights, writeAnything)) return undefined;
+    return objectionTo(rights, needOfCommand(machine, bytes.subarray(envelope.command, end)));
+  }
+
+  /** Why the client may not ask this question, or watch with this filter. */
+  objectionToRead(client: ClientId, kind: "question" | "filter", bytes: Uint8Array): string | undefined {
+    const rights = this.rightsOf(client);
+    if (allows(rights, readAnything)) return undefined;
+    // The empty question shows only how far the log is.
+    if (kind === "question" && bytes.length === 1) return undefined;
+    try {
+      const { machine: name, question } = decodeQuestion(bytes);
+      const machine = name === accessMachine ? undefined : this.#machines.named(name)?.machine;
+      const needOf = kind === "question" ? needOfQuestion : needOfWatch;
+      return objectionTo(rights, machine === undefined ? readAnything : needOf(machine, question));
+    } catch (thrown) {
+      if (thrown instanceof MalformedError) return objectionTo(rights, readAnything);
+      throw thrown;
+    }
+  }
+
+  #ask<T>(name: string, argument: Json): T | undefined {
+    try {
+      return this.hasGrants
+        ? ((this.#grants.machine.query({ name, argument }) ?? undefined) as T)
+        : undefined;
+    } catch (thrown) {
+      // A certificate of another authority may have a name that no grant can have.
+      if (thrown instanceof MalformedError) return undefined;
+      throw thrown;
+    }
+  }
+}
+
+const readAnything: Need = { role: "read" };
+const writeAnything: Need = { role: "write" };
+
+/** No client takes rights from itself. So one admin always remains, and has shown that it can get in (S38). */
+function objectionToGrant(rights: Rights, command: Uint8Array): string | undefined {
+  const objection = objectionTo(rights, { role: "admin" });
+  if (objection !== undefined) return objection;
+  const fields = new Fields(callCodec.decode(command).argument);
+  const name = fields.name("name");
+  const staysAdmin = fields.value("role") === ("admin" satisfies ClientRole);
+  if (
+    (name !== rights.name && name !== rights.from) ||
+    (staysAdmin && fields.value("tokenHash") === undefined)
+  )
+    return undefined;
+  return `${deniedStart}this would shut out the client that asks. Another admin can change ${name}.`;
+}

@@ -1,0 +1,106 @@
+/**
+ * The machine that every group has for its roles: who may read, write or administer. `access.ts` enforces them.
+ *
+ * A name belongs either to a token or to the certificates that carry it. We store only a token's hash, because the log and
+ * backups may be read by others.
+ */
+import { limits, MalformedError } from "../core/index.ts";
+import type { Json } from "../core/json.ts";
+import type { Fields } from "./fields.ts";
+import type { Table, TableMachineParts } from "./table.ts";
+
+/** The machine's name among the kinds of state. */
+export const accessMachine = "@access";
+
+/** Each includes those before it. */
+export const clientRoles = ["none", "read", "write", "admin"] as const;
+
+/** `read` sees the state, `write` also changes it, `admin` also changes members and roles. */
+export type ClientRole = (typeof clientRoles)[number];
+
+/** Stands for all clients that prove no name: those on the Unix socket, and on the port of an agent without keys. */
+export const localClients = "@local";
+/** Stands for all certificates whose name has no grant of its own. */
+export const otherCertificates = "@others";
+
+/** What a group allows one name. */
+export type Grant = {
+  readonly name: string;
+  readonly role: ClientRole;
+  /** The role holds only for keys and names that begin with one of these. Absent: for all. */
+  readonly prefixes?: readonly string[];
+  /** SHA-256 of the name's token, in hexadecimal digits. Absent: a certificate proves the name. */
+  readonly tokenHash?: string;
+};
+
+/** `clientOf`: who opened a session that is still open. */
+export function grantParts(clientOf: (session: number) => string | undefined): TableMachineParts {
+  return {
+    version: 1,
+    since: [2],
+    commands: { grant },
+    queries: {
+      get: (table, fields) => table.get<Grant>(grantKey(fields.name("name"))) ?? null,
+      list: (table, fields) => {
+        const { rows, next } = table.page<Grant>(grantKey(""), fields);
+        return { grants: rows.map(({ value }) => value), ...next };
+      },
+      owner: (table, fields) => table.get<Owner>(tokenKey(fields.name("tokenHash")))?.name ?? null,
+      client: (_table, fields) => clientOf(fields.integer("session", 1, Number.MAX_SAFE_INTEGER)) ?? null,
+    },
+  };
+}
+
+interface Owner {
+  readonly name: string;
+}
+
+/** Sets a name's role, and answers with the grant before. A token stays, unless there is a new one or the role is `none`. */
+function grant(table: Table, fields: Fields): Json {
+  const wanted = readGrant(fields);
+  const { name, role, tokenHash: newHash } = wanted;
+  if (newHash !== undefined && table.get(tokenKey(newHash)) !== undefined)
+    throw new MalformedError("this token is in use");
+  const before = table.get<Grant>(grantKey(name));
+  // A full table must not keep anybody from being shut out.
+  if (before === undefined && role !== "none" && table.size >= limits.grantRowsMax)
+    throw new MalformedError(`there are ${limits.grantRowsMax} grants and tokens already`);
+  const tokenHash = role === "none" ? undefined : (newHash ?? before?.tokenHash);
+  if (before?.tokenHash !== undefined && before.tokenHash !== tokenHash)
+    table.delete(tokenKey(before.tokenHash));
+  if (newHash !== undefined) table.set(tokenKey(newHash), { name } satisfies Owner);
+  table.set(grantKey(name), { ...wanted, tokenHash });
+  return before ?? null;
+}
+
+function readGrant(fields: Fields): Grant {
+  const name = fields.name("name");
+  const role = clientRoles.find((each) => each === fields.value("role"));
+  const prefixes = readPrefixes(fields);
+  if (role === undefined) throw new MalformedError(`role is none of ${clientRoles.join(", ")}`);
+  if (prefixes !== undefined && role !== "read" && role !== "write")
+    throw new MalformedError("only the roles read and write can be limited to prefixes");
+  if (name.startsWith("@") && name !== localClients && name !== otherCertificates)
+    throw new MalformedError(`only ${localClients} and ${otherCertificates} begin with @`);
+  const withoutToken = { name, role, ...(prefixes !== undefined && { prefixes }) };
+  if (fields.value("tokenHash") === undefined) return withoutToken;
+  if (name.startsWith("@") || role === "none")
+    throw new MalformedError("a token needs a name of its own and a role");
+  return { ...withoutToken, tokenHash: fields.name("tokenHash") };
+}
+
+function readPrefixes(fields: Fields): readonly string[] | undefined {
+  const given = fields.value("prefixes");
+  if (given === undefined) return undefined;
+  if (!Array.isArray(given) || given.length === 0 || given.length > limits.grantPrefixesMax)
+    throw new MalformedError(`prefixes are not a list of 1 to ${limits.grantPrefixesMax} texts`);
+  return given.map((prefix) => fields.checkedName("a prefix", prefix as Json));
+}
+
+function grantKey(name: string): string {
+  return `grant ${name}`;
+}
+
+function tokenKey(hash: string): string {
+  return `token ${hash}`;
+}

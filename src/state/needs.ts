@@ -1,0 +1,87 @@
+/** Which role a command or question needs, and which keys or names it touches. */
+import { type AnyStateMachine, decodeText, hasAt, unreachable } from "../core/index.ts";
+import { callBytes, type MachineCall } from "./calls.ts";
+import { Fields } from "./fields.ts";
+import type { ClientRole } from "./grants.ts";
+import type { MapCommand } from "./map-codec.ts";
+import type { MapQuestion } from "./map-questions.ts";
+import { recordKey } from "./map-record.ts";
+import { MapMachine } from "./map.ts";
+import { TableMachine } from "./table.ts";
+
+export interface Need {
+  readonly role: ClientRole;
+  /** All that it touches begins with one of these. Absent: it may touch anything. */
+  readonly names?: readonly string[] | undefined;
+}
+
+/** Throws `MalformedError`. We can't tell what a user's own machine touches. */
+export function needOfCommand(machine: AnyStateMachine, bytes: Uint8Array): Need {
+  if (machine instanceof MapMachine) return { role: "write", names: keysOf(machine.commands.decode(bytes)) };
+  if (!(machine instanceof TableMachine)) return { role: "write" };
+  const call = machine.commands.decode(bytes);
+  // Readers send these two, so that the machine notices what has expired.
+  if (call.name === "tick") return { role: "read", names: [] };
+  return { role: call.name === "look" ? "read" : "write", names: rowsOf(call) };
+}
+
+/** Throws `MalformedError`. */
+export function needOfQuestion(machine: AnyStateMachine, bytes: Uint8Array): Need {
+  if (machine instanceof MapMachine) return { role: "read", names: rangeOf(machine.questions.decode(bytes)) };
+  if (!(machine instanceof TableMachine)) return { role: "read" };
+  const call = machine.questions.decode(bytes);
+  // These two ignore a name.
+  return { role: "read", names: call.name === "list" || call.name === "backlog" ? undefined : rowsOf(call) };
+}
+
+/** Throws `MalformedError`. */
+export function needOfWatch(machine: AnyStateMachine, prefix: Uint8Array): Need {
+  const isByName = machine instanceof MapMachine || machine instanceof TableMachine;
+  return { role: "read", names: isByName ? [decodeText(prefix)] : undefined };
+}
+
+const personalCalls = ["approve", "cast"].map((name) => callBytes(name, undefined));
+
+/** Whether the command at `from` is an approval or a ballot, which counts for the name of its sender. */
+export function isPersonal(machine: AnyStateMachine, bytes: Uint8Array, from: number): boolean {
+  return machine instanceof TableMachine && personalCalls.some((call) => hasAt(bytes, from, call));
+}
+
+function rowsOf({ argument }: MachineCall): readonly string[] {
+  return [new Fields(argument).name("name")];
+}
+
+/** Throws `MalformedError`. */
+export function keysOf(command: MapCommand): readonly string[] {
+  switch (command.kind) {
+    case "put":
+    case "cas":
+      return [recordKey(command.record)];
+    case "delete":
+      return [decodeText(command.key)];
+    case "transact":
+      // A failed comparison shows the key's value.
+      return [...command.compares.map(({ key }) => decodeText(key)), ...command.writes.flatMap(keysOf)];
+    default:
+      return unreachable(command);
+  }
+}
+
+function rangeOf(question: MapQuestion): readonly string[] | undefined {
+  switch (question.kind) {
+    case "get":
+      return [decodeText(question.key)];
+    case "prefix":
+      return [question.prefix];
+    case "between": {
+      const { from, to = "" } = question;
+      let same = 0;
+      while (same < from.length && from[same] === to[same]) same += 1;
+      return [from.slice(0, same)];
+    }
+    case "size":
+      return undefined;
+    default:
+      return unreachable(question);
+  }
+}

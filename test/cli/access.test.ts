@@ -1,0 +1,92 @@
+/**
+ * Goal: roles work for an operator with commands alone, and outlast restarts and restores. Method: real processes; the
+ * Python file of the guide as one more client.
+ */
+import { spawnSync } from "node:child_process";
+import { X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+
+import { freePort } from "../support/runtime.ts";
+import { root, Workplace } from "./harness.ts";
+
+test(
+  "a token gets in by TLS; a backup keeps the roles; an operator gets back in",
+  { timeout: 90_000 },
+  async () => {
+    await using place = new Workplace();
+    const address = `127.0.0.1:${await freePort()}`;
+    await place.run(["init", `a=${address}`, "--data", "fleet", "--keys", "keys"]);
+    const start = async (data: string, ...flags: readonly string[]) => {
+      const agent = place.start(["agent", "--data", data, ...flags]);
+      await agent.shows(/a listens on/);
+      return agent;
+    };
+    const as = async (token: unknown, ...args: readonly string[]) =>
+      place.runProcess([...args, "--agent", address, "--keys", "keys/authority.crt"], "", {
+        QUORATE_TOKEN: String(token),
+      });
+    const first = await start("fleet/a");
+    const { token: admin } = await place.json([
+      "access",
+      "token",
+      "root",
+      "--role",
+      "admin",
+      "--data",
+      "fleet",
+    ]);
+    const ci = (await as(admin, "access", "token", "ci", "--role", "write", "--prefix", "ci/")).stdout;
+
+    const script = `from quorate import Quorate\nQuorate("https://${address}", keys="keys/authority.crt").put("ci/last", 7)`;
+    const env = { PATH: process.env["PATH"], PYTHONPATH: join(root, "examples"), QUORATE_TOKEN: ci };
+    const python = spawnSync("python3", ["-B", "-c", script], { cwd: place.folder, env, encoding: "utf8" });
+    expect(python).toMatchObject({ status: 0, stderr: "" });
+    expect(await as(ci, "get", "ci/last")).toMatchObject({ code: 0, stdout: "7\n" });
+    expect((await as(ci, "backup", "all.backup")).stderr).toContain('ci may only use what begins with "ci/"');
+    expect((await as(admin, "log", "--by", "ci")).stdout).toMatch(
+      /^\d+ {2}\S+Z {2}ci \(token ci\) {2}map put ci\/last\n$/,
+    );
+
+    expect(await as(admin, "access", "revoke", "@local")).toMatchObject({ code: 0 });
+    expect(await as(admin, "backup", "all.backup")).toMatchObject({ code: 0 });
+    await first.end();
+    await place.run(["init", `a=${address}`, "--data", "again", "--keys", "keys", "--from", "all.backup"]);
+    const second = await start("again/a");
+    expect(await as(ci, "get", "ci/last")).toMatchObject({ code: 0, stdout: "7\n" });
+    expect((await place.run(["get", "ci/last", "--data", "again"])).stderr).toContain(
+      "@local has the role none",
+    );
+    expect(await place.run(["status", "--data", "again"])).toMatchObject({ code: 0 });
+
+    await second.end();
+    await start("again/a", "--local-admin");
+    const { token } = await place.json([
+      "access",
+      "token",
+      "root",
+      "--role",
+      "admin",
+      "--data",
+      "again/a",
+      "--pin",
+    ]);
+    expect((await as(token, "access")).stdout).toMatch(/^ci +write in ci\/… +its token$/m);
+    expect((await as(admin, "access")).stderr).toContain("the token is unknown or revoked");
+  },
+);
+
+test("new keys name the hosts that were given", async () => {
+  await using place = new Workplace();
+  await place.run(["keys", "a", "--host", "Agents.Example.com", "--host", "[fd00::1]"]);
+  const certificate = new X509Certificate(readFileSync(join(place.folder, "keys/a.pem")));
+  expect([certificate.checkHost("agents.example.com"), certificate.checkIP("fd00::1")]).not.toContain(
+    undefined,
+  );
+  await place.run(["init", "c=192.0.2.1:7400", "--data", "fleet"]);
+  expect(
+    new X509Certificate(readFileSync(join(place.folder, "keys/c.pem"))).checkIP("192.0.2.1"),
+  ).toBeDefined();
+  expect(await place.run(["keys", "b", "--host", "example.com:7400"])).toMatchObject({ code: 2 });
+});

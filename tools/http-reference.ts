@@ -1,0 +1,86 @@
+/** Writes docs/http-api.md from the table of routes: `npm run http-reference`. A test compares both. */
+import { writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { openApi } from "../src/http/openapi.ts";
+import { common } from "../src/http/query.ts";
+import { routes } from "../src/http/routes.ts";
+
+interface Schema {
+  readonly properties?: Readonly<Record<string, unknown>>;
+  readonly required?: readonly string[];
+  readonly anyOf?: readonly Schema[];
+  readonly oneOf?: readonly Schema[];
+  readonly default?: string;
+}
+
+type Content = Readonly<Record<string, { readonly schema: Schema }>>;
+
+interface Parameter {
+  readonly name: string;
+  readonly in: string;
+  readonly description?: string;
+  readonly schema: Schema;
+}
+
+interface Operation {
+  readonly summary: string;
+  readonly parameters: readonly Parameter[];
+  readonly requestBody?: { readonly content: Content };
+  readonly responses: { readonly 200: { readonly content: Content } };
+}
+
+const head = `# HTTP API
+
+<!-- Written by \`npm run http-reference\`. -->
+
+Every request that an agent answers. [The guide](guides/http.md) shows how to begin; \`/v1/openapi.json\` has all types.
+
+- Bodies are JSON, sent with \`Content-Type: application/json\`. A name at the end of a path may have slashes.
+- \`Authorization: Bearer TOKEN\` proves [a name and a role](guides/access.md).
+- \`Idempotency-Key\` makes a repeated request count once, at any agent.
+- Requests that stream do so with \`Accept: text/event-stream\`, and go on after \`Last-Event-ID\`.
+- Errors are \`application/problem+json\`, with a [\`code\`](errors.md), a \`hint\` and an \`outcome\`.
+- A field with \`?\` may be absent.
+
+All requests take these in their query:
+`;
+
+function parameterLine({ name, description = "", schema }: Parameter): string {
+  const sentence = description.replace(/(?<!\.)$/, ".");
+  return `- \`?${name}\`: ${sentence}${schema.default ? ` Default: ${schema.default}.` : ""}`;
+}
+
+function fieldsOf({ properties, required = [], anyOf, oneOf }: Schema): string {
+  const forms = anyOf ?? oneOf;
+  if (forms !== undefined) return [...new Set(forms.map(fieldsOf))].join(" or ");
+  if (properties === undefined) return "any JSON";
+  const names = Object.keys(properties).map((name) => (required.includes(name) ? name : `${name}?`));
+  return `\`{ ${names.join(", ")} }\``;
+}
+
+function sectionOf(
+  method: string,
+  path: string,
+  { summary, parameters, requestBody, responses }: Operation,
+): string {
+  const { content } = responses[200];
+  const [body, answer] = [requestBody?.content, content].map((each) => each?.["application/json"]?.schema);
+  return [
+    `## ${method.toUpperCase()} ${path}\n\n${summary}\n`,
+    ...parameters.filter((each) => each.in === "query" && !(each.name in common)).map(parameterLine),
+    ...(body === undefined ? [] : [`- Body: ${fieldsOf(body)}`]),
+    `- Answer: ${answer === undefined ? "text" : fieldsOf(answer)}${"text/event-stream" in content ? ", or a stream" : ""}`,
+  ].join("\n");
+}
+
+export function referencePage(): string {
+  const { paths } = openApi(routes) as { readonly paths: Record<string, Record<string, Operation>> };
+  const sections = Object.entries(paths).flatMap(([path, methods]) =>
+    Object.entries(methods).map(([method, operation]) => sectionOf(method, path, operation)),
+  );
+  const shared = paths["/healthz"]!["get"]!.parameters.map(parameterLine).join("\n");
+  return `${[head + "\n" + shared, ...sections].join("\n\n")}\n`;
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url))
+  writeFileSync(new URL("../docs/http-api.md", import.meta.url), referencePage());
