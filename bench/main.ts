@@ -10,6 +10,7 @@ import { benchCore } from "./core.ts";
 import { etcdVersion } from "./etcd.ts";
 import { benchFailover } from "./failover.ts";
 import { benchGossip } from "./gossip.ts";
+import { benchHttp, hasWrk, httpWorkloads } from "./http.ts";
 import { benchIdle } from "./idle.ts";
 import { benchJournal } from "./journal.ts";
 import { type Absence, benchLaggard } from "./laggard.ts";
@@ -39,6 +40,7 @@ const partsToMeasure = {
   locks: "locks taken and given back, one for each caller, and then one that all of them want; beside etcd",
   redis:
     "writes, locks and tasks with one agent and with three, beside Redis and BullMQ, where it is installed",
+  http: "writes and reads by HTTP, beside etcd's JSON gateway; needs etcd and wrk",
   failover: "kill -9 of the leader, --kills times: median and worst time to the next acknowledged write",
   rolling: "agents restarted in turn under load, --rounds times: the longest wait of a client for each",
   idle: "what --groups groups cost that nobody uses, on four agents",
@@ -136,6 +138,7 @@ const measures: Readonly<Record<Part, readonly Measure[]>> = {
     async (folder, options) => cluster(folder, "handOver", options),
   ],
   redis: [redis],
+  http: [http],
   failover: [failover],
   rolling: [rolling],
   idle: [idle],
@@ -297,6 +300,15 @@ async function redis(folder: string, options: Options): Promise<string> {
   progress("");
   results["redis"] = rows;
   const titles = Object.entries(redisWorkloads) as [keyof typeof redisWorkloads, string][];
+  return titles.map(([workload, title]) => table(title, rows[workload])).join("\n");
+}
+
+async function http(folder: string, options: Options): Promise<string> {
+  if (etcdVersion() === undefined || !hasWrk()) return "etcd or wrk is not installed.";
+  const rows = await benchHttp(folder, options, progress);
+  progress("");
+  results["http"] = rows;
+  const titles = Object.entries(httpWorkloads) as [keyof typeof httpWorkloads, string][];
   return titles.map(([workload, title]) => table(title, rows[workload])).join("\n");
 }
 

@@ -3,7 +3,6 @@ import * as v from "valibot";
 
 import { unlessEnded } from "../faces/call.ts";
 import { History } from "../faces/history.ts";
-import { endsWithin } from "../platform/ends-within.ts";
 import { callOf, eventsOf } from "./news.ts";
 import { waiting } from "./query.ts";
 import { route, type Route } from "./route.ts";
@@ -81,8 +80,8 @@ export const accessRoutes: readonly Route[] = [
     does: "Reads who changed what, and when, or streams it.",
     query: waiting,
     answer: v.object({ commands: v.array(logged), next }),
-    run: async ({ query: { from, wait }, group, signal }) => {
-      const call = { timeoutMs: Number.POSITIVE_INFINITY, signal: endsWithin(signal, wait) };
+    run: async ({ query: { from, wait }, group, within }) => {
+      const call = { timeoutMs: Number.POSITIVE_INFINITY, signal: within(wait) };
       const page = await unlessEnded(new History(group().client).read(from, call));
       return page ?? { commands: [], next: from ?? 1 };
     },

@@ -17,56 +17,78 @@ import type { Request } from "./route.ts";
 import { routes } from "./routes.ts";
 import { deniedError } from "../net/gateway.ts";
 import { type ClientId, proofOf } from "../state/access.ts";
+import { endsWithin } from "../platform/ends-within.ts";
 
-const table = routes.map((route) => ({
-  route,
-  parts: route.path.split("/"),
-  query: v.strictObject({ ...common, ...route.query }),
-}));
+const table = routes.map((route) => {
+  const query = v.strictObject({ ...common, ...route.query });
+  // Most requests have no query.
+  return { route, parts: route.path.split("/"), query, byDefault: v.safeParse(query, {}) };
+});
+
+/** Who sends a request, and what is there for it. */
+export interface Caller {
+  readonly agent: AgentRuntime;
+  readonly callers: Callers;
+  readonly client: ClientId;
+  /** Aborts when the connection closes. */
+  readonly gone: AbortSignal;
+}
 
 /** Never rejects. */
 export async function answer(
   request: IncomingMessage,
   response: ServerResponse,
-  agent: AgentRuntime,
-  callers: Callers,
-  client: ClientId,
+  { agent, callers, client, gone }: Caller,
 ): Promise<void> {
-  const left = new AbortController();
-  response.once("close", () => left.abort());
-  const { signal } = left;
   try {
     const { method = "GET", headers } = request;
     // Not by `URL`: it would take the key a/../b for b.
-    const [, pathname = "", search] = /^(?:https?:\/\/[^/]*)?([^?]*)(.*)/.exec(request.url ?? "/") ?? [];
-    const { route, query: schema, path } = find(method === "HEAD" ? "GET" : method, pathname);
-    const asked = single(new URLSearchParams(search));
-    // Browsers send it when they connect again.
-    const lastEvent = headers["last-event-id"];
-    if (route.stream !== undefined && typeof lastEvent === "string") asked["from"] = lastEvent;
-    const { group, as, timeout, ...query } = checked("The query", schema, asked);
+    const [, pathname = "", search = ""] = /^(?:https?:\/\/[^/]*)?([^?]*)(.*)/.exec(request.url ?? "/") ?? [];
+    const { row, path } = find(method === "HEAD" ? "GET" : method, pathname);
+    const { route } = row;
+    const query = queryOf(row, search, route.stream && headers["last-event-id"]);
+    const { group, as, timeout } = query;
     const proposer = nameOf(as, proofOf(client)?.name);
     const denied = route.needs && agent.doorkeeper.objectionToAgentUse(client, route.needs);
     if (denied !== undefined) throw deniedError(denied);
-    const requestId = headers["idempotency-key"] as string | undefined;
-    const body = route.body && checkedBody(route.body, await readJson(request));
+    const body = route.body && checkedBody(route.body, parseBody(await readBody(request)));
+    const isStream = route.stream !== undefined && headers.accept?.includes("text/event-stream") === true;
+    const signal = isStream ? untilAnswered(response, gone) : gone;
     const call = {
       path,
       query,
       body,
       agent,
       timeoutMs: timeout,
-      requestId,
+      requestId: headers["idempotency-key"],
       signal,
+      within: (ms: number) => endsWithin(untilAnswered(response, gone), ms),
       group: () => callers.group(group, client, proposer),
       shared: () => callers.shared(group),
     } as unknown as Request;
-    if (route.stream !== undefined && headers.accept?.includes("text/event-stream") === true) {
-      await sendEvents(response, route.stream(call), signal);
-    } else send(response, 200, route.type ?? "application/json", await route.run(call));
+    if (isStream) await sendEvents(response, route.stream!(call), signal);
+    else send(response, 200, route.type ?? "application/json", await route.run(call));
   } catch (error) {
-    if (!signal.aborted) refuse(response, error);
+    if (!gone.aborted) refuse(response, error);
   }
+}
+
+/** Aborts once the request is answered, or the client has gone. */
+function untilAnswered(response: ServerResponse, gone: AbortSignal): AbortSignal {
+  if (gone.aborted) return gone;
+  const answered = new AbortController();
+  response.once("close", () => answered.abort());
+  return answered.signal;
+}
+
+type Row = (typeof table)[number];
+
+/** `lastEvent`: browsers send it when they connect to a stream again. */
+function queryOf({ query, byDefault }: Row, search: string, lastEvent: unknown): v.InferOutput<Row["query"]> {
+  if (search === "" && lastEvent === undefined && byDefault.success) return byDefault.output;
+  const asked = single(new URLSearchParams(search));
+  if (typeof lastEvent === "string") asked["from"] = lastEvent;
+  return checked("The query", query, asked);
 }
 
 /** In whose name the client acts. A certificate or token proves one name, and no other. */
@@ -82,13 +104,13 @@ function nameOf(as: string | undefined, proven: string | undefined): string {
 function find(
   method: string,
   pathname: string,
-): (typeof table)[number] & { readonly path: Record<string, string> } {
-  const given = pathname.split("/").map(decoded);
+): { readonly row: Row; readonly path: Record<string, string> } {
+  const given = pathname.includes("%") ? pathname.split("/").map(decoded) : pathname.split("/");
   const others: string[] = [];
   for (const row of table) {
     const path = match(row.parts, given);
     if (path === undefined) continue;
-    if (row.route.method === method) return { ...row, path };
+    if (row.route.method === method) return { row, path };
     others.push(row.route.method);
   }
   if (others.length > 0)
@@ -150,26 +172,30 @@ function checkedBody(schema: v.GenericSchema, body: unknown): unknown {
   return copy === body || Array.isArray(body) ? body : { ...(copy as object), ...(body as object) };
 }
 
-async function readJson(request: IncomingMessage): Promise<unknown> {
+function readBody(request: IncomingMessage): Promise<Buffer> {
   // A web page of another origin can send a form or a text without asking the browser, but no JSON.
   if (!/^application\/json\b/i.test(request.headers["content-type"] ?? "")) {
     const hint = "Send Content-Type: application/json. With curl, --json does that.";
     throw new HttpError("BAD_TYPE", "The body is not said to be JSON.", hint);
   }
-  const pieces: Buffer[] = [];
-  let length = 0;
-  // To destroy the request would close the connection before the client hears why.
-  for await (const piece of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
-    length += piece.length;
-    if (length > limits.batchBytesMax)
-      throw notDone(
-        "TOO_LARGE",
-        `The body has more than ${limits.batchBytesMax} bytes.`,
-        "Store large data elsewhere, and its name here.",
-      );
-    pieces.push(piece);
-  }
-  const bytes = Buffer.concat(pieces);
+  return new Promise((resolve, reject) => {
+    const pieces: Buffer[] = [];
+    let length = 0;
+    const take = (piece: Buffer): void => {
+      length += piece.length;
+      if (length <= limits.batchBytesMax) return void pieces.push(piece);
+      // To destroy the request would close the connection before the client hears why.
+      request.off("data", take);
+      pieces.length = 0;
+      const hint = "Store large data elsewhere, and its name here.";
+      reject(notDone("TOO_LARGE", `The body has more than ${limits.batchBytesMax} bytes.`, hint));
+    };
+    request.on("data", take).on("error", reject);
+    request.on("end", () => resolve(pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces)));
+  });
+}
+
+function parseBody(bytes: Buffer): unknown {
   if (!isUtf8(bytes)) throw new HttpError("BAD_REQUEST", "The body is not UTF-8.", "Encode it as UTF-8.");
   try {
     // Files that were saved on Windows may begin with a byte order mark.
@@ -211,13 +237,14 @@ export function refuseUnreadable(error: Error, socket: Duplex): void {
 }
 
 function send(response: ServerResponse, status: number, type: string, value: unknown): void {
-  const body = Buffer.from(typeof value === "string" ? value : `${JSON.stringify(value)}\n`);
+  // As a text, Node sends it in one piece with the head.
+  const body = typeof value === "string" ? value : `${JSON.stringify(value)}\n`;
   response.writeHead(status, {
     "content-type": type,
-    "content-length": body.length,
+    "content-length": Buffer.byteLength(body),
     "cache-control": "no-store",
   });
-  // A client that reads nothing for so long is cut off.
-  response.setTimeout(limits.clientUnreadMsMax);
   response.end(body);
+  // A client that reads nothing for so long is cut off.
+  if (response.writableLength > 0) response.setTimeout(limits.clientUnreadMsMax);
 }

@@ -12,11 +12,13 @@ import type { HostedMechanism } from "../driver/group-options.ts";
 import { keyOf, lastKind } from "../gossip/index.ts";
 import { HttpError } from "./problem.ts";
 import type { ClientId } from "../state/access.ts";
+import type { GroupHub } from "../agent/group-hub.ts";
 
 /** More would keep memory for clients that are gone. */
 const openMax = 1000;
 
 export interface CallerGroup {
+  readonly hub: GroupHub;
   readonly client: GroupClient;
   readonly log: LogHandle<StandardState>;
   readonly leases: TableClient;
@@ -36,6 +38,7 @@ export class Callers {
   readonly #agent: AgentRuntime;
   /** The one that was used last is at the end. */
   readonly #open = new Map<string, CallerGroup>();
+  #last: { name: string; id: ClientId; proposer: string; group: CallerGroup } | undefined;
   #fleet: FleetClient | undefined;
 
   constructor(agent: AgentRuntime) {
@@ -44,10 +47,13 @@ export class Callers {
 
   /** `proposer`: the name in which the client acts. */
   group(name: string, id: ClientId, proposer: string): CallerGroup {
+    const last = this.#last;
+    if (last?.name === name && last.id === id && last.proposer === proposer) return last.group;
     const key = JSON.stringify([name, id, proposer]);
     const group = this.#open.get(key) ?? this.#make(name, id, proposer, key);
     this.#open.delete(key);
     this.#open.set(key, group);
+    this.#last = { name, id, proposer, group };
     const [oldest] = this.#open.values();
     if (this.#open.size > openMax) void oldest?.log.close();
     return group;
@@ -55,14 +61,19 @@ export class Callers {
 
   #make(name: string, id: ClientId, proposer: string, key: string): CallerGroup {
     const agent = this.#agent;
-    const mechanism = agent.hub(name)?.status()?.mechanism as HostedMechanism | undefined;
-    if (mechanism === undefined) {
+    const hub = agent.hub(name);
+    const mechanism = hub?.status()?.mechanism as HostedMechanism | undefined;
+    if (hub === undefined || mechanism === undefined) {
       const hint = `It has ${agent.groups.join(", ") || "none"}: name one with ?group=.`;
       throw new HttpError("NOT_FOUND", `Agent ${agent.id} has no group ${name}.`, hint);
     }
-    const onClose = (): void => void this.#open.delete(key);
+    const onClose = (): void => {
+      this.#open.delete(key);
+      this.#last = undefined;
+    };
     const client = new GroupClient({ gateway: agent.gateway(name, id), proposer, onClose });
     return {
+      hub,
       client,
       log: makeLogHandle({ client, name, mechanism, kinds: standardState, isMember: true }),
       leases: new TableClient(client, "leases", { of: "lease" }),

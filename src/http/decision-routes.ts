@@ -5,7 +5,6 @@ import { badOption } from "../core/arguments.ts";
 import { unlessEnded } from "../faces/call.ts";
 import { readEntries, type EntriesPage } from "../faces/decided-entries.ts";
 import type { PbftLog } from "../faces/types.ts";
-import { endsWithin } from "../platform/ends-within.ts";
 import { callOf, eventsOf } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, waiting, whole } from "./query.ts";
@@ -20,10 +19,11 @@ async function read({
   query: { from, wait },
   group,
   signal,
+  within,
 }: Request<"", typeof waiting>): Promise<EntriesPage> {
-  const { client, log } = group();
-  const { applied } = log.status();
-  const until = from === undefined ? signal : endsWithin(signal, wait);
+  const { client, hub } = group();
+  const applied = hub.appliedIndex;
+  const until = from === undefined ? signal : within(wait);
   let after: number | undefined = from;
   while (from !== undefined || (after ?? 1) <= applied) {
     const call = { timeoutMs: Number.POSITIVE_INFINITY, signal: until };

@@ -1,7 +1,6 @@
 /** Long polls: answers that wait until there is something new. */
 import { QuorateError } from "../core/errors.ts";
 import type { Call, ReadAt, ReadCall, WatchOptions } from "../faces/options.ts";
-import { endsWithin } from "../platform/ends-within.ts";
 import type { CallerGroup } from "./callers.ts";
 import type { Event } from "./route.ts";
 
@@ -14,10 +13,12 @@ interface Asked {
 interface Waiting extends Asked {
   readonly query: { readonly from?: number | undefined; readonly wait: number; readonly local: boolean };
   readonly group: () => CallerGroup;
+  readonly within: (ms: number) => AbortSignal;
 }
 
 export function callOf({ timeoutMs, requestId, signal }: Asked): Call {
-  return { timeoutMs, requestId, signal };
+  // By default a call ends within seconds, so we spare it the signal: its listeners keep the garbage collector busy.
+  return { timeoutMs, requestId, signal: timeoutMs === undefined ? undefined : signal };
 }
 
 export function atOf({ query }: { readonly query: { readonly local: boolean } }): ReadAt {
@@ -29,14 +30,16 @@ export function atOf({ query }: { readonly query: { readonly local: boolean } })
  * answer has at least that index.
  */
 export async function readWithNews<T extends object>(
-  { query, group, signal, timeoutMs }: Waiting,
+  request: Waiting,
   changes: (options: WatchOptions) => AsyncIterable<unknown>,
   read: (call: ReadCall) => Promise<T>,
 ): Promise<T & { readonly next: number }> {
+  const { query, group, within } = request;
   const { from, wait } = query;
-  if (from !== undefined) await firstOf(changes({ from, signal: endsWithin(signal, wait) }));
-  const next = group().log.status().applied + 1;
-  return { ...(await read({ signal, timeoutMs, at: atOf({ query }) })), next };
+  if (from !== undefined) await firstOf(changes({ from, signal: within(wait) }));
+  const next = group().hub.appliedIndex + 1;
+  const { signal, timeoutMs } = callOf(request);
+  return Object.assign(await read({ signal, timeoutMs, at: atOf({ query }) }), { next });
 }
 
 async function firstOf(changes: AsyncIterable<unknown>): Promise<void> {

@@ -25,8 +25,10 @@ export interface Request<Path = string, Query = unknown, Body = unknown> {
   readonly timeoutMs: number | undefined;
   /** From `Idempotency-Key`: a command is applied once, whichever agent gets it. */
   readonly requestId: string | undefined;
-  /** Aborts when the client has gone. */
+  /** Aborts when the client has gone. One for all requests of a connection, except for streams: a signal costs more than a write. */
   readonly signal: AbortSignal;
+  /** A signal that also aborts after so long, and once the request is answered. */
+  readonly within: (ms: number) => AbortSignal;
 }
 
 /** A server-sent event. A client that comes back sends the `id` of the last one that it got. */

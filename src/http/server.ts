@@ -19,7 +19,9 @@ const waitingMax = 8;
 
 interface Guest {
   readonly visitor: Visitor;
-  readonly waiting: Set<ServerResponse>;
+  /** Oldest first, as they are answered. */
+  readonly waiting: ServerResponse[];
+  readonly gone: AbortController;
   /** Who has sent requests through it: a proxy uses one connection for many. Each with what stops watching its rights. */
   readonly clients: Map<ClientId, Cancel>;
 }
@@ -39,15 +41,17 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
   };
   const server = createServer(options, (request, response) => {
     const guest = guests.get(request.socket);
-    if (guest === undefined || guest.waiting.size >= waitingMax) return void request.socket.destroy();
+    if (guest === undefined || guest.waiting.length >= waitingMax) return void request.socket.destroy();
     const { waiting } = guest;
-    waiting.add(response);
-    response.once("close", () => waiting.delete(response));
+    waiting.push(response);
+    response.on("close", () => {
+      if (waiting.includes(response)) waiting.splice(waiting.indexOf(response), 1);
+    });
     const go = (client: ClientId | Error): void => {
       if (typeof client !== "string") return refuse(response, client);
       if (request.socket.destroyed) return;
       watch(guest, client, request.socket, agent);
-      void answer(request, response, agent, callers, client);
+      void answer(request, response, { agent, callers, client, gone: guest.gone.signal });
     };
     const client = foreignOrigin(request) ?? identify(request, guest.visitor, agent);
     if (client instanceof Promise) void client.then(go);
@@ -56,9 +60,11 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
   server.on("clientError", refuseUnreadable);
   server.on("checkExpectation", (request, response) => server.emit("request", request, response));
   const leave = (socket: Socket): void => {
+    const guest = guests.get(socket);
+    guest?.gone.abort();
     // Node tells only the first of several.
-    for (const response of guests.get(socket)?.waiting ?? []) response.emit("close");
-    for (const stop of guests.get(socket)?.clients.values() ?? []) stop();
+    for (const response of guest?.waiting.splice(0) ?? []) response.emit("close");
+    for (const stop of guest?.clients.values() ?? []) stop();
     guests.delete(socket);
     if (guests.size === 0) server.close();
   };
@@ -71,7 +77,7 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
     }
     // Only a server that listens looks for requests that take too long.
     if (guests.size === 0) server.emit("listening");
-    guests.set(socket, { visitor, waiting: new Set(), clients: new Map() });
+    guests.set(socket, { visitor, waiting: [], gone: new AbortController(), clients: new Map() });
     socket.once("close", () => leave(socket));
     server.emit("connection", socket);
   };
@@ -129,7 +135,7 @@ function watch(
 ): void {
   if (clients.has(client)) return;
   // No request of an earlier client is under way.
-  if (waiting.size === 1) {
+  if (waiting.length === 1) {
     for (const stop of clients.values()) stop();
     clients.clear();
   }

@@ -3,7 +3,6 @@ import * as v from "valibot";
 
 import { unlessEnded } from "../faces/call.ts";
 import type { SharedChange } from "../net/fleet-wire.ts";
-import { endsWithin } from "../platform/ends-within.ts";
 import { HttpError } from "./problem.ts";
 import { flag, optional, time, waiting, withDefault, type Part } from "./query.ts";
 import { route, type Event, type Request, type Route } from "./route.ts";
@@ -46,7 +45,7 @@ const changing = {
   ),
 };
 
-type Watching = Pick<Request<"", typeof watching>, "query" | "shared" | "signal">;
+type Watching = Pick<Request<"", typeof watching>, "query" | "shared" | "signal" | "within">;
 
 /** What has changed since then; without `from`, all values first. */
 async function* changes(
@@ -85,9 +84,8 @@ async function* events(
 /** Waits for a change if the client says since when. Resolves to where to go on. */
 async function newsOf(request: Watching, prefix: string, isMeant: (key: string) => boolean): Promise<string> {
   const { from, wait } = request.query;
-  const until = endsWithin(request.signal, wait);
   if (from !== undefined)
-    for await (const { changes: all } of changes({ ...request, signal: until }, prefix, from))
+    for await (const { changes: all } of changes({ ...request, signal: request.within(wait) }, prefix, from))
       if (all.some(({ key }) => isMeant(key))) break;
   // No key begins with this, so the answer comes at once, with the newest mark.
   for await (const { through } of changes(request, "\0", undefined)) return textOf(through);
