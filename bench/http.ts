@@ -81,10 +81,10 @@ export async function benchHttp(
         const rounds: Record<keyof typeof urls, number>[] = [];
         for (let repeat = 0; repeat < repeats; repeat++) {
           progress(`http: ${workload}, ${connections} connections, ${repeat + 1}/${repeats}`);
-          const round = { ours: 0, etcd: 0 };
-          for (const of of repeat % 2 === 0 ? (["ours", "etcd"] as const) : (["etcd", "ours"] as const))
-            round[of] = await measure(of, connections);
-          rounds.push(round);
+          // The disk is still busy with what the one before wrote, so each begins in its turn.
+          const before = repeat % 2 === 1 ? await measure("etcd", connections) : undefined;
+          const mine = await measure("ours", connections);
+          rounds.push({ ours: mine, etcd: before ?? (await measure("etcd", connections)) });
         }
         rows[workload].push({
           connections,
