@@ -28,12 +28,12 @@ class QuorateError(Exception):
 class Quorate:
     """
     `url`: addresses of agents, with spaces between them. Default: QUORATE_URL, or the agents of this folder.
-    `token`: default QUORATE_TOKEN. `keys`: for https, your file of keys, or with a token the authority's certificate.
+    `token`: default QUORATE_ACCESS_TOKEN. `keys`: for https, your file of keys, or with a token the authority's certificate.
     """
 
     def __init__(self, url: str = "", name: str = "", group: str = "main", token: str = "", keys: str = "") -> None:
         self._agents = (url or os.environ.get("QUORATE_URL", "")).split() or _sockets()
-        token = (token or os.environ.get("QUORATE_TOKEN", "")).strip()
+        token = (token or os.environ.get("QUORATE_ACCESS_TOKEN", "")).strip()
         self._proof = {"Authorization": f"Bearer {token}"} if token else {}
         self._tls = ssl.create_default_context(cafile=keys) if keys else None
         if self._tls and not token:
@@ -134,7 +134,8 @@ class Quorate:
         hint = "Start one with `quorate up --detach`, or say where one is."
         problem = {"code": "CANNOT_CONNECT", "detail": "No agent was found.", "hint": hint, "outcome": "notDone"}
         unknown = {}
-        for agent in self._agents:
+        # Twice: an agent closes the connections of a client whose role has changed.
+        for agent in self._agents * 2:
             connection, sent = _Connection(agent, self._tls), False
             try:
                 connection.connect()

@@ -122,6 +122,6 @@ export {
   type Worth,
 } from "./voting/index.ts";
 export type { ApplyContext as Context } from "./core/machine.ts";
-export type { AccessFace, GrantOptions } from "./faces/access-face.ts";
+export type { AccessFace, GrantOptions, OwnRights } from "./faces/access-face.ts";
 export type { HistoryOptions, LoggedCommand } from "./faces/history.ts";
 export type { ClientRole, Grant } from "./state/grants.ts";

@@ -3,7 +3,7 @@ import type { Answers, Questions } from "../net/requests.ts";
 import type { Cancel } from "../net/gateway.ts";
 import type { GatewayRequest } from "../net/asking-gateway.ts";
 import type { GroupHub } from "./group-hub.ts";
-import type { ClientId } from "../state/access.ts";
+import { type ClientId, questionOf } from "../state/access.ts";
 import { type GuardedRequest, objectionToRequest } from "./group-guard.ts";
 
 /**
@@ -14,11 +14,12 @@ export type Answer<Kind extends keyof Questions> = (
   question: Questions[Kind],
   settle: (answer: Answers[Kind]) => void,
   goOn: (question: Questions[Kind]) => void,
+  client: ClientId,
 ) => Cancel | undefined;
 
 export const answers: { readonly [Kind in GatewayRequest]: Answer<Kind> } = {
-  query: (hub, { question, at }, settle) => {
-    hub.query(question, at, settle);
+  query: (hub, { question, at }, settle, _goOn, client) => {
+    hub.query(questionOf(client, question), at, settle);
     return undefined;
   },
   changes: (hub, { filter, from }, settle, goOn) =>

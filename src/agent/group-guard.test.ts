@@ -15,17 +15,19 @@ import { callBytes, decodeAnswer } from "../state/index.ts";
 import { GroupHub } from "./group-hub.ts";
 
 /** Session 1 is the agent's. Eve may only read, and sends what she likes. */
-function setUp() {
+function setUp(role = "read") {
   const scheduler = new LoopScheduler();
   onTestFinished(() => scheduler.close());
   const log = new StateLog();
   log.append("openSession", 77, 0, encodeText("agent"));
-  log.command(1, 1, callBytes("grant", { name: "eve", role: "read" }), { machine: accessMachine });
+  log.command(1, 1, callBytes("grant", { name: "eve", role }), { machine: accessMachine });
   const proposed: Uint8Array[] = [];
   const group = Object.assign(new FakeGroup("main", "a"), {
     applied: log.state.applied,
     propose: (commands: readonly Uint8Array[]) => void proposed.push(...commands),
   });
+  group.query = (_question, _at, done) =>
+    void setImmediate(() => done({ kind: "reply", bytes: new Uint8Array(9) }));
   const hub = new GroupHub("main" as GroupName, systemClock, scheduler);
   hub.attach(group, log.state.access);
   const heard: string[] = [];
@@ -84,4 +86,16 @@ test("S37: a nonce that is the number of a session brings none of its answers", 
   });
   hub.applied(log.entries.at(-1)!, 0, answer);
   expect(heard).toEqual([]);
+});
+
+test("S37: an admin may repeat a command of another client's session, but send no new one", async () => {
+  const { proposed, heard, send } = setUp("admin");
+  await send(["command", 1, 1], ["command", 1, 2], ["closeSession", 1, 1]);
+  expect([proposed.length, heard]).toEqual([1, ["1 sessionExpired", "1 sessionExpired"]]);
+});
+
+test("a client without a role gets no session", async () => {
+  const { proposed, heard, send } = setUp("none");
+  await send(["openSession", 5, 0]);
+  expect([proposed, heard]).toEqual([[], ["5 rejected"]]);
 });

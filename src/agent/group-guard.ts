@@ -48,19 +48,27 @@ export function openingFor(client: ClientId, command: Uint8Array): Uint8Array {
 
 /**
  * What to tell a client that uses the session of another one: it would act with that one's rights, and hear its answers (S37).
- * Undefined if it may use it. An admin may, to learn the outcome of another program's command.
+ * Undefined if it may use it. An admin may learn the outcome of another program's command.
  */
 export function foreignSession(
   access: Access,
   client: ClientId,
-  session: number,
+  command: Uint8Array,
   applied: number,
 ): Uint8Array | Refusal | undefined {
-  const owner = access.clientOf(session);
-  if (owner === client || access.rightsOf(client).role === "admin") return undefined;
+  const number = entrySession(command, 0);
+  const session = access.session(number);
+  if (client === clientIds.agent || session?.client === client) return undefined;
   // We have yet to learn whose it is.
-  if (session > applied) return { kind: "notReady", agents: [] };
-  return owner === undefined ? undefined : encodeAnswer("sessionExpired", applied);
+  if (session === undefined) return number > applied ? { kind: "notReady", agents: [] } : undefined;
+  const isRepeat = entryKind(command, 0) === "command" && entrySequence(command, 0) <= session.last;
+  const mayUse = access.rightsOf(client).role === "admin" && (isRepeat || !access.hasGrants);
+  return mayUse ? undefined : encodeAnswer("sessionExpired", applied);
+}
+
+/** Why the client gets no session: it could use none, and might crowd out those of others. */
+export function objectionToSession(access: Access | undefined, client: ClientId): string | undefined {
+  return access && objectionTo(access.rightsOf(client), { role: "read", names: [] });
 }
 
 /** Under which number answers find their way to the sender. Nonces are negative, so that none can be taken for a session. */

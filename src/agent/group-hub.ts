@@ -47,7 +47,15 @@ import {
 import { statusOf } from "./group-status.ts";
 import type { FoundEvidence, GroupProofs } from "./proofs/group-proofs.ts";
 import type { Access, ClientId } from "../state/access.ts";
-import { foreignSession, isOpening, openingFor, routeOf, routeOfCommand } from "./group-guard.ts";
+import {
+  foreignSession,
+  isOpening,
+  objectionToSession,
+  openingFor,
+  routeOf,
+  routeOfCommand,
+} from "./group-guard.ts";
+import { encodeRejection } from "../state/answers.ts";
 
 /** A user of the group in this process. */
 export interface Subscriber {
@@ -326,8 +334,8 @@ export class GroupHub implements GroupObserver {
       const isOpen = isOpening(given);
       const command = isOpen ? openingFor(subscriber.client, given) : given;
       const route = routeOfCommand(command);
-      // A command with the sequence 0 has the route of a nonce, so we check each of those.
-      if ((route !== before || route < 0) && !isOpen && this.#isTurnedAway(subscriber, command)) continue;
+      if (isOpen ? this.#isKeptOut(subscriber, command, options) : this.#isTurnedAway(subscriber, command))
+        continue;
       if (route !== before) this.#route(route, subscriber, sessions);
       before = route;
       admitted.push(command);
@@ -336,11 +344,22 @@ export class GroupHub implements GroupObserver {
     if (admitted.length > 0) this.#hosted.propose(admitted, { onlyAsLeader, tracked });
   }
 
+  /** Holds back the request for a session of a client without a role. It may have got one a moment ago. */
+  #isKeptOut(subscriber: Subscriber, opening: Uint8Array, options: ProposeOptions): boolean {
+    if (objectionToSession(this.#access, subscriber.client) === undefined) return false;
+    this.catchUp(() => {
+      const why = objectionToSession(this.#access, subscriber.client);
+      if (why === undefined) this.propose(subscriber, [opening], options);
+      else subscriber.answered(entrySession(opening, 0), 0, encodeRejection(this.appliedIndex, why));
+    });
+    return true;
+  }
+
   /** Answers a command in a session that is not the subscriber's. */
   #isTurnedAway(subscriber: Subscriber, command: Uint8Array): boolean {
-    const session = entrySession(command, 0);
-    const fate = this.#access && foreignSession(this.#access, subscriber.client, session, this.appliedIndex);
+    const fate = this.#access && foreignSession(this.#access, subscriber.client, command, this.appliedIndex);
     if (fate === undefined) return false;
+    const session = entrySession(command, 0);
     const sequence = entrySequence(command, 0);
     this.#scheduler.soon(() => {
       if (fate instanceof Uint8Array) subscriber.answered(session, sequence, fate);
@@ -390,7 +409,11 @@ export class GroupHub implements GroupObserver {
   /** Answers once an entry at `from` is applied; never at once. */
   entries(from: number, done: (entries: LocalEntries) => void): Cancel {
     return this.#poll(() => {
-      const found = this.#readable?.entries(logIndex(Math.max(from, 1)), entriesBytesPerAnswerMax);
+      const earliest = this.#access?.readableFrom ?? 1;
+      const found =
+        earliest > Math.max(from, 1)
+          ? { kind: "compacted", earliest }
+          : this.#readable?.entries(logIndex(Math.max(from, 1)), entriesBytesPerAnswerMax);
       if (found === undefined) {
         if (from <= this.appliedIndex) this.#checkPollsIn(recordCheckMs);
         return false;
@@ -405,12 +428,16 @@ export class GroupHub implements GroupObserver {
   certificate(index: number, done: (answer: CertificateAnswer) => void): Cancel {
     const { proofs } = this.#events;
     return this.#poll(() => {
+      const earliest = this.#access?.readableFrom ?? 0;
       const held = proofs && this.#hosted?.recordAt(logIndex(Math.max(index, 1)));
       if (proofs === undefined) done({ kind: "unsigned" });
       else if (held === undefined) {
         if (index <= this.appliedIndex) this.#checkPollsIn(recordCheckMs);
         return false;
       } else if (held.kind === "compacted") done(held);
+      // The members have signed its place in the log, but it is no decision.
+      else if (this.#access?.wasDenied(index) === true) done({ kind: "noCommand" });
+      else if (Math.max(index, 1) < earliest) done({ kind: "compacted", earliest });
       else {
         const bytes = proofs.certificateOf(held.record, logIndex(index));
         done(bytes === undefined ? { kind: "noCommand" } : { kind: "certificate", bytes });

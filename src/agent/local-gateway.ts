@@ -71,7 +71,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
   ): Cancel {
     const answer = answers[kind] as Answer<Kind>;
     return this.#call<Results[Kind]>(done, (settle) => {
-      const begin = (): Cancel | undefined => answer(this.#hub, question, settle, () => {});
+      const begin = (): Cancel | undefined => answer(this.#hub, question, settle, () => {}, this.client);
       return ifAllowed(this.#hub, this.client, kind, question, begin, (why) => settle(denial(why)));
     });
   }

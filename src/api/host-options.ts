@@ -127,7 +127,7 @@ export interface ConnectOptions extends Pick<Call, "signal"> {
   readonly keys?: string | undefined;
   /**
    * A token from `quorate access token`, which proves this client's name and role. With it, `keys` may be just the authority's
-   * certificate. Default: `QUORATE_TOKEN`; empty: none.
+   * certificate. Default: `QUORATE_ACCESS_TOKEN`; empty: none.
    */
   readonly token?: string | undefined;
   /** Name of this client, recorded with each command that it proposes. Default: a random one. */

@@ -3,15 +3,18 @@ import { type Command, Option } from "commander";
 
 import { shellQuoted } from "../core/shell-quoted.ts";
 import { type ClientRole, type Grant, localClients, otherCertificates } from "../state/grants.ts";
-import { useGroup } from "./connection.ts";
+import { type OpenLog, useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { collected, newCommand, withCommands } from "./options.ts";
 import { tableLines } from "./terminal/table.ts";
 import { shownText } from "./values.ts";
+import type { OwnRights } from "../faces/access-face.ts";
+import { usageFailure } from "./failure.ts";
 
 interface RoleOptions {
   readonly role: Exclude<ClientRole, "none">;
   readonly prefix: readonly string[];
+  readonly everywhere?: true;
 }
 
 export function accessCommand(context: CommandContext): Command {
@@ -19,10 +22,11 @@ export function accessCommand(context: CommandContext): Command {
     "quorate access token ci --role write --prefix build/",
     "quorate access grant ann --role read       # for her certificate",
     "quorate access revoke ci",
-    "QUORATE_TOKEN=quorate_… quorate get build/last",
+    "QUORATE_ACCESS_TOKEN=quorate_… quorate get build/last",
   ]);
   return withCommands(command, [
     listCommand(context),
+    meCommand(context),
     tokenCommand(context),
     grantCommand(context),
     revokeCommand(context),
@@ -42,20 +46,29 @@ function listCommand(context: CommandContext): Command {
   });
 }
 
+function meCommand(context: CommandContext): Command {
+  const command = newCommand("me", "print your own name and role", ["quorate access me"]);
+  return useGroup(context, command, async ({ log, call }) => {
+    const rights = await log.access.me(call);
+    context.result(rights, [`${shownText(rights.name ?? localClients)} has the role ${roleText(rights)}`]);
+  });
+}
+
 function tokenCommand(context: CommandContext): Command {
   const command = newCommand("token", "print a new token for a name; it replaces an earlier one", [
     "quorate access token prometheus --role read > token",
   ])
     .argument("<name>", "whose token it is")
     .option("--pin", "ask the first agent that answers, not the leader; for one with --local-admin");
-  return useGroup(context, withRole(command), async ({ log, call }, name: string, options: RoleOptions) => {
-    const grant = grantOf(name, options);
+  return useGroup(context, withRole(command), async (group, name: string, options: RoleOptions) => {
+    const grant = await grantOf(group, name, options);
+    const { log, call } = group;
     const token = await log.access.newToken(name, options.role, { ...call, prefixes: grant.prefixes });
     context.result({ ...grant, token }, [token]);
     // Not for scripts, which take the token from the output.
     if (context.json || !context.printers.out.isTerminal) return;
     context.printers.err.line(
-      `It is shown only once. Use it as QUORATE_TOKEN, or by HTTP as "Authorization: Bearer TOKEN".`,
+      `It is shown only once. Use it as QUORATE_ACCESS_TOKEN, or by HTTP as "Authorization: Bearer TOKEN".`,
     );
   });
 }
@@ -66,8 +79,9 @@ function grantCommand(context: CommandContext): Command {
     `quorate access grant ${localClients} --role read      # clients with neither`,
     `quorate access grant ${otherCertificates} --role read     # certificates that are not listed`,
   ]).argument("<name>", "the name in the certificate, or that of the token");
-  return useGroup(context, withRole(command), async ({ log, call }, name: string, options: RoleOptions) => {
-    const grant = grantOf(name, options);
+  return useGroup(context, withRole(command), async (group, name: string, options: RoleOptions) => {
+    const grant = await grantOf(group, name, options);
+    const { log, call } = group;
     const before = await log.access.grant(name, grant.role, { ...call, prefixes: grant.prefixes });
     const line = `${shownText(name)} has the role ${roleText(grant)}, for ${proofText({ ...before, ...grant })}`;
     context.result({ ...grant, before: before ?? null }, [line]);
@@ -93,14 +107,28 @@ function withRole(command: Command): Command {
   const prefix = new Option("--prefix <text>", "only for keys and names that begin so; may be repeated");
   return command
     .addOption(role.choices(["read", "write", "admin"]).makeOptionMandatory())
-    .addOption(prefix.argParser(collected).default([], "all"));
+    .addOption(prefix.argParser(collected).default([], "all"))
+    .option("--everywhere", "lift the prefixes that the name had");
 }
 
-function grantOf(name: string, { role, prefix }: RoleOptions): Grant {
-  return { name, role, ...(prefix.length > 0 && { prefixes: prefix }) };
+/** Refuses to lift prefixes unasked: to give a lower role would then show more than before. */
+async function grantOf(
+  { log, call }: OpenLog,
+  name: string,
+  { role, prefix, everywhere }: RoleOptions,
+): Promise<Grant> {
+  if (prefix.length > 0) return { name, role, prefixes: prefix };
+  const grants = everywhere === true || role === "admin" ? [] : await log.access.list(call);
+  const { prefixes } = grants.find((grant) => grant.name === name) ?? {};
+  if (prefixes === undefined) return { name, role };
+  const again = prefixes.map((each) => `--prefix ${shellQuoted(each)}`).join(" ");
+  throw usageFailure(
+    `${shownText(name)} is limited to prefixes.`,
+    `Keep them with ${again}, or lift them with --everywhere.`,
+  );
 }
 
-function roleText({ role, prefixes }: Grant): string {
+function roleText({ role, prefixes }: OwnRights): string {
   return prefixes === undefined
     ? role
     : `${role} in ${prefixes.map((each) => `${shownText(each)}…`).join(", ")}`;

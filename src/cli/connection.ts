@@ -8,8 +8,10 @@ import type { Log } from "../faces/types.ts";
 import type { StandardState } from "../faces/state-kinds.ts";
 import type { CommandContext } from "./context.ts";
 import { usageFailure } from "./failure.ts";
-import { type ConnectionOptions, groupDefault, withConnection } from "./options.ts";
+import { type ConnectionOptions, groupDefault, withConnection, withName } from "./options.ts";
 import { type AgentPlace, agentPlaces, type Reach, reachThrough, runningPlaces } from "./places.ts";
+import { QuorateError } from "../core/errors.ts";
+import type { OwnRights } from "../faces/access-face.ts";
 
 export interface OpenLog extends AsyncDisposable {
   readonly log: Log<StandardState>;
@@ -35,6 +37,33 @@ export function useGroup<Values extends readonly unknown[]>(
     await using group = await openLog(values.at(-1) as GroupOptions, context);
     return await run(group, ...values);
   });
+}
+
+/** Like `useGroup`, for approvals and ballots. Without `--as`, they are given in the name that the client proves. */
+export function useGroupAsPerson<Values extends readonly unknown[]>(
+  context: CommandContext,
+  command: Command,
+  run: (group: OpenLog, ...values: Values) => Promise<number | void>,
+): Command {
+  return context.act(withConnection(withName(command)), async (...values: Values) => {
+    const options = values.at(-1) as GroupOptions;
+    await using first = await openLog(options, context);
+    const proven =
+      command.getOptionValueSource("as") === "default" ? (await rightsIn(first)).name : undefined;
+    if (proven === undefined) return await run(first, ...values);
+    await using group = await openLog(Object.assign(options, { as: proven }), context);
+    return await run(group, ...values);
+  });
+}
+
+/** In a group that has no roles yet, because an agent runs an earlier program, every client is an admin. */
+export async function rightsIn({ log, call }: OpenLog): Promise<OwnRights> {
+  try {
+    return await log.access.me({ ...call, at: "local" });
+  } catch (error) {
+    if (error instanceof QuorateError && error.code === "BAD_OPTION") return { role: "admin" };
+    throw error;
+  }
 }
 
 /** Opens the group through the agents that the options name, or only through the agent `to`. Rejects if none answers. */

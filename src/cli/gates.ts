@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 import type { GateState } from "../state/index.ts";
-import { openLog, type OpenLog, useGroup } from "./connection.ts";
+import { openLog, type OpenLog, useGroup, useGroupAsPerson } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { refusal, usageFailure } from "./failure.ts";
 import {
@@ -81,7 +81,7 @@ function approveCommand(context: CommandContext): Command {
   const command = newCommand("approve", "approve an action with its current arguments", [
     "quorate gates approve release:v43 --as ann",
   ]).argument("<name>", "the gate");
-  return useGroup(context, withName(command), async (group, name: string, { as }: NamedOptions) => {
+  return useGroupAsPerson(context, command, async (group, name: string, { as }: NamedOptions) => {
     const { kind, approvals } = await existing(group, name);
     const { gates } = group.log.state;
     if (approvals === undefined || !(await gates.approve(name, approvals.args, group.call))) {

@@ -57,9 +57,12 @@ function lineOf({
   state,
   command,
   names,
+  role,
   applied,
 }: LoggedCommand): string {
   const who = `${shownText(proposer)} (${via}${proven === undefined ? "" : ` ${shownText(proven)}`})`;
-  const what = [...(state === "" ? [] : [state]), command, ...names].map((word) => shownText(word)).join(" ");
+  const what = [...(state === "" ? [] : [state]), command, ...names, ...(role === undefined ? [] : [role])]
+    .map((word) => shownText(word))
+    .join(" ");
   return `${index}  ${new Date(timeMs).toISOString()}  ${who}  ${what}${applied ? "" : "  (no effect)"}`;
 }

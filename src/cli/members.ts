@@ -5,7 +5,7 @@ import { dialAddress, formatAddress } from "../platform/address.ts";
 import type { MemberRoles } from "../faces/member-changes.ts";
 import type { Status } from "../faces/types.ts";
 import { startNewcomers } from "./cluster/newcomers.ts";
-import { openLog, type OpenLog } from "./connection.ts";
+import { openLog, rightsIn, type OpenLog } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { refusal, usageFailure } from "./failure.ts";
 import { showFleet } from "./gossip.ts";
@@ -22,6 +22,8 @@ import { clusterFolder, reachOf } from "./places.ts";
 import { withProgress } from "./progress.ts";
 import { count } from "./terminal/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
+import { deniedError } from "../net/gateway.ts";
+import { objectionTo } from "../state/access.ts";
 
 /** A member's current part in the group, as shown to people. */
 type Part = "voter" | "learner" | "joining" | "leaving";
@@ -168,6 +170,9 @@ function changing<Given extends readonly unknown[]>(
     const known = membersIn(status).map(({ id }) => id);
     let { addresses } = change;
     if (here.length > 0) {
+      // Otherwise we would leave agents running that never become members.
+      const denied = objectionTo(await rightsIn(group), { role: "admin" });
+      if (denied !== undefined) throw deniedError(denied);
       const at = { folder: clusterFolder(options.data), reach: reachOf(options) };
       const started = await startNewcomers({ ids: here, members: known, ...at }, context);
       addresses = { ...addresses, ...started };

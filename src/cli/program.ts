@@ -27,7 +27,7 @@ Exit codes:
   130  ended by Ctrl-C before it was through
 
 QUORATE_DATA names the agents' folder where --data is not given. Programs use it, too.
-QUORATE_TOKEN proves who you are, for commands and programs: see quorate access.
+QUORATE_ACCESS_TOKEN proves who you are, for commands and programs: see quorate access.
 QUORATE_DEBUG=1 shows where an error comes from. NO_COLOR=1 switches colours off.
 Guide: docs/cli.md`;
 

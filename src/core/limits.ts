@@ -157,6 +157,8 @@ const declared = {
   grantRowsMax: 100_000,
   /** state: Who a client is, as the entry that opens its session says it. A certificate with a longer name is refused. */
   clientIdBytesMax: 512,
+  /** state: Denied commands that a state remembers. The log before the oldest of them can't be read any more: `COMPACTED`. */
+  denialsMax: 65_536,
   /** state: Prefixes to which one role may be limited. More: `REJECTED`. */
   grantPrefixesMax: 32,
   /** state: Voters of one motion. More: `BAD_OPTION`. */

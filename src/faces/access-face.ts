@@ -13,6 +13,9 @@ export interface GrantOptions extends Call {
   readonly prefixes?: readonly string[] | undefined;
 }
 
+/** What `me` resolves to. */
+export type OwnRights = Pick<Grant, "role" | "prefixes"> & { readonly name?: string };
+
 /**
  * Who may do what in a group. Certificates and clients without a proof are admins until the group decides otherwise. Two names are
  * special: `@local` for all clients without a proof, `@others` for all certificates that have no grant of their own.
@@ -26,6 +29,8 @@ export interface AccessFace {
   newToken(name: string, role: Exclude<ClientRole, "none">, options?: GrantOptions): Promise<string>;
   /** Takes all rights from a name, and closes its connections. Its token ends for good. Resolves to the grant before. */
   revoke(name: string, call?: Call): Promise<Grant | undefined>;
+  /** This client's own role, and the name that it has proven, if any. Every client may ask. */
+  me(call?: ReadCall): Promise<OwnRights>;
   /** All grants, sorted by name. */
   list(call?: ReadCall): Promise<readonly Grant[]>;
 }
@@ -59,6 +64,7 @@ export function accessFace(client: GroupClient): AccessFace {
     },
     revoke: async (name, call) =>
       (await table.change<Grant | null>("grant", name, { role: "none" }, checkCall(call))) ?? undefined,
+    me: async (call) => table.ask("me", {}, checkRead(call)),
     list: async (call) => table.list(checkRead(call)),
   };
 }

@@ -113,11 +113,11 @@ export class GateHold {
       const isUnfit = code === "BAD_VALUE" || code === "TOO_LARGE";
       if (isUnfit) await this.#reportDoubt(new Error("it has run, and its receipt can't be kept"));
       throw new QuorateError(
-        isUnfit ? code : "TIMEOUT",
+        isUnfit || code === "DENIED" ? code : "TIMEOUT",
         `The action of ${gate} has run, but its receipt could not be kept. ${thrownMessage(cause)}.`,
         {
           outcome: "unknown",
-          hint: "Have it return little, and plain data, like { id: charge.id }. What has run is in doubt until gates.resolve says so.",
+          hint: `${isUnfit ? "Have it return little, and plain data, like { id: charge.id }. " : ""}What has run is in doubt until gates.resolve says so.`,
           cause,
         },
       );

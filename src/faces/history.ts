@@ -33,7 +33,9 @@ export interface LoggedCommand {
   readonly command: string;
   /** The keys, or the name of the lease, gate, queue, motion or grant. */
   readonly names: readonly string[];
-  /** False: it was refused, or a repeat. */
+  /** Of a grant. `none` is a revocation. */
+  readonly role?: string;
+  /** False: it was denied, rejected or a repeat. After a restart an agent knows that only of denied ones. */
   readonly applied: boolean;
 }
 
@@ -145,7 +147,7 @@ function wayOf(client: ClientId): Pick<LoggedCommand, "via" | "proven"> {
   return { via: proof.tokenHash === undefined ? "certificate" : "token", proven: proof.name };
 }
 
-type What = Pick<LoggedCommand, "proposer" | "state" | "command" | "names">;
+type What = Pick<LoggedCommand, "proposer" | "state" | "command" | "names" | "role">;
 
 /** Undefined for what no state could read. The log does not say of which kind a state is, but the first byte of a command does. */
 function commandIn(payload: Uint8Array): What | undefined {
@@ -158,8 +160,9 @@ function commandIn(payload: Uint8Array): What | undefined {
     if (ofMap !== undefined)
       return { proposer, state, command: ofMap.kind, names: [...new Set(keysOf(ofMap))] };
     const { name: command, argument } = callCodec.decode(bytes);
-    const name = isRecord(argument) ? (argument as Readonly<Record<string, unknown>>)["name"] : undefined;
-    return { proposer, state, command, names: typeof name === "string" ? [name] : [] };
+    const { name, role } = (isRecord(argument) ? argument : {}) as Readonly<Record<string, unknown>>;
+    const granted = state === accessMachine && typeof role === "string" && { role };
+    return { proposer, state, command, names: typeof name === "string" ? [name] : [], ...granted };
   });
 }
 

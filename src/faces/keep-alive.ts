@@ -153,8 +153,10 @@ export class KeepAlive {
       if (this.isOver) return;
       if (isHeld) this.#renewed(askedAtMs);
       else this.end("is no longer held by this client");
-    } catch {
-      // Retry after any error, as long as there is time.
+    } catch (error) {
+      if (error instanceof QuorateError && error.code === "DENIED")
+        this.end(`can't be renewed. ${error.message.replace(/\.$/, "")}`);
+      // Retry after any other error, as long as there is time.
       this.#renewAtMs = this.#clock.passedMs() + ttlMs / 20;
     }
     if (!this.isOver) this.#look();

@@ -125,7 +125,7 @@ function settle(attempt: Attempt<Uint8Array>, index: number, result: Certificate
     case "noCommand":
       attempt.fail(
         badOption(
-          `The entry at index ${index} is one of the group's own, not a proposal.`,
+          `The entry at index ${index} is one of the group's own, not a proposal, or it was denied.`,
           "Name the index of a proposal, or its request id.",
         ),
       );

@@ -477,6 +477,15 @@ export class SessionClient implements CommandOwner {
 
   #opened(bytes: Uint8Array): void {
     const answer = tryDecode(bytes);
+    if (answer.kind === "rejected") {
+      // This client's role allows no session.
+      const error = rejectedError(answer.message);
+      for (const pending of this.#queue.clear()) {
+        const outcome = pending.neverAppended ? "notDone" : "unknown";
+        this.#reject(pending, errorForCall(error, outcome, this.#idOf(pending, outcome)));
+      }
+      this.#nonce = 0;
+    }
     if (answer.kind !== "answered" || answer.bytes.length !== 8) return;
     this.#session = readUint53(answer.bytes, 0);
     this.#nonce = 0;

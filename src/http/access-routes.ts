@@ -29,6 +29,7 @@ const logged = v.object({
   state: v.string(),
   command: v.string(),
   names: v.array(v.string()),
+  role: v.optional(v.pipe(v.string(), v.description("Of a grant. `none` is a revocation."))),
   applied: v.pipe(v.boolean(), v.description("False: it was refused, or a repeat.")),
 });
 
@@ -39,6 +40,13 @@ export const accessRoutes: readonly Route[] = [
     does: "Lists the roles that the group has decided on.",
     answer: v.object({ grants: v.array(grant) }),
     run: async (request) => ({ grants: await request.group().log.access.list(callOf(request)) }),
+  }),
+  route({
+    method: "GET",
+    path: "/v1/me",
+    does: "Says which role the client has, and which name it has proven.",
+    answer: v.object({ name: v.optional(v.string()), role: grant.entries.role, prefixes }),
+    run: async (request) => request.group().log.access.me(callOf(request)),
   }),
   route({
     method: "PUT",

@@ -9,7 +9,7 @@ import { badOption } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";
 import { parseJson } from "../core/json-text.ts";
 import { limits } from "../core/limits.ts";
-import type { Callers } from "./callers.ts";
+import type { CallerGroup, Callers } from "./callers.ts";
 import { sendEvents } from "./event-stream.ts";
 import { HttpError, problemOf } from "./problem.ts";
 import { common } from "./query.ts";
@@ -40,6 +40,7 @@ export async function answer(
   response: ServerResponse,
   { agent, callers, client, gone }: Caller,
 ): Promise<void> {
+  let used: CallerGroup | undefined;
   try {
     const { method = "GET", headers } = request;
     // Not by `URL`: it would take the key a/../b for b.
@@ -63,13 +64,20 @@ export async function answer(
       requestId: headers["idempotency-key"],
       signal,
       within: (ms: number) => endsWithin(untilAnswered(response, gone), ms),
-      group: () => callers.group(group, client, proposer),
+      group: () => {
+        if (used !== undefined) return used;
+        used = callers.group(group, client, proposer);
+        used.requests += 1;
+        return used;
+      },
       shared: () => callers.shared(group),
     } as unknown as Request;
     if (isStream) await sendEvents(response, route.stream!(call), signal);
     else send(response, 200, route.type ?? "application/json", await route.run(call));
   } catch (error) {
     if (!gone.aborted) refuse(response, error);
+  } finally {
+    if (used !== undefined) used.requests -= 1;
   }
 }
 

@@ -18,6 +18,8 @@ import type { GroupHub } from "../agent/group-hub.ts";
 const openMax = 1000;
 
 export interface CallerGroup {
+  /** How many requests use it at the moment. */
+  requests: number;
   readonly hub: GroupHub;
   readonly client: GroupClient;
   readonly log: LogHandle<StandardState>;
@@ -54,9 +56,14 @@ export class Callers {
     this.#open.delete(key);
     this.#open.set(key, group);
     this.#last = { name, id, proposer, group };
-    const [oldest] = this.#open.values();
-    if (this.#open.size > openMax) void oldest?.log.close();
+    if (this.#open.size > openMax) this.#closeOldest(group);
     return group;
+  }
+
+  /** Never one that is in use: its streams would end. The limit on connections bounds those. */
+  #closeOldest(newest: CallerGroup): void {
+    for (const group of this.#open.values())
+      if (group.requests === 0 && group !== newest) return void group.log.close();
   }
 
   #make(name: string, id: ClientId, proposer: string, key: string): CallerGroup {
@@ -73,6 +80,7 @@ export class Callers {
     };
     const client = new GroupClient({ gateway: agent.gateway(name, id), proposer, onClose });
     return {
+      requests: 0,
       hub,
       client,
       log: makeLogHandle({ client, name, mechanism, kinds: standardState, isMember: true }),

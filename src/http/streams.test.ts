@@ -45,6 +45,14 @@ test("shared values go on after the last event that the client has", async () =>
   expect(await events("/v1/shared", 1, first!.id)).toMatchObject([{ data: { key: "load" } }]);
 });
 
+test("a long poll goes on, however many other clients come and go", async () => {
+  const { version } = await agent.ask("PUT", "/v1/map/awaited", 1);
+  const waiting = agent.ask("GET", `/v1/map/awaited?as=patient&from=${Number(version) + 1}`);
+  for (let number = 0; number <= 1001; number++) await agent.ask("GET", `/v1/members?as=other-${number}`);
+  await agent.ask("PUT", "/v1/map/awaited", 2);
+  expect(await waiting).toMatchObject({ value: 2 });
+});
+
 test("motions are told when they open", async () => {
   const { next } = await agent.ask("GET", "/v1/motions");
   await agent.ask("PUT", "/v1/motions/m", { question: "Go?", choices: ["yes", "no"], voters: ["ann"] });

@@ -176,7 +176,9 @@ function greeted(frame: Frame, options: DialOptions, connection: Connection, soc
     throw notDone(
       code,
       `The agent at ${target(to)} refuses: ${message}`,
-      "Both sides have to belong to the same cluster, have keys of the same authority that have not ended, or none, and run versions that know each other.",
+      code === "NO_QUORUM"
+        ? "Try again when a majority of the agents runs."
+        : "Both sides have to belong to the same cluster, have keys of the same authority that have not ended, or none, and run versions that know each other.",
     );
   }
   if (frame.kind !== "welcome") throw new MalformedError("the first frame is not a welcome");

@@ -140,7 +140,7 @@ export function deniedError(why: string): QuorateError {
   return notDone(
     "DENIED",
     why,
-    "Set QUORATE_TOKEN or use other keys, or ask an admin: `quorate access` changes roles.",
+    "Set QUORATE_ACCESS_TOKEN or use other keys, or ask an admin: `quorate access` changes roles.",
   );
 }
 

@@ -28,8 +28,8 @@ export function checkToken(text: unknown, name: string): Uint8Array {
 
 /** Throws `BAD_OPTION`. */
 export function tokenOfEnvironment(): Uint8Array | undefined {
-  const text = process.env["QUORATE_TOKEN"] ?? "";
-  return text === "" ? undefined : checkToken(text, "QUORATE_TOKEN");
+  const text = process.env["QUORATE_ACCESS_TOKEN"] ?? "";
+  return text === "" ? undefined : checkToken(text, "QUORATE_ACCESS_TOKEN");
 }
 
 export function hashOfToken(token: Uint8Array): string {

@@ -5,7 +5,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { hex, StateLog, value } from "../../test/support/state-log.ts";
-import { encodeText } from "../core/index.ts";
+import { encodeText, limits } from "../core/index.ts";
 import { clientIds, deniedStart } from "./access.ts";
 import { accessMachine, type ClientRole } from "./grants.ts";
 import * as state from "./index.ts";
@@ -146,6 +146,38 @@ describe("commands", () => {
         group.grant("a/1", "admin", {}, send),
       ]),
     ).toEqual(new Set(["denied"]));
+  });
+
+  it("S36: of a role with prefixes may not wait for a task outside of them", () => {
+    const group = new Group();
+    group.grant("ann", "write", { prefixes: ["a/"] });
+    const enqueue = (send: Send, name: string, after: readonly number[] = []): Fate =>
+      send(
+        "queues",
+        callBytes("enqueueAfter", { name, value: 1, key: "", delayMs: 0, attemptsMax: 1, after }),
+      );
+    const send = group.session(ann);
+    const ids = ["a/other", "payroll"].map((name) => enqueue(group.admin, name) && group.log.state.applied);
+    expect(ids.map((id) => enqueue(send, "a/own", [id]))).toEqual(["answered", "denied"]);
+  });
+
+  it("S36: that were denied stay without effect for readers of the log, also after a restore", () => {
+    const group = new Group();
+    group.grant("ann", "read");
+    const send = group.session(ann);
+    const first = group.log.state.applied + 1;
+    const forged = state.encodeProposal(["forged"]);
+    send("", forged);
+    group.admin("", forged);
+    const copy = new state.ReplicatedState(machines());
+    copy.restore(group.log.state.snapshot());
+    expect([copy.tookEffect(first), copy.tookEffect(first + 1), copy.access.readableFrom]).toEqual([
+      false,
+      true,
+      1,
+    ]);
+    for (let count = 0; count < limits.denialsMax; count++) send("", forged);
+    expect(group.log.state.access.readableFrom).toBe(first + 1);
   });
 
   it("S36: that are refused neither use up a request id nor learn its answer", () => {

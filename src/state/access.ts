@@ -4,10 +4,10 @@
  * The agent that a client talks to finds out who it is, and writes that into the entry that opens the client's session. So the
  * state judges each command at its place in the log, and all agents refuse the same ones, however far behind one of them is.
  */
-import { decodeText, MalformedError } from "../core/index.ts";
+import { type ApplyContext, decodeText, equalBytes, MalformedError } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
-import { callCodec } from "./calls.ts";
-import { decodeQuestion, type EnvelopeCursor } from "./envelope.ts";
+import { callBytes, callCodec, noSuchCall } from "./calls.ts";
+import { decodeQuestion, encodeQuestion, type EnvelopeCursor } from "./envelope.ts";
 import { Fields } from "./fields.ts";
 import {
   accessMachine,
@@ -97,13 +97,13 @@ export class Access {
   readonly #machines: Machines;
   readonly #grants: NamedMachine;
   readonly #known = new Map<ClientId, Rights>();
-  /** Who opened a session; undefined if it is not open. */
-  readonly clientOf: (session: number) => ClientId | undefined;
+  /** Undefined if it is not open. */
+  readonly session: (number: number) => { readonly client: ClientId; readonly last: number } | undefined;
 
-  constructor(machines: Machines, clientOf: Access["clientOf"]) {
+  constructor(machines: Machines, session: Access["session"]) {
     this.#machines = machines;
     this.#grants = machines.named(accessMachine)!;
-    this.clientOf = clientOf;
+    this.session = session;
   }
 
   /** Sessions remember their clients. Groups that follow the first rules have no roles. */
@@ -111,7 +111,7 @@ export class Access {
     return this.#grants.version > 0;
   }
 
-  /** The group has decided on a role at least once. */
+  /** The group has decided on a role, or denied a command. */
   get hasGrants(): boolean {
     return this.#grants.isUsed;
   }
@@ -134,6 +134,25 @@ export class Access {
   /** The name to which the token with this hash belongs. */
   ownerOf(tokenHash: string): string | undefined {
     return this.#ask("owner", { tokenHash });
+  }
+
+  /** Remembers that the command of this entry is denied. */
+  addDenial({ index, time }: ApplyContext): void {
+    // Without the proposer's name, which may be no text.
+    this.#grants.machine.apply(
+      { name: "deny", argument: {} },
+      { index, time, proposer: "", random: () => 0 },
+    );
+    this.#grants.isUsed = true;
+  }
+
+  wasDenied(index: number): boolean {
+    return this.hasGrants && this.#ask("denied", { index }) === true;
+  }
+
+  /** The first index from which on we know which commands were denied. */
+  get readableFrom(): number {
+    return this.#ask("readableFrom", {}) ?? 1;
   }
 
   /** Why the client may not have this command applied, which ends at `end`. Throws `MalformedError`. */
@@ -165,7 +184,7 @@ export class Access {
     const rights = this.rightsOf(client);
     if (allows(rights, readAnything)) return undefined;
     // The empty question shows only how far the log is.
-    if (kind === "question" && bytes.length === 1) return undefined;
+    if (kind === "question" && (bytes.length === 1 || equalBytes(bytes, whoAmI))) return undefined;
     try {
       const { machine: name, question } = decodeQuestion(bytes);
       const machine = name === accessMachine ? undefined : this.#machines.named(name)?.machine;
@@ -190,6 +209,16 @@ export class Access {
   }
 }
 
+/** The question for a client's own rights. Only its agent knows who asks: see {@link questionOf}. */
+const whoAmI = encodeQuestion(accessMachine, callBytes("me", {}));
+
+/** The question as the state is to get it. */
+export function questionOf(client: ClientId, question: Uint8Array): Uint8Array {
+  return equalBytes(question, whoAmI)
+    ? encodeQuestion(accessMachine, callBytes("rights", { client }))
+    : question;
+}
+
 const readAnything: Need = { role: "read" };
 const writeAnything: Need = { role: "write" };
 
@@ -197,7 +226,9 @@ const writeAnything: Need = { role: "write" };
 function objectionToGrant(rights: Rights, command: Uint8Array): string | undefined {
   const objection = objectionTo(rights, { role: "admin" });
   if (objection !== undefined) return objection;
-  const fields = new Fields(callCodec.decode(command).argument);
+  const { name: called, argument } = callCodec.decode(command);
+  if (called !== "grant") throw new MalformedError(noSuchCall);
+  const fields = new Fields(argument);
   const name = fields.name("name");
   const staysAdmin = fields.value("role") === ("admin" satisfies ClientRole);
   if (

@@ -8,6 +8,7 @@ import { limits, MalformedError } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
 import type { Fields } from "./fields.ts";
 import type { Table, TableMachineParts } from "./table.ts";
+import { addDenial, denialsIn, wasDenied } from "./denials.ts";
 
 /** The machine's name among the kinds of state. */
 export const accessMachine = "@access";
@@ -33,12 +34,25 @@ export type Grant = {
   readonly tokenHash?: string;
 };
 
-/** `clientOf`: who opened a session that is still open. */
-export function grantParts(clientOf: (session: number) => string | undefined): TableMachineParts {
+/** What the rest of the state knows. */
+export interface GrantContext {
+  /** Who opened a session that is still open. */
+  clientOf(session: number): string | undefined;
+  rightsOf(client: string): Json;
+}
+
+export function grantParts(state: GrantContext): TableMachineParts {
   return {
     version: 1,
     since: [2],
-    commands: { grant },
+    commands: {
+      grant,
+      // Not for clients: the state applies it in place of a command that it denies.
+      deny: (table, _fields, context) => {
+        addDenial(table, context);
+        return null;
+      },
+    },
     queries: {
       get: (table, fields) => table.get<Grant>(grantKey(fields.name("name"))) ?? null,
       list: (table, fields) => {
@@ -46,7 +60,14 @@ export function grantParts(clientOf: (session: number) => string | undefined): T
         return { grants: rows.map(({ value }) => value), ...next };
       },
       owner: (table, fields) => table.get<Owner>(tokenKey(fields.name("tokenHash")))?.name ?? null,
-      client: (_table, fields) => clientOf(fields.integer("session", 1, Number.MAX_SAFE_INTEGER)) ?? null,
+      denied: (table, fields) => wasDenied(table, fields.integer("index", 1, Number.MAX_SAFE_INTEGER)),
+      readableFrom: (table) => denialsIn(table).forgottenThrough + 1,
+      rights: (_table, fields) => {
+        const client = fields.value("client");
+        return typeof client === "string" ? state.rightsOf(client) : null;
+      },
+      client: (_table, fields) =>
+        state.clientOf(fields.integer("session", 1, Number.MAX_SAFE_INTEGER)) ?? null,
     },
   };
 }
@@ -63,7 +84,7 @@ function grant(table: Table, fields: Fields): Json {
     throw new MalformedError("this token is in use");
   const before = table.get<Grant>(grantKey(name));
   // A full table must not keep anybody from being shut out.
-  if (before === undefined && role !== "none" && table.size >= limits.grantRowsMax)
+  if (before === undefined && role !== "none" && table.size - denialsIn(table).count >= limits.grantRowsMax)
     throw new MalformedError(`there are ${limits.grantRowsMax} grants and tokens already`);
   const tokenHash = role === "none" ? undefined : (newHash ?? before?.tokenHash);
   if (before?.tokenHash !== undefined && before.tokenHash !== tokenHash)

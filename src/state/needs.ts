@@ -1,7 +1,6 @@
 /** Which role a command or question needs, and which keys or names it touches. */
 import { type AnyStateMachine, decodeText, hasAt, unreachable } from "../core/index.ts";
-import { callBytes, type MachineCall } from "./calls.ts";
-import { Fields } from "./fields.ts";
+import { callBytes } from "./calls.ts";
 import type { ClientRole } from "./grants.ts";
 import type { MapCommand } from "./map-codec.ts";
 import type { MapQuestion } from "./map-questions.ts";
@@ -22,7 +21,7 @@ export function needOfCommand(machine: AnyStateMachine, bytes: Uint8Array): Need
   const call = machine.commands.decode(bytes);
   // Readers send these two, so that the machine notices what has expired.
   if (call.name === "tick") return { role: "read", names: [] };
-  return { role: call.name === "look" ? "read" : "write", names: rowsOf(call) };
+  return { role: call.name === "look" ? "read" : "write", names: machine.namesOf(call) };
 }
 
 /** Throws `MalformedError`. */
@@ -31,7 +30,10 @@ export function needOfQuestion(machine: AnyStateMachine, bytes: Uint8Array): Nee
   if (!(machine instanceof TableMachine)) return { role: "read" };
   const call = machine.questions.decode(bytes);
   // These two ignore a name.
-  return { role: "read", names: call.name === "list" || call.name === "backlog" ? undefined : rowsOf(call) };
+  return {
+    role: "read",
+    names: call.name === "list" || call.name === "backlog" ? undefined : machine.namesOf(call),
+  };
 }
 
 /** Throws `MalformedError`. */
@@ -45,10 +47,6 @@ const personalCalls = ["approve", "cast"].map((name) => callBytes(name, undefine
 /** Whether the command at `from` is an approval or a ballot, which counts for the name of its sender. */
 export function isPersonal(machine: AnyStateMachine, bytes: Uint8Array, from: number): boolean {
   return machine instanceof TableMachine && personalCalls.some((call) => hasAt(bytes, from, call));
-}
-
-function rowsOf({ argument }: MachineCall): readonly string[] {
-  return [new Fields(argument).name("name")];
 }
 
 /** Throws `MalformedError`. */

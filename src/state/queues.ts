@@ -104,6 +104,14 @@ export const queueParts: TableMachineParts = {
     look,
   },
   commandsSince: { enqueueAfter: 2 },
+  otherNames: (table, fields) => {
+    const after = fields.value("after");
+    // `enqueue` rejects a longer list.
+    const ids = Array.isArray(after)
+      ? after.slice(0, limits.taskAfterMax).filter((id) => Number.isSafeInteger(id))
+      : [];
+    return ids.flatMap((id) => findTask(table, fields.name("name"), Number(id))?.queue ?? []);
+  },
   queries: {
     get: (table, fields, clock) => {
       const name = fields.name("name");

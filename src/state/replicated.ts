@@ -104,10 +104,16 @@ export class ReplicatedState {
   constructor(machines: Readonly<Record<string, AnyStateMachine>> = {}, rules: number = rulesNumberMax) {
     assert(!Object.hasOwn(machines, ""), "the machine without a name is the group's own");
     const proposals = proposalsMachine((id) => this.#requestIds.learn(id));
-    const clientOf = (session: number): string | undefined => this.#sessions.find(session)?.client;
-    const own = { "": proposals, [accessMachine]: new TableMachine(grantParts(clientOf)) };
+    const grants = grantParts({
+      clientOf: (session) => this.#sessions.find(session)?.client,
+      rightsOf: (client) => {
+        const { from: _, ...rights } = this.access.rightsOf(client);
+        return rights;
+      },
+    });
+    const own = { "": proposals, [accessMachine]: new TableMachine(grants) };
     this.#machines = new Machines({ ...machines, ...own }, { number: rules });
-    this.access = new Access(this.#machines, clientOf);
+    this.access = new Access(this.#machines, (session) => this.#sessions.find(session));
   }
 
   /** The rules in force after the last applied entry, and the rules that this program supports. */
@@ -153,10 +159,10 @@ export class ReplicatedState {
   /**
    * Whether an applied entry was the first to do what it says. False for repeats, and for entries that came too late,
    * came out of order or were rejected. Only the last `limits.skippedEntriesMax` of these are remembered, and none from
-   * before a `restore`; for all others this returns true.
+   * before a `restore`; for all others this returns true, unless a role denied them.
    */
   tookEffect(index: number): boolean {
-    return !this.#skipped.has(index);
+    return !this.#skipped.has(index) && !this.access.wasDenied(index);
   }
 
   /**
@@ -372,7 +378,10 @@ export class ReplicatedState {
     try {
       // First, so that a refused client neither uses up a request id nor learns its answer.
       const objection = this.access.objectionToCommand(client, named, bytes, cursor, end);
-      if (objection !== undefined) return this.#skip(index, encodeRejection(index, objection));
+      if (objection !== undefined) {
+        this.access.addDenial(this.#context);
+        return this.#skip(index, encodeRejection(index, objection));
+      }
       if (cursor.requestId < cursor.requestIdEnd)
         requestId = decodeText(bytes, cursor.requestId, cursor.requestIdEnd);
     } catch (thrown) {

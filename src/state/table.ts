@@ -66,6 +66,8 @@ export interface TableMachineParts {
   /** The version from which on a command exists, if that is not the first. */
   readonly commandsSince?: Readonly<Record<string, number>>;
   readonly queries: Readonly<Record<string, TableQuery>>;
+  /** The names of other rows that a command touches besides its `name`, for roles that are limited to prefixes. */
+  readonly otherNames?: (table: Table, fields: Fields) => readonly string[];
 }
 
 /** The machine's own state, stored as the first row. */
@@ -189,6 +191,12 @@ export class TableMachine implements CallMachine {
 
   query({ name, argument }: MachineCall): Json {
     return functionNamed(this.#parts.queries, name)(this.#table, new Fields(argument), this.#head);
+  }
+
+  /** All names that this call touches. Throws `MalformedError`. */
+  namesOf({ argument }: MachineCall): readonly string[] {
+    const fields = new Fields(argument);
+    return [fields.name("name"), ...(this.#parts.otherNames?.(this.#table, fields) ?? [])];
   }
 
   /** We can't know how much time has passed since the last command, so we count none of it. */

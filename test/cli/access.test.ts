@@ -25,7 +25,7 @@ test(
     };
     const as = async (token: unknown, ...args: readonly string[]) =>
       place.runProcess([...args, "--agent", address, "--keys", "keys/authority.crt"], "", {
-        QUORATE_TOKEN: String(token),
+        QUORATE_ACCESS_TOKEN: String(token),
       });
     const first = await start("fleet/a");
     const { token: admin } = await place.json([
@@ -40,13 +40,28 @@ test(
     const ci = (await as(admin, "access", "token", "ci", "--role", "write", "--prefix", "ci/")).stdout;
 
     const script = `from quorate import Quorate\nQuorate("https://${address}", keys="keys/authority.crt").put("ci/last", 7)`;
-    const env = { PATH: process.env["PATH"], PYTHONPATH: join(root, "examples"), QUORATE_TOKEN: ci };
+    const env = { PATH: process.env["PATH"], PYTHONPATH: join(root, "examples"), QUORATE_ACCESS_TOKEN: ci };
     const python = spawnSync("python3", ["-B", "-c", script], { cwd: place.folder, env, encoding: "utf8" });
     expect(python).toMatchObject({ status: 0, stderr: "" });
     expect(await as(ci, "get", "ci/last")).toMatchObject({ code: 0, stdout: "7\n" });
     expect((await as(ci, "backup", "all.backup")).stderr).toContain('ci may only use what begins with "ci/"');
     expect((await as(admin, "log", "--by", "ci")).stdout).toMatch(
       /^\d+ {2}\S+Z {2}ci \(token ci\) {2}map put ci\/last\n$/,
+    );
+
+    // The command under a lock has the same rights, besides the fencing token.
+    const inner = [process.execPath, join(root, "dist/cli/quorate.cjs"), "access", "me", "--data", "fleet"];
+    const locked = await place.runProcess(["lock", "ci/deploy", "--data", "fleet", "--", ...inner], "", {
+      QUORATE_ACCESS_TOKEN: ci,
+    });
+    expect(locked).toMatchObject({ code: 0, stdout: "ci has the role write in ci/…\n" });
+    await as(admin, "vote", "open", "ci/merge", "Merge?", "--voters", "ci,root");
+    expect((await as(ci, "vote", "cast", "ci/merge", "yes")).stdout).toContain("ci has voted");
+    expect((await as(ci, "vote", "cast", "ci/merge", "yes", "--as", "root")).stderr).toContain(
+      "proves ci, not root",
+    );
+    expect((await as(admin, "access", "grant", "ci", "--role", "read")).stderr).toContain(
+      "--prefix ci/, or lift",
     );
 
     expect(await as(admin, "access", "revoke", "@local")).toMatchObject({ code: 0 });
@@ -58,6 +73,7 @@ test(
     expect((await place.run(["get", "ci/last", "--data", "again"])).stderr).toContain(
       "@local has the role none",
     );
+    expect(await place.run(["put", "k", "1", "--data", "again"])).toMatchObject({ code: 1 });
     expect(await place.run(["status", "--data", "again"])).toMatchObject({ code: 0 });
 
     await second.end();

@@ -271,7 +271,8 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     let next = question;
     this.#begin(request, group, `${kind}Answer`, mayWait, (settle) => {
       const reply = (value: Answers[Kind]): void => settle((writer) => writer.fields(layout, value));
-      const begin = (): Cancel | undefined => answer(hub, next, reply, (rest) => void (next = rest));
+      const begin = (): Cancel | undefined =>
+        answer(hub, next, reply, (rest) => void (next = rest), this.client);
       const deny = (denied: string): void =>
         settle((writer) => writer.fields(failureLayout, { denied }), "failed");
       return ifAllowed(hub, this.client, kind, question, begin, deny);

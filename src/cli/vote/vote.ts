@@ -4,7 +4,7 @@ import { shellQuoted } from "../../core/shell-quoted.ts";
 import type { ChoiceMotion, MotionState, NumberMotion } from "../../faces/motion-face.ts";
 import type { CastAnswer } from "../../state/index.ts";
 import type { Ballot, Outcome, Rule } from "../../voting/index.ts";
-import { type OpenLog, useGroup } from "../connection.ts";
+import { type OpenLog, useGroup, useGroupAsPerson } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { type CommandFailure, exitCodes, refusal, usageFailure, type ExitCode } from "../failure.ts";
 import {
@@ -15,7 +15,6 @@ import {
   timeUpTo,
   wholeNumber,
   withCommands,
-  withName,
   type NamedOptions,
 } from "../options.ts";
 import { duration } from "../terminal/numbers.ts";
@@ -45,9 +44,9 @@ function listCommand(context: CommandContext): Command {
   const command = newCommand("list", "list all votes (the default)", [
     "quorate vote list --mine --as ann",
   ]).option("--mine", "only open ones that wait for your ballot");
-  return useGroup(
+  return useGroupAsPerson(
     context,
-    withName(command),
+    command,
     async ({ log, call }, { mine }: NamedOptions & { mine?: true }) => {
       const motions = await log.state.motions.list({ ...call, mine });
       const rows = motions.map((motion) => [
@@ -169,9 +168,9 @@ function castCommand(context: CommandContext): Command {
     .argument("[choice...]", "your choice; several for an approval or a ranking; without any you are asked")
     .option("--reason <text>", "why; others see it after the close")
     .option("--abstain", "count for the quorum only");
-  return useGroup(
+  return useGroupAsPerson(
     context,
-    withName(command),
+    command,
     async (group, name: string, given: string[], options: CastOptions) => {
       const motion = await existing(group, name);
       const ballot =

@@ -301,7 +301,7 @@ function keyIn(path: string, text: string): KeyObject {
   } catch (cause) {
     throw badOption(
       `${path} has no private key that can be read.`,
-      "It should have a private key without a password, its certificate, and that of the authority.",
+      "It should have a private key without a password, its certificate, and that of the authority. The authority's alone is enough with QUORATE_ACCESS_TOKEN.",
       cause,
     );
   }

@@ -65,6 +65,14 @@ export const accessBugs = [
     title: "S38: never take the role of the admin who sends them",
   },
   {
+    ...inState,
+    bug: "a restored state takes denied commands for decisions",
+    file: "src/state/replicated.ts",
+    text: "this.access.addDenial(this.#context);",
+    becomes: "",
+    title: "S36: that were denied stay without effect for readers of the log, also after a restore",
+  },
+  {
     ...atAgent,
     bug: "a client says itself who it is",
     file: "src/agent/group-hub.ts",
@@ -76,7 +84,7 @@ export const accessBugs = [
     ...atAgent,
     bug: "an agent that is behind passes on commands of any session",
     file: "src/agent/group-guard.ts",
-    text: "session > applied",
+    text: "number > applied",
     becomes: "false",
     title: "S37: an agent that is behind takes no command of a session that it does not know yet",
   },
