@@ -76,7 +76,11 @@ export async function benchHttp(
         return load(urls[of], script, connections, time);
       };
       progress(`http: ${workload}, warming up`);
-      for (const of of ["ours", "etcd"] as const) for (const count of [64, 1]) await measure(of, count, 3);
+      for (const of of ["ours", "etcd"] as const) {
+        // As in `load.ts`: we measure a server that has been running, not a compiler at work.
+        await measure(of, 64, 10);
+        await measure(of, 1, 5);
+      }
       for (const connections of clients) {
         const rounds: Record<keyof typeof urls, number>[] = [];
         for (let repeat = 0; repeat < repeats; repeat++) {

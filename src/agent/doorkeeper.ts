@@ -134,8 +134,8 @@ export class Doorkeeper {
   }
 }
 
-export function rightsIn(hub: GroupHub | undefined, client: ClientId): Rights {
-  return hub?.access?.rightsOf(client) ?? firstRights(client);
+function rightsIn(hub: GroupHub, client: ClientId): Rights {
+  return hub.access?.rightsOf(client) ?? firstRights(client);
 }
 
 function refused(why: string): QuorateError {

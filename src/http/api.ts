@@ -116,7 +116,8 @@ function find(
   const given = pathname.includes("%") ? pathname.split("/").map(decoded) : pathname.split("/");
   const others: string[] = [];
   for (const row of table) {
-    const path = match(row.parts, given);
+    // The word behind /v1 rules out most routes.
+    const path = row.parts[2] === given[2] ? match(row.parts, given) : undefined;
     if (path === undefined) continue;
     if (row.route.method === method) return { row, path };
     others.push(row.route.method);

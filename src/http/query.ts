@@ -26,7 +26,7 @@ export const time: v.GenericSchema<string, number> = v.pipe(
 );
 
 /** How long a request may take. */
-export const waitTime: v.GenericSchema<string, number> = v.pipe(
+const waitTime: v.GenericSchema<string, number> = v.pipe(
   time,
   v.check((ms) => ms <= limits.callTimeoutMsMax, "Give at most 1d"),
 );

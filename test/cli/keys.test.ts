@@ -67,7 +67,8 @@ describe("quorate keys", { timeout: 60_000 }, () => {
     // Windows has no mode bits.
     const isPrivate = (file: string): boolean =>
       process.platform === "win32" || (statSync(`keys/${file}`).mode & 0o077) === 0;
-    expect(readdirSync("keys").filter((file) => !isPrivate(file))).toEqual([".gitignore"]);
+    expect(readdirSync("keys").filter((file) => !isPrivate(file))).toEqual([".gitignore", "authority.crt"]);
+    expect(readFileSync("keys/authority.crt", "utf8")).not.toContain("PRIVATE KEY");
     const again = await place.run(["keys", "c", "a"]);
     expect(again).toMatchObject({ code: 1 });
     expect(again.stderr).toContain("DATA_EXISTS");
