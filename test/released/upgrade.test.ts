@@ -110,6 +110,8 @@ describe.each(releases)("from %s to today's program", { timeout: 180_000 }, (rel
     // Until all agents know it, nothing that the others would compute differently happens.
     const waiting = ["queue", "enqueue", "deploys", "v43", "--after", "1", ...cluster.data];
     expect((await today.run(waiting)).stderr).toContain("too old to let tasks wait for others");
+    const revoke = ["access", "revoke", "ann", ...cluster.data];
+    expect(await today.run(revoke)).toMatchObject({ code: 1 });
     await cluster.run(1, "released");
     await progress();
     for (const number of numbers) {
@@ -126,6 +128,7 @@ describe.each(releases)("from %s to today's program", { timeout: 180_000 }, (rel
     expect(await today.json(waiting)).toMatchObject({ queue: "deploys" });
     goesOn = false;
     await load;
+    expect(await today.json(revoke)).toMatchObject({ role: "none" });
     await cluster.agree(count);
     const kept = await Promise.all(
       Array.from({ length: acknowledged }, async (_, n) => (await state.map.get(`n${n}`))?.value === n),
