@@ -61,7 +61,7 @@ export async function rightsIn({ log, call }: OpenLog): Promise<OwnRights> {
   try {
     return await log.access.me({ ...call, at: "local" });
   } catch (error) {
-    if (error instanceof QuorateError && error.code === "BAD_OPTION") return { role: "admin" };
+    if (error instanceof QuorateError && error.code === "NOT_READY") return { role: "admin" };
     throw error;
   }
 }

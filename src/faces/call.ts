@@ -5,6 +5,7 @@ import { QuorateError, type ErrorOutcome } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { deniedError, type Gateway } from "../net/gateway.ts";
 import { deniedStart } from "../state/access.ts";
+import { accessMachine } from "../state/grants.ts";
 
 /** The form of generated request ids: the session's number and the command's sequence number in it. */
 export const ownRequestId: RegExp = /^@([1-9][0-9]{0,15})\.([1-9][0-9]{0,15})$/;
@@ -126,6 +127,7 @@ export function rejectedError(message: string): QuorateError {
 }
 
 export function unknownMachineError(machine: string): QuorateError {
+  if (machine === accessMachine) return notYetError(["an agent"]);
   return badOption(
     `The group has no state named ${shown(machine)}.`,
     "Give `state` the same names and kinds on every member and client.",
