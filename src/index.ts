@@ -125,3 +125,6 @@ export type { ApplyContext as Context } from "./core/machine.ts";
 export type { AccessFace, GrantOptions, OwnRights } from "./faces/access-face.ts";
 export type { HistoryOptions, LoggedCommand } from "./faces/history.ts";
 export type { ClientRole, Grant } from "./state/grants.ts";
+export { areas, type AreasKind } from "./faces/state-kinds.ts";
+export type { AreaFace, AreaLease, AreaOptions, BusyArea } from "./faces/area-face.ts";
+export type { AreaHolder } from "./state/areas.ts";

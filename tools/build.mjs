@@ -27,7 +27,10 @@ process.chdir(root);
 const stamp = "dist/.built";
 if (!process.argv.includes("--clean") && isUpToDate()) process.exit(0);
 
-const { build } = await import("esbuild").catch(() => {
+const [{ build, transformSync }, { minifySync }] = await Promise.all([
+  import("esbuild"),
+  import("oxc-minify"),
+]).catch(() => {
   // `npm install ../quorate` in another project runs `prepare` here, and installs nothing here.
   console.error(`Run \`npm ci\` in ${root} first: its build needs the packages that this installs.`);
   process.exit(1);
@@ -60,6 +63,19 @@ const otherCommands = {
   },
 };
 
+/** The SDK of MCP is bundled into one file. Its default validator is a third of it, and no tool of ours needs one. */
+const mcpSdk = {
+  name: "mcp-sdk",
+  /** @param {import("esbuild").PluginBuild} bundle */
+  setup(bundle) {
+    bundle.onResolve({ filter: /^\.\/sdk\.ts$/ }, () => ({ path: "../mcp/sdk.js", external: true }));
+    bundle.onLoad({ filter: /server.dist.shimsNode\.mjs$/ }, () => ({
+      contents: `export { default as process } from "node:process";
+        export { CfWorkerJsonSchemaValidator as DefaultJsonSchemaValidator } from "./validators/cfWorker.mjs";`,
+    }));
+  },
+};
+
 /** @type {import("esbuild").BuildOptions & { write: false }} */
 const common = {
   outbase: "src",
@@ -72,7 +88,7 @@ const common = {
   minifyWhitespace: true,
   lineLimit: 500,
   target: "node20.19",
-  plugins: [otherCommands],
+  plugins: [otherCommands, mcpSdk],
   write: false,
   logLevel: "warning",
 };
@@ -90,35 +106,49 @@ const commands = await build({
   format: "cjs",
   minifyIdentifiers: true,
   define: { "import.meta.url": "thisFile" },
-  banner: { js: 'const thisFile = require("node:url").pathToFileURL(__filename).href;' },
+  banner: { js: '"use strict"; const thisFile = require("node:url").pathToFileURL(__filename).href;' },
 });
-const outputFiles = [...modules.outputFiles, ...commands.outputFiles];
+const licences = `/* This file holds code of others.
+${["@modelcontextprotocol/server", "zod"]
+  .map(
+    (name) => `
+${name}:
+${readFileSync(`node_modules/${name}/LICENSE`, "utf8")}`,
+  )
+  .join("")}*/
+`;
+const sdk = await build({
+  ...common,
+  entryPoints: ["src/mcp/sdk.ts"],
+  packages: "bundle",
+  format: "esm",
+});
+const keepingNames = {
+  compress: false,
+  mangle: { toplevel: false, keepNames: true },
+};
+const outputFiles = [...modules.outputFiles, ...commands.outputFiles, ...sdk.outputFiles];
 const made = new Set(outputFiles.map(({ path }) => relative(root, path)));
 // Programs may start during the build. So we replace each file in one step, and remove unused files last.
-for (const { path, contents } of outputFiles) replace(path, contents);
+for (const { path, text } of modules.outputFiles) replace(path, shrunk(text, keepingNames));
+for (const { path, text } of commands.outputFiles)
+  replace(path, shrunk(text, { module: false, mangle: { toplevel: true } }));
+for (const { path, text } of sdk.outputFiles)
+  replace(path, Buffer.concat([shrunk(text, {}), Buffer.from(licences)]));
 for (const name of readdirSync("dist", { recursive: true, encoding: "utf8" })) {
   const path = join("dist", name);
   if (/\.c?js(\.map)?$/.test(name) && !made.has(path)) rmSync(path, { force: true });
 }
 for (const program of ["main.js", "quorate.cjs"]) chmodSync(join("dist/cli", program), 0o755);
 
-// No program can import these folders, so nobody reads the comments in their declarations: 4 % of the package.
-for (const folder of ["agent", "client", "files", "net", "platform"]) {
-  for (const name of readdirSync(join("dist", folder), { recursive: true, encoding: "utf8" })) {
-    // The package exports functions from there.
-    if (!name.endsWith(".d.ts") || /^proofs|^memory-network/.test(name)) continue;
-    const path = join("dist", folder, name);
-    const text = readFileSync(path, "utf8");
-    replace(path, Buffer.from(text.replaceAll(/^[ \t]*\/\*\*(?:(?!\*\/)[^])*\*\/\n/gm, "")));
-  }
-}
-
 // Programs can only import what the package exports, so it has only the declarations that those entry points reach.
-const reached = new Set(published.map((path) => join(path.replace(/\.js$/, ".d.ts"))));
+const reached = declarations(/(?:from|import)\s*\(?"(\.[^"]+)"/g);
+// Only what is exported keeps its comments. The others are 5 % of the package.
+const exported = declarations(/export (?:type )?(?:\*|\{[^}]*\}) from "(\.[^"]+)"/g);
 for (const path of reached) {
-  for (const [, target = ""] of readFileSync(path, "utf8").matchAll(/(?:from|import)\s*\(?"(\.[^"]+)"/g)) {
-    reached.add(join(dirname(path), target.replace(/\.ts$/, ".d.ts")));
-  }
+  if (exported.has(path) || path.startsWith(join("dist", "faces"))) continue;
+  const text = readFileSync(path, "utf8");
+  replace(path, Buffer.from(text.replaceAll(/^[ \t]*\/\*\*(?:(?!\*\/)[^])*\*\/\n/gm, "")));
 }
 const unreached = readdirSync("dist", { recursive: true, encoding: "utf8" }).filter(
   (name) => name.endsWith(".d.ts") && !reached.has(join("dist", name)),
@@ -148,4 +178,26 @@ function replace(path, contents) {
   const temporary = `${path}.${process.pid}`;
   writeFileSync(temporary, contents);
   renameSync(temporary, path);
+}
+
+/** The declarations of the entry points, and all that they lead to by this kind of link. @param {RegExp} link */
+function declarations(link) {
+  const paths = new Set(published.map((path) => join(path.replace(/\.js$/, ".d.ts"))));
+  for (const path of paths) {
+    for (const [, target = ""] of readFileSync(path, "utf8").matchAll(link)) {
+      paths.add(join(dirname(path), target.replace(/\.ts$/, ".d.ts")));
+    }
+  }
+  return paths;
+}
+
+/**
+ * Shortens local names. Oxc can keep those of functions and classes at no cost at run time, which esbuild can't. Then esbuild breaks the
+ * lines, because Node prints the whole line of an uncaught error.
+ * @param {string} code @param {import("oxc-minify").MinifyOptions} options
+ */
+function shrunk(code, options) {
+  const short = minifySync("chunk.js", code, { module: true, ...options });
+  if (short.errors.length > 0) throw new Error(short.errors[0]?.message);
+  return Buffer.from(transformSync(short.code, { minifyWhitespace: true, lineLimit: 500 }).code);
 }

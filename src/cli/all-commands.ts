@@ -6,6 +6,7 @@ export const allCommands: CommandsByTitle = {
   "Run agents:": {
     up: async () => (await import("./up.ts")).upCommand,
     down: async () => (await import("./down.ts")).downCommand,
+    setup: async () => (await import("./setup/setup.ts")).setupCommand,
     tour: async () => (await import("./tour/tour.ts")).tourCommand,
     keys: async () => (await import("./keys/keys.ts")).keysCommand,
     init: async () => (await import("./init.ts")).initCommand,
@@ -15,6 +16,7 @@ export const allCommands: CommandsByTitle = {
   },
   "Use a group:": {
     ...clientCommands,
+    mcp: async () => (await import("./mcp.ts")).mcpCommand,
     log: async () => (await import("./log.ts")).logCommand,
     access: async () => (await import("./access.ts")).accessCommand,
     members: async () => (await import("./members.ts")).membersCommand,

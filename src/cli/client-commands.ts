@@ -10,6 +10,7 @@ export const clientCommands: Commands = {
   cas: async () => (await import("./map.ts")).casCommand,
   transact: async () => (await import("./map.ts")).transactCommand,
   watch: async () => (await import("./map.ts")).watchCommand,
+  who: async () => (await import("./who.ts")).whoCommand,
   lock: async () => (await import("./lock.ts")).lockCommand,
   leases: async () => (await import("./lock.ts")).leasesCommand,
   once: async () => (await import("./once.ts")).onceCommand,

@@ -127,9 +127,9 @@ export function dataFolders(data: string | undefined): readonly string[] {
   throw noAgents(data, "Name the folder with --data.");
 }
 
-/** The folder for `up`: the given or nearest one, or else a new one. */
-export function upFolder(data: string | undefined): string {
-  return data ?? fromHere(newDataFolder());
+/** The folder for `up`: the given or nearest one, or else a new one, here or in `root`. */
+export function upFolder(data: string | undefined, root?: string): string {
+  return data ?? fromHere(findDataFolder() ?? newDataFolder(root));
 }
 
 /** The option that makes a command find the same agents from here; empty for the nearest folder. */

@@ -10,7 +10,7 @@ import { agentFoldersIn, contentsOf } from "./cluster/cluster-folder.ts";
 import type { Cluster } from "./cluster/cluster.ts";
 import { watchAgents } from "./cluster/running-agents.ts";
 import type { CommandContext } from "./context.ts";
-import { type Failure, interruption, usageFailure } from "./failure.ts";
+import type { Failure } from "./failure.ts";
 import {
   groupChoice,
   newCommand,
@@ -21,7 +21,7 @@ import {
 } from "./options.ts";
 import type { GroupChoice } from "../files/cluster-file.ts";
 import { unlessEnded } from "../faces/call.ts";
-import { askLine } from "../platform/ask-line.ts";
+import { confirm } from "./terminal/confirm.ts";
 import { dataHint, upFolder } from "./places.ts";
 import type { LiveRegion } from "./terminal/live-region.ts";
 import { counted, duration } from "./terminal/numbers.ts";
@@ -255,11 +255,10 @@ class UpPrinter {
 async function confirmFresh(folder: string, context: CommandContext): Promise<void> {
   if (agentFoldersIn(folder).length === 0) return;
   const what = `move aside what is in ${folder}, ${contentsOf(folder)}`;
-  if (process.stdin.isTTY !== true || !context.printers.err.isTerminal) {
-    throw usageFailure(`--fresh would ${what}.`, "Add --yes to confirm.");
-  }
-  const unchanged = ["Nothing was changed.", "Without --fresh the agents continue with their data."] as const;
-  const answer = await askLine(`Start a new cluster, and ${what}? [y/N] `, context.interrupts);
-  if (answer === undefined) throw interruption(...unchanged);
-  if (!/^y(es)?$/i.test(answer.trim())) throw usageFailure(...unchanged);
+  await confirm(
+    context,
+    `--fresh would ${what}.`,
+    `Start a new cluster, and ${what}?`,
+    "Without --fresh the agents continue with their data.",
+  );
 }

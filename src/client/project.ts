@@ -9,6 +9,8 @@ export interface Project {
   readonly root: string;
   /** In a linked worktree: the main worktree, or the folder of a repository that has none. */
   readonly main: string | undefined;
+  /** In a linked worktree: the name that git has for it. */
+  readonly worktree?: string;
   /** Where its agents' data may be, the most likely folder first. */
   readonly folders: readonly string[];
 }
@@ -17,13 +19,13 @@ export function projectAt(from: string): Project {
   const above = withParents(resolve(from));
   const having = (name: string): string | undefined => above.find((folder) => existsSync(join(folder, name)));
   const repository = having(".git");
-  const main = repository === undefined ? undefined : mainWorktreeOf(repository);
-  if (repository === undefined || main === undefined)
-    return { root: repository ?? having("package.json") ?? resolve(from), main, folders: above };
+  const link = repository === undefined ? undefined : linkOf(repository);
+  if (repository === undefined || link === undefined)
+    return { root: repository ?? having("package.json") ?? resolve(from), main: undefined, folders: above };
   // The worktree's own folders, then the same places in the main worktree.
   const own = above.slice(0, above.indexOf(repository) + 1);
-  const same = withParents(join(main, relative(repository, resolve(from))));
-  return { root: repository, main, folders: [...own, ...same, ...above] };
+  const same = withParents(join(link.main, relative(repository, resolve(from))));
+  return { root: repository, ...link, folders: [...own, ...same, ...above] };
 }
 
 /** The folder, and all above it. */
@@ -36,14 +38,15 @@ export function withParents(folder: string): readonly string[] {
  * Undefined unless `folder` is the root of a linked worktree: only there, `.git` is a file that names a folder with a
  * `commondir`. A submodule's has none.
  */
-function mainWorktreeOf(folder: string): string | undefined {
+function linkOf(folder: string): { readonly main: string; readonly worktree: string } | undefined {
   try {
     const [, gitFolder = ""] = /^gitdir: (.+)/.exec(readFileSync(join(folder, ".git"), "utf8")) ?? [];
     const own = resolve(folder, gitFolder);
     const common = resolve(own, readFileSync(join(own, "commondir"), "utf8").trimEnd());
     // Submodules name their worktree. A bare repository in a hidden folder, like `.bare`, belongs to the folder around it.
     const [, named] = /^\s*worktree = (.+)/m.exec(readFileSync(join(common, "config"), "utf8")) ?? [];
-    return resolve(common, named ?? (basename(common).startsWith(".") ? ".." : "."));
+    const main = resolve(common, named ?? (basename(common).startsWith(".") ? ".." : "."));
+    return { main, worktree: basename(own) };
   } catch {
     return undefined;
   }

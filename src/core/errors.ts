@@ -21,6 +21,7 @@ export const errorCodes = {
   BAD_VALUE: "A value can't be encoded, or breaks its schema.",
   TOO_LARGE: "A command, key, value or answer is larger than its limit.",
   LEASE_LOST: "The lease has ended, or may have: somebody else may hold it by now.",
+  DEADLOCK: "Clients would wait for each other's areas in a circle.",
   SESSION_EXPIRED: "The session is no longer in the replicated table; what it had in flight is unknown.",
   REJECTED: "The state machine refused the command by throwing.",
   DISK_FULL: "The data folder's disk has no room for another journal segment.",

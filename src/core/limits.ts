@@ -153,6 +153,14 @@ const declared = {
   approversMax: 100,
   /** state: Motions in one state, closed ones included. More: `REJECTED`, until some are deleted. */
   motionsMax: 100_000,
+  /** state: Areas that are held or waited for in one state. More: `OVERLOADED`. */
+  areasMax: 1000,
+  /** state: Areas that are waited for in one state. More: `OVERLOADED`. */
+  areaWaitersMax: 64,
+  /** state: Areas in one request. More: `BAD_OPTION`. */
+  areasPerRequestMax: 32,
+  /** state: The intent of a request for areas. More: `BAD_OPTION`. */
+  intentCharactersMax: 300,
   /** state: Names with a role in one group; one with a token counts twice. More: `REJECTED`, except for revocations. */
   grantRowsMax: 100_000,
   /** state: Who a client is, as the entry that opens its session says it. A certificate with a longer name is refused. */

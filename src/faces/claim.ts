@@ -1,11 +1,11 @@
 /**
- * A claim on a lease or a gate. The client asks for it, waits, holds it and gives it up under one id, so the group can
+ * A claim on a lease, a gate or areas. The client asks for it, waits, holds it and gives it up under one id, so the group can
  * apply each of these commands twice without harm.
  *
  * With `timeoutMs`, the client stops asking after that time. Without it, it waits for other clients as long as needed,
  * but never without limit for the group's next answer.
  */
-import { unansweredError } from "./call.ts";
+import { asNotDone, closedError, unansweredError } from "./call.ts";
 import { checkTtlMs } from "./keep-alive.ts";
 import { checkSignal, checkTimeoutMs, optional, ordinaryCall, type CheckedCall } from "./options.ts";
 import type { Answered, Details, TableClient } from "./table-client.ts";
@@ -40,6 +40,8 @@ export class Claim {
   readonly table: TableClient;
   /** Infinity without a `timeoutMs`. */
   readonly #deadlineMs: number;
+  /** The client is closing and has released the claim, so we must not ask for it again. */
+  #isClosing = false;
   /** How long to wait for an answer where there is no `timeoutMs`. */
   answerTimeoutMs: number = ordinaryCall.timeoutMs;
 
@@ -62,6 +64,7 @@ export class Claim {
 
   /** Asks the group for it. `askedAtMs` is when that was sent. Rejects with `TIMEOUT` when the time is over. */
   async ask<T>(command: string, details: Details): Promise<Answered<T> & { readonly askedAtMs: number }> {
+    if (this.#isClosing) throw closedError("notDone");
     const askedAtMs = this.table.client.clock.passedMs();
     const timeoutMs = Number.isFinite(this.#deadlineMs) ? this.leftMs : this.answerTimeoutMs;
     if (timeoutMs <= 0) throw unansweredError("TIMEOUT", "notDone");
@@ -79,5 +82,28 @@ export class Claim {
   /** Gives up what is held or waited for. If that does not arrive, the group notices when the claim's time is over. */
   async giveUp(command: "release" | "withdraw"): Promise<void> {
     await this.send(command, {}).catch(() => {});
+  }
+
+  /**
+   * Runs `ask`, and releases the claim if it fails or the client closes: it may have been granted without the
+   * caller knowing.
+   */
+  async releaseUnlessAnswered<T>(ask: () => Promise<T>): Promise<T> {
+    const { client } = this.table;
+    const giveUp = (): Promise<void> => this.giveUp("release");
+    const cancelTask = client.beforeClosing(() => {
+      this.#isClosing = true;
+      return giveUp();
+    });
+    try {
+      const reply = await ask();
+      if (this.#isClosing) throw closedError("notDone");
+      return reply;
+    } catch (error) {
+      if (client.closedBecause === undefined) await client.waitBriefly(giveUp());
+      throw asNotDone(error);
+    } finally {
+      cancelTask();
+    }
   }
 }

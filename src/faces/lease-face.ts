@@ -10,7 +10,7 @@ import {
   leaseTopic,
   type ReleaseAnswer,
 } from "../state/index.ts";
-import { closedError, asNotDone, unansweredError } from "./call.ts";
+import { unansweredError } from "./call.ts";
 import { Claim, claimChecks, silenceMsMax } from "./claim.ts";
 import type { GroupClient } from "./group-client.ts";
 import { HeldLease, type Lease } from "./held-lease.ts";
@@ -126,8 +126,6 @@ class Acquisition {
   readonly #places: number;
   /** How long the group keeps its place in line without hearing from it. */
   readonly #waitMs: number;
-  /** The client is closing and has released the claim, so we must not ask for the lease again. */
-  #isClosing = false;
 
   /** Throws `BAD_OPTION`. */
   constructor(table: TableClient, name: string, options: LeaseOptions | undefined) {
@@ -150,14 +148,14 @@ class Acquisition {
       }
     };
     try {
-      return await this.#releaseUnlessAnswered(wait);
+      return await this.#claim.releaseUnlessAnswered(wait);
     } catch (error) {
       throw busy !== undefined && this.#claim.leftMs === 0 ? stillBusy(this.#claim.name, busy) : error;
     }
   }
 
   async try(): ReturnType<LeaseFace["tryAcquire"]> {
-    const reply = await this.#releaseUnlessAnswered(async () => this.#ask(0));
+    const reply = await this.#claim.releaseUnlessAnswered(async () => this.#ask(0));
     if (reply.kind === "held") return reply;
     const { holder, untilMs, remainingMs } = reply;
     return { kind: "busy", holder, untilMs, remainingMs };
@@ -168,7 +166,6 @@ class Acquisition {
     const claim = this.#claim;
     const places = this.#places;
     for (;;) {
-      if (this.#isClosing) throw closedError("notDone");
       const wanted = { ttlMs: claim.ttlMs, places, waitMs };
       const { answer, index, askedAtMs } = await claim.ask<AcquireAnswer>("acquire", wanted);
       switch (answer.kind) {
@@ -213,29 +210,6 @@ class Acquisition {
     const { token, place } = news;
     const lease = new HeldLease(claim, this.#places, { token, place, index, askedAtMs, firstTtlMs: waitMs });
     return lease.isOver ? undefined : lease;
-  }
-
-  /**
-   * Runs `ask`, and releases the claim if it fails or the client closes: the lease may have been granted without the
-   * caller knowing.
-   */
-  async #releaseUnlessAnswered<T>(ask: () => Promise<T>): Promise<T> {
-    const { client } = this.#table;
-    const giveUp = (): Promise<void> => this.#claim.giveUp("release");
-    const cancelTask = client.beforeClosing(() => {
-      this.#isClosing = true;
-      return giveUp();
-    });
-    try {
-      const reply = await ask();
-      if (this.#isClosing) throw closedError("notDone");
-      return reply;
-    } catch (error) {
-      if (client.closedBecause === undefined) await client.waitBriefly(giveUp());
-      throw asNotDone(error);
-    } finally {
-      cancelTask();
-    }
   }
 }
 

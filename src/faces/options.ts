@@ -255,7 +255,7 @@ export function checkRequestId(what: string, requestId: unknown): string {
 
 /** Throws `BAD_OPTION`. */
 export function checkName(
-  of: "lease" | "gate" | "approver" | "queue" | "key" | "motion" | "grant" | "prefix",
+  of: "lease" | "gate" | "approver" | "queue" | "key" | "motion" | "area" | "grant" | "prefix",
   name: unknown,
 ): string {
   const isName =

@@ -23,6 +23,7 @@ import {
 } from "./shared-kinds.ts";
 import type { Mechanism } from "./types.ts";
 import { accessMachine } from "../state/grants.ts";
+import { areaFace, type AreaFace } from "./area-face.ts";
 
 /** A replicated map from text keys to values of type `V`. Made by {@link map}. */
 export interface MapKind<V = Json> {
@@ -67,11 +68,23 @@ export interface MotionsKind {
   readonly kind: "motions";
 }
 
+/** Who works on what. Made by {@link areas}. */
+export interface AreasKind {
+  readonly kind: "areas";
+}
+
 /**
- * A state machine for a group with a log: made by {@link map}, {@link leases}, {@link gates}, {@link queues}, {@link motions}, or your
+ * A state machine for a group with a log: made by {@link map}, {@link leases}, {@link gates}, {@link queues}, {@link motions},
+ * {@link areas}, or your
  * own by `defineMachine`.
  */
-export type LogKind = { readonly kind: "map" | "queues" } | LeasesKind | GatesKind | MotionsKind | Machine;
+export type LogKind =
+  | { readonly kind: "map" | "queues" }
+  | LeasesKind
+  | GatesKind
+  | MotionsKind
+  | AreasKind
+  | Machine;
 
 /** Any kind of state: a state machine for a log, or values shared by gossip. */
 export type StateKind = LogKind | AnySharedKind;
@@ -98,11 +111,13 @@ export type Face<Kind> = Kind extends MixedMapKind
           ? GateFace
           : Kind extends MotionsKind
             ? MotionFace
-            : Kind extends QueuesKind<infer Value>
-              ? QueueFace<Value>
-              : Kind extends Machine<infer _State, infer Commands, infer Queries>
-                ? MachineFace<Commands, Queries>
-                : never;
+            : Kind extends AreasKind
+              ? AreaFace
+              : Kind extends QueuesKind<infer Value>
+                ? QueueFace<Value>
+                : Kind extends Machine<infer _State, infer Commands, infer Queries>
+                  ? MachineFace<Commands, Queries>
+                  : never;
 
 /** The handles of a group's state machines, by the names given under `state`. */
 export type Faces<S> = { readonly [Name in keyof S]: Face<S[Name]> };
@@ -145,6 +160,11 @@ export function motions(): MotionsKind {
   return { kind: "motions" };
 }
 
+/** Areas: paths or other names that clients hold while they work on them, with an intent that others see. */
+export function areas(): AreasKind {
+  return { kind: "areas" };
+}
+
 /** The state machines of a group made by `quorate up` or `quorate agent`. */
 export interface StandardState {
   readonly map: MixedMapKind;
@@ -152,6 +172,7 @@ export interface StandardState {
   readonly gates: GatesKind;
   readonly queues: MixedQueuesKind;
   readonly motions: MotionsKind;
+  readonly areas: AreasKind;
 }
 
 export const standardState: StandardState = {
@@ -160,6 +181,7 @@ export const standardState: StandardState = {
   gates: gates(),
   queues: queues(),
   motions: motions(),
+  areas: areas(),
 };
 
 /** Makes the handle of each built-in state machine. */
@@ -169,6 +191,7 @@ const stockFaces: { readonly [Kind in StockKind]: (client: GroupClient, machine:
   gates: gateFace,
   queues: queueFace,
   motions: motionFace,
+  areas: areaFace,
 };
 
 /**
@@ -223,7 +246,7 @@ function describe(kind: StateKind | undefined): string {
   return `machine of version ${kind.version}: ${names.toSorted().join(", ")}`;
 }
 
-const logKinds: readonly (() => LogKind)[] = [map, leases, gates, queues, motions];
+const logKinds: readonly (() => LogKind)[] = [map, leases, gates, queues, motions, areas];
 const sharedKinds: readonly (() => AnySharedKind)[] = [shared, counters, highest, sets, versions];
 const statesByName = "Give each a name, like { config: map(), counter: defineMachine({ … }) }.";
 

@@ -13,7 +13,7 @@ import type { CallerGroup, Callers } from "./callers.ts";
 import { sendEvents } from "./event-stream.ts";
 import { HttpError, problemOf } from "./problem.ts";
 import { common } from "./query.ts";
-import type { Request } from "./route.ts";
+import type { Request, Route } from "./route.ts";
 import { routes } from "./routes.ts";
 import { deniedError } from "../net/gateway.ts";
 import { type ClientId, proofOf } from "../state/access.ts";
@@ -52,6 +52,7 @@ export async function answer(
     const proposer = nameOf(as, proofOf(client)?.name);
     const denied = route.needs && agent.doorkeeper.objectionToAgentUse(client, route.needs);
     if (denied !== undefined) throw deniedError(denied);
+    checkEntrance(route, request);
     const body = route.body && checkedBody(route.body, parseBody(await readBody(request)));
     const isStream = route.stream !== undefined && headers.accept?.includes("text/event-stream") === true;
     const signal = isStream ? untilAnswered(response, gone) : gone;
@@ -70,6 +71,7 @@ export async function answer(
         used.requests += 1;
         return used;
       },
+      groupAs: (name: string) => callers.group(group, client, nameOf(name, proofOf(client)?.name)),
       shared: () => callers.shared(group),
     } as unknown as Request;
     if (isStream) await sendEvents(response, route.stream!(call), signal);
@@ -79,6 +81,16 @@ export async function answer(
   } finally {
     if (used !== undefined) used.requests -= 1;
   }
+}
+
+function checkEntrance({ isSocketOnly }: Route, { socket }: IncomingMessage): void {
+  // A closed connection has no address either.
+  if (!isSocketOnly || (socket.remoteAddress === undefined && !socket.destroyed)) return;
+  throw notDone(
+    "DENIED",
+    "This path is answered only on the Unix socket.",
+    "Use curl --unix-socket DATA/agent.sock.",
+  );
 }
 
 /** Aborts once the request is answered, or the client has gone. */

@@ -24,6 +24,7 @@ export interface CallerGroup {
   readonly client: GroupClient;
   readonly log: LogHandle<StandardState>;
   readonly leases: TableClient;
+  readonly areas: TableClient;
   readonly gates: TableClient;
   readonly queues: TableClient;
   readonly motions: TableClient;
@@ -85,6 +86,7 @@ export class Callers {
       client,
       log: makeLogHandle({ client, name, mechanism, kinds: standardState, isMember: true }),
       leases: new TableClient(client, "leases", { of: "lease" }),
+      areas: new TableClient(client, "areas", { of: "area" }),
       gates: new TableClient(client, "gates", { of: "gate" }),
       queues: new TableClient(client, "queues", { of: "queue" }),
       motions: new TableClient(client, "motions", { of: "motion" }),

@@ -23,6 +23,9 @@ export const claiming: {
   wait: optional(time, "How long to wait until it is free. Default: not at all"),
 };
 
+/** How long the group keeps a place in line for a client that does not ask again. */
+export const placeMs = 10_000;
+
 export function newClaim(given: string | undefined): string {
   return given ?? randomUUID();
 }

@@ -131,6 +131,27 @@ test("members", async () => {
   await call("POST /v1/transfer?to=a");
 });
 
+test("areas", async () => {
+  const wanted = { areas: ["src/auth/"], intent: "rename login" };
+  await call("PUT /v1/areas?as=ann&claim=one", [], wanted);
+  expect(await agent.ask("PUT", "/v1/areas?as=bob", { areas: ["src"] })).toMatchObject({
+    status: 409,
+    detail: "ann has src/auth (rename login).",
+  });
+  const waiting = call("PUT /v1/areas?as=bob&wait=10s", [], { areas: ["src"] });
+  expect(await call("GET /v1/areas?area=src/auth/login.ts")).toHaveProperty("holders.0.holder", "ann");
+  await call("PUT /v1/areas", [], { areas: ["docs"] });
+  expect(await agent.ask("PUT", "/v1/areas", { areas: ["docs"] })).toMatchObject({ status: 409 });
+  await call("DELETE /v1/areas?claim=one");
+  expect(await call("POST /v1/areas/evict", [], { token: (await waiting).token })).toEqual({ evicted: true });
+});
+
+test("hooks are not answered on a port", async () => {
+  called.add("POST /v1/hooks/{kind}");
+  const event = { hook_event_name: "SessionStart", session_id: "1", cwd: "/" };
+  expect(await agent.ask("POST", "/v1/hooks/claude", event)).toMatchObject({ status: 403 });
+});
+
 test("roles and the log", async () => {
   await call("POST /v1/access/{name}/token", ["ci"], { role: "write", prefixes: ["ci/"] });
   expect(await call("PUT /v1/access/{name}", ["ci"], { role: "read" })).toMatchObject({

@@ -3,7 +3,7 @@ import * as v from "valibot";
 
 import { checkTtlMs } from "../faces/keep-alive.ts";
 import { leaseTopic, type AcquireAnswer, type ReleaseAnswer, type RenewAnswer } from "../state/index.ts";
-import { askedAgain, askUntil, checkedCall, claiming, keep, newClaim } from "./claims.ts";
+import { askedAgain, askUntil, checkedCall, claiming, keep, newClaim, placeMs } from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting, whole, withDefault } from "./query.ts";
@@ -28,9 +28,6 @@ interface Held {
   readonly place: number;
   readonly ttlMs: number;
 }
-
-/** How long the group keeps a place in line for a client that does not ask again. */
-const placeMs = 10_000;
 
 async function acquire(request: Asked): Promise<Held> {
   const { path, query: asked, group, signal } = request;

@@ -22,6 +22,7 @@ const statuses: Partial<Record<Code, number>> = {
   REJECTED: 400,
   DENIED: 403,
   BUSY: 409,
+  DEADLOCK: 409,
   GROUP_MISMATCH: 409,
   LEASE_LOST: 409,
   COMPACTED: 410,

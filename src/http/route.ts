@@ -20,6 +20,8 @@ export interface Request<Path = string, Query = unknown, Body = unknown> {
   readonly agent: AgentRuntime;
   /** The group that the query names, as the client uses it. Throws `NOT_FOUND`. */
   readonly group: () => CallerGroup;
+  /** The same in another name. */
+  readonly groupAs: (name: string) => CallerGroup;
   /** What agents share by gossip under the name that the query has as its group. Throws `NOT_FOUND`. */
   readonly shared: () => SharedValues;
   readonly timeoutMs: number | undefined;
@@ -49,6 +51,7 @@ interface RouteOf<Path, Query, Body> {
   readonly answer: GenericSchema;
   /** The role that it needs, if it uses what belongs to no group. Groups check their own requests. */
   readonly needs?: "read" | "write";
+  readonly isSocketOnly?: true;
   /** The media type of an answer that is a text. Default: JSON. */
   readonly type?: string;
   run(request: Request<Path, Query, Body>): Promise<object | string>;

@@ -3,8 +3,10 @@ import * as v from "valibot";
 
 import { accessRoutes } from "./access-routes.ts";
 import { agentRoutes } from "./agent-routes.ts";
+import { areaRoutes } from "./area-routes.ts";
 import { decisionRoutes } from "./decision-routes.ts";
 import { gateRoutes } from "./gate-routes.ts";
+import { hookRoutes } from "./hook-routes.ts";
 import { leaseRoutes } from "./lease-routes.ts";
 import { mapRoutes } from "./map-routes.ts";
 import { memberRoutes } from "./member-routes.ts";
@@ -16,6 +18,8 @@ import { sharedRoutes } from "./shared-routes.ts";
 export const routes: readonly Route[] = [
   ...mapRoutes,
   ...leaseRoutes,
+  ...areaRoutes,
+  ...hookRoutes,
   ...gateRoutes,
   ...queueRoutes,
   ...motionRoutes,

@@ -92,6 +92,11 @@ function explained(
   socket: Socket,
   error: NodeJS.ErrnoException,
 ): QuorateError | undefined {
+  if (error.code === "EPERM") {
+    const hint =
+      "Allow Unix sockets in the sandbox, run this outside of it, or use the tools of `quorate mcp`.";
+    return notDone("DENIED", `A sandbox or firewall forbids connecting to ${target(to)}.`, hint, error);
+  }
   // An agent of another user runs, and says so.
   if (typeof to === "string") return isDenial(error) ? denied(to, error) : undefined;
   return socket instanceof TLSSocket ? withoutTrust(target(to), error) : undefined;

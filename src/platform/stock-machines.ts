@@ -1,9 +1,10 @@
 import { randomInt } from "node:crypto";
 import type { AnyStateMachine } from "../core/machine.ts";
 import { gateParts, leaseParts, mapMachine, motionParts, queueParts, TableMachine } from "../state/index.ts";
+import { areaParts } from "../state/areas.ts";
 
 /** The kinds of state that are part of Quorate. */
-export type StockKind = "map" | "leases" | "gates" | "queues" | "motions";
+export type StockKind = "map" | "leases" | "gates" | "queues" | "motions" | "areas";
 
 type HashKey = readonly [number, number];
 
@@ -13,6 +14,7 @@ const makers: { readonly [Kind in StockKind]: (hashKey: HashKey) => AnyStateMach
   gates: (hashKey) => new TableMachine(gateParts, hashKey),
   queues: (hashKey) => new TableMachine(queueParts, hashKey),
   motions: (hashKey) => new TableMachine(motionParts, hashKey),
+  areas: (hashKey) => new TableMachine(areaParts, hashKey),
 };
 
 const words = 2 ** 32;

@@ -240,7 +240,7 @@ class Swarm {
   #holders(): HolderOptions {
     const prng = this.#prng;
     if (!prng.chance(0.4)) return plainWorld.holders;
-    const everything = ["lock", "turns", "seats", "gate", "gate", "task", "task", "vote", "vote"] as const;
+    const everything = ["lock", "turns", "seats", "gate", "gate", "task", "task", "vote", "areas"] as const;
     return {
       // A line needs a holder and two who wait.
       count: prng.between(3, 5),

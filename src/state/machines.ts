@@ -33,6 +33,7 @@ export interface NamedMachine extends KindOfState {
 const standardKinds: ReadonlySet<string> = new Set([
   "",
   accessMachine,
+  "areas",
   "gates",
   "leases",
   "map",

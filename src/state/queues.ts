@@ -104,13 +104,14 @@ export const queueParts: TableMachineParts = {
     look,
   },
   commandsSince: { enqueueAfter: 2 },
-  otherNames: (table, fields) => {
+  namesOf: (table, fields) => {
+    const name = fields.name("name");
     const after = fields.value("after");
     // `enqueue` rejects a longer list.
     const ids = Array.isArray(after)
       ? after.slice(0, limits.taskAfterMax).filter((id) => Number.isSafeInteger(id))
       : [];
-    return ids.flatMap((id) => findTask(table, fields.name("name"), Number(id))?.queue ?? []);
+    return [name, ...ids.flatMap((id) => findTask(table, name, Number(id))?.queue ?? [])];
   },
   queries: {
     get: (table, fields, clock) => {

@@ -66,8 +66,8 @@ export interface TableMachineParts {
   /** The version from which on a command exists, if that is not the first. */
   readonly commandsSince?: Readonly<Record<string, number>>;
   readonly queries: Readonly<Record<string, TableQuery>>;
-  /** The names of other rows that a command touches besides its `name`, for roles that are limited to prefixes. */
-  readonly otherNames?: (table: Table, fields: Fields) => readonly string[];
+  /** All names that a call touches, for roles that are limited to prefixes; undefined: any. Default: its `name`. */
+  readonly namesOf?: (table: Table, fields: Fields) => readonly string[] | undefined;
 }
 
 /** The machine's own state, stored as the first row. */
@@ -194,9 +194,10 @@ export class TableMachine implements CallMachine {
   }
 
   /** All names that this call touches. Throws `MalformedError`. */
-  namesOf({ argument }: MachineCall): readonly string[] {
+  namesOf({ argument }: MachineCall): readonly string[] | undefined {
     const fields = new Fields(argument);
-    return [fields.name("name"), ...(this.#parts.otherNames?.(this.#table, fields) ?? [])];
+    const { namesOf } = this.#parts;
+    return namesOf === undefined ? [fields.name("name")] : namesOf(this.#table, fields);
   }
 
   /** We can't know how much time has passed since the last command, so we count none of it. */

@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import type { Command } from "commander";
 
 import { dataFolderName, findDataFolder } from "../../client/find-socket.ts";
-import { readAgents, type AgentFolder } from "../cluster/cluster-folder.ts";
+import { agentFoldersIn, readAgents, type AgentFolder } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
 import { exitCodes, refusal } from "../failure.ts";
 import { unlessInterrupted } from "../interrupts.ts";
@@ -25,6 +25,8 @@ import { accusationLine, evidenceIn } from "../proofs/evidence.ts";
 import { programFindings, watchClocks, clockFindings } from "./here.ts";
 import { clusterFindings } from "./cluster.ts";
 import { groupFindings } from "./group.ts";
+import { hookScriptPath, hostNames } from "../setup/hosts.ts";
+import { lockHolder } from "../../files/folder-lock.ts";
 
 interface DoctorOptions extends ConnectionOptions {
   readonly strict?: boolean;
@@ -37,14 +39,34 @@ export function doctorCommand(context: CommandContext): Command {
     "quorate doctor --agent 127.0.0.1:7400 --json",
   ]).option("--strict", "also exit with code 1 for warnings");
   return context.act(withConnection(command), async (options: DoctorOptions) => {
-    const findings = await withProgress(context, async (tell) =>
+    const found = await withProgress(context, async (tell) =>
       unlessInterrupted(context.interrupts, examine(options, Math.min(answerMsMax, options.timeout), tell)),
     );
+    const findings = [...found, ...(await hookFindings(options, context))];
     const counts = countsOf(findings);
     context.result({ ...counts, findings }, pageLines(findings, context.printers.out.paint));
     const isIll = counts.problems > 0 || (options.strict === true && counts.warnings > 0);
     return isIll ? exitCodes.failed : exitCodes.ok;
   });
+}
+
+/** Hooks let edits pass if no agent runs, so nothing else would tell. */
+async function hookFindings(
+  { data, agent }: DoctorOptions,
+  { io }: CommandContext,
+): Promise<readonly Finding[]> {
+  const found = new Findings("hooks");
+  const isSetUp = hostNames.some((host) => existsSync(hookScriptPath(host, io.environment)));
+  if (!isSetUp || data !== undefined || agent.length > 0) return [];
+  const folder = findDataFolder();
+  const folders = folder === undefined ? [] : [folder, ...agentFoldersIn(folder)];
+  const pids = await Promise.all(folders.map(async (each) => lockHolder(each)));
+  if (pids.every((pid) => pid === undefined))
+    found.warning(
+      "no agent runs in this project, so edits of coding agents pass unchecked",
+      "Start one: quorate up --detach",
+    );
+  return found.list;
 }
 
 async function examine(options: DoctorOptions, timeoutMs: number, tell: Tell): Promise<readonly Finding[]> {

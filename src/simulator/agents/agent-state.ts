@@ -16,6 +16,7 @@ import type { SimulationOptions } from "../options.ts";
 import type { Stage } from "../stage.ts";
 import { Violation } from "../violation.ts";
 import { watchMachine, watchState, type MachineStep, type StateObserver } from "./watched.ts";
+import { areaParts } from "../../state/areas.ts";
 
 /** We compare digests at every so many entries. */
 const digestEvery = 8;
@@ -62,6 +63,7 @@ export function watchedState(stage: Stage, agent: number): AppliedState {
       gates: watched("gates", new TableMachine(gateParts)),
       queues: watched("queues", new TableMachine(queueParts)),
       motions: watched("motions", new TableMachine(motionParts)),
+      areas: watched("areas", new TableMachine(areaParts)),
     },
     firstRules(stage.options),
   );

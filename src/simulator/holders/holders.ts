@@ -16,6 +16,7 @@ import { areClocksTrue, HolderProcess, type Script } from "./holder-process.ts";
 import { TaskLedger } from "./task-ledger.ts";
 import { useQueue } from "./task-use.ts";
 import { vote, Votes } from "./vote-use.ts";
+import { useAreas } from "./area-use.ts";
 
 /** Mean pause between two uses, as a share of a lease's TTL. */
 const restShare = 0.3;
@@ -24,6 +25,8 @@ const promisedShare = 0.94;
 
 export class Holders {
   readonly ledger: LeaseLedger;
+  /** Areas count their tokens by themselves. */
+  readonly #areaLedger: LeaseLedger;
   readonly actions: GatedActions = new GatedActions();
   readonly tasks: TaskLedger;
   readonly votes: Votes;
@@ -40,6 +43,7 @@ export class Holders {
     this.#stage = { ...stage, prng: streamOf(options.seed, "holders").fork() };
     const { count, wanted, ttlMillis } = options.holders;
     this.ledger = new LeaseLedger(events);
+    this.#areaLedger = new LeaseLedger(events);
     this.tasks = new TaskLedger(events, options.earlierAgents === 0);
     const lastsMicros = areClocksTrue(options) ? ttlMillis * 1000 * promisedShare : 0;
     this.calls = new ClientCalls(events, "oneLease", (calls) =>
@@ -97,9 +101,11 @@ export class Holders {
   #use(process: HolderProcess, what: Wanted): Script {
     this.#uses += 1;
     const name = `${process.name}/${this.#uses}`;
-    // A group with earlier agents follows rules without motions at first.
+    // A group with earlier agents follows rules without motions and areas at first.
     if (what === "vote" && this.#stage.options.earlierAgents === 0) return vote(process, this.votes);
-    if (what === "gate" || what === "vote") return passGate(process, this.actions, name);
+    if (what === "areas" && this.#stage.options.earlierAgents === 0)
+      return useAreas(process, this.#areaLedger, name);
+    if (what === "gate" || what === "vote" || what === "areas") return passGate(process, this.actions, name);
     if (what === "task") return useQueue(process, this.tasks, name, this.#stage.faultSchedule.isOver);
     return useLease({ process, lease: what, claim: name, ledger: this.ledger, calls: this.calls });
   }

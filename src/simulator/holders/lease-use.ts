@@ -20,7 +20,7 @@ const simulatedLeases = {
 } as const;
 
 type LeaseName = keyof typeof simulatedLeases;
-export type Wanted = LeaseName | "gate" | "task" | "vote";
+export type Wanted = LeaseName | "gate" | "task" | "vote" | "areas";
 
 export interface LeaseUse {
   readonly process: HolderProcess;
@@ -56,11 +56,22 @@ export function* useLease(use: LeaseUse): Script {
   const { token, place, askedAt, inLineSince } = grant;
   const tenure = new Tenure(process, askedAt);
   const holding: Holding = { lease, place, token, holder: process.name, tenure, wantedAt, inLineSince };
+  yield* workUnder(process, ledger, holding, () => ask(use, "renew", { ttlMs: process.ttlMs }, token));
+  yield* ask(use, "release", {}, token);
+}
+
+/** Writes to the protected resource for a while, and renews meanwhile. */
+export function* workUnder(
+  process: HolderProcess,
+  ledger: LeaseLedger,
+  holding: Holding,
+  renew: Parameters<HolderProcess["keep"]>[2],
+): Script {
   ledger.granted(holding);
-  process.run(process.keep(holding, ledger, () => ask(use, "renew", { ttlMs: process.ttlMs }, token)));
+  process.run(process.keep(holding, ledger, renew));
   try {
     // It checks its clock and writes a moment later, without another check, even if it was stopped in between.
-    while (tenure.isCertain && !process.chance(doneShare)) {
+    while (holding.tenure.isCertain && !process.chance(doneShare)) {
       yield* process.work(workShare);
       ledger.write(holding);
       yield* process.pause(workShare);
@@ -68,7 +79,6 @@ export function* useLease(use: LeaseUse): Script {
   } finally {
     ledger.released(holding);
   }
-  yield* ask(use, "release", {}, token);
 }
 
 /**

@@ -19,6 +19,34 @@ export const holderBugs = [
     text: "row.ballots.filter((other) => other.voter !== voter)",
     becomes: "row.ballots",
   },
+  {
+    pitfall: 11,
+    bug: "a folder does not hold the files in it",
+    file: "src/state/area-names.ts",
+    text: "return holds(one, other) || holds(other, one);",
+    becomes: "return holds(one, other);",
+  },
+  {
+    pitfall: 11,
+    bug: "only the first of several areas is checked",
+    file: "src/state/area-line.ts",
+    text: "one.areas.some((area) =>",
+    becomes: "one.areas.slice(0, 1).some((area) =>",
+  },
+  {
+    pitfall: 11,
+    bug: "a lost area can be renewed",
+    file: "src/state/areas.ts",
+    text: 'return { kind: own === undefined ? "lost" : "held" };',
+    becomes: 'return { kind: "held" };',
+  },
+  {
+    pitfall: 11,
+    bug: "releasing a lost area takes another from its holder",
+    file: "src/state/areas.ts",
+    text: "isMeant(request) && request.until > context.now",
+    becomes: "request.until > context.now",
+  },
   // Hazelcast: after a partition, both sides kept the lock.
   {
     pitfall: 11,

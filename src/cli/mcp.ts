@@ -1,0 +1,85 @@
+/** `quorate mcp`: tools for coding agents that work on one project. */
+import { Writable } from "node:stream";
+import type { Command } from "commander";
+
+import { projectAt } from "../client/project.ts";
+import { Worktree } from "../coding/worktree.ts";
+import { QuorateError } from "../core/errors.ts";
+import { agentId } from "../core/ids.ts";
+import { type OpenLog, openLog } from "./connection.ts";
+import { CommandContext } from "./context.ts";
+import { failureFrom } from "./failure.ts";
+import { type ConnectionOptions, newCommand, timeOption, withConnection } from "./options.ts";
+import { upFolder } from "./places.ts";
+
+interface McpOptions extends ConnectionOptions {
+  readonly as: string;
+  readonly votes?: true;
+  readonly idle: number;
+  readonly wait: number;
+}
+
+export function mcpCommand(context: CommandContext): Command {
+  const command = newCommand(
+    "mcp",
+    "serve tools to a coding agent by MCP, over stdio; starts an agent if none runs",
+    ["claude mcp add quorate -- quorate mcp --as claude"],
+  )
+    .option(
+      "--as <kind>",
+      "sessions are named by it and a number: claude-1",
+      (text): string => agentId(text),
+      "agent",
+    )
+    .option("--votes", "also the tools for votes")
+    .addOption(
+      timeOption(
+        "--idle <time>",
+        "give up all that a session holds after so long without a tool call or hook",
+        "30m",
+      ),
+    )
+    .addOption(timeOption("--wait <time>", "how long one tool call may wait", "20s"));
+  return context.act(withConnection(command), async (options: McpOptions) => {
+    const { serveMcp } = await import("../mcp/server.ts");
+    await serveMcp({
+      open: async (name) => openOrStart({ ...options, as: name }, context),
+      kind: options.as,
+      tree: new Worktree(process.cwd()),
+      hasVotes: options.votes === true,
+      waitMs: options.wait,
+      idleMs: options.idle,
+      signal: context.interrupts,
+    });
+  });
+}
+
+async function openOrStart(options: McpOptions, context: CommandContext): Promise<OpenLog> {
+  try {
+    return await openLog(options, context);
+  } catch (error) {
+    const { code, message, hint } = failureFrom(error);
+    if (options.agent.length > 0 || (code !== "CANNOT_CONNECT" && code !== "DATA_MISSING"))
+      throw new QuorateError("CANNOT_CONNECT", message, {
+        outcome: "notDone",
+        hint: `Tell the user: ${hint}`,
+      });
+  }
+  const { upDetached } = await import("./up-detached.ts");
+  // The output belongs to the protocol.
+  const silent = new CommandContext(
+    { ...context.io, out: new Writable({ write: (_bytes, _encoding, done) => done() }) },
+    context.interrupts,
+  );
+  // In the project's root, so that sessions in its subfolders find each other.
+  const folder = upFolder(options.data, projectAt(process.cwd()).root);
+  await upDetached(silent, {
+    folder,
+    agents: undefined,
+    firstPort: undefined,
+    fresh: false,
+    choice: {},
+    needed: "quorum",
+  });
+  return openLog(options, context);
+}

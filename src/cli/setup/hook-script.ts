@@ -1,0 +1,45 @@
+/** The script that a host runs for each hook. It is a shell script, because Node would take longer to start than the agent takes to answer. */
+export const hookScript: string = `#!/bin/sh
+# Written by \`quorate setup\`. Passes a hook's event to the project's agent, and prints the answer.
+# Without an agent it prints nothing, and the edit passes.
+# $1: the kind of session; $2: the host's process; $3: "tell" or "refuse" the same file in another worktree.
+url="http://localhost/v1/hooks/$1?worktrees=$3"
+[ "$CLAUDE_PID" = "$2" ] && url="$url&pid=$2"
+event=$(cat)
+
+ask() {
+  [ -d "$1" ] || return
+  for agent in "$1" "$1"/*/; do
+    # From within the folder, because the path of a socket must be short.
+    cd "$agent" 2>/dev/null || continue
+    socket=agent.sock
+    [ -f agent.sock.path ] && socket=$(cat agent.sock.path)
+    [ -S "$socket" ] || continue
+    printf %s "$event" | curl -q -sf --noproxy '*' --max-time 8 --unix-socket "$socket" \\
+      -H 'Content-Type: application/json' --data-binary @- "$url"
+    case $? in
+      0) exit 0 ;;
+      7) why="its agent has died, or a sandbox blocks its socket" ;;
+      127) why="curl is not installed" ;;
+      *) why="its agent gave no answer" ;;
+    esac
+  done
+  [ -n "$why" ] && echo "{\\"systemMessage\\":\\"Quorate did not check this: $why. Try: quorate doctor\\"}"
+  exit 0
+}
+
+why=
+[ -n "$QUORATE_DATA" ] && ask "$(cd "$QUORATE_DATA" 2>/dev/null && pwd)"
+folder=$(pwd -P)
+while [ -n "$folder" ]; do
+  ask "$folder/.quorate"
+  if [ -f "$folder/.git" ]; then
+    # A linked worktree uses the agent of the main one.
+    common=$(cd "$folder" && cd "$(git rev-parse --git-common-dir 2>/dev/null)" && pwd)
+    ask "\${common%/*}/.quorate"
+    ask "$common/.quorate"
+  fi
+  folder=\${folder%/*}
+done
+exit 0
+`;

@@ -1,0 +1,92 @@
+/** `quorate setup`: gives coding agents the tools and hooks. */
+import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync, statSync } from "node:fs";
+import { dirname } from "node:path";
+import { Argument, type Command, Option } from "commander";
+
+import { writeFileDurably } from "../../files/durable-file.ts";
+import type { CommandContext } from "../context.ts";
+import { newCommand } from "../options.ts";
+import { mainFile } from "../package-root.ts";
+import { confirm } from "../terminal/confirm.ts";
+import type { FileEdit } from "./file-edits.ts";
+import { editsFor, type HostName, hostNames, type SetupChoice } from "./hosts.ts";
+
+interface SetupOptions extends Pick<SetupChoice, "worktrees"> {
+  readonly remove?: true;
+  readonly yes?: true;
+}
+
+export function setupCommand(context: CommandContext): Command {
+  const command = newCommand(
+    "setup",
+    "give coding agents the tools of `quorate mcp`, and hooks that refuse a second edit",
+    [
+      "quorate setup claude-code",
+      "quorate setup codex --remove",
+      "quorate setup other          # prints an entry for any host of MCP",
+    ],
+  )
+    .addArgument(new Argument("<host>", "the program that runs them").choices([...hostNames, "other"]))
+    .addOption(
+      new Option("--worktrees <what>", "about an edit of a file that another session has in another worktree")
+        .choices(["tell", "refuse"])
+        .default("tell"),
+    )
+    .option("--remove", "take it all back")
+    .option("-y, --yes", "don't ask");
+  return context.act(command, async (host: HostName | "other", { remove, yes, worktrees }: SetupOptions) => {
+    // Hosts that are started from a desktop have another PATH.
+    const server = [process.execPath, mainFile, "mcp"] as const;
+    if (host === "other") {
+      const entry = { mcpServers: { quorate: { command: server[0], args: server.slice(1) } } };
+      context.result(entry, [JSON.stringify(entry, undefined, 2)]);
+      if (!context.json)
+        context.printers.err.line(
+          "Add this to your host's MCP settings. It has no hooks: areas hold only if the model asks.",
+        );
+      return;
+    }
+    const change = (edit: FileEdit): string | undefined =>
+      remove ? edit.remove(textOf(edit)) : edit.add(textOf(edit));
+    const edits = editsFor(host, { server, worktrees }, context.io.environment).filter(
+      (edit) => change(edit) !== textOf(edit),
+    );
+    const files = edits.map(({ path }) => path);
+    if (edits.length === 0)
+      return context.result({ files }, [
+        `Nothing to do: ${host} is ${remove ? "not set up" : "set up already"}.`,
+      ]);
+    const { err } = context.printers;
+    for (const { path, adds } of context.json ? [] : edits) {
+      err.line(path);
+      for (const line of adds) err.line(err.paint("dim", `  ${remove ? "-" : "+"} ${line}`));
+    }
+    if (!yes) await confirm(context, `This would change ${files.length} files.`, "Change these files?");
+    // The host may have written them while we asked, so we read them again.
+    for (const edit of edits) write(edit.path, change(edit));
+    context.result(
+      { files },
+      remove
+        ? [`Removed from ${host}.`]
+        : [
+            `${context.printers.out.paint("green", "✔")} ${host} is set up. Sessions that you start from now on have the tools.`,
+            ...(host === "codex"
+              ? ["  Codex runs the hooks only once you have trusted them: type /hooks in it."]
+              : []),
+            "  Edits are checked in projects where an agent runs: quorate up --detach",
+          ],
+    );
+  });
+}
+
+function textOf({ path }: FileEdit): string | undefined {
+  return existsSync(path) ? readFileSync(path, "utf8") : undefined;
+}
+
+/** Keeps the file's permissions, and a link to it. */
+function write(path: string, text: string | undefined): void {
+  if (text === undefined) return rmSync(path, { force: true });
+  mkdirSync(dirname(path), { recursive: true });
+  if (existsSync(path)) writeFileDurably(realpathSync(path), text, statSync(path).mode);
+  else writeFileDurably(path, text, 0o600);
+}

@@ -1,0 +1,18 @@
+/** Asks before a change that `--yes` would allow. */
+import { askLine } from "../../platform/ask-line.ts";
+import type { CommandContext } from "../context.ts";
+import { interruption, usageFailure } from "../failure.ts";
+
+/** Throws unless the person agrees. `effect`: what is said instead of the question if there is no terminal. */
+export async function confirm(
+  context: CommandContext,
+  effect: string,
+  question: string,
+  hint = "",
+): Promise<void> {
+  if (process.stdin.isTTY !== true || !context.printers.err.isTerminal)
+    throw usageFailure(effect, "Add --yes to confirm.");
+  const answer = await askLine(`${question} [y/N] `, context.interrupts);
+  if (answer === undefined) throw interruption("Nothing was changed.", hint);
+  if (!/^y(es)?$/i.test(answer.trim())) throw usageFailure("Nothing was changed.", hint);
+}

@@ -1,0 +1,91 @@
+/** Finds the changes in a worktree that no edit tool has made, and who made them, if that is certain. */
+import { editMs } from "./edits.ts";
+import type { FileStamp, Worktree } from "./worktree.ts";
+
+/** File systems take their times from a clock that lags by up to one tick of the kernel. */
+const clockLagMs = 10;
+const notesMax = 10;
+
+interface ToolCall {
+  readonly session: string;
+  readonly sinceMs: number;
+  /** The areas of an edit tool. Undefined for a shell, which may change anything. */
+  readonly areas: readonly string[] | undefined;
+}
+
+export interface Change {
+  readonly area: string;
+  /** Undefined if no shell or those of several sessions ran at that time. */
+  readonly by: string | undefined;
+}
+
+export class ChangeWatch {
+  readonly tree: Worktree;
+  /** The tool calls that are running, by their ids. */
+  readonly #calls = new Map<string, ToolCall>();
+  /** For each session here: what it is told after its next tool call. */
+  readonly #notes = new Map<string, readonly string[]>();
+  #seen: ReadonlyMap<string, FileStamp> | undefined;
+  #looking: Promise<unknown> = Promise.resolve();
+
+  constructor(tree: Worktree) {
+    this.tree = tree;
+  }
+
+  join(session: string): void {
+    this.#notes.set(session, this.#notes.get(session) ?? []);
+  }
+
+  begin(id: string, session: string, areas: ToolCall["areas"], sinceMs: number = Date.now()): void {
+    if (!this.#calls.has(id)) this.#calls.set(id, { session, sinceMs, areas });
+  }
+
+  /** Hosts don't tell the end of a call that was denied or interrupted. */
+  endCallsOf(session: string): void {
+    for (const [id, call] of this.#calls) if (call.session === session) this.#calls.delete(id);
+  }
+
+  /** What has changed since the last look. `ended`: the id of a call that is over. */
+  look(ended: string): Promise<readonly Change[]> {
+    const look = this.#looking.then(async () => {
+      const [before, now] = [this.#seen, await this.tree.changes()];
+      this.#seen = now;
+      for (const [id, { sinceMs }] of this.#calls)
+        if (sinceMs > 0 && Date.now() - sinceMs > editMs) this.#calls.delete(id);
+      const changes = [...(now ?? [])].flatMap(([path, stamp]) => {
+        const old = before?.get(path);
+        if (old?.size === stamp.size && old.changedMs === stamp.changedMs) return [];
+        return this.#changeOf(path, stamp, before === undefined) ?? [];
+      });
+      this.#calls.delete(ended);
+      return changes;
+    });
+    this.#looking = look.catch(() => {});
+    return look;
+  }
+
+  /** `session`: without, all here. */
+  tell(note: string, session?: string): void {
+    for (const [name, notes] of this.#notes)
+      if (session === undefined || name === session) this.#notes.set(name, [...notes, note].slice(-notesMax));
+  }
+
+  takeNotes(session: string): readonly string[] {
+    const notes = this.#notes.get(session) ?? [];
+    this.#notes.set(session, []);
+    return notes;
+  }
+
+  #changeOf(path: string, { changedMs }: FileStamp, isFirstLook: boolean): Change | undefined {
+    const area = this.tree.areaOf(path);
+    const calls = [...this.#calls.values()];
+    if (area === undefined || calls.some(({ areas }) => areas?.includes(area))) return undefined;
+    const ranThen = ({ sinceMs }: ToolCall): boolean =>
+      changedMs < 0 || sinceMs === 0 ? !isFirstLook : changedMs >= sinceMs - clockLagMs;
+    const shells = new Set(
+      calls.filter((call) => call.areas === undefined && ranThen(call)).map(({ session }) => session),
+    );
+    if (shells.size === 1) return { area, by: [...shells][0] };
+    return shells.size === 0 && isFirstLook ? undefined : { area, by: undefined };
+  }
+}

@@ -1,0 +1,219 @@
+/** Answers the hooks of coding agents: refuses an edit in another session's area, and takes the files that a session edits. */
+import { randomUUID } from "node:crypto";
+import { resolve } from "node:path";
+
+import type { AreaFace } from "../faces/area-face.ts";
+import { ordinaryCall } from "../faces/options.ts";
+import type { TableClient } from "../faces/table-client.ts";
+import { holderLine, oneLine } from "../faces/who.ts";
+import type { AreaAnswer, AreaHolder } from "../state/areas.ts";
+import { ChangeWatch } from "./change-watch.ts";
+import { edited, editing, editMs, endCleanEdits, inOtherWorktrees } from "./edits.ts";
+import { editedFiles, type HookEvent, notesFor, refusal } from "./hook-event.ts";
+import { takeName } from "./session-name.ts";
+import { Worktree } from "./worktree.ts";
+import { shellTools } from "./tool-names.ts";
+
+/** A session keeps its name so long after its last hook. That outlasts its edits, so the next session does not inherit them. */
+const nameMs = 3_600_000;
+/** Of one tool call's files, only so many are held. */
+const filesMax = 100;
+const filesShownMax = 10;
+const worktreesMax = 100;
+
+export interface HookCall {
+  readonly event: HookEvent;
+  readonly kind: string;
+  readonly pid: number | undefined;
+  /** Also refuse a file that another session has in another worktree. */
+  readonly isStrict: boolean;
+  /** The areas, as the client of this name uses them. */
+  readonly areasAs: (name: string) => { readonly face: AreaFace; readonly table: TableClient };
+}
+
+export class Hooks {
+  /** By the worktree's root. Lost with this agent: then the first look tells nothing. */
+  readonly #watches = new Map<string, ChangeWatch>();
+
+  async answer(call: HookCall): Promise<object> {
+    const { event, kind, pid } = call;
+    const { name, held: token } = await takeName(
+      { kind, id: event.session_id, side: "hooks", pid },
+      {
+        list: async () => call.areasAs(kind).face.list(),
+        take: async (key, area, intent) => {
+          const answer = await acquire(call.areasAs(key).table, area, intent, nameMs, `${key} ${area}`);
+          return answer.kind === "held" ? answer.token : undefined;
+        },
+      },
+    );
+    const session = new HookSession(name, call, this.#watchOf(new Worktree(event.cwd)));
+    switch (event.hook_event_name) {
+      case "PreToolUse":
+        return session.beforeTool();
+      case "PostToolUse":
+      case "PostToolUseFailure":
+      case "SessionStart":
+        return session.afterTool();
+      case "SessionEnd":
+        // After these it goes on with another id.
+        if (pid !== undefined && ["clear", "resume"].includes(event.reason ?? ""))
+          return session.betweenTurns();
+        return session.end(token);
+      default:
+        return session.betweenTurns();
+    }
+  }
+
+  #watchOf(tree: Worktree): ChangeWatch {
+    const watch = this.#watches.get(tree.root) ?? new ChangeWatch(tree);
+    this.#watches.delete(tree.root);
+    this.#watches.set(tree.root, watch);
+    const [oldest = ""] = this.#watches.keys();
+    if (this.#watches.size > worktreesMax) this.#watches.delete(oldest);
+    return watch;
+  }
+}
+
+/** What one hook of one session does. */
+class HookSession {
+  readonly #name: string;
+  readonly #call: HookCall;
+  readonly #watch: ChangeWatch;
+  readonly #face: AreaFace;
+  readonly #callId: string;
+  readonly #isShell: boolean;
+  readonly #files: readonly string[];
+
+  constructor(name: string, call: HookCall, watch: ChangeWatch) {
+    const { event } = call;
+    this.#name = name;
+    this.#call = call;
+    this.#watch = watch;
+    this.#face = call.areasAs(name).face;
+    this.#callId = `${name} ${event.tool_use_id}`;
+    this.#isShell = shellTools.includes(event.tool_name ?? "");
+    const areas = editedFiles(event).flatMap((file) => watch.tree.areaOf(resolve(event.cwd, file)) ?? []);
+    this.#files = [...new Set(areas)].slice(0, filesMax);
+    watch.join(name);
+  }
+
+  async beforeTool(): Promise<object> {
+    const files = this.#files;
+    if (files.length === 0) {
+      if (this.#isShell) this.#watch.begin(this.#callId, this.#name, undefined);
+      return {};
+    }
+    const answers = await Promise.all(files.map(async (file) => this.#take(file, editing)));
+    const elsewhere = inOtherWorktrees(await this.#face.list(), this.#name, files);
+    const reasons = [...answers.flatMap(linesOf), ...(this.#call.isStrict ? elsewhere : [])];
+    if (reasons.length === 0) {
+      this.#watch.begin(this.#callId, this.#name, files);
+      return notesFor(this.#call.event, elsewhere.slice(0, filesShownMax));
+    }
+    await this.#evict(answers.flatMap((answer) => (answer.kind === "held" ? [answer] : [])));
+    const advice = "Don't change it in another way. Tell the user who has it, and work on something else.";
+    return refusal(
+      ["Another agent works there.", ...[...new Set(reasons)].slice(0, filesShownMax), advice].join("\n"),
+    );
+  }
+
+  async afterTool(): Promise<object> {
+    const [watch, files] = [this.#watch, this.#files];
+    // If its beginning was not told, it may have run since the last look.
+    if (this.#isShell || files.length > 0)
+      watch.begin(this.#callId, this.#name, files.length > 0 ? files : undefined, 0);
+    const [changes] = await Promise.all([watch.look(this.#callId), this.#holdEdited(this.#name, files)]);
+    const unknown = changes.filter(({ by }) => by === undefined).map(({ area }) => area);
+    if (unknown.length > 0)
+      watch.tell(
+        `Changed by a person or by one of several agents: ${listed(unknown)}. Read it again before you edit it.`,
+      );
+    const shells = new Set(changes.flatMap(({ by }) => by ?? []));
+    await Promise.all(
+      Array.from(shells, async (name) =>
+        this.#holdEdited(
+          name,
+          changes.filter(({ by }) => by === name).map(({ area }) => area),
+        ),
+      ),
+    );
+    return notesFor(this.#call.event, watch.takeNotes(this.#name));
+  }
+
+  /** No edit is under way any more, also if the user has denied it. */
+  async betweenTurns(): Promise<object> {
+    this.#watch.endCallsOf(this.#name);
+    const open = (await this.#editsOf(this.#name)).filter(({ intent }) => intent === editing);
+    await this.#holdEdited(this.#name, [...new Set(open.flatMap(({ areas }) => areas))]);
+    return {};
+  }
+
+  /** `token`: that of its name. */
+  async end(token: number): Promise<object> {
+    this.#watch.endCallsOf(this.#name);
+    await this.#evict(await this.#editsOf(this.#name));
+    await this.#face.evict(token);
+    return {};
+  }
+
+  /** Holds the files that this session has changed, in place of its earlier edits. If another session has one, both are told. */
+  async #holdEdited(name: string, files: readonly string[]): Promise<void> {
+    if (files.length === 0) return;
+    const earlier = await this.#editsOf(name);
+    const holds = files.slice(0, filesMax).map(async (file) => {
+      const answer = await this.#take(file, edited, name);
+      await this.#evict(earlier.filter(({ areas }) => areas.includes(file)));
+      if (answer.kind !== "busy") return;
+      this.#watch.tell(
+        `You have changed ${oneLine(file)}, but ${linesOf(answer).join("; ")}. Tell the user, and leave it alone.`,
+        name,
+      );
+      for (const { holder } of answer.inTheWay)
+        this.#watch.tell(`${name} has changed ${oneLine(file)}, which you have. Read it again.`, holder);
+    });
+    await Promise.all(holds);
+  }
+
+  async #take(file: string, intent: string, name: string = this.#name): Promise<AreaAnswer> {
+    const { table } = this.#call.areasAs(name);
+    const answer = await acquire(table, file, intent, editMs);
+    // Once the file has changed, git can't tell whose change it shows.
+    if (answer.kind !== "busy" || intent === edited) return answer;
+    const hasEnded = await endCleanEdits(this.#face, this.#watch.tree, answer.inTheWay);
+    return hasEnded ? acquire(table, file, intent, editMs) : answer;
+  }
+
+  async #editsOf(name: string): Promise<readonly AreaHolder[]> {
+    const all = await this.#face.list();
+    return all.filter(({ holder, intent }) => holder === name && (intent === editing || intent === edited));
+  }
+
+  async #evict(held: readonly { readonly token: number }[]): Promise<void> {
+    await Promise.all(held.map(async ({ token }) => this.#face.evict(token)));
+  }
+}
+
+/** Nobody renews it. */
+async function acquire(
+  table: TableClient,
+  area: string,
+  intent: string,
+  ttlMs: number,
+  claim: string = randomUUID(),
+): Promise<AreaAnswer> {
+  const wanted = { areas: [area], intent, claim, ttlMs, waitMs: 0 };
+  return (await table.commandWithClaim<AreaAnswer>("acquire", wanted, ordinaryCall)).answer;
+}
+
+/** Why it is refused; nothing if it is not. */
+function linesOf(answer: AreaAnswer): readonly string[] {
+  if (answer.kind !== "busy") return [];
+  if (answer.inTheWay.length === 0) return ["another agent waits for it"];
+  return answer.inTheWay.map((holder) => holderLine(holder, oneLine));
+}
+
+function listed(files: readonly string[]): string {
+  const more = files.length > filesShownMax ? ` and ${files.length - filesShownMax} more` : "";
+  return oneLine(files.slice(0, filesShownMax).join(", ")) + more;
+}

@@ -1,0 +1,62 @@
+/**
+ * Gives each session of a coding agent a short name, like `claude-2`, which its hooks and its MCP server share. The name is the area
+ * `session:claude-2`. Both hold it as one client, whose areas never conflict, so it is free once both have let go.
+ */
+import { createHash } from "node:crypto";
+import { hostname } from "node:os";
+
+import { notDone } from "../core/errors.ts";
+import { sessionAreas } from "../faces/who.ts";
+import type { AreaHolder } from "../state/areas.ts";
+
+const attemptsMax = 100;
+
+export interface SessionId {
+  /** Like `claude`. */
+  readonly kind: string;
+  /** As its host calls it. */
+  readonly id: string;
+  readonly side: "hooks" | "server";
+  /** The process of a host that runs only one session at a time, and gives it a new id at `/clear`. */
+  readonly pid: number | undefined;
+}
+
+export interface NameTaker<Held> {
+  list(): Promise<readonly AreaHolder[]>;
+  /** Takes the area as the client `key`. Resolves to undefined if another client has it. */
+  take(key: string, area: string, intent: string): Promise<Held | undefined>;
+}
+
+export function sessionKey({ kind, id }: SessionId): string {
+  return `session-${createHash("sha256").update(`${kind} ${id}`).digest("hex").slice(0, 16)}`;
+}
+
+/** The session's name if it has one, or else the lowest free number. */
+export async function takeName<Held>(
+  session: SessionId,
+  taker: NameTaker<Held>,
+): Promise<{ readonly name: string; readonly held: Held }> {
+  const { kind, side, pid } = session;
+  const intentOf = (of: SessionId["side"]): string =>
+    pid === undefined ? of : `${of} of ${hostname()}:${pid}`;
+  // A server only knows its parent, which may have started the servers of other sessions, too.
+  const links =
+    pid === undefined ? [] : [intentOf("hooks"), ...(side === "hooks" ? [intentOf("server")] : [])];
+  const [prefix, key] = [`${sessionAreas}${kind}-`, sessionKey(session)];
+  for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
+    // oxlint-disable-next-line no-await-in-loop -- another session was faster
+    const named = (await taker.list()).filter(({ areas }) => areas[0]!.startsWith(prefix));
+    const own = named.find(({ holder, intent = "" }) => holder === key || links.includes(intent));
+    let number = 1;
+    while (named.some(({ areas }) => areas[0] === `${prefix}${number}`)) number += 1;
+    const area = own?.areas[0] ?? `${prefix}${number}`;
+    // oxlint-disable-next-line no-await-in-loop -- the same
+    const held = await taker.take(own?.holder ?? key, area, intentOf(side));
+    if (held !== undefined) return { name: area.slice(sessionAreas.length), held };
+  }
+  throw notDone(
+    "BUSY",
+    "This session gets no name.",
+    `See who holds ${sessionAreas} with: quorate who ${sessionAreas}`,
+  );
+}

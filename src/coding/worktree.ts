@@ -1,0 +1,112 @@
+/** One checkout of a project: the areas of its files, and what git says has changed. */
+import { execFile } from "node:child_process";
+import { realpathSync } from "node:fs";
+import { lstat } from "node:fs/promises";
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
+import { promisify } from "node:util";
+
+import { projectAt } from "../client/project.ts";
+import { isPath, plainArea } from "../state/area-names.ts";
+import { limits } from "../core/limits.ts";
+
+/** A hook must answer, so we give up on git after this time. */
+const gitMsMax = 2000;
+/** With more changed files, to look at each after every tool call would take too long. */
+const changesMax = 2000;
+
+const linked = /^worktree:[^/]+\/?/;
+
+/** The size of a file, and when it was last changed, renamed or created. Both are -1 if it is deleted. */
+export interface FileStamp {
+  readonly size: number;
+  readonly changedMs: number;
+}
+
+export class Worktree {
+  readonly root: string;
+  /** The same for all worktrees of a repository. */
+  readonly #main: string;
+  /** In front of its files' areas. Empty in the main worktree. */
+  readonly #prefix: string;
+
+  /** `folder`: any within it. */
+  constructor(folder: string) {
+    const { root, main = root, worktree } = projectAt(realPath(resolve(folder)));
+    this.root = root;
+    this.#main = realPath(main);
+    this.#prefix = worktree === undefined ? "" : `worktree:${worktree}/`;
+  }
+
+  /**
+   * The area of a file, given by an absolute path or one from the root. Follows links, and takes the case of each name from the disk.
+   * Undefined if it is in no worktree of this repository, or no area can have its name.
+   */
+  areaOf(path: string): string | undefined {
+    const file = realPath(resolve(this.root, path.replaceAll("\\", "/")));
+    const around = new Worktree(file);
+    const owner = around.#main === this.#main ? around : this;
+    const within = relative(owner.root, file);
+    const isOutside = within === ".." || within.startsWith(`..${sep}`) || isAbsolute(within);
+    const area = owner.#prefix + within;
+    return isOutside || area.includes("*") || Buffer.byteLength(area) > limits.nameBytesMax
+      ? undefined
+      : plainArea(area);
+  }
+
+  /** Whether git shows the file of this area as unchanged or committed. False if it is ignored or in another worktree, or git can't say. */
+  async isClean(area: string): Promise<boolean> {
+    if (!area.startsWith(this.#prefix) || !isPath(area.slice(this.#prefix.length))) return false;
+    const file = join(this.root, area.slice(this.#prefix.length));
+    // It may be in a submodule.
+    return (await gitStatus(projectAt(dirname(file)).root, ["--ignored", "--", file]))?.length === 0;
+  }
+
+  /** The files that differ from the last commit, by their paths from the root. Undefined if git can't say. */
+  async changes(): Promise<ReadonlyMap<string, FileStamp> | undefined> {
+    const paths = await gitStatus(this.root, ["--ignore-submodules"]);
+    if (paths === undefined || paths.length > changesMax) return undefined;
+    // A folder is another repository.
+    const stamps = paths
+      .filter((path) => !path.endsWith("/"))
+      .map(async (path): Promise<[string, FileStamp]> => {
+        const found = await lstat(join(this.root, path)).catch(() => undefined);
+        return [path, { size: found?.size ?? -1, changedMs: found?.ctimeMs ?? -1 }];
+      });
+    return new Map(await Promise.all(stamps));
+  }
+}
+
+/** The same path in the main worktree. */
+export function inAnyWorktree(area: string): string {
+  return area.replace(linked, "") || ".";
+}
+
+async function gitStatus(cwd: string, more: readonly string[]): Promise<readonly string[] | undefined> {
+  // It takes no lock, which would make a commit fail, and starts no monitor.
+  const quiet = ["--no-optional-locks", "--literal-pathspecs", "-c", "core.fsmonitor=false"];
+  const status = ["status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"];
+  // If a git hook has started this process, these would name its repository.
+  const env = { ...process.env, GIT_DIR: undefined, GIT_WORK_TREE: undefined, GIT_INDEX_FILE: undefined };
+  try {
+    const { stdout } = await promisify(execFile)("git", [...quiet, ...status, ...more], {
+      cwd,
+      env,
+      timeout: gitMsMax,
+    });
+    return stdout
+      .split("\0")
+      .slice(0, -1)
+      .map((line) => line.slice(3));
+  } catch {
+    return undefined;
+  }
+}
+
+/** As far as the path exists. */
+function realPath(path: string): string {
+  try {
+    return realpathSync.native(path);
+  } catch {
+    return dirname(path) === path ? path : join(realPath(dirname(path)), basename(path));
+  }
+}

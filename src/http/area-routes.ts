@@ -1,0 +1,131 @@
+/** Areas: who works on what. */
+import * as v from "valibot";
+
+import { notDone } from "../core/errors.ts";
+import { checkAreas, describeBlock, describeCircle } from "../faces/area-face.ts";
+import { checkTtlMs } from "../faces/keep-alive.ts";
+import { type AreaAnswer, areaTopic } from "../state/areas.ts";
+import type { ReleaseAnswer, RenewAnswer } from "../state/index.ts";
+import { askedAgain, askUntil, checkedCall, claiming, keep, newClaim, placeMs } from "./claims.ts";
+import { callOf, eventsOf, readWithNews } from "./news.ts";
+import { HttpError } from "./problem.ts";
+import { optional, reading, waiting } from "./query.ts";
+import { route, type Request, type Route } from "./route.ts";
+import { claim, next, token } from "./shapes.ts";
+
+const areas = v.pipe(
+  v.array(v.string()),
+  v.description("Paths or other names, like src/auth or db:migrations."),
+);
+const wanted = v.strictObject({ areas, intent: v.optional(v.string()), shared: v.optional(v.boolean()) });
+const holder = v.object({
+  holder: v.string(),
+  areas,
+  intent: v.optional(v.string()),
+  shared: v.boolean(),
+  token: v.pipe(v.number(), v.description("0 while it waits.")),
+  sinceMs: v.number(),
+  heardMs: v.number(),
+  remainingMs: v.number(),
+});
+
+interface Held {
+  readonly areas: readonly string[];
+  readonly claim: string;
+  readonly token: number;
+  readonly ttlMs: number;
+}
+
+async function acquire(request: Request<"", typeof claiming, typeof wanted>): Promise<Held> {
+  const { query, body, group, signal } = request;
+  const table = group().areas;
+  const own = { areas: checkAreas(body.areas), claim: newClaim(query.claim), ttlMs: checkTtlMs(query.ttl) };
+  const { intent = "", shared = false } = body;
+  const nameless = !("as" in query) || query.as === undefined;
+  const argument = { ...own, intent, shared, nameless, waitMs: query.wait === undefined ? 0 : placeMs };
+  const answer = await askUntil(
+    table,
+    areaTopic(own.claim),
+    async () => table.commandWithClaim<AreaAnswer>("acquire", argument, askedAgain(request)),
+    ({ kind }) => kind !== "waiting",
+    query.wait ?? 0,
+    signal,
+  );
+  if (answer.kind === "held") return { ...own, token: answer.token };
+  if (answer.kind === "crowded")
+    throw notDone("OVERLOADED", "Too many areas are held or waited for.", "Try again later.");
+  if (answer.kind === "deadlock")
+    throw notDone(
+      "DEADLOCK",
+      describeCircle(answer.circle),
+      "Release your areas, then ask for all that you need at once.",
+    );
+  const { kind, ...found } = answer;
+  const hint =
+    kind === "busy"
+      ? "Work on something else, or ask again with ?wait=20s to stand in line."
+      : `Ask again within ${placeMs / 1000} s with ?claim=${own.claim} to keep your place in line.`;
+  throw new HttpError("CONFLICT", describeBlock(found), hint, { claim: own.claim, ...found });
+}
+
+export const areaRoutes: readonly Route[] = [
+  route({
+    method: "GET",
+    path: "/v1/areas",
+    does: "Lists who holds areas or waits for them, or streams who gets and loses them.",
+    query: { ...reading, ...waiting, area: optional(v.string(), "Only those that overlap this one.") },
+    answer: v.object({ holders: v.array(holder), next }),
+    run: async (request) => {
+      const { areas: face } = request.group().log.state;
+      const { area } = request.query;
+      return readWithNews(
+        request,
+        (from) => face.watch(area, from),
+        async (call) => ({ holders: await face.list(area, call) }),
+      );
+    },
+    stream: ({ query: { area, from }, group, signal }) =>
+      eventsOf(group().log.state.areas.watch(area, { from, signal })),
+  }),
+  route({
+    method: "PUT",
+    path: "/v1/areas",
+    does: "Takes all of these areas or none; again with the same claim: renews them. As a stream, they are held until the client leaves. Areas under one ?as= never conflict.",
+    query: claiming,
+    body: wanted,
+    answer: v.object({ areas, claim, token, ttlMs: v.number() }),
+    run: acquire,
+    stream: async function* (request) {
+      const held = await acquire(request);
+      const renewal = { claim: held.claim, ttlMs: held.ttlMs };
+      yield* keep(held, held.ttlMs, request.signal, async (call) => {
+        const { answer } = await request.group().areas.commandWithClaim<RenewAnswer>("renew", renewal, call);
+        return answer.kind === "held";
+      });
+    },
+  }),
+  route({
+    method: "DELETE",
+    path: "/v1/areas",
+    does: "Releases the areas of a claim, or leaves the line.",
+    query: { claim },
+    answer: v.object({ released: v.boolean() }),
+    run: async (request) => {
+      const argument = { claim: request.query.claim };
+      const { answer } = await request
+        .group()
+        .areas.commandWithClaim<ReleaseAnswer>("release", argument, checkedCall(request));
+      return { released: answer.kind === "released" };
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/v1/areas/evict",
+    does: "Takes the areas from a holder that is known to be gone, by its token.",
+    body: v.strictObject({ token }),
+    answer: v.object({ evicted: v.boolean() }),
+    run: async (request) => ({
+      evicted: await request.group().log.state.areas.evict(request.body.token, callOf(request)),
+    }),
+  }),
+];

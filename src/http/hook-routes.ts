@@ -1,0 +1,40 @@
+/** The hooks of coding agents, as `quorate setup` installs them. */
+import * as v from "valibot";
+
+import type { AgentRuntime } from "../agent/agent.ts";
+import { hookEvent } from "../coding/hook-event.ts";
+import { Hooks } from "../coding/hooks.ts";
+import { agentId } from "../core/ids.ts";
+import { optional } from "./query.ts";
+import { route, type Route } from "./route.ts";
+
+const hooksOf = new WeakMap<AgentRuntime, Hooks>();
+
+export const hookRoutes: readonly Route[] = [
+  route({
+    method: "POST",
+    path: "/v1/hooks/{kind}",
+    does: "Answers a hook of Claude Code or Codex. Only on the Unix socket, since it runs git in the folder that is named.",
+    isSocketOnly: true,
+    query: {
+      pid: optional(v.pipe(v.string(), v.digits()), "The host's process, if it runs one session at a time."),
+      worktrees: optional(
+        v.picklist(["tell", "refuse"]),
+        "What to do about the same file in another worktree. Default: tell",
+      ),
+    },
+    body: hookEvent,
+    answer: v.looseObject({}),
+    run: async ({ agent, path, query, body, groupAs }) => {
+      const hooks = hooksOf.get(agent) ?? new Hooks();
+      hooksOf.set(agent, hooks);
+      return hooks.answer({
+        event: body,
+        kind: agentId(path.kind),
+        pid: query.pid === undefined ? undefined : Number(query.pid),
+        isStrict: query.worktrees === "refuse",
+        areasAs: (name) => ({ face: groupAs(name).log.state.areas, table: groupAs(name).areas }),
+      });
+    },
+  }),
+];

@@ -1,0 +1,139 @@
+/** Tools for actions that must not run twice, and for votes. */
+import * as v from "valibot";
+
+import { badOption } from "../core/arguments.ts";
+import { QuorateError } from "../core/errors.ts";
+import type { GateOutcome } from "../faces/gate-face.ts";
+import { NothingDone } from "../faces/gate-hold.ts";
+import type { Json } from "../state/index.ts";
+import { type OpenGate, type Session, ttlMs } from "./session.ts";
+import { text, tool, type Tool } from "./tool.ts";
+import { oneLine } from "../faces/who.ts";
+
+/** Resolves to the gate once the model may act, or to why it may not. The action is the time until `end`. */
+function begin(
+  session: Session,
+  name: string,
+  args: Json,
+  timeoutMs: number,
+): Promise<OpenGate | GateOutcome<Json>> {
+  return new Promise((resolve, reject) => {
+    const act = (): Promise<Json> =>
+      new Promise((finish, fail) => {
+        resolve({
+          end: async (outcome) => {
+            if (outcome instanceof Error) fail(outcome);
+            else finish(outcome.receipt);
+            await (outcome instanceof Error ? ran.catch(() => {}) : ran);
+          },
+        });
+      });
+    const ran = session.state.gates.once(name, args, act, { ttlMs, timeoutMs });
+    ran.then(resolve, reject);
+  });
+}
+
+export const gateTools: readonly Tool[] = [
+  tool({
+    name: "once_begin",
+    does: "Call it before an action that must never happen twice: a payment, a release, a mail. Act only if it says RUN, then call once_finish.",
+    input: {
+      name: text("The same for the same action, like refund:1017"),
+      args: v.optional(
+        v.pipe(v.record(v.string(), v.any()), v.description("What exactly is done, like an amount")),
+      ),
+    },
+    run: async ({ name, args = {} }, { session, waitMs }) => {
+      if (session.gates.has(name))
+        return `You have begun ${name} already. Don't do it twice: call once_finish.`;
+      const begun = await begin(session, name, args, waitMs);
+      if ("end" in begun) {
+        session.gates.set(name, begun);
+        return `RUN: do ${name} now, once. Then call once_finish with what came of it.`;
+      }
+      if (begun.kind === "argumentsDiffer")
+        return `DON'T RUN: ${name} was begun with other args. Tell the user.`;
+      if (begun.kind !== "inDoubt")
+        return `DON'T RUN: ${oneLine(begun.by)} has done it. Receipt: ${JSON.stringify(begun.receipt)}`;
+      return `DON'T RUN: ${oneLine(begun.by)} began it, and may or may not have finished. Ask the user to check, and to settle it with: quorate gates resolve`;
+    },
+  }),
+  tool({
+    name: "once_finish",
+    does: "Records what came of an action after once_begin.",
+    input: {
+      name: v.string(),
+      outcome: v.pipe(
+        v.picklist(["done", "nothingDone", "unsure"]),
+        v.description("nothingDone only if that is certain"),
+      ),
+      receipt: v.optional(text("What others should know, like an id", 10_000)),
+    },
+    run: async ({ name, outcome, receipt }, { session }) => {
+      const gate = session.gates.get(name);
+      if (gate === undefined)
+        throw badOption(
+          `You have not begun ${name}.`,
+          `Begun: ${[...session.gates.keys()].join(", ") || "nothing"}.`,
+        );
+      session.gates.delete(name);
+      const failure =
+        outcome === "nothingDone" ? new NothingDone() : new Error(receipt ?? "the model is unsure");
+      await gate.end(outcome === "done" ? { receipt: receipt ?? null } : failure);
+      if (outcome === "unsure")
+        return `${name} is in doubt, and nobody runs it again. Ask the user to check.`;
+      return outcome === "done" ? `${name} is recorded as done.` : `${name} may be tried again.`;
+    },
+  }),
+];
+
+export const voteTools: readonly Tool[] = [
+  tool({
+    name: "vote_open",
+    does: "Puts a question to other agents or people. Ballots are sealed until it closes, in ten minutes at most.",
+    input: {
+      name: text("Like merge:17"),
+      question: v.string(),
+      choices: v.array(v.string()),
+      voters: v.array(v.string()),
+    },
+    run: async ({ name, ...motion }, { session }) => {
+      const { kind } = await session.state.motions.open(name, motion);
+      return kind === "argumentsDiffer"
+        ? `${name} is another question: choose another name.`
+        : `${name} is ${kind}. Call vote_result.`;
+    },
+  }),
+  tool({
+    name: "vote_cast",
+    does: "Votes. Without arguments, lists the questions that wait for you.",
+    input: { name: v.optional(v.string()), choice: v.optional(v.string()), reason: v.optional(v.string()) },
+    run: async ({ name, choice, reason }, { session }) => {
+      const { motions } = session.state;
+      if (name === undefined || choice === undefined) {
+        const open = await motions.list({ mine: true });
+        const lines = open.map((motion) =>
+          oneLine(`${motion.name}: ${motion.question} (${motion.choices?.join(" | ") ?? "a number"})`),
+        );
+        return lines.join("\n") || `No question waits for ${session.name}.`;
+      }
+      const answer = await motions.cast(name, { choice }, { reason });
+      return answer.kind === "counted" ? "Your ballot is counted." : `Not counted: ${JSON.stringify(answer)}`;
+    },
+  }),
+  tool({
+    name: "vote_result",
+    does: "Waits for the outcome of a vote.",
+    input: { name: v.string() },
+    changesNothing: true,
+    run: async ({ name }, { session, waitMs }) => {
+      try {
+        return JSON.stringify(await session.state.motions.outcome(name, { timeoutMs: waitMs }));
+      } catch (error) {
+        if (error instanceof QuorateError && error.code === "TIMEOUT")
+          return "It is still open. Call vote_result again.";
+        throw error;
+      }
+    },
+  }),
+];

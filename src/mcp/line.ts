@@ -1,0 +1,64 @@
+/** Keeps a model's place in line between its tool calls, each of which has to end within seconds. */
+import { setTimeout as sleep } from "node:timers/promises";
+
+import type { Lease } from "../faces/held-lease.ts";
+
+/** A model that does not ask again within this time has turned to something else. */
+const keptMs = 60_000;
+
+interface Place<Held> {
+  readonly granted: Promise<Held>;
+  readonly leave: () => void;
+  timer?: NodeJS.Timeout;
+}
+
+export class Line<Held extends Lease> {
+  readonly #places = new Map<string, Place<Held>>();
+
+  has(key: string): boolean {
+    return this.#places.has(key);
+  }
+
+  /** Resolves to undefined if it is not granted within `waitMs`. The next call with the same key goes on waiting. */
+  async wait(
+    key: string,
+    acquire: (signal: AbortSignal) => Promise<Held>,
+    waitMs: number,
+  ): Promise<Held | undefined> {
+    const place = this.#places.get(key) ?? this.#join(key, acquire);
+    clearTimeout(place.timer);
+    const answered = new AbortController();
+    try {
+      const held = await Promise.race([place.granted, sleep(waitMs, undefined, { signal: answered.signal })]);
+      if (held === undefined) place.timer = setTimeout(place.leave, keptMs).unref();
+      else this.#places.delete(key);
+      return held;
+    } catch (error) {
+      this.#places.delete(key);
+      throw error;
+    } finally {
+      answered.abort();
+    }
+  }
+
+  /** Leaves the lines whose keys are meant. */
+  leave(isMeant: (key: string) => boolean): void {
+    for (const [key, place] of this.#places) if (isMeant(key)) place.leave();
+  }
+
+  #join(key: string, acquire: (signal: AbortSignal) => Promise<Held>): Place<Held> {
+    const left = new AbortController();
+    const granted = acquire(left.signal);
+    // Its error is for the next call, if there is one.
+    granted.catch(() => {});
+    const leave = (): void => {
+      clearTimeout(place.timer);
+      this.#places.delete(key);
+      left.abort();
+      granted.then(async (held) => held.release()).catch(() => {});
+    };
+    const place: Place<Held> = { granted, leave };
+    this.#places.set(key, place);
+    return place;
+  }
+}

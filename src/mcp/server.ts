@@ -1,0 +1,171 @@
+/** The MCP server: serves the tools over stdio, and ends the session's holdings once its model is gone. */
+import { randomUUID } from "node:crypto";
+import { toStandardJsonSchema } from "@valibot/to-json-schema";
+import * as v from "valibot";
+
+import type { Worktree } from "../coding/worktree.ts";
+import { thrownMessage } from "../core/arguments.ts";
+import { QuorateError } from "../core/errors.ts";
+import { programVersion } from "../platform/program-version.ts";
+import { Timer } from "../platform/timer.ts";
+import { gateTools, voteTools } from "./decision-tools.ts";
+import { McpServer, serveStdio } from "./sdk.ts";
+import { type Open, Session } from "./session.ts";
+import type { Tool } from "./tool.ts";
+import { workTools } from "./work-tools.ts";
+
+export interface McpOptions {
+  readonly open: Open;
+  /** Sessions are named by this and a number. */
+  readonly kind: string;
+  readonly tree: Worktree;
+  readonly hasVotes: boolean;
+  readonly waitMs: number;
+  /** A session without a tool call or hook for so long gives up what it holds. */
+  readonly idleMs: number;
+  readonly signal: AbortSignal;
+}
+
+const instructions =
+  "Other agents work on this project at the same time. Call who before you plan, and take_area before you edit. If an area is taken, tell the user by whom, and choose other work.";
+
+/** Hosts leave servers behind without closing their input, so we also look whether the parent is still there. */
+const parentLookMs = 1000;
+
+/** Runs the calls of one model. It connects at the first one, so that the list of tools comes at once. */
+class Caller {
+  readonly #options: McpOptions;
+  #session: Promise<Session> | undefined;
+  #id: string | undefined;
+  #idle: Timer | undefined;
+  /** What the model has lost, and does not know yet. */
+  #lost: string[] = [];
+
+  constructor(options: McpOptions) {
+    this.#options = options;
+  }
+
+  async call(
+    tool: Tool,
+    input: Parameters<Tool["run"]>[0],
+    sessionId: unknown,
+  ): Promise<{ readonly text: string; readonly isError: boolean }> {
+    const { tree, waitMs, idleMs } = this.#options;
+    if (typeof sessionId === "string") this.#id ??= sessionId;
+    this.#idle?.clear();
+    this.#idle = undefined;
+    let answer: string;
+    let isError = false;
+    try {
+      const session = await this.#open();
+      this.#lost.push(...session.takeLost());
+      answer = await tool.run(input, { session, tree, waitMs });
+    } catch (error) {
+      isError = true;
+      answer = error instanceof QuorateError ? `${error.message} ${hintFor(error)}` : thrownMessage(error);
+    }
+    this.#closeIfIdle(idleMs);
+    const lost = this.#lost.splice(0).join(", ");
+    const warning =
+      lost === ""
+        ? ""
+        : `You no longer hold ${lost}: others may have it now. Take it again before you go on.\n`;
+    return { text: warning + answer, isError };
+  }
+
+  async close(): Promise<void> {
+    const opening = this.#session;
+    this.#session = undefined;
+    const session = await opening?.catch(() => undefined);
+    this.#lost.push(...(session?.held ?? []));
+    await session?.close();
+  }
+
+  #closeIfIdle(afterMs: number): void {
+    const look = async (timer: Timer): Promise<void> => {
+      const silenceMs = await this.#session
+        ?.then(async (session) => session.hookSilenceMs())
+        .catch(() => undefined);
+      if (this.#idle !== timer) return;
+      const leftMs = this.#options.idleMs - (silenceMs ?? Infinity);
+      if (leftMs > 0) this.#closeIfIdle(leftMs);
+      else await this.close();
+    };
+    this.#idle?.clear();
+    const timer: Timer = (this.#idle = new Timer(afterMs, () => void look(timer)));
+  }
+
+  async #open(): Promise<Session> {
+    const { open, kind } = this.#options;
+    // Codex tells the session's id with each call, and Claude Code in the environment.
+    const inClaude = kind === "claude" ? process.env["CLAUDE_CODE_SESSION_ID"] : undefined;
+    const id = (this.#id ??= inClaude ?? randomUUID());
+    const pid = inClaude === undefined ? undefined : process.ppid;
+    const opening = (this.#session ??= Session.open(open, { kind, id, side: "server", pid }));
+    const session = await opening.catch(async (error: unknown) => {
+      if (this.#session === opening) this.#session = undefined;
+      throw error;
+    });
+    if (!session.isOver) return session;
+    if (this.#session === opening) await this.close();
+    return this.#open();
+  }
+}
+
+/** The library's hints name options that a model does not have. */
+function hintFor({ code, outcome, hint }: QuorateError): string {
+  if (code === "DEADLOCK") return "Call leave_area, then take all that you need in one call.";
+  if (code === "TIMEOUT" && outcome === "notDone") return "Nothing was done. Call again to wait longer.";
+  return outcome === "unknown" ? "It may have taken effect: call who to find out." : hint;
+}
+
+/** Resolves once the host is gone or `signal` aborts, and all is given back. */
+export async function serveMcp(options: McpOptions): Promise<void> {
+  const caller = new Caller(options);
+  const tools = [...workTools, ...gateTools, ...(options.hasVotes ? voteTools : [])];
+  const handle = serveStdio(() => {
+    const server = new McpServer({ name: "quorate", version: programVersion }, { instructions });
+    for (const tool of tools) {
+      const config = {
+        description: tool.does,
+        inputSchema: toStandardJsonSchema(v.strictObject(tool.input)),
+        annotations: tool.changesNothing ? { readOnlyHint: true } : { destructiveHint: false },
+      };
+      server.registerTool(tool.name, config, async (input, { mcpReq }) => {
+        const { text, isError } = await caller.call(tool, input, mcpReq["_meta"]?.["sessionId"]);
+        return { content: [{ type: "text", text }], isError };
+      });
+    }
+    return server;
+  });
+  await hostGone(options.signal);
+  await handle.close();
+  await caller.close();
+}
+
+function hostGone(signal: AbortSignal): Promise<void> {
+  const parent = process.ppid;
+  return new Promise((resolve) => {
+    const end = (): void => {
+      clearInterval(looking);
+      resolve();
+    };
+    const looking = setInterval(
+      () => (isRunning(parent) && process.ppid === parent ? undefined : end()),
+      parentLookMs,
+    );
+    process.stdin.once("end", end).once("close", end);
+    // Otherwise the command would end at once, and hold on to everything until its time is over.
+    process.stdout.on("error", end);
+    signal.addEventListener("abort", end);
+  });
+}
+
+/** On Windows a process keeps the id of a parent that has ended. */
+function isRunning(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== "ESRCH";
+  }
+}

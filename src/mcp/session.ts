@@ -1,0 +1,122 @@
+/** All that one model holds. This process renews it, because a model can't while it thinks or runs a long command. */
+import { type SessionId, sessionKey, takeName } from "../coding/session-name.ts";
+import type { AreaLease } from "../faces/area-face.ts";
+import type { Lease } from "../faces/held-lease.ts";
+import type { Task } from "../faces/held-task.ts";
+import type { Faces, StandardState } from "../faces/state-kinds.ts";
+import type { Log } from "../faces/types.ts";
+import { sessionAreas } from "../faces/who.ts";
+import type { Json } from "../state/index.ts";
+import { Line } from "./line.ts";
+
+/** Opens the group under a name. It starts agents if none runs. */
+export type Open = (name: string) => Promise<{ readonly log: Log<StandardState> } & AsyncDisposable>;
+
+/** What a killed server held is free after so long. */
+export const ttlMs = 10_000;
+
+/** An action that the model runs behind a gate. */
+export interface OpenGate {
+  /** With an error, the gate is in doubt, unless it is `NothingDone`. */
+  end(outcome: { readonly receipt: Json } | Error): Promise<void>;
+}
+
+export class Session {
+  readonly name: string;
+  readonly state: Faces<StandardState>;
+  readonly areas: Set<AreaLease> = new Set();
+  readonly locks: Map<string, Lease> = new Map();
+  readonly tasks: Map<number, { readonly task: Task; readonly area: AreaLease | undefined }> = new Map();
+  readonly gates: Map<string, OpenGate> = new Map();
+  readonly areaLine: Line<AreaLease> = new Line();
+  readonly lockLine: Line<Lease> = new Line();
+  /** Its number. Once that is lost, another session may have the same name. */
+  readonly #number: Lease;
+  readonly #connections: readonly AsyncDisposable[];
+
+  private constructor(
+    name: string,
+    log: Log<StandardState>,
+    number: Lease,
+    connections: readonly AsyncDisposable[],
+  ) {
+    this.name = name;
+    this.state = log.state;
+    this.#number = number;
+    this.#connections = connections;
+  }
+
+  static async open(open: Open, id: SessionId): Promise<Session> {
+    const logs = new Map<string, Awaited<ReturnType<Open>>>();
+    const logOf = async (name: string): Promise<Log<StandardState>> => {
+      if (!logs.has(name)) logs.set(name, await open(name));
+      return logs.get(name)!.log;
+    };
+    try {
+      const { name, held } = await takeName(id, {
+        list: async () => (await logOf(sessionKey(id))).state.areas.list(),
+        take: async (key, area, intent) => {
+          // It outlasts all else of a killed session, so that the next one does not take that for its own.
+          const tried = await (await logOf(key)).state.areas.tryAcquire(area, { intent, ttlMs: 2 * ttlMs });
+          return tried.kind === "held" ? tried.lease : undefined;
+        },
+      });
+      return new Session(name, await logOf(name), held, [...logs.values()].toReversed());
+    } catch (error) {
+      await Promise.all(Array.from(logs.values(), async (each) => each[Symbol.asyncDispose]()));
+      throw error;
+    }
+  }
+
+  /** How long ago its host last ran a hook. */
+  async hookSilenceMs(): Promise<number> {
+    const holders = await this.state.areas.list(sessionAreas + this.name);
+    return Math.min(
+      ...holders.filter(({ intent }) => intent?.startsWith("hooks")).map(({ heardMs }) => heardMs),
+    );
+  }
+
+  get isOver(): boolean {
+    return this.#number.signal.aborted;
+  }
+
+  /** What it holds, in words. */
+  get held(): readonly string[] {
+    return [
+      ...[...this.areas].flatMap(({ areas }) => areas),
+      ...[...this.locks.keys()].map((name) => `the lock ${name}`),
+      ...[...this.tasks.keys()].map((id) => `task ${id}`),
+      ...[...this.gates.keys()].map((name) => `the action ${name}`),
+    ];
+  }
+
+  /** Forgets what could not be renewed, and says what that is. */
+  takeLost(): readonly string[] {
+    const before = this.held;
+    for (const lease of this.areas) if (lease.signal.aborted) this.areas.delete(lease);
+    for (const [name, lease] of this.locks) if (lease.signal.aborted) this.locks.delete(name);
+    for (const [id, { task, area }] of this.tasks) {
+      if (!task.signal.aborted) continue;
+      this.tasks.delete(id);
+      void area?.release();
+    }
+    const { held } = this;
+    return before.filter((each) => !held.includes(each));
+  }
+
+  /** Areas and locks end, tasks go back, and actions that have begun are in doubt. */
+  async close(): Promise<void> {
+    this.areaLine.leave(() => true);
+    this.lockLine.leave(() => true);
+    const ended = new Error("its session ended before once_finish");
+    await Promise.allSettled([
+      ...[...this.gates.values()].map(async (gate) => gate.end(ended)),
+      // It counts as an attempt, so that the next model is told to check what was done.
+      ...[...this.tasks.values()].map(async ({ task }) =>
+        task.giveBack({ reason: "its session ended", delayMs: 0 }),
+      ),
+    ]);
+    // oxlint-disable-next-line no-await-in-loop -- the name is free only after all else
+    for (const connection of this.#connections) await connection[Symbol.asyncDispose]();
+  }
+}

@@ -1,0 +1,31 @@
+/** One row of the table of tools. */
+import * as v from "valibot";
+
+import type { Session } from "./session.ts";
+import type { Worktree } from "../coding/worktree.ts";
+
+export interface ToolContext {
+  readonly session: Session;
+  readonly tree: Worktree;
+  /** How long a call may wait: hosts cut calls off after a minute or less. */
+  readonly waitMs: number;
+}
+
+export interface Tool<Input extends v.ObjectEntries = v.ObjectEntries> {
+  readonly name: string;
+  /** For the model. Each word costs in every request. */
+  readonly does: string;
+  readonly input: Input;
+  readonly changesNothing?: true;
+  /** Resolves to what the model reads: what happened, and what to do next. */
+  run(input: v.InferOutput<v.StrictObjectSchema<Input, undefined>>, context: ToolContext): Promise<string>;
+}
+
+/** Has the compiler check that a tool's function fits its input. */
+export function tool<Input extends v.ObjectEntries>(definition: Tool<Input>): Tool {
+  return definition;
+}
+
+export function text(description: string, charactersMax = 255): v.GenericSchema<string> {
+  return v.pipe(v.string(), v.minLength(1), v.maxLength(charactersMax), v.description(description));
+}

@@ -1,0 +1,208 @@
+/** Tools for sharing work: who does what, areas, locks and tasks. */
+import { createHash } from "node:crypto";
+import { isAbsolute } from "node:path";
+import * as v from "valibot";
+
+import { endCleanEdits, inOtherWorktrees } from "../coding/edits.ts";
+import type { Worktree } from "../coding/worktree.ts";
+import { badOption } from "../core/arguments.ts";
+import { limits } from "../core/limits.ts";
+import { checkAreas } from "../faces/area-face.ts";
+import { activityIn, activityLines, holderLine, oneLine, taskAreas } from "../faces/who.ts";
+import { isPath, overlap } from "../state/area-names.ts";
+import { ttlMs } from "./session.ts";
+import { text, tool, type Tool } from "./tool.ts";
+
+/** More would fill the model's context. */
+const linesMax = 60;
+
+const areas = v.pipe(
+  v.array(text("A file or folder from the project's root, or a name like db:migrations", 1024)),
+  v.maxLength(limits.areasPerRequestMax),
+);
+const queue = v.optional(text("The list of tasks"), "tasks");
+
+function areasIn(tree: Worktree, given: readonly string[]): readonly string[] {
+  return checkAreas(
+    given.map((area) => {
+      // `checkAreas` explains patterns. A drive letter is no name.
+      const isName = area.includes("*") || (!isPath(area) && !isAbsolute(area));
+      const path = isName ? area : tree.areaOf(area.trim());
+      if (path !== undefined) return path;
+      throw badOption(
+        `${area} is outside the project, or too long.`,
+        `Give a path within ${tree.root}, or a name like db:migrations.`,
+      );
+    }),
+  );
+}
+
+export const workTools: readonly Tool[] = [
+  tool({
+    name: "who",
+    does: "Shows which other agents work on which files, locks and tasks, and why. Call it before you plan.",
+    input: { area: v.optional(text("Only this file, folder or name", 1024)) },
+    changesNothing: true,
+    run: async ({ area }, { session, tree }) => {
+      const meant = area === undefined ? undefined : areasIn(tree, [area])[0];
+      const lines = activityLines(await activityIn(session.state, meant, {}), oneLine);
+      const more = lines.length > linesMax ? [`And ${lines.length - linesMax} more: ask for one area.`] : [];
+      return [`You are ${session.name}.`, ...lines.slice(0, linesMax), ...more].join("\n");
+    },
+  }),
+  tool({
+    name: "take_area",
+    does: "Reserves files or folders before you edit them: all or none. They are yours until leave_area; no need to renew.",
+    input: {
+      areas: v.pipe(areas, v.minLength(1)),
+      intent: text("What you will do there, for the others", limits.intentCharactersMax),
+      shared: v.optional(v.pipe(v.boolean(), v.description("You only need them unchanged"))),
+      wait: v.optional(v.pipe(v.boolean(), v.description("Stand in line if they are taken"))),
+    },
+    run: async ({ intent, shared, wait, ...input }, { session, tree, waitMs }) => {
+      const wanted = areasIn(tree, input.areas);
+      const options = { intent, shared, ttlMs };
+      const { areas: face } = session.state;
+      const key = JSON.stringify([shared === true, ...wanted]);
+      const inTheWay = async () =>
+        (await face.list()).filter(
+          (other) =>
+            other.holder !== session.name &&
+            other.areas.some((one) => wanted.some((each) => overlap(one, each))),
+        );
+      await endCleanEdits(face, tree, await inTheWay());
+      const tried =
+        wait === true || session.areaLine.has(key) ? undefined : await face.tryAcquire(wanted, options);
+      const lease =
+        tried === undefined
+          ? await session.areaLine.wait(
+              key,
+              async (signal) => face.acquire(wanted, { ...options, signal }),
+              waitMs,
+            )
+          : tried.kind === "held" && tried.lease;
+      if (lease) {
+        session.areas.add(lease);
+        const elsewhere = inOtherWorktrees(await face.list(), session.name, wanted).slice(0, linesMax);
+        return [`You have ${wanted.join(", ")}. Call leave_area when you are done there.`, ...elsewhere].join(
+          "\n",
+        );
+      }
+      const next =
+        tried === undefined
+          ? "You are in line. Call take_area again with the same areas within a minute, or leave_area to give up."
+          : "Work on something else, or call again with wait: true.";
+      const lines = (await inTheWay()).slice(0, linesMax).map((other) => holderLine(other, oneLine));
+      return ["Not yours: don't edit there.", ...lines, next].join("\n");
+    },
+  }),
+  tool({
+    name: "leave_area",
+    does: "Frees areas that you took, with those taken in the same call. Without areas: all.",
+    input: { areas: v.optional(areas) },
+    run: async ({ areas: given = [] }, { session, tree }) => {
+      const meant = given.length === 0 ? undefined : areasIn(tree, given);
+      const isMeant = (some: readonly string[]): boolean =>
+        meant === undefined || some.some((one) => meant.some((each) => overlap(one, each)));
+      session.areaLine.leave((key) => isMeant((JSON.parse(key) as string[]).slice(1)));
+      const leases = [...session.areas].filter((lease) => isMeant(lease.areas));
+      for (const lease of leases) session.areas.delete(lease);
+      await Promise.all(leases.map(async (lease) => lease.release()));
+      const left = leases.flatMap((lease) => lease.areas).join(", ");
+      return `${left === "" ? "You had none of these" : `You have left ${left}`}. You hold ${session.held.join(", ") || "nothing"}.`;
+    },
+  }),
+  tool({
+    name: "next_task",
+    does: "Takes the next open task. No other agent gets it. Report with task_done.",
+    input: { queue, wait: v.optional(v.pipe(v.boolean(), v.description("Wait a little for one"))) },
+    run: async ({ queue: name, wait }, { session, waitMs }) => {
+      const { queues, areas: face } = session.state;
+      const task = await queues.claim(name, { ttlMs, timeoutMs: wait === true ? waitMs : 1 });
+      if (task === undefined) {
+        const { claimed, blocked, delayed } = await queues.get(name);
+        return claimed + blocked + delayed === 0
+          ? `${name} has no open tasks.`
+          : `No task is ready: ${claimed} in work, ${blocked + delayed} waiting. Call again with wait: true, or stop.`;
+      }
+      const what = typeof task.value === "string" ? task.value : JSON.stringify(task.value);
+      // Only so that `who` shows it.
+      const shown = { intent: what.slice(0, limits.intentCharactersMax), shared: true, ttlMs };
+      const tried = await face.tryAcquire(`${taskAreas}${task.id}`, shown).catch(() => undefined);
+      session.tasks.set(task.id, { task, area: tried?.kind === "held" ? tried.lease : undefined });
+      const again = task.attempt > 1 ? ` This is attempt ${task.attempt}: check what was done before.` : "";
+      return `Task ${task.id} is yours.${again} Call task_done with id ${task.id} when it is finished.\n${what}`;
+    },
+  }),
+  tool({
+    name: "task_done",
+    does: "Finishes a task of yours. With failed, it goes back for another attempt.",
+    input: { id: v.pipe(v.number(), v.integer()), failed: v.optional(text("Why you could not do it", 300)) },
+    run: async ({ id, failed }, { session }) => {
+      const { task, area } = session.tasks.get(id) ?? {};
+      if (task === undefined)
+        throw badOption(
+          `Task ${id} is not yours.`,
+          `Yours: ${[...session.tasks.keys()].join(", ") || "none; call next_task"}.`,
+        );
+      const isDone =
+        failed === undefined ? await task.acknowledge() : await task.giveBack({ reason: failed });
+      session.tasks.delete(id);
+      await area?.release();
+      if (failed !== undefined) return `Task ${id} is back in its list.`;
+      return isDone === true
+        ? `Task ${id} is done.`
+        : `Too late: task ${id} was handed out again. Tell the user what you did.`;
+    },
+  }),
+  tool({
+    name: "add_tasks",
+    does: "Adds tasks for any agent. A text that was added lately is not added again.",
+    input: {
+      tasks: v.pipe(
+        v.array(text("What to do, complete in itself", 10_000)),
+        v.minLength(1),
+        v.maxLength(100),
+      ),
+      queue,
+    },
+    run: async ({ tasks, queue: name }, { session }) => {
+      const ids = await Promise.all(
+        tasks.map(async (task) => {
+          const requestId = createHash("sha256").update(`${name}\0${task}`).digest("base64url");
+          return session.state.queues.enqueue(name, task, { requestId });
+        }),
+      );
+      return `The tasks have the ids ${ids.join(", ")}. Take one with next_task.`;
+    },
+  }),
+  tool({
+    name: "lock",
+    does: "Waits for your turn at something that only one may do at a time: a merge, a deploy. Call unlock after it.",
+    input: { name: text("Like merge") },
+    run: async ({ name }, { session, waitMs }) => {
+      const { leases } = session.state;
+      const acquire = async (signal: AbortSignal) => leases.acquire(name, { ttlMs, signal });
+      const lease = session.locks.get(name) ?? (await session.lockLine.wait(name, acquire, waitMs));
+      if (lease === undefined) {
+        const { holders } = await leases.get(name);
+        const who = oneLine(holders.map(({ holder }) => holder).join(", ")) || "Another agent";
+        return `Not yet: ${who} has ${name}. You are in line: call lock again within a minute, or unlock to give up.`;
+      }
+      session.locks.set(name, lease);
+      return `You have the lock ${name}, with the fencing token ${lease.token}. Call unlock when you are done.`;
+    },
+  }),
+  tool({
+    name: "unlock",
+    does: "Releases a lock.",
+    input: { name: v.string() },
+    run: async ({ name }, { session }) => {
+      const lease = session.locks.get(name);
+      session.lockLine.leave((key) => key === name);
+      session.locks.delete(name);
+      await lease?.release();
+      return lease === undefined ? `You did not have the lock ${name}.` : `The lock ${name} is released.`;
+    },
+  }),
+];

@@ -1,0 +1,85 @@
+/** Who waits for whom among the requests for areas (S41, S42). */
+import { overlap } from "./area-names.ts";
+
+/** A request for areas, held or waiting. */
+export interface AreaRequest {
+  /** Index of the command that made it: its place in line. */
+  readonly turn: number;
+  /** Chosen by the client. Identifies repeats. */
+  readonly claim: string;
+  readonly holder: string;
+  readonly areas: readonly string[];
+  readonly shared: boolean;
+  readonly intent: string;
+  /** 0 while it waits. */
+  readonly token: number;
+  /** When it was granted, or began to wait, in logged time. */
+  readonly since: number;
+  /** When we last heard of it, and when it ends unless we hear of it again, by `TableClock.now`. */
+  readonly heard: number;
+  readonly until: number;
+}
+
+export function conflict(one: AreaRequest, other: AreaRequest): boolean {
+  if (one.holder === other.holder || (one.shared && other.shared)) return false;
+  return one.areas.some((area) => other.areas.some((each) => overlap(area, each)));
+}
+
+export class AreaLine {
+  /** For each waiting request: the held ones in its way, and the earlier ones that it lets go first. */
+  readonly #blockers = new Map<AreaRequest, AreaRequest[]>();
+  /** Holder → those that it waits for. */
+  readonly #waitsFor = new Map<string, Set<string>>();
+
+  /** `requests`: by turn. */
+  constructor(requests: readonly AreaRequest[]) {
+    const waiting = requests.filter(({ token }) => token === 0);
+    for (const request of waiting) {
+      this.#blockers.set(request, []);
+      for (const other of requests)
+        if (other.token > 0 && conflict(request, other)) this.#add(request, other);
+    }
+    for (const [at, request] of waiting.entries()) {
+      for (const earlier of waiting.slice(0, at)) {
+        // To let one go first that waits for us would close a circle.
+        if (conflict(request, earlier) && this.#path(earlier.holder, request.holder) === undefined)
+          this.#add(request, earlier);
+      }
+    }
+  }
+
+  blockersOf(request: AreaRequest): readonly AreaRequest[] {
+    return this.#blockers.get(request) ?? [];
+  }
+
+  /** Holders that wait for each other, from this request's holder back to it. Only held areas can close such a circle. */
+  circleOf(request: AreaRequest): readonly string[] | undefined {
+    for (const { holder } of this.blockersOf(request)) {
+      const path = this.#path(holder, request.holder);
+      if (path !== undefined) return [request.holder, ...path];
+    }
+    return undefined;
+  }
+
+  #add(request: AreaRequest, blocker: AreaRequest): void {
+    this.#blockers.get(request)!.push(blocker);
+    this.#waitsFor.set(
+      request.holder,
+      (this.#waitsFor.get(request.holder) ?? new Set<string>()).add(blocker.holder),
+    );
+  }
+
+  /** Searches breadth first: a map is iterated in the order of insertion, new items included. */
+  #path(from: string, to: string): readonly string[] | undefined {
+    const cameFrom = new Map<string, string | undefined>([[from, undefined]]);
+    for (const holder of cameFrom.keys()) {
+      for (const next of this.#waitsFor.get(holder) ?? [])
+        if (!cameFrom.has(next)) cameFrom.set(next, holder);
+      if (!cameFrom.has(to)) continue;
+      const path: string[] = [];
+      for (let at: string | undefined = to; at !== undefined; at = cameFrom.get(at)) path.unshift(at);
+      return path;
+    }
+    return undefined;
+  }
+}

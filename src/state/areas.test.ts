@@ -1,0 +1,172 @@
+/**
+ * Goal: overlapping areas have one holder, the line is fair, and nobody waits for ever. Method: commands on the machine alone; and
+ * random clients that ask, release and die, checked after each command by a model that knows nothing of the machine.
+ */
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { limits } from "../core/index.ts";
+import { overlap, plainArea } from "./area-names.ts";
+import { type AreaAnswer, type AreaHolder, areaParts } from "./areas.ts";
+import { TestTable } from "./test-table.ts";
+import { playsAllSeeds } from "../../test/support/seeds.ts";
+
+class Areas extends TestTable {
+  constructor() {
+    super(areaParts);
+  }
+
+  /** The claim is the holder's name and its areas. */
+  take(holder: string, areas: string, more: object = {}): AreaAnswer {
+    const asked = {
+      claim: `${holder} ${areas}`,
+      areas: areas.split(" "),
+      ttlMs: 1000,
+      waitMs: 1000,
+      ...more,
+    };
+    return this.call(holder, "acquire", asked);
+  }
+
+  leave(holder: string, areas: string): void {
+    this.call(holder, "release", { claim: `${holder} ${areas}` });
+  }
+
+  get all(): readonly AreaHolder[] {
+    return this.ask<{ areas: AreaHolder[] }>("list", {}).areas;
+  }
+
+  get held(): readonly string[] {
+    return this.all
+      .filter(({ token }) => token > 0)
+      .map(({ holder, areas }) => `${holder} ${areas.join(" ")}`);
+  }
+}
+
+describe("names", () => {
+  it.each([
+    ["src/auth/", "./src//auth/login.ts", true],
+    ["src\\auth", "src/x/../auth", true],
+    ["src/auth", "src/authors", false],
+    ["db:", "db:migrations", true],
+    ["port:3000", "port:30001", false],
+    ["./", "src/a:b", true],
+    ["./", "db:migrations", false],
+  ])("%s and %s overlap: %s", (one, other, expected) => {
+    expect([overlap(plainArea(one), plainArea(other)), overlap(plainArea(other), plainArea(one))]).toEqual([
+      expected,
+      expected,
+    ]);
+  });
+
+  it.each(["../other", "src/../..", "src/*.ts"])("%s is refused", (area) => {
+    expect(() => new Areas().take("ann", area)).toThrow(area);
+  });
+});
+
+describe("requests", () => {
+  it("S40: get all of their areas or none, and hear who is in the way", () => {
+    const areas = new Areas();
+    areas.take("ann", "src/auth", { intent: "rename login" });
+    areas.timeMs += 400;
+    const inTheWay = [{ holder: "ann", intent: "rename login", heardMs: 400, remainingMs: 600 }];
+    expect(areas.take("bob", "docs src", { waitMs: 0 })).toMatchObject({ kind: "busy", inTheWay, ahead: 0 });
+    expect([areas.take("cyd", "docs").kind, areas.take("ann", "src").kind]).toEqual(["held", "held"]);
+  });
+
+  it("S41: wait behind an earlier one that overlaps, though their own areas are free", () => {
+    const areas = new Areas();
+    areas.take("ann", "src/a", { shared: true });
+    areas.take("bob", "src");
+    expect(areas.take("cyd", "src/a", { shared: true })).toMatchObject({
+      kind: "waiting",
+      inTheWay: [],
+      ahead: 1,
+    });
+    areas.leave("ann", "src/a");
+    expect(areas.held).toEqual(["bob src"]);
+  });
+
+  it("S41: go before an earlier one that waits for their own client, also through another", () => {
+    const areas = new Areas();
+    areas.take("ann", "a");
+    areas.take("bob", "b");
+    areas.take("bob", "a");
+    areas.take("cyd", "b c");
+    expect(areas.take("ann", "c").kind).toBe("held");
+  });
+
+  it("S42: that would close a circle are refused, and it is named", () => {
+    const areas = new Areas();
+    for (const name of ["ann", "bob", "cyd"]) areas.take(name, name);
+    areas.take("ann", "bob");
+    areas.take("bob", "cyd");
+    expect(areas.take("cyd", "ann")).toEqual({ kind: "deadlock", circle: ["cyd", "ann", "bob", "cyd"] });
+    expect(areas.all).toHaveLength(5);
+  });
+
+  it("are refused under a claim for other areas, and beyond the limits", () => {
+    const areas = new Areas();
+    areas.take("ann", ".");
+    expect(() => areas.take("ann", "b", { claim: "ann ." })).toThrow("other areas");
+    const kinds = Array.from(
+      { length: limits.areaWaitersMax + 1 },
+      (_, at) => areas.take(`w${at}`, `f${at}`).kind,
+    );
+    expect(kinds.slice(-2)).toEqual(["waiting", "crowded"]);
+  });
+});
+
+describe("random clients", () => {
+  const step = fc.record({
+    holder: fc.constantFrom("ann", "bob", "cyd", "dee"),
+    wanted: fc
+      .subarray(["a", "a/1", "a/2", "b", "c"], { minLength: 1, maxLength: 2 })
+      .map((some) => some.join(" ")),
+    does: fc.constantFrom("take", "take", "take", "share", "leave", "restore"),
+    passedMs: fc.constantFrom(0, 0, 0, 100, 600),
+  });
+  const clash = (one: string, other: string): boolean =>
+    one.split(" ").some((a) => other.split(" ").some((b) => a.startsWith(b) || b.startsWith(a)));
+
+  it("pitfall 11: S40, S42: never rely on overlapping areas together, and all get through once each releases what it got", () => {
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 50 }), (steps) => {
+        const areas = new Areas();
+        const asked = new Map<
+          string,
+          { holder: string; wanted: string; shared: boolean; heldUntil: number }
+        >();
+        const ask = (holder: string, wanted: string, shared: boolean): AreaAnswer["kind"] => {
+          const { kind } = areas.take(holder, wanted, { shared });
+          const own = { holder, wanted, shared, heldUntil: kind === "held" ? areas.timeMs + 1000 : 0 };
+          asked.set(`${holder} ${wanted}`, own);
+          if (kind === "deadlock") asked.delete(`${holder} ${wanted}`);
+          const rivals = [...asked.values()].filter(
+            (other) => other.holder !== holder && other.heldUntil > areas.timeMs && !(shared && other.shared),
+          );
+          expect(kind === "held" && rivals.some((other) => clash(other.wanted, wanted))).toBe(false);
+          return kind;
+        };
+        const leave = (holder: string, wanted: string): void => {
+          areas.leave(holder, wanted);
+          asked.delete(`${holder} ${wanted}`);
+        };
+        for (const { holder, wanted, does, passedMs } of steps) {
+          areas.timeMs += passedMs;
+          if (does === "restore") areas.restore();
+          else if (does === "leave") leave(holder, wanted);
+          else ask(holder, wanted, asked.get(`${holder} ${wanted}`)?.shared ?? does === "share");
+        }
+        // No time passes from here on. A client releases its areas only once it waits for none.
+        for (let rounds = 3 * asked.size; rounds > 0; rounds--) {
+          const all = [...asked.values()];
+          const waiting = all.filter((one) => ask(one.holder, one.wanted, one.shared) === "waiting");
+          for (const { holder, wanted } of all)
+            if (!waiting.some((one) => one.holder === holder)) leave(holder, wanted);
+        }
+        expect([...asked.keys()]).toEqual([]);
+      }),
+      { numRuns: playsAllSeeds ? 400 : 100 },
+    );
+  });
+});

@@ -1,0 +1,234 @@
+/**
+ * Goal: after `quorate setup`, the second edit of a file is refused. Method: the commands that it writes into the
+ * settings, run as Claude Code 2.1 and Codex 0.177 run them, with the events that these send, on a real repository.
+ */
+import { execFileSync, spawn } from "node:child_process";
+import { chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, test } from "vitest";
+
+import { allGone, Running, Workplace } from "./harness.ts";
+import { host } from "./mcp-client.ts";
+
+interface Settings {
+  readonly hooks: Record<string, { hooks: { command: string }[] }[]>;
+}
+
+const slow = { timeout: 90_000 };
+const git = (...args: readonly string[]) =>
+  execFileSync("git", ["-c", "user.name=ann", "-c", "user.email=ann@example.com", ...args], {
+    stdio: "pipe",
+  });
+const homeOf = (place: Workplace) => ({
+  HOME: join(place.folder, "it's home"),
+  CLAUDE_CONFIG_DIR: "",
+  CODEX_HOME: "",
+});
+
+async function project(place: Workplace, ...flags: readonly string[]) {
+  git("init", "-q");
+  writeFileSync(".gitignore", "it's home\n*.log\ntrees\n");
+  for (const name of ["a.ts", "b.ts"]) writeFileSync(name, "1");
+  git("add", ".");
+  git("commit", "-qm", "first");
+  const home = homeOf(place);
+  for (const name of ["claude-code", "codex"])
+    await place.runProcess(["setup", name, "--yes", ...flags], "", home);
+  let calls = 0;
+  /** `isOwnHost`: this process stands for the session's own Claude Code. */
+  return (id: string, { cwd = place.folder, settings = ".claude/settings.json", isOwnHost = false } = {}) => {
+    const { hooks } = JSON.parse(readFileSync(join(home.HOME, settings), "utf8")) as Settings;
+    const send = async (name: string, more: object = {}): Promise<string> => {
+      const env = { PATH: process.env["PATH"], CLAUDE_PID: isOwnHost ? String(process.pid) : "1" };
+      const hook = new Running(spawn("sh", ["-c", hooks[name]![0]!.hooks[0]!.command], { cwd, env }));
+      hook.child.stdin?.end(JSON.stringify({ session_id: id, cwd, hook_event_name: name, ...more }));
+      expect([await hook.exited, hook.stderr]).toEqual([0, ""]);
+      return hook.stdout.trim().replace(/^{}$/, "");
+    };
+    /** What the hooks around a tool call say. */
+    const use = async (tool_name: string, tool_input: object, run: () => unknown): Promise<string> => {
+      const call = { tool_name, tool_input, tool_use_id: `call-${(calls += 1)}` };
+      const before = await send("PreToolUse", call);
+      if (before.includes('"deny"')) return before;
+      await run();
+      return before + (await send("PostToolUse", call));
+    };
+    const write = (file: string) => writeFileSync(join(cwd, file), `${id} ${calls}`);
+    const edit = async (file: string) => use("Edit", { file_path: join(cwd, file) }, () => write(file));
+    return {
+      send,
+      use,
+      edit,
+      shell: async (run: () => unknown) => use("Bash", { command: "sed" }, run),
+      write,
+    };
+  };
+}
+
+test(
+  "an edit holds its file until it is committed or undone, but git is not asked during the edit",
+  slow,
+  async () => {
+    await using place = new Workplace();
+    const session = await project(place);
+    const [ann, bob] = [session("ann"), session("bob", { settings: ".codex/hooks.json" })];
+    expect(await ann.edit("b.ts")).toBe("");
+    const home = homeOf(place);
+    expect((await place.runProcess(["doctor"], "", home)).stdout).toContain(
+      "edits of coding agents pass unchecked",
+    );
+    git("checkout", ".");
+    const { up, pids } = await place.up("--agents", "1");
+    expect((await place.runProcess(["doctor"], "", home)).stdout).not.toContain("unchecked");
+
+    const patch = async (...files: readonly string[]) => {
+      const command = `*** Begin Patch\n${files.map((file) => `*** Update File: ${file}\n@@\n`).join("")}*** End Patch`;
+      return bob.use("apply_patch", { command }, () => files.map(bob.write));
+    };
+    await ann.use("Write", { file_path: "a.ts" }, async () => {
+      expect(await patch("b.ts", "a.ts")).toMatch(/"deny".*claude-1 has a.ts for \d+ s: edits it now/);
+      ann.write("a.ts");
+    });
+    expect(await ann.edit("b.ts")).toBe("");
+    expect(await ann.edit("a.ts")).toBe("");
+    expect((await place.runProcess(["who", "a.ts"])).stdout).toMatch(
+      /^claude-1 has a.ts .* has edited it .*\n$/,
+    );
+    expect(await patch("./x/../a.ts")).toContain('"deny"');
+    git("commit", "-qm", "a", "a.ts");
+    expect(await patch("a.ts")).toBe("");
+    git("checkout", "b.ts");
+    expect(await patch("b.ts")).toBe("");
+
+    await ann.edit("ignored.log");
+    expect(await patch("ignored.log")).toContain('"deny"');
+    // The user denies this one, so no hook follows it.
+    await ann.send("PreToolUse", { tool_name: "Write", tool_input: { file_path: "new.ts" } });
+    await ann.send("Stop");
+    expect(await patch("new.ts")).toBe("");
+    await ann.send("SessionEnd", { reason: "other" });
+    expect(await patch("ignored.log")).toBe("");
+    expect(await ann.use("Edit", { file_path: "/elsewhere/a.ts" }, () => {})).toBe("");
+
+    up.child.kill("SIGKILL");
+    process.kill(pids[0]!, "SIGKILL");
+    await allGone(pids);
+    expect(JSON.parse(await ann.send("Stop"))).toHaveProperty(
+      "systemMessage",
+      expect.stringContaining("sandbox"),
+    );
+  },
+);
+
+test("a shell's changes are held; those of a person or of several shells are told to all", slow, async () => {
+  await using place = new Workplace();
+  const session = await project(place);
+  await place.up("--agents", "1");
+  const [ann, bob] = [session("ann"), session("bob")];
+  for (const each of [ann, bob]) await each.send("SessionStart");
+
+  expect(await ann.shell(() => ann.write("a.ts"))).toBe("");
+  expect(await bob.edit("a.ts")).toContain('"deny"');
+  expect(await bob.shell(() => bob.write("a.ts"))).toContain("You have changed a.ts, but claude-1 has a.ts");
+  expect(await ann.shell(() => {})).toContain("claude-2 has changed a.ts, which you have");
+
+  writeFileSync("by hand.ts", "1");
+  await sleep(50);
+  expect(await ann.shell(() => {})).toContain("Changed by a person or by one of several agents: by hand.ts.");
+  const both = await ann.shell(async () => {
+    expect(await bob.shell(() => bob.write("b.ts"))).toMatch(/by hand.ts.*b.ts/);
+  });
+  expect(both).toContain("b.ts");
+  expect((await place.runProcess(["who"])).stdout).toMatch(/^claude-1 has a.ts [^\n]*\n$/);
+});
+
+test.for(["tell", "refuse"])("the same file in two worktrees: %s", slow, async (what) => {
+  await using place = new Workplace();
+  const session = await project(place, "--worktrees", what);
+  await place.up("--agents", "1");
+  git("worktree", "add", "-q", "trees/one");
+  const cwd = join(place.folder, "trees/one");
+  await session("ann").edit("a.ts");
+  const answer = await session("bob", { cwd }).edit("a.ts");
+  expect(answer).toContain("In another worktree, claude-1 has a.ts");
+  expect(answer.includes('"deny"')).toBe(what === "refuse");
+  await session("bob", { cwd }).edit("b.ts");
+  expect(await session("ann").edit("trees/one/b.ts")).toMatch(/"deny".*claude-2 has worktree:one\/b.ts/);
+});
+
+test("a session's hooks and its server are one holder, also after /clear", slow, async () => {
+  await using place = new Workplace();
+  const session = await project(place);
+  await place.up("--agents", "1");
+  await session("bob").edit("b.ts");
+  const before = session("ann", { isOwnHost: true });
+  await using server = await host(place.folder, ["--idle", "4s"], "legacy", {
+    CLAUDE_CODE_SESSION_ID: "ann",
+  });
+  expect(await server.call("take_area", { areas: ["."], intent: "all" })).toContain("claude-1 has b.ts");
+  git("checkout", ".");
+  expect(await server.call("take_area", { areas: ["."], intent: "rename login" })).toContain("You have .");
+  expect(await before.edit("a.ts")).toBe("");
+  await before.send("SessionEnd", { reason: "clear" });
+  const after = session("ann again", { isOwnHost: true });
+  // Longer than `--idle`: hooks are signs of life.
+  for (const until = Date.now() + 5000; Date.now() < until; await sleep(200))
+    expect(await after.edit("a.ts")).toBe("");
+  expect(await session("bob").edit("b.ts")).toMatch(/"deny".*claude-2 has \. .*rename login/);
+
+  await using codex = await host(place.folder, ["--as", "codex"]);
+  await session("other", { settings: ".codex/hooks.json" }).send("SessionStart");
+  await session("thread", { settings: ".codex/hooks.json" }).send("SessionStart");
+  const { content } = await codex.client.callTool({
+    name: "who",
+    arguments: {},
+    _meta: { sessionId: "thread" },
+  });
+  expect(JSON.stringify(content)).toContain("You are codex-2.");
+});
+
+test("setup asks, keeps what others wrote, and takes all back", slow, async () => {
+  await using place = new Workplace();
+  const home = homeOf(place);
+  const theirs = { hooks: { Stop: [{ hooks: [{ type: "command", command: "say done" }] }] }, model: "x" };
+  const files = {
+    ".claude/settings.json": `${JSON.stringify(theirs, undefined, "\t")}\n`.replaceAll("\n", "\r\n"),
+    ".claude.json": '{\n  "mcpServers": {\n    "db": {}\n  }\n}\n',
+    ".codex/config.toml": '# mine\nmodel = "x"\n\n[mcp_servers.db]\ncommand = "db"\n',
+  };
+  const path = (name: string) => join(home.HOME, name);
+  for (const folder of [".claude", ".codex"]) mkdirSync(path(folder), { recursive: true });
+  for (const [name, text] of Object.entries(files)) writeFileSync(path(name), text);
+  chmodSync(path(".claude.json"), 0o600);
+  const read = () =>
+    Object.fromEntries(Object.keys(files).map((name) => [name, readFileSync(path(name), "utf8")]));
+  const setup = async (...args: readonly string[]) => place.runProcess(["setup", ...args], "", home);
+
+  expect(await setup("claude-code")).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('"alwaysLoad":true') as string,
+  });
+  expect(read()).toEqual(files);
+  for (const name of ["claude-code", "codex"]) {
+    await setup(name, "--yes", "--worktrees", "refuse");
+    await setup(name, "--yes");
+    expect((await setup(name)).stdout).toContain("set up already");
+  }
+  expect(JSON.parse(read()[".claude/settings.json"]!)).toHaveProperty("hooks.Stop.length", 2);
+  expect(statSync(path(".claude.json")).mode & 0o777).toBe(0o600);
+  const later = "\n# theirs\n[hooks.state]\nx = 1\n";
+  writeFileSync(path(".codex/config.toml"), `\n[mcp_servers.quorate.tools.who]\nx = 1\n${later}`, {
+    flag: "a",
+  });
+  for (const name of ["claude-code", "codex"]) await setup(name, "--yes", "--remove");
+  expect(read()).toEqual({ ...files, ".codex/config.toml": files[".codex/config.toml"] + later });
+  expect(existsSync(path(".claude/quorate-hook.sh"))).toBe(false);
+
+  writeFileSync(path(".claude.json"), "{ // mine");
+  expect(await setup("claude-code", "--yes")).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining(".claude.json can't be changed") as string,
+  });
+  expect(existsSync(path(".claude/quorate-hook.sh"))).toBe(false);
+});

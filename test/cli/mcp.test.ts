@@ -1,0 +1,156 @@
+/**
+ * Goal: coding agents that use `quorate mcp` don't collide, and one that is gone holds nothing. Method: the official
+ * SDK's client, in both generations of the protocol, with real servers and agents.
+ */
+import { spawn } from "node:child_process";
+import { mkdirSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+
+import { allGone, root, Running, Workplace } from "./harness.ts";
+import { host } from "./mcp-client.ts";
+
+const slow = { timeout: 90_000 };
+const soon = { timeout: 30_000, interval: 100 };
+const auth = { areas: ["src/auth/"], intent: "rename login" };
+
+test(
+  "twelve sessions start at once without an agent: one gets the area, and each task is done once",
+  slow,
+  async () => {
+    await using place = new Workplace();
+    const hosts = await Promise.all(
+      Array.from({ length: 12 }, async (_, at) =>
+        host(place.folder, [], at % 2 ? { pin: "2026-07-28" } : "legacy"),
+      ),
+    );
+    try {
+      const answers = await Promise.all(hosts.map(async (each) => each.call("take_area", auth)));
+      expect(answers.filter((text) => text.startsWith("You have src/auth."))).toHaveLength(1);
+      expect(
+        answers.filter((text) => /claude-\d+ has src\/auth for \d+ s: rename login/.test(text)),
+      ).toHaveLength(11);
+      const names = await Promise.all(hosts.map(async (each) => (await each.call("who")).split("\n")[0]));
+      expect(new Set(names).size).toBe(12);
+
+      const tasks = Array.from({ length: 30 }, (_, at) => `job ${at}`);
+      await Promise.all(hosts.slice(0, 2).map(async (each) => each.call("add_tasks", { tasks })));
+      const done: string[] = [];
+      await Promise.all(
+        hosts.map(async (each) => {
+          for (;;) {
+            const [, id, what = ""] = /^Task (\d+) is yours.*\n(.*)/.exec(await each.call("next_task")) ?? [];
+            if (id === undefined) return;
+            done.push(what);
+            expect(await each.call("task_done", { id: Number(id) })).toBe(`Task ${id} is done.`);
+          }
+        }),
+      );
+      expect(done.toSorted()).toEqual(tasks.toSorted());
+    } finally {
+      await Promise.all(hosts.map(async (each) => each[Symbol.asyncDispose]()));
+    }
+  },
+);
+
+test(
+  "the list has ten short tools; waits say how to go on; bad input gets one clear answer",
+  slow,
+  async () => {
+    await using place = new Workplace();
+    mkdirSync("src/auth", { recursive: true });
+    symlinkSync("src/auth", "link");
+    await using ann = await host(place.folder, ["--wait", "300ms"]);
+    await using bob = await host(place.folder, ["--wait", "300ms", "--votes"]);
+    const { tools } = await ann.client.listTools();
+    expect(tools).toHaveLength(10);
+    // A token of such JSON has three characters or more.
+    expect(JSON.stringify(tools).length).toBeLessThan(3 * 3000);
+
+    await ann.call("take_area", auth);
+    for (const area of ["link/login.ts", "docs/../src/auth", join(place.folder, "src"), "src\\auth\\a.ts"])
+      expect(await bob.call("take_area", { areas: [area], intent: "x" })).toContain("claude-1 has src/auth");
+    for (const [input, reason] of [
+      [{ areas: ["../other"], intent: "x" }, "outside the project"],
+      [{ areas: ["src/*.ts"], intent: "x" }, "name the folder"],
+      [{ areas: ["a"], intent: "x".repeat(100_000) }, "intent"],
+      [{ areas: ["a"], intent: "x", holder: "claude-1" }, "holder"],
+    ] as const) {
+      const answer = await bob.call("take_area", input);
+      expect(answer).toMatch(new RegExp(`^ERROR .*${reason}`));
+      expect(answer.length).toBeLessThan(500);
+    }
+    expect(await bob.call("leave_area", { areas: ["src/auth"] })).toContain("You had none of these");
+
+    await bob.call("take_area", { areas: ["docs"], intent: "guide" });
+    expect(await bob.call("take_area", { ...auth, wait: true })).toContain("You are in line");
+    await expect
+      .poll(async () => (await place.runProcess(["who"])).stdout, soon)
+      .toContain("claude-2 waits for src/auth");
+    expect(await ann.call("take_area", { areas: ["docs"], intent: "x", wait: true })).toMatch(
+      /^ERROR claude-1 would wait for claude-2, who waits for claude-1/,
+    );
+    await ann.call("leave_area");
+    await expect.poll(async () => bob.call("take_area", auth), soon).toContain("You have src/auth");
+
+    await expect.poll(async () => ann.call("lock", { name: "merge" }), soon).toContain("fencing token");
+    expect(await bob.call("lock", { name: "merge" })).toContain("claude-1 has merge");
+    await ann.call("unlock", { name: "merge" });
+    await expect.poll(async () => bob.call("lock", { name: "merge" }), soon).toContain("You have the lock");
+
+    const motion = { name: "m", question: "Merge?", choices: ["yes", "no"], voters: ["claude-2"] };
+    await bob.call("vote_open", motion);
+    expect(await bob.call("vote_cast")).toBe("m: Merge? (yes | no)");
+    expect(await bob.call("vote_cast", { name: "m", choice: "yes" })).toBe("Your ballot is counted.");
+    await expect.poll(async () => bob.call("vote_result", { name: "m" }), soon).toContain('"yes"');
+  },
+);
+
+test.concurrent.for(["its input ends", "it is killed", "its model is silent"])(
+  "when %s, areas end, the task goes back, and the action is in doubt",
+  slow,
+  async (how, { expect: check }) => {
+    await using place = new Workplace();
+    await using ann = await host(place.folder, how === "its model is silent" ? ["--idle", "3s"] : []);
+    await using bob = await host(place.folder);
+    await bob.call("add_tasks", { tasks: ["refund order 7"] });
+    check(await bob.call("once_begin", { name: "mail:7" })).toMatch(/^RUN/);
+    await bob.call("once_finish", { name: "mail:7", outcome: "done", receipt: "m-1" });
+    check(await ann.call("once_begin", { name: "mail:7" })).toBe(
+      'DON\'T RUN: claude-1 has done it. Receipt: "m-1"',
+    );
+    await ann.call("take_area", auth);
+    await ann.call("next_task");
+    check(await ann.call("once_begin", { name: "refund:7", args: { cents: 900 } })).toMatch(/^RUN/);
+
+    if (how === "its input ends") await ann.client.close();
+    if (how === "it is killed") process.kill(ann.pid, "SIGKILL");
+
+    check(await bob.call("take_area", { ...auth, wait: true })).toContain("You have src/auth");
+    await check.poll(async () => bob.call("next_task", { wait: true }), soon).toContain("attempt 2");
+    check(await bob.call("once_begin", { name: "refund:7", args: { cents: 900 } })).toContain(
+      "may or may not",
+    );
+    if (how === "its model is silent")
+      check(await ann.call("who")).toMatch(/^You no longer hold src\/auth, task/);
+  },
+);
+
+test("a server ends when its parent is gone, even if its input stays open", slow, async () => {
+  await using place = new Workplace();
+  // The shell starts the server and ends after the first line. `sleep` keeps the input open.
+  const script = `(echo '{"jsonrpc":"2.0","id":1,"method":"ping"}'; exec sleep 30) | "$0" "$1" mcp & echo $! $(jobs -p); read line`;
+  const shell = new Running(
+    spawn("bash", ["-c", script, process.execPath, join(root, "dist/cli/quorate.cjs")], {
+      cwd: place.folder,
+    }),
+  );
+  const [, server, sleeper] = await shell.shows(/(\d+) (\d+)\n/);
+  await shell.shows(/"id":1/);
+  shell.child.stdin?.end("\n");
+  try {
+    await allGone([Number(server)]);
+  } finally {
+    process.kill(Number(sleeper));
+  }
+});
