@@ -22,6 +22,7 @@ export const layers = /** @type {const} */ ([
   { name: "http", pure: false, awaits: true },
   { name: "mcp", pure: false, awaits: true },
   { name: "api", pure: false, awaits: true },
+  { name: "tools", pure: false, awaits: true },
   { name: "runtime", pure: false, awaits: true },
   { name: "testing", pure: false, awaits: true },
   { name: "cli", pure: false, awaits: true },

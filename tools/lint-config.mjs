@@ -129,8 +129,15 @@ export function lintConfig() {
     plugins: ["eslint", "typescript", "unicorn", "oxc", "import", "vitest"],
     options: { typeAware: true },
     categories: { correctness: "error" },
-    // The panel has a package of its own, whose types are not installed here.
-    ignorePatterns: ["node_modules", "dist/**", "coverage/**", "test/vectors/**", "examples/panel/**"],
+    // The panel and the frameworks have packages of their own, whose types are not installed here.
+    ignorePatterns: [
+      "node_modules",
+      "dist/**",
+      "coverage/**",
+      "test/vectors/**",
+      "examples/panel/**",
+      "test/frameworks/**",
+    ],
     rules,
     overrides: overrides(),
   };

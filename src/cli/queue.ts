@@ -16,6 +16,7 @@ import {
   withCommands,
   withConnection,
 } from "./options.ts";
+import { importCommand } from "./queue-import.ts";
 import { noTask, queueWorkCommand } from "./queue-work.ts";
 import { type FileOptions, sendFile } from "./send-file.ts";
 import { count, duration } from "./terminal/numbers.ts";
@@ -44,6 +45,7 @@ export function queueCommand(context: CommandContext): Command {
   return withCommands(command, [
     listCommand(context),
     enqueueCommand(context),
+    importCommand(context),
     takeCommand(context),
     queueWorkCommand(context),
     deadCommand(context),

@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { openApi } from "./openapi.ts";
 import { routes } from "./routes.ts";
 import { readFileSync } from "node:fs";
+// oxlint-disable-next-line no-restricted-imports -- these are the tools of the repository, not src/tools
 import { referencePage } from "../../tools/http-reference.ts";
 
 test("the description of the API is valid, and names each operation once", async () => {

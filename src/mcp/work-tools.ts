@@ -1,5 +1,4 @@
 /** Tools for sharing work: who does what, areas, locks and tasks. */
-import { createHash } from "node:crypto";
 import { isAbsolute } from "node:path";
 import * as v from "valibot";
 
@@ -12,6 +11,7 @@ import { activityIn, activityLines, holderLine, oneLine, taskAreas } from "../fa
 import { isPath, overlap } from "../state/area-names.ts";
 import { ttlMs } from "./session.ts";
 import { text, tool, type Tool } from "./tool.ts";
+import { taskRequestId } from "../coding/task-id.ts";
 
 /** More would fill the model's context. */
 const linesMax = 60;
@@ -169,7 +169,7 @@ export const workTools: readonly Tool[] = [
     run: async ({ tasks, queue: name }, { session }) => {
       const ids = await Promise.all(
         tasks.map(async (task) => {
-          const requestId = createHash("sha256").update(`${name}\0${task}`).digest("base64url");
+          const requestId = taskRequestId(name, task);
           return session.state.queues.enqueue(name, task, { requestId });
         }),
       );

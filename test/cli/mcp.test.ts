@@ -3,7 +3,7 @@
  * SDK's client, in both generations of the protocol, with real servers and agents.
  */
 import { spawn } from "node:child_process";
-import { mkdirSync, symlinkSync } from "node:fs";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 
@@ -153,4 +153,18 @@ test("a server ends when its parent is gone, even if its input stays open", slow
   } finally {
     process.kill(Number(sleeper));
   }
+});
+
+test("tasks come from a list in Markdown or from gh, each once", slow, async () => {
+  await using place = new Workplace();
+  await place.up("--agents", "1");
+  writeFileSync("TODO.md", "\uFEFF- [ ] rename login\r\n- [x] done\r\n", "utf16le");
+  writeFileSync("gh", `#!/bin/sh\necho '[{"number":7,"title":"'"$7"'","url":"u/7"}]'`, { mode: 0o755 });
+  for (const source of [["TODO.md"], ["TODO.md"], ["--github", "label:ready"]])
+    await place.runProcess(["queue", "import", "tasks", ...source], "", { PATH: place.folder });
+  await using ann = await host(place.folder);
+  await ann.call("add_tasks", { tasks: ["rename login"] });
+  expect(await ann.call("next_task")).toMatch(/\nrename login$/);
+  expect(await ann.call("next_task")).toMatch(/\n--search=label:ready \(u\/7\)$/);
+  expect(await ann.call("next_task")).toContain("No task is ready");
 });

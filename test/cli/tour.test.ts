@@ -115,3 +115,15 @@ describe("the tour", { timeout: 90_000 }, () => {
     expect(other.stderr).toContain("holds 1 agent, not the 4 of the tour");
   });
 });
+
+test(
+  "tour agents: the second agent takes other work, and a killed one's task is done once",
+  { timeout: 90_000 },
+  async () => {
+    await using place = new Workplace();
+    const { code, stdout } = await place.run(["tour", "agents"]);
+    expect(stdout).toMatch(/claude-2: claude-1 is renaming login in src\/auth since \d+ s/);
+    expect(stdout).toContain("rename login: committed, in place of the agent that was killed");
+    expect(code).toBe(0);
+  },
+);

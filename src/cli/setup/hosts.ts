@@ -60,6 +60,8 @@ export function editsFor(
       args: [...args, "--as", "codex"],
       env_vars: ["QUORATE_DATA"],
       default_tools_approval_mode: "approve",
+      // Otherwise the model would have to search for the tools.
+      omit_tools_from: ["deferred"],
     };
     return [
       script,

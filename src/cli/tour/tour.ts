@@ -15,6 +15,7 @@ import { packageRoot } from "../package-root.ts";
 import { upFolder } from "../places.ts";
 import { counted } from "../terminal/numbers.ts";
 import { nextCommands } from "../up.ts";
+import { agentsCommand } from "./agents-tour.ts";
 import { byzantineTour, liarOnTour } from "./byzantine-tour.ts";
 import { crashTour } from "./crash-tour.ts";
 import { liarCommand } from "./liar.ts";
@@ -34,8 +35,14 @@ export function tourCommand(context: CommandContext): Command {
     "quorate tour",
     "quorate tour --mechanism paxos",
     "quorate tour byzantine",
+    "quorate tour agents",
   ]);
-  return withCommands(command, [crashCommand(context), byzantineCommand(context), liarCommand(context)]);
+  return withCommands(command, [
+    crashCommand(context),
+    byzantineCommand(context),
+    agentsCommand(context),
+    liarCommand(context),
+  ]);
 }
 
 function crashCommand(context: CommandContext): Command {

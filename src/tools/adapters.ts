@@ -1,0 +1,61 @@
+/** Where each framework keeps a tool's function. We go by the tool's shape, so that none of them is a dependency. */
+import { badOption, isRecord, thrownMessage } from "../core/arguments.ts";
+
+/** Runs `act` for this input, or answers without it. */
+export type Guard = (input: unknown, act: () => Promise<unknown>) => Promise<unknown>;
+
+type Method = (...values: unknown[]) => unknown;
+
+/** What a tool of `@openai/agents` answers by default, instead of throwing. */
+const swallowedError = "An error occurred while running the tool.";
+
+/** A copy of the tool, whose function goes through `guard`. */
+export function guarded<Tool extends object>(tool: Tool, guard: Guard): Tool {
+  // `execute`: `ai`, and the options of a tool of `@openai/agents`. `_call`: LangChain. `invoke`: `@openai/agents`.
+  const name = ["execute", "_call", "invoke"].find(
+    (each) => isRecord(tool) && typeof tool[each] === "function",
+  );
+  if (name === undefined)
+    throw badOption(
+      "This is no tool that runs here.",
+      "Give one of ai, langchain or @openai/agents, or an object with execute().",
+    );
+  const run = (Reflect.get(tool, name) as Method).bind(tool);
+  const direct: Method = async (input, ...more) =>
+    guard(input, async () => resultOf(await run(input, ...more)));
+  const byText: Method = async (context, text, ...more) => {
+    try {
+      return await guard(JSON.parse(text as string), async () => {
+        const result = await run(context, text, ...more);
+        if (typeof result === "string" && result.startsWith(swallowedError))
+          throw new Error("The tool has failed.");
+        return result;
+      });
+    } catch (error) {
+      // An error would end the whole run.
+      return thrownMessage(error);
+    }
+  };
+  const own = {
+    value: name === "invoke" ? byText : direct,
+    enumerable: true,
+    writable: true,
+    configurable: true,
+  };
+  return Object.create(Object.getPrototypeOf(tool) as object, {
+    ...Object.getOwnPropertyDescriptors(tool),
+    [name]: own,
+  }) as Tool;
+}
+
+/** A tool that streams has run only at its end. Its result is what it returns, or else its last item. */
+async function resultOf(result: unknown): Promise<unknown> {
+  if (!isRecord(result) || !(Symbol.asyncIterator in result)) return result;
+  const items = (result as AsyncIterable<unknown, unknown>)[Symbol.asyncIterator]();
+  for (let last: unknown; ;) {
+    // oxlint-disable-next-line no-await-in-loop -- one item after the other
+    const { done, value } = await items.next();
+    if (done === true) return value ?? last;
+    last = value;
+  }
+}

@@ -1,0 +1,32 @@
+/** Goal: `once` keeps its promise for tools of any shape. `test/integration/frameworks.test.ts` has the real frameworks. */
+import { expect, test } from "vitest";
+
+import { createConsensus } from "../api/create-consensus.ts";
+import { NothingDone } from "../faces/gate-hold.ts";
+import { gates } from "../faces/state-kinds.ts";
+import { once } from "./index.ts";
+
+test("a tool runs again only if it, or look, says that nothing was done; one that streams is run to its end", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  const failures = [new NothingDone(), new Error("no answer")];
+  let [runs, isKnown] = [0, false];
+  const tool = {
+    async *execute(_input: object) {
+      runs += 1;
+      yield "begun";
+      if (failures.length > 0) throw failures.shift()!;
+      yield new Date(0);
+    },
+  };
+  const look = async () => (isKnown ? ("notRun" as const) : undefined);
+  const wrapped = once(tool, { key: () => "mail", look, gates: group.state.gates });
+
+  await expect(wrapped.execute({})).rejects.toThrow(NothingDone);
+  await expect(wrapped.execute({})).rejects.toThrow("no answer");
+  await expect(wrapped.execute({})).rejects.toThrow("may have taken effect");
+  isKnown = true;
+  await expect(wrapped.execute({})).resolves.toEqual(new Date(0));
+  await expect(wrapped.execute({})).resolves.toBe("1970-01-01T00:00:00.000Z");
+  expect(runs).toBe(3);
+  expect(() => once({}, { key: () => "" })).toThrow("no tool");
+});

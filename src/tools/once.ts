@@ -1,0 +1,70 @@
+/** Puts a tool of an agent framework behind a gate. */
+import { connect } from "../api/connect.ts";
+import { badOption, isRecord } from "../core/arguments.ts";
+import type { GateFace } from "../faces/gate-face.ts";
+import type { Json } from "../state/index.ts";
+import { guarded } from "./adapters.ts";
+
+/** Options of `once`. `Input`: what the model gives the tool. */
+export interface OnceOptions<Input> {
+  /** Names the action, like `refund:1017`. Take it from your data: the id of a tool call changes when a model tries again. */
+  readonly key: (input: Input) => string;
+  /** The arguments that count. A call with the same key and other such arguments is refused. Default: all. */
+  readonly bind?: ((input: Input) => unknown) | undefined;
+  /**
+   * Asks the service what became of a run that did not finish: `{ ran: result }`, or `"notRun"` only if it certainly never will. Without
+   * an answer the doubt stays, until a person ends it.
+   */
+  readonly look?: ((input: Input) => Promise<{ readonly ran: unknown } | "notRun" | undefined>) | undefined;
+  /** Default: those of the nearest agent, as `connect()` finds it. */
+  readonly gates?: GateFace | undefined;
+}
+
+/**
+ * A copy of a tool of `ai`, `langchain` or `@openai/agents` that runs at most once per key, in all processes. Later calls get the first
+ * result, as JSON has kept it. If the tool throws or its process dies, later calls fail, and tell the model to ask a person.
+ */
+// oxlint-disable-next-line typescript/no-explicit-any -- each framework has its own types for a tool's input
+export function once<Tool extends object, Input = any>(tool: Tool, options: OnceOptions<Input>): Tool {
+  if (!isRecord(options) || typeof options.key !== "function")
+    throw badOption(
+      "once needs a function key.",
+      "For example: once(tool, { key: ({ order }) => `refund:${order}` })",
+    );
+  return guarded(tool, async (input, act) => {
+    if (options.gates !== undefined) return runOnce(options.gates, input as Input, act, options);
+    await using agents = await connect();
+    return await runOnce(agents.group().state.gates, input as Input, act, options);
+  });
+}
+
+async function runOnce<Input>(
+  gates: GateFace,
+  input: Input,
+  act: () => Promise<unknown>,
+  { key, bind, look }: OnceOptions<Input>,
+): Promise<unknown> {
+  const name = key(input);
+  const args = asJson(bind === undefined ? input : bind(input));
+  let result: unknown;
+  const enter = async () => gates.once(name, args, async () => asJson((result = await act())));
+  let outcome = await enter();
+  if (outcome.kind === "inDoubt") {
+    const found = await look?.(input);
+    if (found !== undefined) {
+      await gates.resolve(name, outcome.token, found === "notRun" ? found : { ran: asJson(found.ran) });
+      outcome = await enter();
+    }
+  }
+  if (outcome.kind === "argumentsDiffer")
+    throw new Error(`Not run: ${name} was begun with other arguments. Don't try again; tell the user.`);
+  if (outcome.kind === "inDoubt")
+    throw new Error(
+      `Not run: ${name} was begun before, and may have taken effect. Don't try again; ask the user to check.`,
+    );
+  return outcome.kind === "ran" ? result : outcome.receipt;
+}
+
+function asJson(value: unknown): Json {
+  return JSON.parse(JSON.stringify(value) ?? "null") as Json;
+}

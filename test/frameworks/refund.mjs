@@ -1,0 +1,46 @@
+// An agent of one framework with one tool, which a model calls as the prompt says. Prints what the tool answered.
+// node refund.mjs FRAMEWORK URL PROMPT [look]
+import { once } from "../../dist/tools/index.js";
+import { z } from "zod";
+
+const [framework, baseURL, prompt, canLook] = process.argv.slice(2);
+const [name, description] = ["refund", "Refunds an order."];
+const schema = z.object({ order: z.number(), cents: z.number(), why: z.string() });
+const bank = async (method, input) => (await fetch(`${baseURL}/refunds/${input.order}`, { method })).json();
+const execute = async (input) => {
+  const receipt = await bank("POST", input);
+  if (input.why === "die") process.kill(process.pid, "SIGKILL");
+  if (input.why === "throw") throw new Error("no answer");
+  return receipt;
+};
+const options = {
+  key: ({ order }) => `${framework}:${order}`,
+  bind: ({ cents }) => cents,
+  look: canLook && (async (input) => ({ ran: await bank("GET", input) })),
+};
+const frameworks = {
+  async ai() {
+    const { generateText, stepCountIs, tool } = await import("ai");
+    const { createOpenAICompatible } = await import("@ai-sdk/openai-compatible");
+    const model = createOpenAICompatible({ name, baseURL })("m");
+    const refund = once(tool({ description, inputSchema: schema, execute }), options);
+    return (await generateText({ model, prompt, tools: { refund }, stopWhen: stepCountIs(2) })).text;
+  },
+  async langchain() {
+    const { createAgent, tool } = await import("langchain");
+    const { ChatOpenAI } = await import("@langchain/openai");
+    const model = new ChatOpenAI({ model: "m", apiKey: "none", configuration: { baseURL } });
+    const refund = once(tool(execute, { name, description, schema }), options);
+    const { messages } = await createAgent({ model, tools: [refund] }).invoke({ messages: prompt });
+    return messages.at(-1).content;
+  },
+  async openai() {
+    const { Agent, OpenAIProvider, Runner, setTracingDisabled, tool } = await import("@openai/agents");
+    setTracingDisabled(true);
+    const modelProvider = new OpenAIProvider({ apiKey: "none", baseURL, useResponses: false });
+    const refund = once(tool({ name, description, parameters: schema, execute }), options);
+    return (await new Runner({ modelProvider }).run(new Agent({ name, model: "m", tools: [refund] }), prompt))
+      .finalOutput;
+  },
+};
+console.log(await frameworks[framework]());

@@ -1,0 +1,78 @@
+/**
+ * Goal: a tool behind `once` runs at most once. Method: the real frameworks in processes of their own, with one HTTP
+ * server that stands in for the model and the bank. Needs `npm ci --prefix test/frameworks`, which CI runs.
+ */
+import { spawn } from "node:child_process";
+import { existsSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { json } from "node:stream/consumers";
+import { expect, test } from "vitest";
+
+import { root, Running, Workplace } from "../cli/harness.ts";
+
+const folder = join(root, "test/frameworks");
+
+/** The model calls the tool with the prompt as its arguments, and then repeats its answer. */
+function completion({
+  messages,
+}: {
+  readonly messages: readonly { role: string; content: string }[];
+}): object {
+  const { role, content } = messages.at(-1)!;
+  const call = { id: "call", type: "function", function: { name: "refund", arguments: content } };
+  const message = {
+    role: "assistant",
+    ...(role === "tool" ? { content } : { content: null, tool_calls: [call] }),
+  };
+  const choice = { index: 0, message, finish_reason: role === "tool" ? "stop" : "tool_calls" };
+  return { id: role, object: "chat.completion", created: 1, model: "m", choices: [choice] };
+}
+
+test.runIf(existsSync(join(folder, "node_modules"))).for(["ai", "langchain", "openai"])(
+  "%s",
+  { timeout: 120_000 },
+  async (framework) => {
+    await using place = new Workplace();
+    await place.up("--agents", "1");
+    const refunds: string[] = [];
+    await using server = createServer(({ url = "", method }, response) => {
+      response.setHeader("content-type", "application/json");
+      if (url.endsWith("/completions"))
+        return void json(response.req).then((asked) =>
+          response.end(JSON.stringify(completion(asked as never))),
+        );
+      if (method === "POST") refunds.push(url);
+      response.end(JSON.stringify({ id: `receipt-${refunds.indexOf(url)}` }));
+    });
+    await new Promise<void>((resolve) => void server.listen(0, "127.0.0.1", resolve));
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const ask = async (
+      order: number,
+      cents: number,
+      why: string,
+      ...more: readonly string[]
+    ): Promise<string> => {
+      const args = [
+        join(folder, "refund.mjs"),
+        framework,
+        url,
+        JSON.stringify({ order, cents, why }),
+        ...more,
+      ];
+      const program = new Running(spawn(process.execPath, args, { cwd: place.folder, env: {} }));
+      await program.exited;
+      return program.stdout + program.stderr;
+    };
+
+    for (const answer of await Promise.all([ask(1, 900, "late"), ask(1, 900, "reworded")]))
+      expect(answer).toContain("receipt-0");
+    expect(await ask(1, 901, "late")).toContain("other arguments");
+    // A killed process is in doubt only after ten seconds, so one framework shows that.
+    await ask(2, 900, framework === "ai" ? "die" : "throw");
+    expect(await ask(2, 900, "again")).toContain("may have taken effect");
+    expect(await ask(2, 900, "again", "look")).toContain("receipt-1");
+    expect(refunds).toEqual(["/refunds/1", "/refunds/2"]);
+  },
+);
