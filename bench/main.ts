@@ -5,6 +5,7 @@ import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import { counted } from "../src/cli/terminal/numbers.ts";
 import { benchByzantine } from "./byzantine.ts";
+import { benchCoding } from "./coding.ts";
 import { contender, type Measured } from "./contender.ts";
 import { benchCore } from "./core.ts";
 import { etcdVersion } from "./etcd.ts";
@@ -41,6 +42,7 @@ const partsToMeasure = {
   redis:
     "writes, locks and tasks with one agent and with three, beside Redis and BullMQ, where it is installed",
   http: "writes and reads by HTTP, beside etcd's JSON gateway; needs etcd and wrk",
+  coding: "an MCP tool call, the start of `quorate mcp`, and hooks, each beside the least that it could take",
   failover: "kill -9 of the leader, --kills times: median and worst time to the next acknowledged write",
   rolling: "agents restarted in turn under load, --rounds times: the longest wait of a client for each",
   idle: "what --groups groups cost that nobody uses, on four agents",
@@ -139,6 +141,13 @@ const measures: Readonly<Record<Part, readonly Measure[]>> = {
   ],
   redis: [redis],
   http: [http],
+  coding: [
+    async (folder) =>
+      table(
+        "Tools and hooks of coding agents: medians in ms",
+        (results["coding"] = await benchCoding(folder)),
+      ),
+  ],
   failover: [failover],
   rolling: [rolling],
   idle: [idle],

@@ -143,10 +143,11 @@ for (const program of ["main.js", "quorate.cjs"]) chmodSync(join("dist/cli", pro
 
 // Programs can only import what the package exports, so it has only the declarations that those entry points reach.
 const reached = declarations(/(?:from|import)\s*\(?"(\.[^"]+)"/g);
-// Only what is exported keeps its comments. The others are 5 % of the package.
+// Only what is exported keeps its comments, and not the protocols' inner parts, which are used with their sources at hand. That saves 4 %.
+const innerParts = /^dist.(?:driver|gossip|journal|log|pbft)\b/;
 const exported = declarations(/export (?:type )?(?:\*|\{[^}]*\}) from "(\.[^"]+)"/g);
 for (const path of reached) {
-  if (exported.has(path) || path.startsWith(join("dist", "faces"))) continue;
+  if ((exported.has(path) && !innerParts.test(path)) || path.startsWith(join("dist", "faces"))) continue;
   const text = readFileSync(path, "utf8");
   replace(path, Buffer.from(text.replaceAll(/^[ \t]*\/\*\*(?:(?!\*\/)[^])*\*\/\n/gm, "")));
 }

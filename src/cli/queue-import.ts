@@ -10,6 +10,7 @@ import { refusal, usageFailure } from "./failure.ts";
 import { type ConnectionOptions, newCommand, withConnection } from "./options.ts";
 import { counted } from "./terminal/numbers.ts";
 import { taskRequestId } from "../coding/task-id.ts";
+import { listItems } from "./markdown-tasks.ts";
 
 interface ImportOptions extends ConnectionOptions {
   readonly github?: string | true;
@@ -57,26 +58,6 @@ export function importCommand(context: CommandContext): Command {
 function textIn(file: string): string {
   const bytes = readFileSync(file);
   return new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf8").decode(bytes);
-}
-
-/** The outermost items that are not ticked, each with what is indented below it. If any item has a box, only those count that have one. */
-export function listItems(markdown: string): readonly string[] {
-  const items: { readonly indent: number; readonly box: string | undefined; readonly lines: string[] }[] = [];
-  let open: (typeof items)[number] | undefined;
-  let isInFence = false;
-  for (const line of markdown.replaceAll("\t", "    ").split(/\r\n?|\n/)) {
-    const indent = line.search(/\S/);
-    const [, box, text] =
-      /^ *(?:[-*+]|\d+[.)]) +(?:\[([ xX])\] +)?([^\s*-].*|\*+[^\s*].*|-+[^\s-].*)/.exec(line) ?? [];
-    // Boxes below an item without one are the tasks; that item is their heading.
-    const isOwnTask = !isInFence && box !== undefined && open?.box === undefined;
-    if (open !== undefined && !isOwnTask && (indent < 0 || indent > open.indent)) open.lines.push(line);
-    else if (text === undefined || isInFence) open = undefined;
-    else items.push((open = { indent, box, lines: [text] }));
-    if (/^ *(?:```|~~~)/.test(line)) isInFence = !isInFence;
-  }
-  const wanted = items.some(({ box }) => box !== undefined) ? " " : undefined;
-  return items.filter(({ box }) => box === wanted).map(({ lines }) => lines.join("\n").trim());
 }
 
 async function issues(search: string | true, signal: AbortSignal): Promise<readonly string[]> {

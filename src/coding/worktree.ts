@@ -1,11 +1,12 @@
 /** One checkout of a project: the areas of its files, and what git says has changed. */
 import { execFile } from "node:child_process";
-import { realpathSync } from "node:fs";
+import { existsSync, realpathSync } from "node:fs";
 import { lstat } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import { promisify } from "node:util";
 
-import { projectAt } from "../client/project.ts";
+import { type Project, projectAt, withParents } from "../client/project.ts";
+import { dataFolderName } from "../client/find-socket.ts";
 import { isPath, plainArea } from "../state/area-names.ts";
 import { limits } from "../core/limits.ts";
 
@@ -31,7 +32,7 @@ export class Worktree {
 
   /** `folder`: any within it. */
   constructor(folder: string) {
-    const { root, main = root, worktree } = projectAt(realPath(resolve(folder)));
+    const { root, main = root, worktree } = outerProjectAt(realPath(resolve(folder)));
     this.root = root;
     this.#main = realPath(main);
     this.#prefix = worktree === undefined ? "" : `worktree:${worktree}/`;
@@ -74,6 +75,18 @@ export class Worktree {
       });
     return new Map(await Promise.all(stamps));
   }
+}
+
+/** All sessions must name a file alike. So a submodule belongs to the repository around it, and without git the data folder marks the root. */
+function outerProjectAt(folder: string): Project {
+  const project = projectAt(folder);
+  const nearest = (from: string, name: string): string | undefined =>
+    withParents(from).find((each) => existsSync(join(each, name)));
+  if (!existsSync(join(project.root, ".git")))
+    return { ...project, root: nearest(folder, dataFolderName) ?? project.root };
+  const isTop = project.main !== undefined || dirname(project.root) === project.root;
+  const outer = isTop ? undefined : nearest(dirname(project.root), ".gitmodules");
+  return outer === undefined ? project : outerProjectAt(outer);
 }
 
 /** The same path in the main worktree. */

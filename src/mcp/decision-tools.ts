@@ -7,7 +7,7 @@ import type { GateOutcome } from "../faces/gate-face.ts";
 import { NothingDone } from "../faces/gate-hold.ts";
 import type { Json } from "../state/index.ts";
 import { type OpenGate, type Session, ttlMs } from "./session.ts";
-import { text, tool, type Tool } from "./tool.ts";
+import { text, tool, type Tool, type ToolContext } from "./tool.ts";
 import { oneLine } from "../faces/who.ts";
 
 /** Resolves to the gate once the model may act, or to why it may not. The action is the time until `end`. */
@@ -15,7 +15,7 @@ function begin(
   session: Session,
   name: string,
   args: Json,
-  timeoutMs: number,
+  { waitMs, cancelled }: ToolContext,
 ): Promise<OpenGate | GateOutcome<Json>> {
   return new Promise((resolve, reject) => {
     const act = (): Promise<Json> =>
@@ -28,7 +28,7 @@ function begin(
           },
         });
       });
-    const ran = session.state.gates.once(name, args, act, { ttlMs, timeoutMs });
+    const ran = session.state.gates.once(name, args, act, { ttlMs, timeoutMs: waitMs, signal: cancelled });
     ran.then(resolve, reject);
   });
 }
@@ -43,10 +43,12 @@ export const gateTools: readonly Tool[] = [
         v.pipe(v.record(v.string(), v.any()), v.description("What exactly is done, like an amount")),
       ),
     },
-    run: async ({ name, args = {} }, { session, waitMs }) => {
-      if (session.gates.has(name))
+    run: async ({ name, args = {} }, context) => {
+      const { session } = context;
+      if (session.gates.has(name) || session.beginning.has(name))
         return `You have begun ${name} already. Don't do it twice: call once_finish.`;
-      const begun = await begin(session, name, args, waitMs);
+      session.beginning.add(name);
+      const begun = await begin(session, name, args, context).finally(() => session.beginning.delete(name));
       if ("end" in begun) {
         session.gates.set(name, begun);
         return `RUN: do ${name} now, once. Then call once_finish with what came of it.`;
@@ -62,7 +64,7 @@ export const gateTools: readonly Tool[] = [
     name: "once_finish",
     does: "Records what came of an action after once_begin.",
     input: {
-      name: v.string(),
+      name: text("As given to once_begin"),
       outcome: v.pipe(
         v.picklist(["done", "nothingDone", "unsure"]),
         v.description("nothingDone only if that is certain"),
@@ -73,7 +75,7 @@ export const gateTools: readonly Tool[] = [
       const gate = session.gates.get(name);
       if (gate === undefined)
         throw badOption(
-          `You have not begun ${name}.`,
+          `You have not begun ${name}, or it is in doubt by now. If you did it, tell the user.`,
           `Begun: ${[...session.gates.keys()].join(", ") || "nothing"}.`,
         );
       session.gates.delete(name);

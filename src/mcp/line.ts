@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { Lease } from "../faces/held-lease.ts";
+import type { ToolContext } from "./tool.ts";
 
 /** A model that does not ask again within this time has turned to something else. */
 const keptMs = 60_000;
@@ -23,11 +24,13 @@ export class Line<Held extends Lease> {
   async wait(
     key: string,
     acquire: (signal: AbortSignal) => Promise<Held>,
-    waitMs: number,
+    { waitMs, cancelled }: Pick<ToolContext, "waitMs" | "cancelled">,
   ): Promise<Held | undefined> {
+    cancelled.throwIfAborted();
     const place = this.#places.get(key) ?? this.#join(key, acquire);
     clearTimeout(place.timer);
     const answered = new AbortController();
+    cancelled.addEventListener("abort", place.leave, { signal: answered.signal });
     try {
       const held = await Promise.race([place.granted, sleep(waitMs, undefined, { signal: answered.signal })]);
       if (held === undefined) place.timer = setTimeout(place.leave, keptMs).unref();

@@ -49,6 +49,7 @@ class Caller {
     tool: Tool,
     input: Parameters<Tool["run"]>[0],
     sessionId: unknown,
+    cancelled: AbortSignal,
   ): Promise<{ readonly text: string; readonly isError: boolean }> {
     const { tree, waitMs, idleMs } = this.#options;
     if (typeof sessionId === "string") this.#id ??= sessionId;
@@ -59,17 +60,17 @@ class Caller {
     try {
       const session = await this.#open();
       this.#lost.push(...session.takeLost());
-      answer = await tool.run(input, { session, tree, waitMs });
+      answer = await tool.run(input, { session, tree, waitMs, cancelled });
     } catch (error) {
       isError = true;
-      answer = error instanceof QuorateError ? `${error.message} ${hintFor(error)}` : thrownMessage(error);
+      answer = await this.#explain(error);
     }
     this.#closeIfIdle(idleMs);
     const lost = this.#lost.splice(0).join(", ");
     const warning =
       lost === ""
         ? ""
-        : `You no longer hold ${lost}: others may have it now. Take it again before you go on.\n`;
+        : `You no longer hold ${lost}: others may have it now. Take areas and locks again before you go on. Never repeat an action.\n`;
     return { text: warning + answer, isError };
   }
 
@@ -79,6 +80,17 @@ class Caller {
     const session = await opening?.catch(() => undefined);
     this.#lost.push(...(session?.held ?? []));
     await session?.close();
+  }
+
+  async #explain(error: unknown): Promise<string> {
+    if (!(error instanceof QuorateError)) return thrownMessage(error);
+    const { open, kind } = this.#options;
+    // To open the group starts its agent, if that was stopped or killed.
+    const opened = error.code === "CANNOT_CONNECT" ? await open(kind).catch(() => undefined) : undefined;
+    await opened?.[Symbol.asyncDispose]();
+    return opened === undefined
+      ? `${error.message} ${hintFor(error)}`
+      : "Quorate had stopped, and runs again. Repeat the call.";
   }
 
   #closeIfIdle(afterMs: number): void {
@@ -119,6 +131,22 @@ function hintFor({ code, outcome, hint }: QuorateError): string {
   return outcome === "unknown" ? "It may have taken effect: call who to find out." : hint;
 }
 
+/** The SDK would repeat each fault of the input, with its value, however long. */
+function schemaOf({ input }: Tool) {
+  const schema = v.strictObject(input);
+  const validate = (given: unknown) => {
+    const { success, output, issues } = v.safeParse(schema, given, { abortEarly: true });
+    if (success) return { value: output };
+    const [issue] = issues;
+    return {
+      issues: [
+        { message: `${(v.getDotPath(issue) ?? "input").slice(0, 50)}: ${issue.message.slice(0, 200)}` },
+      ],
+    };
+  };
+  return { "~standard": { ...toStandardJsonSchema(schema)["~standard"], validate } };
+}
+
 /** Resolves once the host is gone or `signal` aborts, and all is given back. */
 export async function serveMcp(options: McpOptions): Promise<void> {
   const caller = new Caller(options);
@@ -128,11 +156,16 @@ export async function serveMcp(options: McpOptions): Promise<void> {
     for (const tool of tools) {
       const config = {
         description: tool.does,
-        inputSchema: toStandardJsonSchema(v.strictObject(tool.input)),
+        inputSchema: schemaOf(tool),
         annotations: tool.changesNothing ? { readOnlyHint: true } : { destructiveHint: false },
       };
       server.registerTool(tool.name, config, async (input, { mcpReq }) => {
-        const { text, isError } = await caller.call(tool, input, mcpReq["_meta"]?.["sessionId"]);
+        const { text, isError } = await caller.call(
+          tool,
+          input,
+          mcpReq["_meta"]?.["sessionId"],
+          mcpReq.signal,
+        );
         return { content: [{ type: "text", text }], isError };
       });
     }

@@ -28,6 +28,7 @@ export class Session {
   readonly locks: Map<string, Lease> = new Map();
   readonly tasks: Map<number, { readonly task: Task; readonly area: AreaLease | undefined }> = new Map();
   readonly gates: Map<string, OpenGate> = new Map();
+  readonly beginning: Set<string> = new Set();
   readonly areaLine: Line<AreaLease> = new Line();
   readonly lockLine: Line<Lease> = new Line();
   /** Its number. Once that is lost, another session may have the same name. */

@@ -9,6 +9,8 @@ export interface ToolContext {
   readonly tree: Worktree;
   /** How long a call may wait: hosts cut calls off after a minute or less. */
   readonly waitMs: number;
+  /** Aborts if the host cancels the call. The model then never sees the answer, so nothing may be taken. */
+  readonly cancelled: AbortSignal;
 }
 
 export interface Tool<Input extends v.ObjectEntries = v.ObjectEntries> {

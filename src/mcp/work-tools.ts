@@ -6,7 +6,7 @@ import { endCleanEdits, inOtherWorktrees } from "../coding/edits.ts";
 import type { Worktree } from "../coding/worktree.ts";
 import { badOption } from "../core/arguments.ts";
 import { limits } from "../core/limits.ts";
-import { checkAreas } from "../faces/area-face.ts";
+import { type AreaLease, checkAreas } from "../faces/area-face.ts";
 import { activityIn, activityLines, holderLine, oneLine, taskAreas } from "../faces/who.ts";
 import { isPath, overlap } from "../state/area-names.ts";
 import { ttlMs } from "./session.ts";
@@ -15,6 +15,7 @@ import { taskRequestId } from "../coding/task-id.ts";
 
 /** More would fill the model's context. */
 const linesMax = 60;
+const gitLookMs = 2000;
 
 const areas = v.pipe(
   v.array(text("A file or folder from the project's root, or a name like db:migrations", 1024)),
@@ -27,10 +28,10 @@ function areasIn(tree: Worktree, given: readonly string[]): readonly string[] {
     given.map((area) => {
       // `checkAreas` explains patterns. A drive letter is no name.
       const isName = area.includes("*") || (!isPath(area) && !isAbsolute(area));
-      const path = isName ? area : tree.areaOf(area.trim());
+      const path = isName ? area : /^(?:~[/\\]|$)/.test(area.trim()) ? undefined : tree.areaOf(area.trim());
       if (path !== undefined) return path;
       throw badOption(
-        `${area} is outside the project, or too long.`,
+        `"${area}" is outside the project, empty or too long.`,
         `Give a path within ${tree.root}, or a name like db:migrations.`,
       );
     }),
@@ -59,7 +60,8 @@ export const workTools: readonly Tool[] = [
       shared: v.optional(v.pipe(v.boolean(), v.description("You only need them unchanged"))),
       wait: v.optional(v.pipe(v.boolean(), v.description("Stand in line if they are taken"))),
     },
-    run: async ({ intent, shared, wait, ...input }, { session, tree, waitMs }) => {
+    run: async ({ intent, shared, wait, ...input }, context) => {
+      const { session, tree } = context;
       const wanted = areasIn(tree, input.areas);
       const options = { intent, shared, ttlMs };
       const { areas: face } = session.state;
@@ -70,16 +72,18 @@ export const workTools: readonly Tool[] = [
             other.holder !== session.name &&
             other.areas.some((one) => wanted.some((each) => overlap(one, each))),
         );
-      await endCleanEdits(face, tree, await inTheWay());
+      const endEdits = async () => endCleanEdits(face, tree, await inTheWay());
+      const acquire = async (signal: AbortSignal): Promise<AreaLease> => {
+        // Nobody tells us of a commit.
+        const looking = setInterval(() => void endEdits().catch(() => {}), gitLookMs);
+        return face.acquire(wanted, { ...options, signal }).finally(() => clearInterval(looking));
+      };
+      await endEdits();
       const tried =
         wait === true || session.areaLine.has(key) ? undefined : await face.tryAcquire(wanted, options);
       const lease =
         tried === undefined
-          ? await session.areaLine.wait(
-              key,
-              async (signal) => face.acquire(wanted, { ...options, signal }),
-              waitMs,
-            )
+          ? await session.areaLine.wait(key, acquire, context)
           : tried.kind === "held" && tried.lease;
       if (lease) {
         session.areas.add(lease);
@@ -109,16 +113,21 @@ export const workTools: readonly Tool[] = [
       for (const lease of leases) session.areas.delete(lease);
       await Promise.all(leases.map(async (lease) => lease.release()));
       const left = leases.flatMap((lease) => lease.areas).join(", ");
-      return `${left === "" ? "You had none of these" : `You have left ${left}`}. You hold ${session.held.join(", ") || "nothing"}.`;
+      const kept = `You hold ${session.held.join(", ") || "nothing"}, besides edited files until they are committed.`;
+      return `${left === "" ? "You had taken none of these, and don't wait for them now" : `You have left ${left}`}. ${kept}`;
     },
   }),
   tool({
     name: "next_task",
     does: "Takes the next open task. No other agent gets it. Report with task_done.",
     input: { queue, wait: v.optional(v.pipe(v.boolean(), v.description("Wait a little for one"))) },
-    run: async ({ queue: name, wait }, { session, waitMs }) => {
+    run: async ({ queue: name, wait }, { session, waitMs, cancelled }) => {
       const { queues, areas: face } = session.state;
-      const task = await queues.claim(name, { ttlMs, timeoutMs: wait === true ? waitMs : 1 });
+      const task = await queues.claim(name, {
+        ttlMs,
+        timeoutMs: wait === true ? waitMs : 1,
+        signal: cancelled,
+      });
       if (task === undefined) {
         const { claimed, blocked, delayed } = await queues.get(name);
         return claimed + blocked + delayed === 0
@@ -180,10 +189,11 @@ export const workTools: readonly Tool[] = [
     name: "lock",
     does: "Waits for your turn at something that only one may do at a time: a merge, a deploy. Call unlock after it.",
     input: { name: text("Like merge") },
-    run: async ({ name }, { session, waitMs }) => {
+    run: async ({ name }, context) => {
+      const { session } = context;
       const { leases } = session.state;
       const acquire = async (signal: AbortSignal) => leases.acquire(name, { ttlMs, signal });
-      const lease = session.locks.get(name) ?? (await session.lockLine.wait(name, acquire, waitMs));
+      const lease = session.locks.get(name) ?? (await session.lockLine.wait(name, acquire, context));
       if (lease === undefined) {
         const { holders } = await leases.get(name);
         const who = oneLine(holders.map(({ holder }) => holder).join(", ")) || "Another agent";
@@ -196,13 +206,15 @@ export const workTools: readonly Tool[] = [
   tool({
     name: "unlock",
     does: "Releases a lock.",
-    input: { name: v.string() },
+    input: { name: text("As given to lock") },
     run: async ({ name }, { session }) => {
       const lease = session.locks.get(name);
       session.lockLine.leave((key) => key === name);
       session.locks.delete(name);
       await lease?.release();
-      return lease === undefined ? `You did not have the lock ${name}.` : `The lock ${name} is released.`;
+      return lease === undefined
+        ? `You neither have the lock ${name} nor wait for it now.`
+        : `The lock ${name} is released.`;
     },
   }),
 ];

@@ -20,7 +20,7 @@ export interface AreaRequest {
   readonly until: number;
 }
 
-export function conflict(one: AreaRequest, other: AreaRequest): boolean {
+function conflict(one: AreaRequest, other: AreaRequest): boolean {
   if (one.holder === other.holder || (one.shared && other.shared)) return false;
   return one.areas.some((area) => other.areas.some((each) => overlap(area, each)));
 }

@@ -232,3 +232,21 @@ test("setup asks, keeps what others wrote, and takes all back", slow, async () =
   });
   expect(existsSync(path(".claude/quorate-hook.sh"))).toBe(false);
 });
+
+test(
+  "a file has one name from within a submodule and around it; a commit ends the wait for it",
+  slow,
+  async () => {
+    await using place = new Workplace();
+    const session = await project(place);
+    await place.up("--agents", "1");
+    git("-c", "protocol.file.allow=always", "submodule", "add", place.folder, "sub");
+    await session("ann").edit("sub/a.ts");
+    expect(await session("bob", { cwd: join(place.folder, "sub") }).edit("a.ts")).toContain('"deny"');
+    await using server = await host(place.folder);
+    const waiting = server.call("take_area", { areas: ["sub"], intent: "x", wait: true });
+    await expect.poll(async () => server.call("who"), { timeout: 20_000 }).toContain("waits for sub");
+    git("-C", "sub", "commit", "-qam", "a");
+    expect(await waiting).toContain("You have sub");
+  },
+);

@@ -80,7 +80,7 @@ test(
       expect(answer).toMatch(new RegExp(`^ERROR .*${reason}`));
       expect(answer.length).toBeLessThan(500);
     }
-    expect(await bob.call("leave_area", { areas: ["src/auth"] })).toContain("You had none of these");
+    expect(await bob.call("leave_area", { areas: ["src/auth"] })).toContain("You had taken none of these");
 
     await bob.call("take_area", { areas: ["docs"], intent: "guide" });
     expect(await bob.call("take_area", { ...auth, wait: true })).toContain("You are in line");
@@ -167,4 +167,29 @@ test("tasks come from a list in Markdown or from gh, each once", slow, async () 
   expect(await ann.call("next_task")).toMatch(/\nrename login$/);
   expect(await ann.call("next_task")).toMatch(/\n--search=label:ready \(u\/7\)$/);
   expect(await ann.call("next_task")).toContain("No task is ready");
+});
+
+test("cancelled and repeated calls take nothing; a stopped agent is started again", slow, async () => {
+  await using place = new Workplace();
+  await using ann = await host(place.folder);
+  await using bob = await host(place.folder);
+  await ann.call("take_area", auth);
+  const signal = new AbortController();
+  const calls = Object.entries({ take_area: { ...auth, wait: true }, next_task: { wait: true } }).map(
+    async ([name, input]) =>
+      bob.client.callTool({ name, arguments: input }, { signal: signal.signal }).catch(() => {}),
+  );
+  await expect.poll(async () => ann.call("who"), soon).toContain("claude-2 waits");
+  signal.abort();
+  await Promise.all(calls);
+  await expect.poll(async () => ann.call("who"), soon).not.toMatch(/claude-2|queue/);
+
+  const begun = await Promise.all([1, 2].map(async () => bob.call("once_begin", { name: "mail" })));
+  expect(begun.filter((text) => text.startsWith("RUN"))).toHaveLength(1);
+  expect((await bob.call("take_area", { areas: Array.from({ length: 5000 }, () => 3) })).length).toBeLessThan(
+    500,
+  );
+  await place.run(["down"]);
+  expect(await ann.call("who")).toContain("Repeat the call");
+  expect(await ann.call("who")).toContain("You are claude-1");
 });

@@ -98,7 +98,7 @@ export function tomlEdit(
   // Up to the next other table, without the comments above that.
   const ours = (below: string): RegExp =>
     new RegExp(
-      `(?:^\\r?\\n)?^\\[${name}${below}\\].*\\r?\\n?(?:(?:[ \\t]*(?:#.*)?\\r?\\n)*[ \\t]*[^\\s#[].*\\r?\\n?)*`,
+      `(?:^\\r?\\n)?^[ \\t]*\\[${name}${below}\\].*\\r?\\n?(?:(?:[ \\t]*(?:#.*)?\\r?\\n)*[ \\t]*[^\\s#[].*\\r?\\n?)*`,
       "gm",
     );
   return {
@@ -108,7 +108,8 @@ export function tomlEdit(
       const [end, others] = [lineEndOf(text), text.replace(ours(""), "")];
       if (text.includes(lines.join(end))) return text;
       const [parent, own] = table.split(".");
-      if (new RegExp(`^\\s*(?:${parent}\\s*=|(?:${parent}\\.)?${own}\\s*[.=])`, "m").test(others))
+      const inline = `^\\s*${parent}(?:\\s*=|\\.["']?${own}\\b)|^\\s*\\[${parent}\\].*(?:\\r?\\n(?!\\s*\\[).*)*\\r?\\n\\s*["']?${own}["']?\\s*[.=]`;
+      if (new RegExp(inline, "m").test(others))
         throw refusal(
           "BAD_VALUE",
           `${path} sets ${table} in a way that can't be changed here.`,

@@ -20,6 +20,7 @@ ask() {
     case $? in
       0) exit 0 ;;
       7) why="its agent has died, or a sandbox blocks its socket" ;;
+      22) why="the tool call has more than 1 MiB, or its agent cannot decide" ;;
       127) why="curl is not installed" ;;
       *) why="its agent gave no answer" ;;
     esac

@@ -1,0 +1,19 @@
+import { expect, test } from "vitest";
+
+import { listItems } from "./markdown-tasks.ts";
+
+test.each([
+  [
+    "# To do\n\n- [ ] a\n- [x] done\n  - [ ] part of it\n* [ ] b\n- a remark\n",
+    ["a", "done: part of it", "b"],
+  ],
+  ["1. a\r\n2) **b**\r\n   more\r\n\r\nText\r\n* * *\r\n", ["a", "**b**\n   more"]],
+  ["- Auth\n\t- [ ] a\n\t- [ ] b\n", ["Auth: a", "Auth: b"]],
+  ["```\n- [ ] code\n```\n- [ ] a\n  - [ ] step\n", ["a\n  - [ ] step"]],
+  ["## API\n- [ ] test\n## UI\n- [ ] test\n- [ ] fix the\nwrap", ["API: test", "UI: test", "fix the\nwrap"]],
+  ["---\ntags:\n- x\n---\n<!--\n- y\n-->\n```a``` b\n\n- ~~z~~\n- a", ["a"]],
+  ["- [-] cancelled\n- [ ] a", ["a"]],
+  ["No list.", []],
+])("the tasks in %j", (markdown, tasks) => {
+  expect(listItems(markdown)).toEqual(tasks);
+});
