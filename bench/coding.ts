@@ -29,6 +29,7 @@ export async function benchCoding(folder: string): Promise<readonly Row[]> {
   quorate("up", "--detach");
   try {
     await using agents = await connect({ data: join(cwd, ".quorate") });
+    const { leases } = agents.group().state;
     const server = await start([program, "mcp"], cwd);
     const lock = await inTurns(
       "lock and unlock by MCP",
@@ -37,7 +38,7 @@ export async function benchCoding(folder: string): Promise<readonly Row[]> {
       async () => {
         for (const name of ["lock", "unlock"]) await server.callTool({ name, arguments: { name: "a" } });
       },
-      async () => (await agents.group().state.leases.acquire("a")).release(),
+      async () => (await leases.acquire("a")).release(),
     );
     await server.close();
     const first = await inTurns(

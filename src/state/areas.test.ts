@@ -73,6 +73,16 @@ describe("requests", () => {
     expect([areas.take("cyd", "docs").kind, areas.take("ann", "src").kind]).toEqual(["held", "held"]);
   });
 
+  it("S40: are not renewed once their time is over", () => {
+    const areas = new Areas();
+    areas.take("ann", "src");
+    const renew = (afterMs: number): unknown => {
+      areas.timeMs += afterMs;
+      return areas.call("ann", "renew", { claim: "ann src", ttlMs: 1000 });
+    };
+    expect([renew(999), renew(1000)]).toEqual([{ kind: "held" }, { kind: "lost" }]);
+  });
+
   it("S41: wait behind an earlier one that overlaps, though their own areas are free", () => {
     const areas = new Areas();
     areas.take("ann", "src/a", { shared: true });

@@ -7,6 +7,7 @@ import { diskBugs } from "./bugs/disk.mjs";
 import { flowBugs } from "./bugs/flow.mjs";
 import { gossipStateBugs } from "./bugs/gossip-state.mjs";
 import { gossipBugs } from "./bugs/gossip.mjs";
+import { areaBugs } from "./bugs/areas.mjs";
 import { holderBugs } from "./bugs/holders.mjs";
 import { leaseBugs } from "./bugs/leases.mjs";
 import { logBugs } from "./bugs/log.mjs";
@@ -58,6 +59,7 @@ const bugs = [
   ...signatureBugs,
   ...rulesBugs,
   ...accessBugs,
+  ...areaBugs,
 ];
 
 /** @type {readonly PlantedBug[]} */

@@ -35,13 +35,6 @@ export const holderBugs = [
   },
   {
     pitfall: 11,
-    bug: "a lost area can be renewed",
-    file: "src/state/areas.ts",
-    text: 'return { kind: own === undefined ? "lost" : "held" };',
-    becomes: 'return { kind: "held" };',
-  },
-  {
-    pitfall: 11,
     bug: "releasing a lost area takes another from its holder",
     file: "src/state/areas.ts",
     text: "isMeant(request) && request.until > context.now",
