@@ -22,7 +22,7 @@ export function importCommand(context: CommandContext): Command {
   const command = newCommand(
     "import",
     "add a task for each open item of a list in Markdown, or each open GitHub issue",
-    ["quorate queue import tasks TODO.md", "quorate queue import tasks --github label:ready"],
+    ["quorate queue import tasks plan.md", "quorate queue import tasks --github label:ready"],
   )
     .argument("<queue>", "its name")
     .argument("[file]", "a file in Markdown")

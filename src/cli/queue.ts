@@ -45,9 +45,9 @@ export function queueCommand(context: CommandContext): Command {
   return withCommands(command, [
     listCommand(context),
     enqueueCommand(context),
-    importCommand(context),
     takeCommand(context),
     queueWorkCommand(context),
+    importCommand(context),
     deadCommand(context),
     retryCommand(context),
     removeCommand(context),
