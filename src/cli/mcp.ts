@@ -4,7 +4,7 @@ import type { Command } from "commander";
 
 import { projectAt } from "../client/project.ts";
 import { Worktree } from "../coding/worktree.ts";
-import { QuorateError } from "../core/errors.ts";
+import { notDone } from "../core/errors.ts";
 import { agentId } from "../core/ids.ts";
 import { type OpenLog, openLog } from "./connection.ts";
 import { CommandContext } from "./context.ts";
@@ -60,10 +60,7 @@ async function openOrStart(options: McpOptions, context: CommandContext): Promis
   } catch (error) {
     const { code, message, hint } = failureFrom(error);
     if (options.agent.length > 0 || (code !== "CANNOT_CONNECT" && code !== "DATA_MISSING"))
-      throw new QuorateError("CANNOT_CONNECT", message, {
-        outcome: "notDone",
-        hint: `Tell the user: ${hint}`,
-      });
+      throw notDone("CANNOT_CONNECT", message, `Tell the user: ${hint}`);
   }
   const { upDetached } = await import("./up-detached.ts");
   // The output belongs to the protocol.

@@ -11,6 +11,7 @@ import { type ConnectionOptions, newCommand, withConnection } from "./options.ts
 import { counted } from "./terminal/numbers.ts";
 import { taskRequestId } from "../coding/task-id.ts";
 import { listItems } from "./markdown-tasks.ts";
+import { textsOf } from "./text-lines.ts";
 
 interface ImportOptions extends ConnectionOptions {
   readonly github?: string | true;
@@ -33,7 +34,10 @@ export function importCommand(context: CommandContext): Command {
       const { github } = options;
       if ((file === undefined) === (github === undefined))
         throw usageFailure("Give a file or --github.", "See quorate queue import --help.");
-      const tasks = file === undefined ? await issues(github!, context.interrupts) : listItems(textIn(file));
+      const tasks =
+        file === undefined
+          ? await issues(github!, context.interrupts)
+          : listItems([...textsOf([readFileSync(file)], file)].join(""));
       await using group = await openLog(options, context);
       const ids: number[] = [];
       for (const task of new Set(tasks)) {
@@ -52,12 +56,6 @@ export function importCommand(context: CommandContext): Command {
       ]);
     },
   );
-}
-
-/** PowerShell writes UTF-16. */
-function textIn(file: string): string {
-  const bytes = readFileSync(file);
-  return new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf8").decode(bytes);
 }
 
 async function issues(search: string | true, signal: AbortSignal): Promise<readonly string[]> {

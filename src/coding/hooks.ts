@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { resolve } from "node:path";
 
 import type { AreaFace } from "../faces/area-face.ts";
-import { ordinaryCall } from "../faces/options.ts";
+import { checkRead, ordinaryCall } from "../faces/options.ts";
 import type { TableClient } from "../faces/table-client.ts";
 import { holderLine, oneLine } from "../faces/who.ts";
 import type { AreaAnswer, AreaHolder } from "../state/areas.ts";
@@ -28,7 +28,7 @@ export interface HookCall {
   /** Also refuse a file that another session has in another worktree. */
   readonly isStrict: boolean;
   /** The areas, as the client of this name uses them. */
-  readonly areasAs: (name: string) => { readonly face: AreaFace; readonly table: TableClient };
+  readonly areasAs: (name: string) => { readonly face: AreaFace; readonly table: TableClient<AreaHolder> };
 }
 
 export class Hooks {
@@ -105,7 +105,7 @@ class HookSession {
       return {};
     }
     const answers = await Promise.all(files.map(async (file) => this.#take(file, editing)));
-    const elsewhere = inOtherWorktrees(await this.#face.list(), this.#name, files);
+    const elsewhere = inOtherWorktrees(await this.#holders(), this.#name, files);
     const reasons = [...answers.flatMap(linesOf), ...(this.#call.isStrict ? elsewhere : [])];
     if (reasons.length === 0) {
       this.#watch.begin(this.#callId, this.#name, files);
@@ -184,8 +184,13 @@ class HookSession {
     return hasEnded ? acquire(table, file, intent, editMs) : answer;
   }
 
+  /** `AreaFace.list` would write a tick first. Each hook has just renewed its name, which does the same. */
+  async #holders(): Promise<readonly AreaHolder[]> {
+    return this.#call.areasAs(this.#name).table.list(checkRead(undefined));
+  }
+
   async #editsOf(name: string): Promise<readonly AreaHolder[]> {
-    const all = await this.#face.list();
+    const all = await this.#holders();
     return all.filter(({ holder, intent }) => holder === name && (intent === editing || intent === edited));
   }
 

@@ -1,7 +1,7 @@
 /** The handle of areas: who works on what. */
 import { badOption, isList, reading, shown } from "../core/arguments.ts";
 import { unreachable } from "../core/assert.ts";
-import { MalformedError, notDone } from "../core/errors.ts";
+import { MalformedError, notDone, type QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { overlap, plainArea } from "../state/area-names.ts";
 import { type AreaAnswer, type AreaBlock, type AreaHolder, areaTopic } from "../state/areas.ts";
@@ -160,11 +160,7 @@ async function take(
           break;
         }
         case "deadlock":
-          throw notDone(
-            "DEADLOCK",
-            describeCircle(answer.circle),
-            "Release your areas, then ask for all that you need at once.",
-          );
+          throw deadlockError(answer.circle);
         case "crowded":
           throw unansweredError("OVERLOADED", "notDone");
         default:
@@ -188,8 +184,12 @@ export function describeBlock({ inTheWay, ahead }: AreaBlock): string {
   return [...holders, ...line].join(" ");
 }
 
-export function describeCircle([first, ...others]: readonly string[]): string {
-  return `${first} would wait for ${others.join(", who waits for ")}.`;
+export function deadlockError([first, ...others]: readonly string[]): QuorateError {
+  return notDone(
+    "DEADLOCK",
+    `${first} would wait for ${others.join(", who waits for ")}.`,
+    "Release your areas, then ask for all that you need at once.",
+  );
 }
 
 /** Throws `BAD_OPTION`. */

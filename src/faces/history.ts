@@ -2,8 +2,7 @@
 import { isRecord } from "../core/arguments.ts";
 import { entryIndex, entryKind, entryLength, entryPayload, entrySession, entryTime } from "../core/entry.ts";
 import { MalformedError } from "../core/errors.ts";
-import { decodeText } from "../core/text.ts";
-import { type ClientId, proofOf } from "../state/access.ts";
+import { type ClientId, clientIn, proofOf } from "../state/access.ts";
 import { callCodec } from "../state/calls.ts";
 import { accessMachine } from "../state/grants.ts";
 import { answerIndex, decodeCommandEnvelope } from "../state/index.ts";
@@ -105,7 +104,7 @@ export class History {
     for (let offset = 0; offset < bytes.length; offset += entryLength(bytes, offset)) {
       index = entryIndex(bytes, offset);
       const kind = entryKind(bytes, offset);
-      if (kind === "openSession") this.#remember(index, clientIn(bytes, offset));
+      if (kind === "openSession") this.#remember(index, clientIn(entryPayload(bytes, offset)));
       const what = kind === "command" ? commandIn(entryPayload(bytes, offset)) : undefined;
       if (what === undefined) continue;
       const session = entrySession(bytes, offset);
@@ -125,7 +124,10 @@ export class History {
     let client = await table.ask<ClientId | null>("client", { session }, read).catch(() => null);
     if (client === null) {
       const run = await readRun(this.#client, session, wait).catch(() => undefined);
-      client = run !== undefined && entryKind(run.bytes, 0) === "openSession" ? clientIn(run.bytes, 0) : "";
+      client =
+        run !== undefined && entryKind(run.bytes, 0) === "openSession"
+          ? clientIn(entryPayload(run.bytes, 0))
+          : "";
     }
     this.#remember(session, client);
     return client;
@@ -135,10 +137,6 @@ export class History {
     if (this.#sessions.size >= sessionsMax) this.#sessions.clear();
     this.#sessions.set(session, client);
   }
-}
-
-function clientIn(bytes: Uint8Array, offset: number): ClientId {
-  return unlessMalformed(() => decodeText(entryPayload(bytes, offset))) ?? "";
 }
 
 function wayOf(client: ClientId): Pick<LoggedCommand, "via" | "proven"> {

@@ -2,7 +2,7 @@
 import * as v from "valibot";
 
 import { notDone } from "../core/errors.ts";
-import { checkAreas, describeBlock, describeCircle } from "../faces/area-face.ts";
+import { checkAreas, deadlockError, describeBlock } from "../faces/area-face.ts";
 import { checkTtlMs } from "../faces/keep-alive.ts";
 import { type AreaAnswer, areaTopic } from "../state/areas.ts";
 import type { ReleaseAnswer, RenewAnswer } from "../state/index.ts";
@@ -54,12 +54,7 @@ async function acquire(request: Request<"", typeof claiming, typeof wanted>): Pr
   if (answer.kind === "held") return { ...own, token: answer.token };
   if (answer.kind === "crowded")
     throw notDone("OVERLOADED", "Too many areas are held or waited for.", "Try again later.");
-  if (answer.kind === "deadlock")
-    throw notDone(
-      "DEADLOCK",
-      describeCircle(answer.circle),
-      "Release your areas, then ask for all that you need at once.",
-    );
+  if (answer.kind === "deadlock") throw deadlockError(answer.circle);
   const { kind, ...found } = answer;
   const hint =
     kind === "busy"

@@ -13,6 +13,7 @@ import { keyOf, lastKind } from "../gossip/index.ts";
 import { HttpError } from "./problem.ts";
 import type { ClientId } from "../state/access.ts";
 import type { GroupHub } from "../agent/group-hub.ts";
+import type { AreaHolder } from "../state/areas.ts";
 
 /** More would keep memory for clients that are gone. */
 const openMax = 1000;
@@ -24,7 +25,7 @@ export interface CallerGroup {
   readonly client: GroupClient;
   readonly log: LogHandle<StandardState>;
   readonly leases: TableClient;
-  readonly areas: TableClient;
+  readonly areas: TableClient<AreaHolder>;
   readonly gates: TableClient;
   readonly queues: TableClient;
   readonly motions: TableClient;

@@ -8,7 +8,7 @@ import { badOption } from "../core/arguments.ts";
 import { limits } from "../core/limits.ts";
 import { type AreaLease, checkAreas } from "../faces/area-face.ts";
 import { activityIn, activityLines, holderLine, oneLine, taskAreas } from "../faces/who.ts";
-import { isPath, overlap } from "../state/area-names.ts";
+import { anyOverlap, isPath } from "../state/area-names.ts";
 import { ttlMs } from "./session.ts";
 import { text, tool, type Tool } from "./tool.ts";
 import { taskRequestId } from "../coding/task-id.ts";
@@ -68,9 +68,7 @@ export const workTools: readonly Tool[] = [
       const key = JSON.stringify([shared === true, ...wanted]);
       const inTheWay = async () =>
         (await face.list()).filter(
-          (other) =>
-            other.holder !== session.name &&
-            other.areas.some((one) => wanted.some((each) => overlap(one, each))),
+          (other) => other.holder !== session.name && anyOverlap(other.areas, wanted),
         );
       const endEdits = async () => endCleanEdits(face, tree, await inTheWay());
       const acquire = async (signal: AbortSignal): Promise<AreaLease> => {
@@ -106,8 +104,7 @@ export const workTools: readonly Tool[] = [
     input: { areas: v.optional(areas) },
     run: async ({ areas: given = [] }, { session, tree }) => {
       const meant = given.length === 0 ? undefined : areasIn(tree, given);
-      const isMeant = (some: readonly string[]): boolean =>
-        meant === undefined || some.some((one) => meant.some((each) => overlap(one, each)));
+      const isMeant = (some: readonly string[]): boolean => meant === undefined || anyOverlap(some, meant);
       session.areaLine.leave((key) => isMeant((JSON.parse(key) as string[]).slice(1)));
       const leases = [...session.areas].filter((lease) => isMeant(lease.areas));
       for (const lease of leases) session.areas.delete(lease);

@@ -4,7 +4,7 @@
  * The agent that a client talks to finds out who it is, and writes that into the entry that opens the client's session. So the
  * state judges each command at its place in the log, and all agents refuse the same ones, however far behind one of them is.
  */
-import { type ApplyContext, decodeText, equalBytes, MalformedError } from "../core/index.ts";
+import { type ApplyContext, decodeText, equalBytes, limits, MalformedError } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
 import { callBytes, callCodec, noSuchCall } from "./calls.ts";
 import { decodeQuestion, encodeQuestion, type EnvelopeCursor } from "./envelope.ts";
@@ -32,6 +32,15 @@ export const clientIds = {
   certificate: (name: string): ClientId => `certificate ${name}`,
   token: (hash: string, name: string): ClientId => `token ${hash} ${name}`,
 } as const;
+
+/** Empty if the bytes are no client: only a faulty agent writes such. */
+export function clientIn(payload: Uint8Array): ClientId {
+  try {
+    return payload.length <= limits.clientIdBytesMax ? decodeText(payload) : "";
+  } catch {
+    return "";
+  }
+}
 
 /** The name that a client has proven, and with which token, if any. */
 export function proofOf(

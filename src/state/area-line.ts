@@ -1,5 +1,5 @@
 /** Who waits for whom among the requests for areas (S41, S42). */
-import { overlap } from "./area-names.ts";
+import { anyOverlap } from "./area-names.ts";
 
 /** A request for areas, held or waiting. */
 export interface AreaRequest {
@@ -22,7 +22,7 @@ export interface AreaRequest {
 
 function conflict(one: AreaRequest, other: AreaRequest): boolean {
   if (one.holder === other.holder || (one.shared && other.shared)) return false;
-  return one.areas.some((area) => other.areas.some((each) => overlap(area, each)));
+  return anyOverlap(one.areas, other.areas);
 }
 
 export class AreaLine {

@@ -22,6 +22,11 @@ export function overlap(one: string, other: string): boolean {
   return holds(one, other) || holds(other, one);
 }
 
+/** Whether any of the first overlaps any of the others. */
+export function anyOverlap(some: readonly string[], others: readonly string[]): boolean {
+  return some.some((one) => others.some((other) => overlap(one, other)));
+}
+
 function holds(outer: string, inner: string): boolean {
   if (outer === everything) return isPath(inner);
   if (!inner.startsWith(outer)) return false;

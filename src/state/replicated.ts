@@ -38,7 +38,7 @@ import {
   writeRules,
 } from "../core/index.ts";
 import { decode } from "../log/layout.ts";
-import { Access } from "./access.ts";
+import { Access, clientIn } from "./access.ts";
 import {
   answerHeadBytes,
   answerIndex,
@@ -479,15 +479,6 @@ export class ReplicatedState {
       if (thrown instanceof MalformedError) throw thrown;
       throw new MalformedError("a machine did not take its part of the snapshot", { cause: thrown });
     }
-  }
-}
-
-/** Empty if the bytes are no client: only a faulty agent writes such. */
-function clientIn(payload: Uint8Array): string {
-  try {
-    return payload.length <= limits.clientIdBytesMax ? decodeText(payload) : "";
-  } catch {
-    return "";
   }
 }
 

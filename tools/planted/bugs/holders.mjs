@@ -30,8 +30,8 @@ export const holderBugs = [
     pitfall: 11,
     bug: "only the first of several areas is checked",
     file: "src/state/area-line.ts",
-    text: "one.areas.some((area) =>",
-    becomes: "one.areas.slice(0, 1).some((area) =>",
+    text: "anyOverlap(one.areas, other.areas)",
+    becomes: "anyOverlap(one.areas.slice(0, 1), other.areas)",
   },
   {
     pitfall: 11,
