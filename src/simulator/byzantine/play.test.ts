@@ -22,6 +22,10 @@ describe("a group with liars", () => {
     expect(failures(seedsTo(25))).toEqual([]);
   });
 
+  it("goes on when a liar forges a request of another one, whose numbers are at their limit", () => {
+    expect(failures([118_958_728_930_786])).toEqual([]);
+  });
+
   it.each(lieNames)("tolerates as many liars as promised that use: %s", (name) => {
     for (const members of someOf([4, 7])) {
       const { faulty: liars } = byzantineQuorum(members);

@@ -90,7 +90,9 @@ export function otherBatch(batch: Batch, tools: LiarTools): Batch {
   if (old.length > 0) changes.push({ ...batch, requests: [prng.pick(old), ...requests] });
   const victim = old.findLast(({ proposer }) => proposer !== place);
   if (victim !== undefined) {
-    const madeUp = { ...tools.invented(), proposer: victim.proposer, number: victim.number + 100 };
+    // The victim may be another liar, with the highest number that can be encoded.
+    const number = Math.min(victim.number + 100, Number.MAX_SAFE_INTEGER);
+    const madeUp = { ...tools.invented(), proposer: victim.proposer, number };
     changes.push({ ...batch, requests: [madeUp] }, { ...batch, requests: [...requests, madeUp] });
   }
   return prng.pick(changes);
