@@ -61,9 +61,10 @@ describe.skipIf(missing !== undefined)("among serf agents", { concurrent: true, 
       "both have received it",
     );
 
-    const answer = await two.command("query", "-timeout=1s", "load", "today");
-    expect(answer).toContain("Response from 'ours': load is 3 today");
-    const answers = await ours.ask("uptime", "", { timeoutMs: 1000 });
+    // serf waits for the whole timeout, and drops late answers. So we ask again if the machine was too busy.
+    const asked = async () => two.command("query", "-timeout=1s", "load", "today");
+    await until(async () => (await asked()).includes("from 'ours': load is 3 today"), "it answers", 30_000);
+    const answers = await ours.ask("uptime", "", { names: ["one"], timeoutMs: 600_000 });
     expect(answers.map(({ from, payload }) => `${from}: ${text(payload)}`)).toEqual(["one: a day\n"]);
 
     await ours.leave();

@@ -49,7 +49,7 @@ export interface SerfAnswer {
 export interface AskOptions {
   /** How long to wait for answers. Default as in serf: 3.2 seconds, and more with more than nine members. */
   readonly timeoutMs?: number | undefined;
-  /** Ask only these members. Default: all. */
+  /** Ask only these members, and return as soon as all of them have answered. Default: all. */
   readonly names?: readonly string[] | undefined;
   /** Ask only members whose tags match these regular expressions. */
   readonly tags?: Tags | undefined;
@@ -148,9 +148,14 @@ export class SerfAgent {
     this.#tell(note);
     const answers = new Map<string, SerfAnswer>();
     const key = keyOf(query);
-    this.#openQueries.set(key, ({ from, payload: answer }) => answers.set(from, { from, payload: answer }));
     await new Promise<void>((resolve) => {
-      new Timer(timeoutMs, resolve).ref();
+      const timer = new Timer(timeoutMs, resolve).ref();
+      this.#openQueries.set(key, ({ from, payload: answer }) => {
+        answers.set(from, { from, payload: answer });
+        if (names?.every((asked) => answers.has(asked)) !== true) return;
+        timer.clear();
+        resolve();
+      });
     });
     this.#openQueries.delete(key);
     return [...answers.values()];
