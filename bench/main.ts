@@ -3,7 +3,7 @@ import { Command, Option } from "commander";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
-import { counted } from "../src/cli/terminal/numbers.ts";
+import { counted } from "../src/platform/numbers.ts";
 import { benchByzantine } from "./byzantine.ts";
 import { benchCoding } from "./coding.ts";
 import { contender, type Measured } from "./contender.ts";

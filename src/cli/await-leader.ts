@@ -7,8 +7,8 @@ import type { CommandContext } from "./context.ts";
 import { type CommandFailure, refusal } from "./failure.ts";
 import { groupDefault } from "./options.ts";
 import { agentPlaces } from "./places.ts";
-import { answerMsMax, queryAgents } from "./query-agents.ts";
-import { duration } from "./terminal/numbers.ts";
+import { answerMsMax, queryAgents } from "../client/diagnosis/query-agents.ts";
+import { duration } from "../platform/numbers.ts";
 
 /** An election takes a fraction of this, even on a busy machine. */
 const leaderlessMsMax = 20_000;

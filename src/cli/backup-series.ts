@@ -7,7 +7,7 @@ import type { BackupReport } from "../files/backup/backup-file.ts";
 import { makeFolderDurably } from "../files/durable-file.ts";
 import type { CommandContext } from "./context.ts";
 import { failureFrom, showFailure, usageFailure } from "./failure.ts";
-import { age } from "./terminal/numbers.ts";
+import { age } from "../platform/numbers.ts";
 
 export interface SeriesOptions {
   readonly everyMs: number | undefined;

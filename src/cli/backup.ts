@@ -12,8 +12,8 @@ import { refuseWithPbft } from "./not-with-pbft.ts";
 import { type ConnectionOptions, groupDefault, newCommand, wholeNumber, withConnection } from "./options.ts";
 import { reachOf } from "./places.ts";
 import { withProgress, backupFollower } from "./progress.ts";
-import { queryFirst } from "./query-agents.ts";
-import { byteSize, count } from "./terminal/numbers.ts";
+import { queryFirst } from "../client/diagnosis/query-agents.ts";
+import { byteSize, count } from "../platform/numbers.ts";
 import { accessMachine } from "../state/grants.ts";
 import { tokenOfEnvironment } from "../net/token.ts";
 

@@ -9,7 +9,8 @@ import type { StandardState } from "../faces/state-kinds.ts";
 import type { CommandContext } from "./context.ts";
 import { usageFailure } from "./failure.ts";
 import { type ConnectionOptions, groupDefault, withConnection, withName } from "./options.ts";
-import { type AgentPlace, agentPlaces, type Reach, reachThrough, runningPlaces } from "./places.ts";
+import { agentPlaces, runningPlaces } from "./places.ts";
+import { type AgentPlace, type Reach, reachThrough } from "../client/diagnosis/agent-place.ts";
 import { QuorateError } from "../core/errors.ts";
 import type { OwnRights } from "../faces/access-face.ts";
 

@@ -12,7 +12,7 @@ import {
   withConnection,
   withName,
 } from "./options.ts";
-import { duration } from "./terminal/numbers.ts";
+import { duration } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
 import { shownText } from "./values.ts";
 

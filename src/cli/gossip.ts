@@ -12,7 +12,7 @@ import { refusal } from "./failure.ts";
 import { withCommands, type ConnectionOptions, newCommand, timeMs, withConnection } from "./options.ts";
 import { reachOf } from "./places.ts";
 import type { Paint, Style } from "./terminal/colours.ts";
-import { counted, duration } from "./terminal/numbers.ts";
+import { counted, duration } from "../platform/numbers.ts";
 import { shownText, textFromValue } from "./values.ts";
 import { tableLines } from "./terminal/table.ts";
 import { withValue } from "./value-input.ts";

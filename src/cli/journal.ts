@@ -22,7 +22,7 @@ import { unlessInterrupted } from "./interrupts.ts";
 import { newCommand, dataOption } from "./options.ts";
 import { upFolder } from "./places.ts";
 import { type Tell, withProgress } from "./progress.ts";
-import { byteSize, count, counted } from "./terminal/numbers.ts";
+import { byteSize, count, counted } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
 
 /** An agent whose journal can't be checked, and why. */

@@ -18,7 +18,7 @@ import {
   withName,
 } from "./options.ts";
 import type { Paint } from "./terminal/colours.ts";
-import { count, duration } from "./terminal/numbers.ts";
+import { count, duration } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
 import { shownText } from "./values.ts";
 

@@ -20,7 +20,7 @@ import {
 } from "./options.ts";
 import { clusterFolder, reachOf } from "./places.ts";
 import { withProgress } from "./progress.ts";
-import { count } from "./terminal/numbers.ts";
+import { count } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
 import { deniedError } from "../net/gateway.ts";
 import { objectionTo } from "../state/access.ts";

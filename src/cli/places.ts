@@ -23,38 +23,11 @@ import {
 } from "./cluster/cluster-folder.ts";
 import { type CommandFailure, refusal } from "./failure.ts";
 import { tokenOfEnvironment } from "../net/token.ts";
-
-/** How to find one agent. */
-export interface AgentPlace {
-  /** Undefined if only its address is known. */
-  readonly id: string | undefined;
-  /** The address that people are shown. */
-  readonly address: string;
-  /** The address or socket path to connect to. */
-  readonly target: string;
-  /** Keys for connections by address. */
-  readonly credentials: Credentials | undefined;
-  /** Whether it seems to run. */
-  readonly isLikely: boolean;
-  /** Undefined if only its address is known. */
-  readonly dataFolder: string | undefined;
-  /** Why it can't run. Empty if nothing is known. */
-  readonly note: string;
-}
-
-/** What a client needs to connect to the agents. */
-export interface Reach {
-  readonly agents: readonly string[];
-  readonly credentials: Credentials | undefined;
-}
+import { type AgentPlace, type Reach, reachThrough, remotePlace } from "../client/diagnosis/agent-place.ts";
 
 /** The agents that seem to run. Throws as {@link agentPlaces} and {@link runningPlaces} do. */
 export function reachOf(options: ReachOptions): Reach {
   return reachThrough(runningPlaces(agentPlaces(options)));
-}
-
-export function reachThrough(places: readonly AgentPlace[]): Reach {
-  return { agents: places.map(({ target }) => target), credentials: places[0]?.credentials };
 }
 
 export interface ReachOptions {
@@ -95,15 +68,6 @@ export function credentialsFor(
 ): Credentials | undefined {
   if (keys !== undefined) return new Credentials(keys, undefined, tokenOfEnvironment());
   return folder === undefined ? undefined : credentialsIn(folder);
-}
-
-/** For an agent whose data is not here. */
-export function remotePlace(
-  id: string | undefined,
-  address: string,
-  credentials: Credentials | undefined,
-): AgentPlace {
-  return { id, address, target: address, credentials, isLikely: true, dataFolder: undefined, note: "" };
 }
 
 /** The given or nearest folder of `up`. Throws `DATA_MISSING` if there is none, and `BAD_OPTION` for a single agent's folder. */

@@ -1,7 +1,7 @@
 /** Shows the progress of commands that take long. */
 import type { ProgressListener, Purpose } from "../files/backup/progress.ts";
 import type { CommandContext } from "./context.ts";
-import { byteSize } from "./terminal/numbers.ts";
+import { byteSize } from "../platform/numbers.ts";
 
 /** Shorter work shows no progress. */
 const silentMs = 2000;

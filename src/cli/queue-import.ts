@@ -8,7 +8,7 @@ import { openLog } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { refusal, usageFailure } from "./failure.ts";
 import { type ConnectionOptions, newCommand, withConnection } from "./options.ts";
-import { counted } from "./terminal/numbers.ts";
+import { counted } from "../platform/numbers.ts";
 import { taskRequestId } from "../coding/task-id.ts";
 import { listItems } from "./markdown-tasks.ts";
 import { textsOf } from "./text-lines.ts";

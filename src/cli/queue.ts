@@ -19,7 +19,7 @@ import {
 import { importCommand } from "./queue-import.ts";
 import { noTask, queueWorkCommand } from "./queue-work.ts";
 import { type FileOptions, sendFile } from "./send-file.ts";
-import { count, duration } from "./terminal/numbers.ts";
+import { count, duration } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
 import { withValue } from "./value-input.ts";
 import { shownText, textFromValue } from "./values.ts";

@@ -9,9 +9,10 @@ import type { CommandContext } from "./context.ts";
 import { refusal, usageFailure } from "./failure.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
 import { newCommand } from "./options.ts";
-import { credentialsFor, remotePlace } from "./places.ts";
-import { type AgentView, answerMsMax, queryAgent } from "./query-agents.ts";
-import { count } from "./terminal/numbers.ts";
+import { credentialsFor } from "./places.ts";
+import { remotePlace } from "../client/diagnosis/agent-place.ts";
+import { type AgentView, answerMsMax, queryAgent } from "../client/diagnosis/query-agents.ts";
+import { count } from "../platform/numbers.ts";
 
 interface RecoverOptions {
   readonly data: string;

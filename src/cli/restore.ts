@@ -17,7 +17,7 @@ import { groupChoice, newCommand, wholeNumber, withGroupChoice, firstPortOption 
 import type { GroupChoice } from "../files/cluster-file.ts";
 import { dataHint, upFolder } from "./places.ts";
 import { backupFollower, withProgress } from "./progress.ts";
-import { age } from "./terminal/numbers.ts";
+import { age } from "../platform/numbers.ts";
 import { refusal } from "./failure.ts";
 
 interface RestoreOptions extends GroupChoice {

@@ -6,7 +6,8 @@ import type { CommandContext } from "./context.ts";
 import { DecisionSender } from "./decision-sender.ts";
 import { type DecisionFile, readDecisions } from "./decisions.ts";
 import { failureFrom, type ExitCode, exitCodes, usageFailure } from "./failure.ts";
-import { count, counted, duration, progressBar } from "./terminal/numbers.ts";
+import { count, counted, duration } from "../platform/numbers.ts";
+import { progressBar } from "./terminal/progress-bar.ts";
 
 export interface FileOptions {
   readonly file?: string;

@@ -6,7 +6,7 @@ import type { CommandContext } from "./context.ts";
 import { type ExitCode, exitCodes, refusal } from "./failure.ts";
 import { type ConnectionOptions, groupDefault, newCommand, withConnection } from "./options.ts";
 import { agentPlaces, startCommand } from "./places.ts";
-import { type AgentView, answerMsMax, queryAgents, findLeader } from "./query-agents.ts";
+import { type AgentView, answerMsMax, queryAgents, findLeader } from "../client/diagnosis/query-agents.ts";
 
 interface StatusOptions extends ConnectionOptions {
   readonly watch?: boolean;

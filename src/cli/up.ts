@@ -24,7 +24,7 @@ import { unlessEnded } from "../faces/call.ts";
 import { confirm } from "./terminal/confirm.ts";
 import { dataHint, upFolder } from "./places.ts";
 import type { LiveRegion } from "./terminal/live-region.ts";
-import { counted, duration } from "./terminal/numbers.ts";
+import { counted, duration } from "../platform/numbers.ts";
 import { upDetached } from "./up-detached.ts";
 import { agentsTable, mechanismLines } from "./cluster/agents-table.ts";
 

@@ -1,7 +1,7 @@
 /** One round: a new cluster with clients, the faults of its seed, and then a phase without faults. In the end all clients must be served, all agents must agree, and the clients' history must be linearizable. */
 import { readFileSync } from "node:fs";
-import { remotePlace } from "../../src/cli/places.ts";
-import { queryAgent } from "../../src/cli/query-agents.ts";
+import { remotePlace } from "../../src/client/diagnosis/agent-place.ts";
+import { queryAgent } from "../../src/client/diagnosis/query-agents.ts";
 import { Prng } from "../../src/core/prng.ts";
 import { Credentials } from "../../src/net/tls/credentials.ts";
 import { freePort } from "../support/ports.ts";

@@ -2,9 +2,9 @@
 import { byzantineQuorum, quorumOf } from "../../core/quorum.ts";
 import { describeContradiction, describeDivergence } from "../../net/contradiction.ts";
 import { ownReplicaStatus, takesPart, type GroupStatus } from "../../net/gateway.ts";
-import { type AgentView, agentsReaching, notReachedText } from "../query-agents.ts";
+import { type AgentView, agentsReaching, notReachedText } from "../../client/diagnosis/query-agents.ts";
 import type { Paint, Style } from "../terminal/colours.ts";
-import { byteSize, count, counted, duration } from "../terminal/numbers.ts";
+import { byteSize, count, counted, duration } from "../../platform/numbers.ts";
 import { tableLines } from "../terminal/table.ts";
 
 export interface AgentRow {

@@ -7,7 +7,7 @@ import { lockHolder } from "../../files/folder-lock.ts";
 import { failureFrom } from "../failure.ts";
 import { groupDefault } from "../options.ts";
 import { placeOf } from "../places.ts";
-import { answerMsMax, queryAgent } from "../query-agents.ts";
+import { answerMsMax, queryAgent } from "../../client/diagnosis/query-agents.ts";
 import { type AgentFolder, readClusterFolder } from "./cluster-folder.ts";
 import type { Cluster } from "./cluster.ts";
 

@@ -15,7 +15,7 @@ import type { CommandContext } from "../context.ts";
 import { failureFrom, refusal, withHint } from "../failure.ts";
 import { groupDefault } from "../options.ts";
 import { type Tell, withProgress } from "../progress.ts";
-import { counted } from "../terminal/numbers.ts";
+import { counted } from "../../platform/numbers.ts";
 import {
   type AgentFolder,
   agentFoldersIn,

@@ -1,6 +1,6 @@
 /** The findings from comparing what the agents of a cluster report. */
 import { describe, expect, test } from "vitest";
-import type { AgentView } from "../query-agents.ts";
+import type { AgentView } from "../../client/diagnosis/query-agents.ts";
 import { clusterFindings } from "./cluster.ts";
 import { elsewhere, issuesIn, running, silent, unreached } from "./test-views.ts";
 

@@ -1,8 +1,13 @@
 /** Compares the agents of a cluster: who answers, versions, links, clocks and disks. */
-import { type AgentView, isRemote, agentsReaching, notReachedText } from "../query-agents.ts";
-import { counted, duration } from "../terminal/numbers.ts";
+import {
+  type AgentView,
+  isRemote,
+  agentsReaching,
+  notReachedText,
+} from "../../client/diagnosis/query-agents.ts";
+import { counted, duration } from "../../platform/numbers.ts";
 import { findSyncTimes } from "./disk.ts";
-import { type Finding, Findings, grouped, names } from "./findings.ts";
+import { type Finding, Findings, grouped, names } from "../../client/diagnosis/findings.ts";
 
 /** Log entries carry the leader's clock: with a larger difference, logged time jumps when the leader changes. */
 const aheadMsMax = 500;

@@ -4,8 +4,8 @@ import { statfs } from "node:fs/promises";
 import { unreachable } from "../../core/assert.ts";
 import { limits } from "../../core/limits.ts";
 import type { SyncReport } from "../../files/sync-times.ts";
-import { byteSize, duration } from "../terminal/numbers.ts";
-import { type Finding, Findings } from "./findings.ts";
+import { byteSize, duration } from "../../platform/numbers.ts";
+import { type Finding, Findings } from "../../client/diagnosis/findings.ts";
 import { probeSyncs, type Probed } from "./sync-probe.ts";
 
 /** Every decision waits for a sync, so a slower one is worth a warning. */

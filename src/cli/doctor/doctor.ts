@@ -8,23 +8,18 @@ import type { CommandContext } from "../context.ts";
 import { exitCodes, refusal } from "../failure.ts";
 import { unlessInterrupted } from "../interrupts.ts";
 import { type ConnectionOptions, newCommand, withConnection } from "../options.ts";
-import {
-  agentPlaces,
-  credentialsFor,
-  remotePlace,
-  placeOf,
-  startCommand,
-  type AgentPlace,
-} from "../places.ts";
+import { agentPlaces, credentialsFor, placeOf, startCommand } from "../places.ts";
+import { remotePlace, type AgentPlace } from "../../client/diagnosis/agent-place.ts";
 import { type Tell, withProgress } from "../progress.ts";
-import { queryAgent, queryAgents, answerMsMax, notReachedText } from "../query-agents.ts";
+import { queryAgent, queryAgents, answerMsMax, notReachedText } from "../../client/diagnosis/query-agents.ts";
 import { probeDisk, diskFindings } from "./disk.ts";
-import { countsOf, type Finding, Findings, grouped, names, pageLines } from "./findings.ts";
+import { type Finding, Findings, grouped, names } from "../../client/diagnosis/findings.ts";
+import { countsOf, pageLines } from "./printed-findings.ts";
 import { findDataProblem, folderFindings } from "./folder.ts";
 import { accusationLine, evidenceIn } from "../proofs/evidence.ts";
 import { programFindings, watchClocks, clockFindings } from "./here.ts";
 import { clusterFindings } from "./cluster.ts";
-import { groupFindings } from "./group.ts";
+import { groupFindings } from "../../client/diagnosis/group-findings.ts";
 import { hookScriptPath, hostNames } from "../setup/hosts.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
 

@@ -18,12 +18,13 @@ import { failureFrom } from "../failure.ts";
 import { readAgentFolder } from "../cluster/cluster-folder.ts";
 import { otherPortFor } from "../cluster/free-ports.ts";
 import { checkJournal } from "../journal.ts";
-import { placeOf, remotePlace } from "../places.ts";
-import { byteSize, count, counted } from "../terminal/numbers.ts";
-import { type Finding, Findings } from "./findings.ts";
+import { placeOf } from "../places.ts";
+import { remotePlace } from "../../client/diagnosis/agent-place.ts";
+import { byteSize, count, counted } from "../../platform/numbers.ts";
+import { type Finding, Findings } from "../../client/diagnosis/findings.ts";
 import { dialAddress } from "../../platform/address.ts";
 import { processAt, type SeenProcess } from "../../files/port-holder.ts";
-import { queryAgent, linkedAgents } from "../query-agents.ts";
+import { queryAgent, linkedAgents } from "../../client/diagnosis/query-agents.ts";
 
 export interface FolderPlace {
   readonly id: string;

@@ -1,8 +1,8 @@
 /** Every problem of a group is found from its members' status, with the right level, and without false alarms. */
 import { describe, expect, test } from "vitest";
 import { agentId, type LogIndex, type Term } from "../../core/ids.ts";
-import type { AgentView } from "../query-agents.ts";
-import { groupFindings } from "./group.ts";
+import type { AgentView } from "../../client/diagnosis/query-agents.ts";
+import { groupFindings } from "../../client/diagnosis/group-findings.ts";
 import { elsewhere, issuesIn, leaderless, running, silent, unreached } from "./test-views.ts";
 
 const contradiction = {

@@ -4,8 +4,8 @@ import { setTimeout } from "node:timers/promises";
 import { wireVersionMax, wireVersionMin } from "../../core/wire-version.ts";
 import { programVersion } from "../../platform/program-version.ts";
 import { isSupported, supportedNode } from "../../platform/supported-node.ts";
-import { duration } from "../terminal/numbers.ts";
-import { type Finding, Findings } from "./findings.ts";
+import { duration } from "../../platform/numbers.ts";
+import { type Finding, Findings } from "../../client/diagnosis/findings.ts";
 
 const of = "this machine";
 const watchedMs = 200;

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import type { Sequence, Term } from "../../core/ids.ts";
 import type { ReplicaStatusView } from "../../net/gateway.ts";
-import type { AgentView } from "../query-agents.ts";
-import { groupFindings } from "./group.ts";
+import type { AgentView } from "../../client/diagnosis/query-agents.ts";
+import { groupFindings } from "../../client/diagnosis/group-findings.ts";
 import { issuesIn, running, silent } from "./test-views.ts";
 
 const members = ["a", "b", "c", "d"];

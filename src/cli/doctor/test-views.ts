@@ -1,8 +1,8 @@
 /** Builds the status reports of agents, for tests of the doctor. */
 import type { StatusReport } from "../../net/client-wire.ts";
 import type { GroupStatus } from "../../net/gateway.ts";
-import type { AgentView } from "../query-agents.ts";
-import type { Finding } from "./findings.ts";
+import type { AgentView } from "../../client/diagnosis/query-agents.ts";
+import type { Finding } from "../../client/diagnosis/findings.ts";
 
 const voters = ["a", "b", "c"];
 

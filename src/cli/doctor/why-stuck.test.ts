@@ -5,11 +5,11 @@ import type { Sequence, Term } from "../../core/ids.ts";
 import type { GroupStatus, ReplicaStatusView } from "../../net/gateway.ts";
 import { type AgentRow, agentsTable } from "../cluster/agents-table.ts";
 import { plain } from "../terminal/colours.ts";
-import type { AgentView } from "../query-agents.ts";
-import { pageLines } from "./findings.ts";
+import type { AgentView } from "../../client/diagnosis/query-agents.ts";
+import { pageLines } from "./printed-findings.ts";
 import { elsewhere, leaderless, running, silent, unreached } from "./test-views.ts";
 import { clusterFindings } from "./cluster.ts";
-import { groupFindings } from "./group.ts";
+import { groupFindings } from "../../client/diagnosis/group-findings.ts";
 
 const page = readFileSync(new URL("../../../docs/why-stuck.md", import.meta.url), "utf8");
 

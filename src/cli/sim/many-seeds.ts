@@ -6,7 +6,7 @@ import { availableParallelism } from "node:os";
 import type { CommandContext } from "../context.ts";
 import { type ExitCode, exitCodes } from "../failure.ts";
 import type { LiveRegion } from "../terminal/live-region.ts";
-import { count, counted, duration } from "../terminal/numbers.ts";
+import { count, counted, duration } from "../../platform/numbers.ts";
 import { type SeedResult, summaryOf, verdict } from "./reports.ts";
 import { type SeedRunner, runnerFor } from "./runners.ts";
 import type { SimOptions } from "./options.ts";

@@ -21,7 +21,7 @@ import {
   type TraceSink,
 } from "../../simulator/index.ts";
 import { usageFailure } from "../failure.ts";
-import { count, counted } from "../terminal/numbers.ts";
+import { count, counted } from "../../platform/numbers.ts";
 import { isLie, type SimOptions, type WorldOptions } from "./options.ts";
 import { readPlan, replayOf } from "./plan-file.ts";
 import type { SeedResult } from "./reports.ts";

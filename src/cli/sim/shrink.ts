@@ -16,7 +16,7 @@ import {
 } from "../../simulator/index.ts";
 import type { CommandContext } from "../context.ts";
 import { type ExitCode, exitCodes } from "../failure.ts";
-import { counted } from "../terminal/numbers.ts";
+import { counted } from "../../platform/numbers.ts";
 import { choicesOf, runPlan } from "./runners.ts";
 import type { SimOptions } from "./options.ts";
 import { planText, replayOf } from "./plan-file.ts";

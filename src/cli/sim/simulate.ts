@@ -4,7 +4,7 @@ import { closeSync, openSync, writeSync } from "node:fs";
 import { traceInWords, type TraceLine, type TraceSink } from "../../simulator/index.ts";
 import type { CommandContext } from "../context.ts";
 import { type ExitCode, exitCodes } from "../failure.ts";
-import { duration } from "../terminal/numbers.ts";
+import { duration } from "../../platform/numbers.ts";
 import { runManySeeds } from "./many-seeds.ts";
 import { checkOptions, type SimOptions } from "./options.ts";
 import { summaryOf, verdict } from "./reports.ts";

@@ -2,7 +2,8 @@ import { describe, expect, test } from "vitest";
 
 import { coloured, plain, showsColours } from "./colours.ts";
 import { LiveRegion } from "./live-region.ts";
-import { byteSize, count, counted, duration, progressBar } from "./numbers.ts";
+import { byteSize, count, counted, duration } from "../../platform/numbers.ts";
+import { progressBar } from "./progress-bar.ts";
 import { Printer } from "./printer.ts";
 import { tableLines } from "./table.ts";
 import { padded, paddedLeft, truncated, visibleLength } from "./width.ts";

@@ -9,7 +9,7 @@ import type { AgentProcess } from "../cluster/agent-process.ts";
 import { type OpenLog, connectTo } from "../connection.ts";
 import type { DecisionSender } from "../decision-sender.ts";
 import { failureFrom } from "../failure.ts";
-import { counted, duration } from "../terminal/numbers.ts";
+import { counted, duration } from "../../platform/numbers.ts";
 import { agentsOnTour, difference, claim, type TourRun } from "./tour-run.ts";
 
 /** Long enough for a leader without followers to step down, short enough to watch. */

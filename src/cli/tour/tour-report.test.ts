@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 
 import { CommandContext } from "../context.ts";
 import type { OutputStream } from "../terminal/printer.ts";
-import { progressBar } from "../terminal/numbers.ts";
+import { progressBar } from "../terminal/progress-bar.ts";
 import { TourReport } from "./tour-report.ts";
 
 function reportOn(out: OutputStream, json = false): TourReport {

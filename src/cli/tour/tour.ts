@@ -13,7 +13,7 @@ import { untilInterrupted } from "../interrupts.ts";
 import { firstPortOption, newCommand, upFolderOption, withCommands, withMechanism } from "../options.ts";
 import { packageRoot } from "../package-root.ts";
 import { upFolder } from "../places.ts";
-import { counted } from "../terminal/numbers.ts";
+import { counted } from "../../platform/numbers.ts";
 import { nextCommands } from "../up.ts";
 import { agentsCommand } from "./agents-tour.ts";
 import { byzantineTour, liarOnTour } from "./byzantine-tour.ts";

@@ -17,7 +17,7 @@ import {
   withCommands,
   type NamedOptions,
 } from "../options.ts";
-import { duration } from "../terminal/numbers.ts";
+import { duration } from "../../platform/numbers.ts";
 import { tableLines } from "../terminal/table.ts";
 import { shownText } from "../values.ts";
 import { askForBallot } from "./ask-for-ballot.ts";

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { worthOfVotes, type Worth } from "../../voting/index.ts";
 import type { CommandContext } from "../context.ts";
 import { newCommand } from "../options.ts";
-import { counted } from "../terminal/numbers.ts";
+import { counted } from "../../platform/numbers.ts";
 import { tableLines } from "../terminal/table.ts";
 import { shownText } from "../values.ts";
 import { readPastVotes } from "./past-votes.ts";

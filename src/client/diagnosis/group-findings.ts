@@ -14,8 +14,8 @@ import {
   agentsReaching,
   findLeader,
   type KnownLeader,
-} from "../query-agents.ts";
-import { count, counted, duration } from "../terminal/numbers.ts";
+} from "./query-agents.ts";
+import { count, counted, duration } from "../../platform/numbers.ts";
 import { type Finding, Findings, grouped, names } from "./findings.ts";
 
 /** A member may lag this much under load. */

@@ -1,15 +1,15 @@
 /** Asks every agent for its own status and that of its groups, each over its own connection. */
 import { setTimeout } from "node:timers/promises";
 
-import { type ClientOptions, ClientPool } from "../client/client-pool.ts";
-import { QuorateError } from "../core/errors.ts";
-import { lockHolder } from "../files/folder-lock.ts";
-import type { StatusReport } from "../net/client-wire.ts";
-import type { GroupStatus } from "../net/gateway.ts";
-import { isLoopback, parseAddress } from "../platform/address.ts";
-import { remotePlace, type AgentPlace, type Reach, reachThrough } from "./places.ts";
-import { nobody } from "../net/tls/credentials.ts";
-import { tokenOfEnvironment } from "../net/token.ts";
+import { type ClientOptions, ClientPool } from "../client-pool.ts";
+import { QuorateError } from "../../core/errors.ts";
+import { lockHolder } from "../../files/folder-lock.ts";
+import type { StatusReport } from "../../net/client-wire.ts";
+import type { GroupStatus } from "../../net/gateway.ts";
+import { isLoopback, parseAddress } from "../../platform/address.ts";
+import { remotePlace, type AgentPlace, type Reach, reachThrough } from "./agent-place.ts";
+import { nobody } from "../../net/tls/credentials.ts";
+import { tokenOfEnvironment } from "../../net/token.ts";
 
 /** Time limit for one agent's status, so that a hanging agent does not delay the answers of the others. */
 export const answerMsMax = 1500;

@@ -1,5 +1,4 @@
 /** Formats numbers for people: `1,000`, `0.84 s`, `3.1 ms`. */
-import { paddedLeft } from "./width.ts";
 
 /** Separates thousands with commas. */
 export function count(value: number): string {
@@ -49,15 +48,4 @@ export function byteSize(bytes: number): string {
     unit += 1;
   }
   return `${unit === 0 || Number.isInteger(value) ? value.toString() : value.toFixed(1)} ${units[unit]!}`;
-}
-
-const cells = 16;
-
-/** `done` of `total`; a total of 0 is a full bar. */
-export function progressBar(done: number, total: number): string {
-  const share = total === 0 ? 1 : Math.min(1, done / total);
-  // Never full before the end.
-  const full = share === 1 ? cells : Math.min(cells - 1, Math.floor(share * cells));
-  const digits = total.toString().length;
-  return `${"█".repeat(full)}${"░".repeat(cells - full)} ${paddedLeft(done.toString(), digits)}/${total}`;
 }

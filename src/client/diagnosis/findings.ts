@@ -1,6 +1,4 @@
-/** What the doctor finds, and how it is printed: lines below headings, and what to do about each. */
-import type { Paint, Style } from "../terminal/colours.ts";
-import { counted } from "../terminal/numbers.ts";
+/** What the doctor finds, and what to do about each. */
 
 /** `warning`: works, but may soon fail or not survive another failure. `problem`: does not work or is not safe. */
 type Level = "fine" | "warning" | "problem";
@@ -34,36 +32,6 @@ export class Findings {
   problem(what: string, toDo: string): void {
     this.list.push({ of: this.#of, level: "problem", what, toDo });
   }
-}
-
-const signs: Readonly<Record<Level, readonly [sign: string, style: Style]>> = {
-  fine: ["✔", "green"],
-  warning: ["!", "yellow"],
-  problem: ["✖", "red"],
-};
-
-export function countsOf(findings: readonly Finding[]): {
-  readonly problems: number;
-  readonly warnings: number;
-} {
-  const of = (level: Level): number => findings.filter((finding) => finding.level === level).length;
-  return { problems: of("problem"), warnings: of("warning") };
-}
-
-export function pageLines(findings: readonly Finding[], paint: Paint): string[] {
-  const lines: string[] = [];
-  for (const [part, those] of grouped(findings, ({ of }) => of)) {
-    lines.push(paint("bold", part));
-    for (const { level, what, toDo } of those) {
-      const [sign, style] = signs[level];
-      lines.push(`  ${paint(style, sign)} ${what}`);
-      if (toDo !== undefined) lines.push(`      ${toDo}`);
-    }
-  }
-  const { problems, warnings } = countsOf(findings);
-  const isWell = problems + warnings === 0;
-  const verdict = `${counted(problems, "problem")}, ${counted(warnings, "warning")}.`;
-  return [...lines, isWell ? paint("green", "All is well.") : verdict];
 }
 
 /** Groups a list by key, in the order in which the keys first appear. */
