@@ -65,7 +65,16 @@ export type {
   WatchStatusOptions,
 } from "./faces/types.ts";
 export type { MachineFace } from "./faces/machine-face.ts";
-export type { GateFace, GateOptions, GateOutcome } from "./faces/gate-face.ts";
+export type {
+  ApproveOptions,
+  AskedOutcome,
+  AskingOptions,
+  GateFace,
+  GateOptions,
+  GateOutcome,
+  GateRequest,
+} from "./faces/gate-face.ts";
+export type { GateRule } from "./state/gate-rules.ts";
 export { NothingDone } from "./faces/gate-hold.ts";
 export type { BusyLease, LeaseFace, LeaseOptions } from "./faces/lease-face.ts";
 export type { Lease } from "./faces/held-lease.ts";

@@ -129,6 +129,16 @@ const keepingNames = {
 };
 const outputFiles = [...modules.outputFiles, ...commands.outputFiles, ...sdk.outputFiles];
 const made = new Set(outputFiles.map(({ path }) => relative(root, path)));
+// The page runs as it is written. We only take out comments and white space, for the package's size.
+for (const name of readdirSync("src/page").filter((each) => !each.endsWith(".ts"))) {
+  const text = readFileSync(join("src/page", name), "utf8");
+  const loader = /** @type {"js" | "css" | undefined} */ (/\.(js|css)$/.exec(name)?.[1]);
+  made.add(join("dist/page", name));
+  replace(
+    join("dist/page", name),
+    Buffer.from(loader ? transformSync(text, { loader, minify: true }).code : text),
+  );
+}
 // Programs may start during the build. So we replace each file in one step, and remove unused files last.
 for (const { path, text } of modules.outputFiles) replace(path, shrunk(text, keepingNames));
 for (const { path, text } of commands.outputFiles)

@@ -20,6 +20,7 @@ export const layers = /** @type {const} */ ([
   { name: "faces", pure: false, awaits: true },
   { name: "coding", pure: false, awaits: true },
   { name: "http", pure: false, awaits: true },
+  { name: "page", pure: false, awaits: true },
   { name: "mcp", pure: false, awaits: true },
   { name: "api", pure: false, awaits: true },
   { name: "tools", pure: false, awaits: true },

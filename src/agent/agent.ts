@@ -52,9 +52,10 @@ import {
 import { askForKeys, type Asker } from "../net/who-is-there.ts";
 import { TcpNetwork, type NetworkEvents } from "../net/tcp-network.ts";
 import { Whereabouts, type WhereaboutsOptions } from "../net/whereabouts.ts";
-import { ownCredentials } from "../net/tls/credentials.ts";
+import { type Credentials, ownCredentials } from "../net/tls/credentials.ts";
 import type { ClientId } from "../state/access.ts";
 import { Doorkeeper } from "./doorkeeper.ts";
+import { BrowserCertificate } from "../net/tls/browser-certificate.ts";
 
 /** For how long an agent tries to reach the leader to which it passes an order on. */
 const forwardMsMax = 1000;
@@ -221,6 +222,11 @@ export class AgentRuntime {
   /** The path of its Unix socket. */
   get socketPath(): string {
     return findSocketPath(this.#checked.folder.path, agentSocketName);
+  }
+
+  /** Undefined if it has no keys. */
+  get credentials(): Credentials | undefined {
+    return this.#checked.asker.credentials;
   }
 
   get cluster(): Uint8Array {
@@ -504,6 +510,9 @@ export class AgentRuntime {
       agent: id,
       cluster: asker.cluster,
       network: this.#network,
+      forBrowsers:
+        asker.credentials &&
+        new BrowserCertificate(this.#checked.folder.path, asker.credentials, this.#checked.logger),
       credentials: asker.credentials,
       wireVersionMax: this.#wireVersionMax,
       logger,

@@ -19,6 +19,7 @@ export const allCommands: CommandsByTitle = {
     mcp: async () => (await import("./mcp.ts")).mcpCommand,
     log: async () => (await import("./log.ts")).logCommand,
     access: async () => (await import("./access.ts")).accessCommand,
+    login: async () => (await import("./login.ts")).loginCommand,
     members: async () => (await import("./members.ts")).membersCommand,
     vote: async () => (await import("./vote/vote.ts")).voteCommand,
     transfer: async () => (await import("./transfer.ts")).transferCommand,

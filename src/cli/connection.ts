@@ -26,6 +26,8 @@ interface GroupOptions extends ConnectionOptions {
   readonly as?: string;
   /** Stay with the first agent that answers. */
   readonly pin?: true;
+  /** Instead of that of the environment. */
+  readonly token?: string;
 }
 
 /** Makes `run` the action of `command`, which gets the options of a connection, and hands it the open group. */
@@ -74,7 +76,7 @@ export async function openLog(options: GroupOptions, context: CommandContext, to
   const call = { timeoutMs: options.timeout, signal: context.interrupts };
   return openThrough(
     reach,
-    { pin: options.pin ?? to !== undefined, name: options.as, ...call },
+    { pin: options.pin ?? to !== undefined, name: options.as, token: options.token, ...call },
     options.group,
   );
 }

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 
-import type { GateState } from "../state/index.ts";
+import { missingApprovers } from "../state/approvals.ts";
+import type { Approvals, GateState } from "../state/index.ts";
 import { openLog, type OpenLog, useGroup, useGroupAsPerson } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { refusal, usageFailure } from "./failure.ts";
@@ -14,7 +15,12 @@ import {
 } from "./options.ts";
 import { duration } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
-import { shownText } from "./values.ts";
+import { ruleCommand } from "./gate-rules-command.ts";
+import { watchRequests } from "./gate-watch.ts";
+import { type PageOptions, pageUrl, withUrl } from "./page-url.ts";
+import { confirm } from "./terminal/confirm.ts";
+import { exactText, shownText } from "./values.ts";
+import { shellQuoted } from "../core/shell-quoted.ts";
 
 interface ResolveOptions extends NamedOptions {
   readonly ran?: string | true;
@@ -22,7 +28,7 @@ interface ResolveOptions extends NamedOptions {
 }
 
 export function gatesCommand(context: CommandContext): Command {
-  const command = newCommand("gates", "list actions of `quorate once`; approve or settle them", [
+  const command = newCommand("gates", "list actions of `quorate once`; approve, refuse or settle them", [
     "quorate gates",
     "quorate gates approve release:v43 --as ann",
     "quorate gates resolve refund:1017 1797896796553 --not-run",
@@ -30,16 +36,32 @@ export function gatesCommand(context: CommandContext): Command {
   return withCommands(command, [
     listCommand(context),
     approveCommand(context),
+    refuseCommand(context),
+    ruleCommand(context),
     resolveCommand(context),
     forgetCommand(context),
   ]);
 }
 
 function listCommand(context: CommandContext): Command {
-  const command = newCommand("list", "list all gates (the default)", ["quorate gates list --json"]);
-  return useGroup(context, command, async ({ log, call }) => {
-    const gates = await log.state.gates.list(call);
-    context.result({ gates }, gateLines(gates, context));
+  const command = newCommand("list", "list all gates (the default), or watch for requests for approval", [
+    "quorate gates list --json",
+    "quorate gates --watch -- mail -s 'Please approve' ann@example.com",
+  ])
+    .argument("[command...]", "with --watch: what to run for each request")
+    .option("--watch", "print each request for approval with its link, first those that wait, until Ctrl-C")
+    .addHelpText(
+      "after",
+      `
+The command gets that line as its input, and QUORATE_GATE, QUORATE_ARGS, QUORATE_BY, QUORATE_MISSING and QUORATE_LINK.
+If it fails, it is tried twice more.`,
+    );
+  type Options = PageOptions & { readonly watch?: true };
+  return useGroup(context, withUrl(command), async (group, program: readonly string[], options: Options) => {
+    if (options.watch) return watchRequests(group, await pageUrl(options), program, context);
+    if (program.length > 0) throw usageFailure("A command is run only with --watch.", "Add --watch.");
+    const gates = await group.log.state.gates.list(group.call);
+    return context.result({ gates }, gateLines(gates, context));
   });
 }
 
@@ -54,10 +76,17 @@ function gateLines(gates: readonly GateState[], context: CommandContext): readon
     "token" in gate ? String(gate.token) : "",
     noteOf(gate),
   ]);
-  return tableLines(["gate", "state", "by", "since", "token", ""], rows, context.printers.out.paint);
+  const requests = gates.flatMap((gate) =>
+    missingApprovals(gate).length > 0 ? ["", ...requestLines(gate.name, gate.approvals!)] : [],
+  );
+  return [
+    ...tableLines(["gate", "state", "by", "since", "token", ""], rows, context.printers.out.paint),
+    ...requests,
+  ];
 }
 
 function stateOf(gate: GateState): string {
+  if (gate.kind === "open" && gate.approvals?.refused !== undefined) return "refused";
   if (gate.kind === "open") return missingApprovals(gate).length > 0 ? "waits for approval" : "may run";
   return { running: "running", inDoubt: "in doubt", ran: "has run" }[gate.kind];
 }
@@ -66,34 +95,88 @@ function noteOf(gate: GateState): string {
   if (gate.kind === "inDoubt") return gate.because;
   if (gate.kind === "ran" && gate.resolvedBy !== undefined)
     return `according to ${shownText(gate.resolvedBy)}`;
+  const { refused, given = [] } = gate.approvals ?? {};
+  if (refused !== undefined) return `${shownText(refused.by)}: ${shownText(refused.reason)}`;
   const missing = missingApprovals(gate);
-  return missing.length === 0 ? "" : `asked: ${missing.join(", ")}`;
+  if (missing.length === 0 && given.length > 0) return `approved by ${given.map(shownText).join(", ")}`;
+  return missing.length === 0 ? "" : `asked: ${missing.map(shownText).join(", ")}`;
 }
 
 /** Who was asked and has not approved yet; empty once enough have. */
 export function missingApprovals(gate: GateState): readonly string[] {
-  if (gate.kind !== "open" || gate.approvals === undefined) return [];
-  const { from, given, needed } = gate.approvals;
-  return given.length >= needed ? [] : from.filter((name) => !given.includes(name));
+  return gate.kind === "open" && gate.approvals !== undefined ? missingApprovers(gate.approvals) : [];
+}
+
+/** All that an approver needs to know. */
+function requestLines(name: string, { args, corrected, runs = 0 }: Approvals): readonly string[] {
+  const earlier = corrected?.refused;
+  const why =
+    earlier === undefined ? "" : ` ${shownText(earlier.by)} refused those: ${shownText(earlier.reason)}`;
+  return [
+    `${shownText(name)} asks for ${exactText(args)}`,
+    ...(corrected === undefined ? [] : [`  It asked for other arguments before.${why}`]),
+    ...(runs === 0 ? [] : [`  It was begun before (${runs}×), and is said to have done nothing.`]),
+  ];
 }
 
 function approveCommand(context: CommandContext): Command {
   const command = newCommand("approve", "approve an action with its current arguments", [
     "quorate gates approve release:v43 --as ann",
-  ]).argument("<name>", "the gate");
-  return useGroupAsPerson(context, command, async (group, name: string, { as }: NamedOptions) => {
-    const { kind, approvals } = await existing(group, name);
-    const { gates } = group.log.state;
-    if (approvals === undefined || !(await gates.approve(name, approvals.args, group.call))) {
-      const isOpen = kind === "open" && approvals !== undefined;
-      const why = isOpen
-        ? `waits for approval by ${approvals.from.join(", ")}, not by ${as}`
-        : "does not wait for approval";
-      throw refusal("NOT_ASKED", `${shownText(name)} ${why}.`, "Say who you are with --as.");
-    }
-    const { args } = approvals;
-    context.result({ gate: name, approved: args, by: as }, [`${as} approves ${shownText(args)}`]);
+    `quorate gates approve refund:1017 --args '{"cents":4200}'`,
+  ])
+    .argument("<name>", "the gate")
+    .option("--args <json>", "approve only if these are its arguments");
+  type Options = NamedOptions & { readonly args?: string };
+  return useGroupAsPerson(context, command, async (group, name: string, { as, args: seen }: Options) => {
+    const gate = await existing(group, name);
+    const { approvals } = gate;
+    if (approvals === undefined) throw notAsked(gate, as);
+    const args = seen === undefined ? approvals.args : context.valueFrom(seen);
+    if (seen === undefined && gate.kind === "open") await requireSeen(name, approvals, context);
+    if (!(await group.log.state.gates.approve(name, args, { ...group.call, runs: approvals.runs ?? 0 })))
+      throw notAsked(await existing(group, name), as);
+    context.result({ gate: name, approved: args, by: as }, [`${as} approves ${exactText(args)}`]);
   });
+}
+
+/** The request may have changed since the person looked at it. */
+async function requireSeen(name: string, approvals: Approvals, context: CommandContext): Promise<void> {
+  if (approvals.rule === undefined || approvals.refused !== undefined) return;
+  const request = requestLines(name, approvals).join("\n");
+  if (process.stdin.isTTY && context.printers.err.isTerminal) {
+    context.printers.err.line(request);
+    return confirm(context, request, "Approve?");
+  }
+  if (approvals.corrected === undefined && approvals.runs === undefined) return;
+  throw usageFailure(request, `To approve that, add --args ${shellQuoted(exactText(approvals.args))}`);
+}
+
+function refuseCommand(context: CommandContext): Command {
+  const command = newCommand("refuse", "say no to an action", [
+    'quorate gates refuse refund:1017 "The order was 42.00, not 420.00"',
+  ])
+    .argument("<name>", "the gate")
+    .argument("<reason>", "what its callers are told");
+  return useGroupAsPerson(
+    context,
+    command,
+    async (group, name: string, reason: string, { as }: NamedOptions) => {
+      if (!(await group.log.state.gates.refuse(name, reason, group.call)))
+        throw notAsked(await existing(group, name), as);
+      context.result({ gate: name, refused: reason, by: as }, [`${as} refuses ${shownText(name)}`]);
+    },
+  );
+}
+
+function notAsked(gate: GateState, person: string): Error {
+  const { from = [], asker, refused } = gate.kind === "open" ? (gate.approvals ?? {}) : {};
+  const fails = (why: string, hint: string): Error =>
+    refusal("NOT_ASKED", `${shownText(gate.name)} ${why}.`, hint);
+  if (refused !== undefined) return fails(`was refused by ${shownText(refused.by)}`, "See: quorate gates");
+  if (asker?.name === person)
+    return fails(`was asked for by ${person}, who can't approve it`, "Ask another approver.");
+  if (from.length === 0) return fails("does not wait for approval", "See: quorate gates");
+  return fails(`waits for approval by ${from.join(", ")}, not by ${person}`, "Say who you are with --as.");
 }
 
 function resolveCommand(context: CommandContext): Command {

@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 
 import { shellQuoted } from "../core/shell-quoted.ts";
-import type { GateFace, GateOutcome } from "../faces/gate-face.ts";
+import type { AskedOutcome, GateFace, GateOutcome } from "../faces/gate-face.ts";
 import type { Lease } from "../faces/held-lease.ts";
 import { NothingDone } from "../faces/gate-hold.ts";
 import type { Call } from "../faces/options.ts";
@@ -19,6 +19,7 @@ interface OnceOptions extends NamedOptions {
   readonly ttl: number;
   readonly wait?: number;
   readonly approver: readonly string[];
+  readonly ask?: true;
 }
 
 /** The stored result of a command that has run: what it printed on standard output. */
@@ -51,6 +52,10 @@ export function onceCommand(context: CommandContext): Command {
         .argParser(collected)
         .default([], "none"),
     )
+    .option(
+      "--ask",
+      `if approvals are missing, ask for them and end with ${nothingDoneExitCode}, instead of waiting`,
+    )
     .addHelpText(
       "after",
       `
@@ -58,7 +63,8 @@ The command's output is stored, and printed again for later callers. It gets QUO
 If the command fails or is cut off, it is unknown how much it did: the gate is in doubt until you have checked that and settled
 it (\`quorate gates resolve\`). Exit code ${nothingDoneExitCode} means that nothing was done, so it may run again.
 
-Exit codes: 0 it has run, now or before; 3 in doubt; 1 the name was used with other arguments; if it fails now, its own.`,
+Exit codes: 0 it has run, now or before; 3 in doubt; 1 it was refused, or the name was used with other arguments;
+${nothingDoneExitCode} it waits for approval (--ask); if it fails now, its own.`,
     );
   return useGroup(
     context,
@@ -71,7 +77,12 @@ Exit codes: 0 it has run, now or before; 3 in doubt; 1 the name was used with ot
       const telling = setTimeout(() => void showWaitReason(gates, name, run, context), silentMs);
       try {
         await refuseWithin(gates, name, { timeoutMs: options.timeout, signal: context.interrupts });
-        const call = { ttlMs, timeoutMs, signal: context.interrupts };
+        const call = {
+          ttlMs,
+          timeoutMs,
+          signal: context.interrupts,
+          whenAsked: options.ask ? "return" : "wait",
+        } as const;
         const wanted = approvers.length === 0 ? call : { ...call, approvers };
         const start = async (_: unknown, lease: Lease): Promise<Receipt> =>
           runCommand(program, lease, run, output);
@@ -181,7 +192,7 @@ function encoded(bytes: Buffer, isCut: boolean): Receipt {
   }
 }
 
-function show(name: string, outcome: GateOutcome<Receipt>, context: CommandContext): number {
+function show(name: string, outcome: GateOutcome<Receipt> | AskedOutcome, context: CommandContext): number {
   const { err, out } = context.printers;
   switch (outcome.kind) {
     case "ran":
@@ -205,6 +216,19 @@ function show(name: string, outcome: GateOutcome<Receipt>, context: CommandConte
         outcome: "unknown",
         exitCode: exitCodes.unknown,
       });
+    case "asked":
+      if (context.json) out.line(JSON.stringify({ gate: name, ...outcome }));
+      else
+        err.line(
+          `${shownText(name)} waits for ${outcome.needed} of ${outcome.missing.join(", ")} to approve. Run this again then.`,
+        );
+      return nothingDoneExitCode;
+    case "refused":
+      throw refusal(
+        "REFUSED",
+        `${shownText(outcome.by)} has refused ${shownText(name)}: ${shownText(outcome.reason)}`,
+        "Don't ask again with the same arguments.",
+      );
     case "argumentsDiffer":
       throw refusal(
         "ARGUMENTS_DIFFER",

@@ -7,6 +7,7 @@ import { type ExitCode, exitCodes, refusal } from "./failure.ts";
 import { type ConnectionOptions, groupDefault, newCommand, withConnection } from "./options.ts";
 import { agentPlaces, startCommand } from "./places.ts";
 import { type AgentView, answerMsMax, queryAgents, findLeader } from "../client/diagnosis/query-agents.ts";
+import { urlOf } from "./page-url.ts";
 
 interface StatusOptions extends ConnectionOptions {
   readonly watch?: boolean;
@@ -23,7 +24,7 @@ export function statusCommand(context: CommandContext): Command {
     'curl "$(quorate status --url)/v1/map"',
   ])
     .option("--watch", "keep showing it until Ctrl-C; without a terminal, print each change")
-    .option("--url", "print only where an agent answers HTTP");
+    .option("--url", "print only where an agent answers HTTP, and serves its page");
   return context.act(withConnection(command), async (options: StatusOptions) => {
     const places = agentPlaces(options);
     const timeoutMs = Math.min(answerMsMax, options.timeout);
@@ -33,7 +34,7 @@ export function statusCommand(context: CommandContext): Command {
     const views = await look();
     const answering = views.find(({ groups }) => groups.size > 0);
     if (options.url === true && answering !== undefined) {
-      const url = `${places[0]?.credentials === undefined ? "http" : "https"}://${answering.address}`;
+      const url = urlOf(answering.address, places);
       context.result({ url }, [url]);
       return exitCodes.ok;
     }

@@ -147,10 +147,14 @@ const declared = {
   leaseWaitersMax: 10_000,
   /** state: Held leases, plus twice the callers that wait for one, in one state. More: `OVERLOADED`. */
   leasesMax: 100_000,
-  /** state: Gates in one state, finished ones included. More: `REJECTED`, until some are deleted (`gates.forget`). */
+  /** state: Gates in one state, finished ones included; an unfinished one counts twice. More: `REJECTED`, until some are deleted (`gates.forget`). */
   gatesMax: 1_000_000,
   /** state: Approvers that one gate may name. More: `BAD_OPTION`. */
   approversMax: 100,
+  /** state: Rules of gates in one state. More: `REJECTED`. */
+  gateRulesMax: 100,
+  /** state: The arguments of an action that a rule wants approved, as JSON. More: `REJECTED`. */
+  approvalCharactersMax: 16_384,
   /** state: Motions in one state, closed ones included. More: `REJECTED`, until some are deleted. */
   motionsMax: 100_000,
   /** state: Areas that are held or waited for in one state. More: `OVERLOADED`. */
@@ -167,6 +171,10 @@ const declared = {
   clientIdBytesMax: 512,
   /** state: Denied commands that a state remembers. The log before the oldest of them can't be read any more: `COMPACTED`. */
   denialsMax: 65_536,
+  /** state: How long a link of `quorate login` works. */
+  loginLinkMsMax: 300_000,
+  /** state: Browsers that are signed in under one name. One more signs out the oldest. */
+  browsersPerNameMax: 8,
   /** state: Prefixes to which one role may be limited. More: `REJECTED`. */
   grantPrefixesMax: 32,
   /** state: Voters of one motion. More: `BAD_OPTION`. */

@@ -1,4 +1,5 @@
 /** The handle of a group's roles. */
+import { randomBytes } from "node:crypto";
 import { badOption, isList, shown } from "../core/arguments.ts";
 import { checkToken, hashOfToken, newToken } from "../net/token.ts";
 import { accessMachine, type ClientRole, type Grant } from "../state/grants.ts";
@@ -27,6 +28,11 @@ export interface AccessFace {
   grant(name: string, role: ClientRole, options?: GrantOptions): Promise<Grant | undefined>;
   /** Makes a token for a name, in place of its earlier token or its certificates. Nobody can look the token up later. */
   newToken(name: string, role: Exclude<ClientRole, "none">, options?: GrantOptions): Promise<string>;
+  /**
+   * Makes the code of a link that signs one browser in under a name, within five minutes. It replaces the name's earlier code. The name
+   * needs a grant; only an admin or that name's own client may ask.
+   */
+  newLogin(name: string, call?: Call): Promise<string>;
   /** Takes all rights from a name, and closes its connections. Its token ends for good. Resolves to the grant before. */
   revoke(name: string, call?: Call): Promise<Grant | undefined>;
   /** This client's own role, and the name that it has proven, if any. Every client may ask. */
@@ -61,6 +67,11 @@ export function accessFace(client: GroupClient): AccessFace {
       const token = newToken();
       await grant(name, role, options, { tokenHash: hashOfToken(checkToken(token, "The token")) });
       return token;
+    },
+    newLogin: async (name, call) => {
+      const code = randomBytes(16).toString("base64url");
+      await table.change("invite", name, { codeHash: hashOfToken(Buffer.from(code)) }, checkCall(call));
+      return code;
     },
     revoke: async (name, call) =>
       (await table.change<Grant | null>("grant", name, { role: "none" }, checkCall(call))) ?? undefined,

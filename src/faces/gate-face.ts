@@ -1,38 +1,42 @@
 /** The handle of gates: an action behind a gate runs at most once, however many agents call it. */
-import { createHash } from "node:crypto";
-import { badOption, isList, isRecord, reading, shown } from "../core/arguments.ts";
-import { notDone, type QuorateError } from "../core/errors.ts";
-import { limits } from "../core/limits.ts";
+import { badOption, shown } from "../core/arguments.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
+
+import { missingApprovers } from "../state/approvals.ts";
+import { noSuchCall } from "../state/calls.ts";
+import type { GateNews } from "../state/gate-rows.ts";
+import type { GateRule, StoredRule } from "../state/gate-rules.ts";
+import type { ApproveAnswer, EnterAnswer, GateState, Json, Plain, ResolveAnswer } from "../state/index.ts";
+import { tooOldError, unlessEnded } from "./call.ts";
+import { Claim, claimChecks, silenceMsMax } from "./claim.ts";
 import {
-  type Approvals,
-  type ApproveAnswer,
-  canonicalJson,
-  checkedJson,
-  type EnterAnswer,
-  type GateState,
-  gateTopic,
-  type Json,
-  type Plain,
-  type ResolveAnswer,
-} from "../state/index.ts";
-import { asNotDone } from "./call.ts";
-import { Claim, claimChecks } from "./claim.ts";
+  approvalOf,
+  approversDiffer,
+  checkApprovers,
+  checkOutcome,
+  enter,
+  entering,
+  hashOf,
+} from "./gate-entry.ts";
 import { GateHold } from "./gate-hold.ts";
 import type { GroupClient } from "./group-client.ts";
 import type { Lease } from "./held-lease.ts";
 import {
+  callChecks,
   checkCall,
   checker,
+  checkFrom,
   checkName,
   checkRead,
   checkToken,
   checkWhole,
+  optional,
   type Call,
   type Checks,
   type ReadCall,
+  type WatchOptions,
 } from "./options.ts";
-import { TableClient, type Details } from "./table-client.ts";
-import { clockTickMs } from "./keep-alive.ts";
+import { TableClient } from "./table-client.ts";
 
 /** The result of `once`. */
 export type GateOutcome<R> =
@@ -49,6 +53,21 @@ export type GateOutcome<R> =
   /** The gate was first used with other arguments, which have this hash. */
   | { readonly kind: "argumentsDiffer"; readonly hash: string };
 
+/** What `once` also resolves to if it is called with `whenAsked`. */
+export type AskedOutcome =
+  /** `needed` more of the `missing` have to approve. Call `once` again later, in any process. */
+  | { readonly kind: "asked"; readonly missing: readonly string[]; readonly needed: number }
+  | { readonly kind: "refused"; readonly by: string; readonly reason: string };
+
+/** A gate that waits for approval of these arguments. `by`: the client that asks. */
+export interface GateRequest {
+  readonly index: number;
+  readonly name: string;
+  readonly args: Json;
+  readonly by: string;
+  readonly missing: readonly string[];
+}
+
 /** Options of `once`. There is no `requestId`: the gate's name identifies the action. */
 export interface GateOptions extends Omit<Call, "requestId"> {
   /**
@@ -58,11 +77,29 @@ export interface GateOptions extends Omit<Call, "requestId"> {
   readonly ttlMs?: number | undefined;
   /**
    * Names of clients (`connect({ name })`) that must approve these arguments before the action runs. The first call for
-   * a gate decides: later calls must give the same approvers or none, and then wait for the same approvals.
+   * a gate decides: later calls must give the same approvers or none, and then wait for the same approvals. Under a
+   * rule they count only if they ask for no less. A client that asks can't approve.
    */
   readonly approvers?: readonly string[] | undefined;
   /** How many of the approvers are needed. Default: all. */
   readonly needed?: number | undefined;
+  /**
+   * Asks the service what became of a run in doubt, and ends the doubt. Answer `"notRun"` only if that run certainly
+   * never will take effect.
+   */
+  readonly look?: ((args: Json) => Promise<{ readonly ran: Json } | "notRun" | "unknown">) | undefined;
+}
+
+/** Options of `once` for a caller that handles `asked` and `refused`. */
+export interface AskingOptions extends GateOptions {
+  /** `return`: resolve to `asked` at once instead of waiting for people. */
+  readonly whenAsked: "wait" | "return" | undefined;
+}
+
+/** Options of `approve`. */
+export interface ApproveOptions extends Call {
+  /** `approvals.runs` as the approver saw it, or 0. Then the approval does not count for a later run. */
+  readonly runs?: number | undefined;
 }
 
 /** Gates by name, made by `gates()`. */
@@ -77,7 +114,16 @@ export interface GateFace {
    * `run` gets the arguments and a lease; pass the lease's `token` to the resource that the action changes. If `run`
    * throws, the gate is in doubt and this rejects with the same error; an `outcome` of `notDone` becomes `unknown`,
    * since the action had begun. If certainly nothing was done, throw `NothingDone`: then the gate can run again.
+   *
+   * If an approver refuses, this rejects with `REJECTED`; with `whenAsked` it resolves to `refused`. Under a rule, other
+   * arguments for an action that has not run replace the request, and void its approvals.
    */
+  once<A extends Plain<A>, R extends Plain<R> | void>(
+    name: string,
+    args: A,
+    run: (args: A, lease: Lease) => Promise<R> | R,
+    options: AskingOptions,
+  ): Promise<GateOutcome<R> | AskedOutcome>;
   once<A extends Plain<A>, R extends Plain<R> | void>(
     name: string,
     args: A,
@@ -92,7 +138,17 @@ export interface GateFace {
    * Approves the action for exactly these arguments, under this client's name. Resolves to false if this client is not
    * asked for approval.
    */
-  approve<A extends Plain<A>>(name: string, args: A, call?: Call): Promise<boolean>;
+  approve<A extends Plain<A>>(name: string, args: A, call?: ApproveOptions): Promise<boolean>;
+  /** Says no, under this client's name; callers get the reason. Resolves to false if this client is not asked. */
+  refuse(name: string, reason: string, call?: Call): Promise<boolean>;
+  /** Yields each request for approval: first those that wait now, or with `from` those since that index. One may come twice. */
+  watch(options?: WatchOptions): AsyncIterable<GateRequest>;
+  /** Sets who must approve the actions with these names, whatever their callers say. Needs the role `admin`. */
+  setRule(rule: GateRule, call?: Call): Promise<void>;
+  /** Resolves to false if there is no rule for exactly this pattern. */
+  removeRule(gates: string, call?: Call): Promise<boolean>;
+  /** All rules, sorted by their patterns. */
+  rules(call?: ReadCall): Promise<readonly GateRule[]>;
   /**
    * Settles a gate that is in doubt, after you have found out whether the action ran: `{ ran: receipt }` if it did, or
    * `"notRun"`, after which it may run again. The log records who settled it. `token` is that of the run in doubt, as
@@ -107,157 +163,169 @@ export interface GateFace {
   ): Promise<boolean>;
   /**
    * Forgets a gate, so that its action can run again. Resolves to false if there is no such gate, or if it is running
-   * or in doubt.
+   * or in doubt. Under a rule it needs the role `admin`.
    */
   forget(name: string, call?: Call): Promise<boolean>;
 }
-
-/** While we wait for approvals, we ask again this often, in case the news of one was lost. */
-const lookMs = 60_000;
 
 const checkGateOptions = checker("a gate", "{ timeoutMs: 30_000 }", {
   ...claimChecks,
   approvers: checkApprovers,
   needed: (needed) => needed,
-} satisfies Checks<GateOptions>);
+  whenAsked: optional((whenAsked) => {
+    if (whenAsked === "wait" || whenAsked === "return") return whenAsked;
+    throw badOption(`whenAsked is ${shown(whenAsked)}.`, 'Give "wait" or "return".');
+  }),
+  look: optional((look) => {
+    if (typeof look === "function") return look as NonNullable<GateOptions["look"]>;
+    throw badOption(`look is ${shown(look)}.`, "Give a function.");
+  }),
+} satisfies Checks<AskingOptions>);
 
-/** `needed`: as given. */
-interface Approval {
-  readonly approvers: readonly string[];
-  readonly needed: unknown;
-}
+const checkApprove = checker("an approval", "{ timeoutMs: 30_000 }", {
+  ...callChecks,
+  runs: optional((runs) => checkWhole("runs", runs, 0, Number.MAX_SAFE_INTEGER)),
+} satisfies Checks<ApproveOptions>);
 
-/** The answer that ended the wait, and when we had asked for it. */
-interface Entered {
-  readonly answer: Exclude<EnterAnswer, { readonly kind: "asking" | "running" }>;
-  readonly askedAtMs: number;
+const checkRule = checker("a rule", '{ gates: "refund:*", approvers: ["ann", "bob"], needed: 1 }', {
+  gates: (gates) => checkName("gate", gates),
+  approvers: (approvers) => checkApprovers(approvers ?? null),
+  needed: (needed) => needed,
+} satisfies Checks<GateRule>);
+
+export function gateTable(client: GroupClient, machine: string): TableClient<GateState> {
+  const endOf = (gate: GateState): number =>
+    gate.kind === "running" ? gate.untilMs : Number.POSITIVE_INFINITY;
+  return new TableClient(client, machine, { of: "gate", endOf });
 }
 
 export function gateFace(client: GroupClient, machine: string): GateFace {
-  const table = new TableClient(client, machine, { of: "gate", endOf });
+  const table = gateTable(client, machine);
   return {
-    once: async (name, args, run, options) => {
-      if (typeof run !== "function")
-        throw badOption(`The action of the gate ${shown(name)} is ${shown(run)}.`, "Give a function.");
-      const checked = checkGateOptions(options);
-      const wanted = wantedOf(args, checked);
-      const claim = new Claim(table, name, checked);
-      for (;;) {
-        const { answer, askedAtMs } = await enter(claim, wanted);
-        // The name stands for one action, so the receipt is of the type that this one returns.
-        if (answer.kind === "alreadyRan") return { ...answer, receipt: answer.receipt as never };
-        if (answer.kind === "approversDiffer") throw approversDiffer(name, answer.approvals);
-        if (answer.kind !== "yours") return answer;
-        const hold = new GateHold(claim, answer.token, askedAtMs);
-        // The answer took so long that the gate may be in doubt. Nothing was done yet, so withdraw and ask again.
-        if (!hold.isOver) return hold.run(args, run);
-        await client.finishBeforeClosing(claim.giveUp("withdraw"));
-      }
-    },
+    once: (async (name, args, run, options) => once(table, name, args, run, options)) as GateFace["once"],
     get: async (name, call) => table.get(name, checkRead(call)),
     list: async (call) => table.list(checkRead(call)),
-    approve: async (name, args, call) => {
-      const { kind } = await table.change<ApproveAnswer>(
-        "approve",
-        name,
-        { hash: hashOf(args) },
-        checkCall(call),
-      );
+    approve: async (name, args, options) => {
+      const { runs, ...call } = checkApprove(options);
+      const details = { hash: hashOf(args), ...(runs !== undefined && { runs }) };
+      const { kind } = await table.change<ApproveAnswer>("approve", name, details, call);
       if (kind !== "argumentsDiffer") return kind === "approved";
       throw badOption(
-        `The gate ${shown(name)} waits for approval of other arguments.`,
+        `The gate ${shown(name)} waits for approval of other arguments${runs === undefined ? "" : ", or of another run"}.`,
         "Use gates.get to see the arguments.",
       );
     },
-    resolve: async (name, token, outcome, call) => {
-      const details = { token: checkToken(token), ...checkOutcome(outcome) };
-      return (
-        (await table.change<ResolveAnswer>("resolve", name, details, checkCall(call))).kind === "resolved"
-      );
+    refuse: async (name, reason, call) => {
+      if (typeof reason !== "string") throw badOption(`The reason is ${shown(reason)}.`, "Give a text.");
+      return table.change<boolean>("refuse", name, { reason }, checkCall(call)).catch(tooOld);
     },
+    watch: (options) => requests(table, checkFrom("watch", options)),
+    setRule: async (rule, call) => {
+      const { gates, ...policy } = checkRule(rule);
+      await table.change("setRule", gates, approvalOf(policy, null), checkCall(call)).catch(tooOld);
+    },
+    removeRule: async (gates, call) =>
+      table.change<boolean>("removeRule", gates, {}, checkCall(call)).catch(tooOld),
+    rules: async (call) => {
+      const rules = await table.ask<readonly StoredRule[]>("rules", {}, checkRead(call)).catch(tooOld);
+      return rules.map(({ gates, approvers, needed }) => ({ gates, approvers, needed }));
+    },
+    resolve: async (name, token, outcome, call) => resolve(table, name, checkToken(token), outcome, call),
     forget: async (name, call) => table.change("forget", name, {}, checkCall(call)),
   };
 }
 
-/** Waits while another client runs the action, and for approvals. */
-async function enter(claim: Claim, wanted: Details): Promise<Entered> {
-  const { name, ttlMs, signal, table } = claim;
-  let waitsFor = "";
-  try {
-    for (;;) {
-      const { answer, index, askedAtMs } = await claim.ask<EnterAnswer>("enter", { ttlMs, ...wanted });
-      if (answer.kind !== "asking" && answer.kind !== "running") return { answer, askedAtMs };
-      waitsFor = waitedFor(answer);
-      const untilMs = answer.kind === "running" ? Math.min(answer.remainingMs + 1, clockTickMs) : lookMs;
-      const timeoutMs = Math.min(untilMs, claim.leftMs);
-      await table.waitForNews(gateTopic(name), index, { timeoutMs, signal });
+async function once<A extends Plain<A>, R extends Plain<R> | void>(
+  table: TableClient,
+  name: string,
+  args: A,
+  run: (args: A, lease: Lease) => Promise<R> | R,
+  options: GateOptions | undefined,
+): Promise<GateOutcome<R> | AskedOutcome> {
+  if (typeof run !== "function")
+    throw badOption(`The action of the gate ${shown(name)} is ${shown(run)}.`, "Give a function.");
+  const checked = checkGateOptions(options);
+  const { ttlMs, whenAsked, look, signal } = checked;
+  const ask = entering(args, checked, async (details) =>
+    claim.ask<EnterAnswer>("enter", { ttlMs, ...details }),
+  );
+  const claim = new Claim(table, name, checked);
+  for (;;) {
+    const { answer, askedAtMs } = await enter(claim, ask, whenAsked);
+    switch (answer.kind) {
+      case "yours": {
+        const hold = new GateHold(claim, answer.token, askedAtMs);
+        if (!hold.isOver) return hold.run(args, run);
+        // The answer took so long that the gate may be in doubt. Nothing was done yet, so withdraw and ask again.
+        await table.client.finishBeforeClosing(claim.giveUp("withdraw"));
+        break;
+      }
+      case "inDoubt": {
+        const found = (await look?.(args)) ?? "unknown";
+        if (found === "unknown") return answer;
+        await resolve(table, name, answer.token, found, { signal });
+        break;
+      }
+      case "asking": {
+        const { needed, given } = answer.approvals;
+        return { kind: "asked", missing: missingApprovers(answer.approvals), needed: needed - given.length };
+      }
+      case "refused":
+        if (whenAsked !== undefined) return answer;
+        throw notDone(
+          "REJECTED",
+          `${answer.by} has refused ${shown(name)}: ${answer.reason}`,
+          "Don't ask again with the same arguments.",
+        );
+      case "approversDiffer":
+        throw approversDiffer(name, answer.approvals);
+      case "alreadyRan":
+        // The name stands for one action, so the receipt is of the type that this one returns.
+        return { ...answer, receipt: answer.receipt as never };
+      case "argumentsDiffer":
+        return answer;
     }
-  } catch (error) {
-    // The gate may have let us run without our knowing. We have done nothing, so say so.
-    await table.client.waitBriefly(claim.giveUp("withdraw"));
-    if (waitsFor === "" || claim.leftMs > 0) throw asNotDone(error);
-    throw notDone(
-      "TIMEOUT",
-      `The gate ${shown(name)} ${waitsFor}.`,
-      "Wait longer with timeoutMs, or ask again.",
-    );
   }
 }
 
-function approversDiffer(name: string, { from, needed }: Approvals): QuorateError {
-  return badOption(
-    `The gate ${shown(name)} needs approval by ${needed} of ${from.join(", ")}, not by the approvers that you gave.`,
-    "The first call for a gate decides that. Give the same approvers, or none.",
-  );
+async function resolve(
+  table: TableClient,
+  name: string,
+  token: number,
+  outcome: unknown,
+  call?: Call,
+): Promise<boolean> {
+  const details = { token, ...checkOutcome(outcome) };
+  return (await table.change<ResolveAnswer>("resolve", name, details, checkCall(call))).kind === "resolved";
 }
 
-function endOf(gate: GateState): number {
-  return gate.kind === "running" ? gate.untilMs : Number.POSITIVE_INFINITY;
-}
-
-/** What the group has to know to let an action run. */
-export function wantedOf(args: Json, approval: Approval): Details {
-  return { hash: hashOf(args), ...approvalOf(approval, args) };
-}
-
-/** Equal for equal arguments, whatever the order of their keys. Throws `BAD_VALUE`. */
-function hashOf(args: Json): string {
-  return createHash("sha256")
-    .update(canonicalJson(checkedJson(args)))
-    .digest("hex");
-}
-
-function waitedFor(answer: Extract<EnterAnswer, { readonly kind: "asking" | "running" }>): string {
-  if (answer.kind === "running") return `is being run by ${answer.by}`;
-  const { from, given, needed } = answer.approvals;
-  const missing = from.filter((name) => !given.includes(name));
-  return `waits for ${needed - given.length} more to approve, of ${missing.join(", ")}`;
-}
-
-/** The `outcome` of `resolve`, in the form that the state machine takes. */
-function checkOutcome(outcome: unknown): { readonly receipt?: Json } {
-  if (outcome === "notRun") return {};
-  const receipt = isRecord(outcome) ? reading("The outcome", () => outcome["ran"]) : undefined;
-  if (receipt !== undefined) return { receipt: checkedJson(receipt) };
-  throw badOption(`The outcome is ${shown(outcome)}.`, 'Give { ran: receipt } or "notRun".');
-}
-
-/** What the group has to know if the action needs approval: by whom, and of which arguments. */
-function approvalOf({ approvers, needed }: Approval, args: Json): Details {
-  const neededMax = Math.max(approvers.length, 1);
-  const count = checkWhole("needed", needed === undefined ? neededMax : needed, 1, neededMax);
-  return approvers.length === 0 ? {} : { approvers, needed: count, args };
-}
-
-function checkApprovers(approvers: unknown): readonly string[] {
-  if (approvers === undefined) return [];
-  const given = isList(approvers) ? reading("The list of approvers", () => [...approvers]) : [];
-  if (given.length > 0 && given.length <= limits.approversMax) {
-    const names = given.map((name) => checkName("approver", name));
-    if (new Set(names).size === names.length) return names;
+async function* requests(
+  table: TableClient<GateState>,
+  { from, signal }: WatchOptions,
+): AsyncIterable<GateRequest> {
+  // A watch outlasts an election.
+  const read = checkRead({ signal, timeoutMs: silenceMsMax });
+  let next = from;
+  if (next === undefined) {
+    const now = await unlessEnded(table.commandWithClaim("tick", {}, { ...read, requestId: "" }));
+    if (now === undefined) return;
+    for (const gate of (await unlessEnded(table.list(read, "unfinished").catch(tooOld))) ?? [])
+      yield* requestOf(gate, now.index);
+    next = now.index + 1;
   }
-  throw badOption(
-    `The approvers are ${shown(approvers)}.`,
-    `Give a list of 1 to ${limits.approversMax} names of clients, each once.`,
-  );
+  for await (const { asks, index } of table.news<GateNews>("", { from: next, signal }))
+    if (asks !== undefined) yield* requestOf(await unlessEnded(table.get(asks, read)), index);
+}
+
+/** Empty if the gate does not wait for approvals. */
+function requestOf(gate: GateState | undefined, index: number): readonly GateRequest[] {
+  if (gate?.kind !== "open" || gate.approvals === undefined) return [];
+  const { args, asker } = gate.approvals;
+  const missing = missingApprovers(gate.approvals);
+  return missing.length === 0 ? [] : [{ index, name: gate.name, args, by: asker?.name ?? gate.by, missing }];
+}
+
+function tooOld(error: unknown): never {
+  const isUnknown = error instanceof QuorateError && error.message === noSuchCall;
+  throw isUnknown ? tooOldError("agent", "for rules, refusals and watches of gates") : error;
 }

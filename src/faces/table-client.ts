@@ -99,12 +99,12 @@ export class TableClient<Row extends object = object> {
   }
 
   /** All rows, sorted by name: reads one page after another. */
-  async list(read: CheckedRead): Promise<readonly Row[]> {
+  async list(read: CheckedRead, query = "list"): Promise<readonly Row[]> {
     const all: Row[] = [];
     const rowsOf = (page: Page<Row>): readonly Row[] => page[`${this.rows.of}s`] as readonly Row[];
     const endOf = (page: Page<Row>): number => this.#endOf(rowsOf(page));
     for (let after: string | undefined; ;) {
-      const page = await this.#view("list", after === undefined ? {} : { after }, read, endOf);
+      const page = await this.#view(query, after === undefined ? {} : { after }, read, endOf);
       all.push(...rowsOf(page));
       after = page["next"] as string | undefined;
       if (after === undefined) return all;

@@ -37,20 +37,23 @@ export function activityLines(
 ): readonly string[] {
   const lines = [
     ...areas.map((holder) => holderLine(holder, shown)),
-    ...locks.flatMap(({ name, holders, waiting }) =>
+    ...locks.flatMap(({ name, holders, waiting, inLine = [] }) =>
       holders.map(({ holder, sinceMs }) => {
-        const others = waiting === 0 ? "" : `; ${waiting} waiting`;
+        const first = inLine.length === 0 ? "" : `, first ${inLine.map((each) => shown(each)).join(", ")}`;
+        const others = waiting === 0 ? "" : `; ${waiting} waiting${first}`;
         return `${shown(holder)} has the lock ${shown(name)} for ${span(Date.now() - sinceMs)}${others}`;
       }),
     ),
-    ...queues.map((queue) => {
-      const counts = (["ready", "claimed", "blocked", "delayed", "dead"] as const).filter(
-        (state) => queue[state] > 0,
-      );
-      return `queue ${shown(queue.name)}: ${counts.map((state) => `${queue[state]} ${state}`).join(", ") || "empty"}`;
-    }),
+    ...queues.map((queue) => `queue ${shown(queue.name)}: ${taskCounts(queue)}`),
   ];
   return lines.length > 0 ? lines : ["Nobody works on anything."];
+}
+
+export function taskCounts(queue: QueueState): string {
+  const states = (["ready", "claimed", "blocked", "delayed", "dead"] as const).filter(
+    (state) => queue[state] > 0,
+  );
+  return states.map((state) => `${queue[state]} ${state}`).join(", ") || "empty";
 }
 
 export function holderLine(

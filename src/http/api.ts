@@ -16,7 +16,7 @@ import { common } from "./query.ts";
 import type { Request, Route } from "./route.ts";
 import { routes } from "./routes.ts";
 import { deniedError } from "../net/gateway.ts";
-import { type ClientId, proofOf } from "../state/access.ts";
+import { type ClientId, clientIds, proofOf } from "../state/access.ts";
 import { endsWithin } from "../platform/ends-within.ts";
 
 const table = routes.map((route) => {
@@ -72,6 +72,7 @@ export async function answer(
         return used;
       },
       groupAs: (name: string) => callers.group(group, client, nameOf(name, proofOf(client)?.name)),
+      groupOfAgent: () => callers.group(group, clientIds.agent, agent.id),
       shared: () => callers.shared(group),
     } as unknown as Request;
     if (isStream) await sendEvents(response, route.stream!(call), signal);

@@ -14,6 +14,8 @@ import { HttpError } from "./problem.ts";
 import type { ClientId } from "../state/access.ts";
 import type { GroupHub } from "../agent/group-hub.ts";
 import type { AreaHolder } from "../state/areas.ts";
+import { gateTable } from "../faces/gate-face.ts";
+import type { GateState } from "../state/index.ts";
 
 /** More would keep memory for clients that are gone. */
 const openMax = 1000;
@@ -26,7 +28,7 @@ export interface CallerGroup {
   readonly log: LogHandle<StandardState>;
   readonly leases: TableClient;
   readonly areas: TableClient<AreaHolder>;
-  readonly gates: TableClient;
+  readonly gates: TableClient<GateState>;
   readonly queues: TableClient;
   readonly motions: TableClient;
 }
@@ -88,7 +90,7 @@ export class Callers {
       log: makeLogHandle({ client, name, mechanism, kinds: standardState, isMember: true }),
       leases: new TableClient(client, "leases", { of: "lease" }),
       areas: new TableClient(client, "areas", { of: "area" }),
-      gates: new TableClient(client, "gates", { of: "gate" }),
+      gates: gateTable(client, "gates"),
       queues: new TableClient(client, "queues", { of: "queue" }),
       motions: new TableClient(client, "motions", { of: "motion" }),
     };

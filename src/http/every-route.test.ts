@@ -68,15 +68,22 @@ test("leases and gates", async () => {
   expect(await call("POST /v1/leases/{name}/evict", ["deploy"], { token })).toMatchObject({ evicted: true });
   await call("DELETE /v1/leases/{name}?claim=one", ["deploy"]);
 
-  const args = { args: 5, approvers: ["http"] };
-  await agent.ask("POST", "/v1/gates/pay/begin?claim=one", args);
-  await call("POST /v1/gates/{name}/approve", ["pay"], { args: 5 });
+  const args = { args: 5 };
+  await call("PUT /v1/gate-rules/{gates}", ["pay*"], { approvers: ["ann"], needed: 1 });
+  expect(await call("GET /v1/gate-rules")).toHaveProperty("rules.0.gates", "pay*");
+  for (const name of ["pay", "pay more"]) await agent.ask("POST", `/v1/gates/${name}/begin?claim=one`, args);
+  expect(await call("GET /v1/overview")).toHaveProperty("approvals.total", 2);
+  await call("POST /v1/gates/{name}/refuse?as=ann", ["pay more"], { reason: "no" });
+  const refused = { status: 409, found: { kind: "refused", by: "ann", reason: "no" } };
+  expect(await agent.ask("POST", "/v1/gates/pay more/begin", args)).toMatchObject(refused);
+  await call("POST /v1/gates/{name}/approve?as=ann", ["pay"], { args: 5, runs: 0 });
   await call("POST /v1/gates/{name}/begin?claim=one", ["pay"], args);
   await call("GET /v1/gates");
   await call("POST /v1/gates/{name}/finish?claim=one", ["pay"], { receipt: 1 });
   await call("GET /v1/gates/{name}", ["pay"]);
   await call("POST /v1/gates/{name}/resolve", ["pay"], { token: 1 });
   expect(await call("DELETE /v1/gates/{name}", ["pay"])).toMatchObject({ forgotten: true });
+  await call("DELETE /v1/gate-rules/{gates}", ["pay*"]);
 });
 
 test("queues", async () => {
@@ -156,6 +163,13 @@ test("roles and the log", async () => {
   await call("POST /v1/access/{name}/token", ["ci"], { role: "write", prefixes: ["ci/"] });
   expect(await call("PUT /v1/access/{name}", ["ci"], { role: "read" })).toMatchObject({
     before: { role: "write" },
+  });
+  called.add("POST /v1/login");
+  expect(await agent.ask("POST", "/v1/login", { name: "ci", code: "guessed" })).toMatchObject({
+    status: 401,
+  });
+  expect(await call("POST /v1/logout", [], { token: `quorate_${"0".repeat(64)}` })).toEqual({
+    signedOut: false,
   });
   await call("DELETE /v1/access/{name}", ["ci"]);
   expect(await call("GET /v1/access")).toEqual({ grants: [{ name: "ci", role: "none" }] });

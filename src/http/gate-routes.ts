@@ -1,11 +1,11 @@
 /** Gates: actions that run at most once. A client begins one, does what it has to, and finishes with a receipt. */
 import * as v from "valibot";
 
-import { wantedOf } from "../faces/gate-face.ts";
+import { entering } from "../faces/gate-entry.ts";
 import { checkTtlMs } from "../faces/keep-alive.ts";
 import { gateTopic, type EnterAnswer, type GateHoldAnswer } from "../state/index.ts";
 import { askedAgain, askUntil, checkedCall, claiming, newClaim } from "./claims.ts";
-import { callOf, readWithNews } from "./news.ts";
+import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting } from "./query.ts";
 import { route, type Route } from "./route.ts";
@@ -21,12 +21,24 @@ const gate = v.looseObject({
   since: v.number(),
   token: v.optional(token),
   receipt: v.optional(json),
+  approvals: v.optional(
+    v.looseObject({
+      args: v.pipe(json, v.description("What the approvers approve.")),
+      from: v.array(v.string()),
+      needed: v.number(),
+      given: v.array(v.string()),
+      refused: v.optional(v.object({ by: v.string(), reason: v.string() })),
+      runs: v.optional(v.pipe(v.number(), v.description("Under a rule: how often it was begun before."))),
+    }),
+  ),
 });
+
+const policy = { approvers: v.array(v.string()), needed: v.number() };
 
 /** What an action may be answered that must not run now. */
 function refusalOf(
   name: string,
-  answer: Exclude<EnterAnswer, { readonly kind: "yours" | "alreadyRan" }>,
+  answer: Exclude<EnterAnswer, { readonly kind: "yours" | "alreadyRan" | "showArguments" }>,
 ): HttpError {
   const { kind, ...found } = answer;
   const [says, hint] = {
@@ -38,6 +50,10 @@ function refusalOf(
       "One name is one action: take another name, or the same arguments.",
     ],
     approversDiffer: ["needs approval by others", "Give the same approvers, or none."],
+    refused: [
+      "was refused by an approver",
+      "`found` has the reason. Don't ask again with the same arguments.",
+    ],
   }[kind] as [string, string];
   return new HttpError("CONFLICT", `The gate ${name} ${says}.`, hint, { kind, ...found });
 }
@@ -46,7 +62,7 @@ export const gateRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/gates",
-    does: "Lists all gates.",
+    does: "Lists all gates, or streams the requests for approval.",
     query: { ...reading, ...waiting },
     answer: v.object({ gates: v.array(gate), next }),
     run: async (request) => {
@@ -57,6 +73,7 @@ export const gateRoutes: readonly Route[] = [
         async (call) => ({ gates: await gates.list(call) }),
       );
     },
+    stream: ({ query: { from }, group, signal }) => eventsOf(group().log.state.gates.watch({ from, signal })),
   }),
   route({
     method: "GET",
@@ -98,16 +115,20 @@ export const gateRoutes: readonly Route[] = [
       const name = table.named(request.path.name);
       const own = newClaim(query.claim);
       const ttlMs = checkTtlMs(query.ttl);
-      const argument = {
-        name,
-        claim: own,
-        ttlMs,
-        ...wantedOf(body.args ?? null, { approvers: body.approvers ?? [], needed: body.needed }),
-      };
+      const ask = entering(
+        body.args ?? null,
+        { approvers: body.approvers ?? [], needed: body.needed },
+        async (details) =>
+          table.commandWithClaim<EnterAnswer>(
+            "enter",
+            { name, claim: own, ttlMs, ...details },
+            askedAgain(request),
+          ),
+      );
       const answer = await askUntil(
         table,
         gateTopic(name),
-        async () => table.commandWithClaim<EnterAnswer>("enter", argument, askedAgain(request)),
+        ask,
         ({ kind }) => kind !== "running" && kind !== "asking",
         query.wait ?? 0,
         signal,
@@ -159,15 +180,35 @@ export const gateRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/gates/{name}/approve",
     does: "Approves an action with exactly these arguments, in the name of this client.",
-    body: v.strictObject({ args: v.optional(json) }),
+    body: v.strictObject({
+      args: v.optional(json),
+      runs: v.optional(
+        v.pipe(
+          v.number(),
+          v.description("`approvals.runs` as you saw it, or 0: then it counts for no later run."),
+        ),
+      ),
+    }),
     answer: v.object({ name: v.string(), approved: v.boolean() }),
     run: async (request) => {
       const { path, body, group } = request;
       const { gates } = group().log.state;
       return {
         name: path.name,
-        approved: await gates.approve(path.name, body.args ?? null, callOf(request)),
+        approved: await gates.approve(path.name, body.args ?? null, { ...callOf(request), runs: body.runs }),
       };
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/v1/gates/{name}/refuse",
+    does: "Says no to an action, in the name of this client. Its callers get the reason.",
+    body: v.strictObject({ reason: v.string() }),
+    answer: v.object({ name: v.string(), refused: v.boolean() }),
+    run: async (request) => {
+      const { name } = request.path;
+      const { gates } = request.group().log.state;
+      return { name, refused: await gates.refuse(name, request.body.reason, callOf(request)) };
     },
   }),
   route({
@@ -178,6 +219,38 @@ export const gateRoutes: readonly Route[] = [
     run: async (request) => {
       const { name } = request.path;
       return { name, forgotten: await request.group().log.state.gates.forget(name, callOf(request)) };
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/v1/gate-rules",
+    does: "Lists who must approve which actions.",
+    answer: v.object({ rules: v.array(v.object({ gates: v.string(), ...policy })) }),
+    run: async (request) => {
+      const { timeoutMs, signal } = callOf(request);
+      return { rules: await request.group().log.state.gates.rules({ timeoutMs, signal }) };
+    },
+  }),
+  route({
+    method: "PUT",
+    path: "/v1/gate-rules/{gates}",
+    does: "Sets who must approve the actions with names like `refund:*`, whatever their callers say.",
+    body: v.strictObject(policy),
+    answer: v.object({ gates: v.string(), ...policy }),
+    run: async (request) => {
+      const rule = { ...request.path, ...request.body };
+      await request.group().log.state.gates.setRule(rule, callOf(request));
+      return rule;
+    },
+  }),
+  route({
+    method: "DELETE",
+    path: "/v1/gate-rules/{gates}",
+    does: "Removes a rule.",
+    answer: v.object({ gates: v.string(), removed: v.boolean() }),
+    run: async (request) => {
+      const { gates } = request.path;
+      return { gates, removed: await request.group().log.state.gates.removeRule(gates, callOf(request)) };
     },
   }),
 ];

@@ -22,6 +22,8 @@ export interface Request<Path = string, Query = unknown, Body = unknown> {
   readonly group: () => CallerGroup;
   /** The same in another name. */
   readonly groupAs: (name: string) => CallerGroup;
+  /** The same with all rights. The route must check what its client may see and do. */
+  readonly groupOfAgent: () => CallerGroup;
   /** What agents share by gossip under the name that the query has as its group. Throws `NOT_FOUND`. */
   readonly shared: () => SharedValues;
   readonly timeoutMs: number | undefined;

@@ -14,6 +14,8 @@ import { motionRoutes } from "./motion-routes.ts";
 import { queueRoutes } from "./queue-routes.ts";
 import { route, type Route } from "./route.ts";
 import { sharedRoutes } from "./shared-routes.ts";
+import { loginRoutes } from "./login-routes.ts";
+import { overviewRoute } from "./overview-route.ts";
 
 export const routes: readonly Route[] = [
   ...mapRoutes,
@@ -27,6 +29,8 @@ export const routes: readonly Route[] = [
   ...sharedRoutes,
   ...memberRoutes,
   ...accessRoutes,
+  ...loginRoutes,
+  overviewRoute,
   ...agentRoutes,
   route({
     method: "GET",

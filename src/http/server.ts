@@ -12,7 +12,8 @@ import { Callers } from "./callers.ts";
 import { HttpError, problemOf } from "./problem.ts";
 import type { Cancel } from "../net/gateway.ts";
 import { tokenBytes } from "../net/token.ts";
-import { type ClientId, deniedStart } from "../state/access.ts";
+import { type ClientId, clientIds, deniedStart } from "../state/access.ts";
+import { isForPage, sendPage } from "./page-files.ts";
 
 /** Requests of one connection that wait for their answers. Hardly any client sends the next one before it has the last answer. */
 const waitingMax = 8;
@@ -50,6 +51,7 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
     const go = (client: ClientId | Error): void => {
       if (typeof client !== "string") return refuse(response, client);
       if (request.socket.destroyed) return;
+      if (isForPage(request)) return void sendPage(request, response);
       watch(guest, client, request.socket, agent);
       void answer(request, response, { agent, callers, client, gone: guest.gone.signal });
     };
@@ -100,10 +102,12 @@ function turnAway(socket: Socket): void {
 
 /** Who sends a request, or why it is refused. */
 function identify(
-  { headers: { authorization } }: IncomingMessage,
+  request: IncomingMessage,
   visitor: Visitor,
   { doorkeeper }: AgentRuntime,
 ): ClientId | Error | Promise<ClientId | Error> {
+  const { authorization } = request.headers;
+  if (visitor.needsToken === true && isBeforeLogin(request)) return clientIds.stranger;
   const badToken = (message: string): HttpError =>
     new HttpError(
       "BAD_TOKEN",
@@ -121,6 +125,15 @@ function identify(
   };
   const client = doorkeeper.identify(visitor, { token });
   return client instanceof Promise ? client.then(worded) : worded(client);
+}
+
+/** What a browser needs to sign in or out. Anybody who reaches the port may ask for it, so the body must be small. */
+function isBeforeLogin(request: IncomingMessage): boolean {
+  const { url = "", headers } = request;
+  return (
+    isForPage(request) ||
+    (/^\/v1\/log(?:in|out)(?:\?|$)/.test(url) && Number(headers["content-length"]) <= 4096)
+  );
 }
 
 const useHttps =

@@ -3,7 +3,7 @@ import * as v from "valibot";
 
 import { badOption } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
-import type { GateOutcome } from "../faces/gate-face.ts";
+import type { AskedOutcome, GateOutcome } from "../faces/gate-face.ts";
 import { NothingDone } from "../faces/gate-hold.ts";
 import type { Json } from "../state/index.ts";
 import { type OpenGate, type Session, ttlMs } from "./session.ts";
@@ -16,7 +16,7 @@ function begin(
   name: string,
   args: Json,
   { waitMs, cancelled }: ToolContext,
-): Promise<OpenGate | GateOutcome<Json>> {
+): Promise<OpenGate | GateOutcome<Json> | AskedOutcome> {
   return new Promise((resolve, reject) => {
     const act = (): Promise<Json> =>
       new Promise((finish, fail) => {
@@ -28,7 +28,12 @@ function begin(
           },
         });
       });
-    const ran = session.state.gates.once(name, args, act, { ttlMs, timeoutMs: waitMs, signal: cancelled });
+    const ran = session.state.gates.once(name, args, act, {
+      ttlMs,
+      timeoutMs: waitMs,
+      signal: cancelled,
+      whenAsked: "return",
+    });
     ran.then(resolve, reject);
   });
 }
@@ -53,6 +58,10 @@ export const gateTools: readonly Tool[] = [
         session.gates.set(name, begun);
         return `RUN: do ${name} now, once. Then call once_finish with what came of it.`;
       }
+      if (begun.kind === "asked")
+        return `DON'T RUN YET: ${oneLine(begun.missing.join(", "))} were asked to approve these args. Tell the user; call once_begin again later.`;
+      if (begun.kind === "refused")
+        return `DON'T RUN: ${oneLine(`${begun.by} has refused it: ${begun.reason}`)}`;
       if (begun.kind === "argumentsDiffer")
         return `DON'T RUN: ${name} was begun with other args. Tell the user.`;
       if (begun.kind !== "inDoubt")

@@ -20,7 +20,7 @@ import {
 import { anyCluster } from "../files/cluster-id.ts";
 import { throughShortPath } from "../files/socket-path.ts";
 import { lookUp } from "./name-lookup.ts";
-import { distrust, partyOf, type Credentials } from "./tls/credentials.ts";
+import { dialledName, distrust, partyOf, type Credentials } from "./tls/credentials.ts";
 import { deniedStart } from "../state/access.ts";
 import { deniedError } from "./gateway.ts";
 
@@ -139,7 +139,7 @@ function socketTo(to: string | HostPort, credentials: Credentials | undefined): 
     checkServerIdentity,
     rejectUnauthorized,
     // Any will do: see `Entrance`.
-    servername: "quorate",
+    servername: dialledName,
   });
 }
 

@@ -298,3 +298,76 @@ describe("grants", () => {
     expect(owners()).toEqual([undefined, undefined]);
   });
 });
+
+describe("rules of gates", () => {
+  it("S43: are changed only by admins, who alone forget a gate under them", () => {
+    const group = new Group();
+    group.grant("ann", "write");
+    const hers = group.session(ann);
+    const rule = { name: "refund:*", approvers: ["bob"], needed: 1 };
+    const calls = [
+      callBytes("setRule", rule),
+      callBytes("forget", { name: "refund:1" }),
+      callBytes("removeRule", rule),
+    ];
+    for (const call of calls)
+      expect([hers("gates", call), group.admin("gates", call)]).toEqual(["denied", "answered"]);
+    expect(hers("gates", calls[1]!)).toBe("answered");
+    expect(hers("gates", callBytes("refuse", { name: "refund:1", reason: "no" }), "bob")).toBe("denied");
+  });
+});
+
+describe("a login", () => {
+  const invite = (name: string): Uint8Array => callBytes("invite", { name, codeHash: "code" });
+  const signIn = (tokenHash: string): Uint8Array =>
+    callBytes("signIn", { name: "ann", codeHash: "code", tokenHash });
+  const roleOf = (group: Group, hash: string): string =>
+    group.log.state.access.rightsOf(clientIds.token(hash, "ann")).role;
+
+  it("S46: is made only by an admin or the name's own client, and used only by an agent", () => {
+    const group = new Group();
+    for (const name of ["ann", "bob"]) group.grant(name, "read");
+    const hers = group.session(ann);
+    expect([hers(accessMachine, invite("bob")), hers(accessMachine, invite("ann"))]).toEqual([
+      "denied",
+      "answered",
+    ]);
+    expect(group.admin(accessMachine, invite("eve"))).toBe("rejected");
+    expect([hers, group.session(clientIds.local)].map((send) => send(accessMachine, signIn("1")))).toEqual([
+      "denied",
+      "rejected",
+    ]);
+    expect(group.log.state.access.rightsOf(clientIds.stranger).role).toBe("none");
+  });
+
+  it("S46: works once, within five minutes", () => {
+    const group = new Group();
+    group.grant("ann", "write");
+    group.admin(accessMachine, invite("ann"));
+    for (const hash of ["first", "second"]) group.admin(accessMachine, signIn(hash));
+    group.admin(accessMachine, invite("ann"));
+    group.log.timeMs += 300_000;
+    group.admin(accessMachine, signIn("late"));
+    expect(["first", "second", "late"].map((hash) => roleOf(group, hash))).toEqual(["write", "none", "none"]);
+  });
+
+  it("S46: ends with a sign-out, a revocation, a new token, or too many newer ones", () => {
+    const group = new Group();
+    const add = (hash: string): void =>
+      [invite("ann"), signIn(hash)].forEach((call) => group.admin(accessMachine, call));
+    const ends = [
+      () => group.admin(accessMachine, callBytes("signOut", { tokenHash: "phone" })),
+      () => [group.grant("ann", "none"), group.grant("ann", "write")],
+      () => group.grant("ann", "write", { tokenHash: "new" }),
+      () => Array.from({ length: limits.browsersPerNameMax }, (_, at) => add(String(at))),
+    ];
+    for (const end of ends) {
+      group.grant("ann", "write");
+      add("phone");
+      group.grant("ann", "read");
+      expect(roleOf(group, "phone")).toBe("read");
+      end();
+      expect(roleOf(group, "phone")).toBe("none");
+    }
+  });
+});

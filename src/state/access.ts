@@ -19,6 +19,8 @@ import {
 } from "./grants.ts";
 import type { Machines, NamedMachine } from "./machines.ts";
 import { isPersonal, type Need, needOfCommand, needOfQuestion, needOfWatch } from "./needs.ts";
+import { TableMachine } from "./table.ts";
+import type { TokenOwner } from "./logins.ts";
 
 /**
  * Who a client is: `agent` (an agent, or the program that hosts it), `local`, `certificate NAME`, or `token HASH NAME`. Empty for
@@ -31,6 +33,8 @@ export const clientIds = {
   local: "local",
   certificate: (name: string): ClientId => `certificate ${name}`,
   token: (hash: string, name: string): ClientId => `token ${hash} ${name}`,
+  /** A browser that has yet to sign in. No grant can have its name, so it has no role. */
+  stranger: "token none @stranger",
 } as const;
 
 /** Empty if the bytes are no client: only a faulty agent writes such. */
@@ -76,7 +80,12 @@ export function firstRights(client: ClientId): Rights {
   return rightsUnder(client, () => undefined);
 }
 
-function rightsUnder(client: ClientId, grantOf: (name: string) => Grant | undefined): Rights {
+/** `browser`: the name under which the client's token is signed in, if it is a browser's. */
+function rightsUnder(
+  client: ClientId,
+  grantOf: (name: string) => Grant | undefined,
+  browser?: string,
+): Rights {
   if (client === clientIds.agent) return allRights;
   const proof = proofOf(client);
   if (proof === undefined) return { ...allRights, ...limitsOf(grantOf(localClients)), from: localClients };
@@ -84,7 +93,8 @@ function rightsUnder(client: ClientId, grantOf: (name: string) => Grant | undefi
   const own = name.startsWith("@") ? undefined : grantOf(name);
   if (own === undefined && tokenHash === undefined)
     return { ...allRights, ...limitsOf(grantOf(otherCertificates)), name, from: otherCertificates };
-  return { role: "none", ...limitsOf(own?.tokenHash === tokenHash ? own : undefined), name, from: name };
+  const isProven = own?.tokenHash === tokenHash || browser === name;
+  return { role: "none", ...limitsOf(isProven ? own : undefined), name, from: name };
 }
 
 function limitsOf(grant: Grant | undefined): Partial<Rights> {
@@ -133,7 +143,12 @@ export class Access {
   rightsOf(client: ClientId): Rights {
     let rights = this.#known.get(client);
     if (rights === undefined) {
-      rights = rightsUnder(client, (name) => this.#ask<Grant>("get", { name }));
+      const owner = this.#ask<TokenOwner>("owner", { tokenHash: proofOf(client)?.tokenHash ?? null });
+      rights = rightsUnder(
+        client,
+        (name) => this.#ask<Grant>("get", { name }),
+        owner?.isBrowser && owner.name,
+      );
       if (this.#known.size >= knownMax) this.#known.clear();
       this.#known.set(client, rights);
     }
@@ -142,7 +157,7 @@ export class Access {
 
   /** The name to which the token with this hash belongs. */
   ownerOf(tokenHash: string): string | undefined {
-    return this.#ask("owner", { tokenHash });
+    return this.#ask<TokenOwner>("owner", { tokenHash })?.name;
   }
 
   /** Remembers that the command of this entry is denied. */
@@ -184,6 +199,8 @@ export class Access {
       if (claimed !== rights.name)
         return `${deniedStart}approvals and ballots need a proven name, and this client proves ${proven}, not ${claimed}.`;
     }
+    if (machine instanceof TableMachine && machine.isForAdmins(bytes.subarray(envelope.command, end)))
+      return objectionTo(rights, { role: "admin" });
     if (allows(rights, writeAnything)) return undefined;
     return objectionTo(rights, needOfCommand(machine, bytes.subarray(envelope.command, end)));
   }
@@ -233,12 +250,13 @@ const writeAnything: Need = { role: "write" };
 
 /** No client takes rights from itself. So one admin always remains, and has shown that it can get in (S38). */
 function objectionToGrant(rights: Rights, command: Uint8Array): string | undefined {
-  const objection = objectionTo(rights, { role: "admin" });
-  if (objection !== undefined) return objection;
   const { name: called, argument } = callCodec.decode(command);
-  if (called !== "grant") throw new MalformedError(noSuchCall);
   const fields = new Fields(argument);
   const name = fields.name("name");
+  const isOwnLogin = called === "invite" && name === rights.name && rights.role !== "none";
+  const objection = isOwnLogin ? undefined : objectionTo(rights, { role: "admin" });
+  if (objection !== undefined || called === "invite") return objection;
+  if (called !== "grant") throw new MalformedError(noSuchCall);
   const staysAdmin = fields.value("role") === ("admin" satisfies ClientRole);
   if (
     (name !== rights.name && name !== rights.from) ||

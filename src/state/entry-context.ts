@@ -14,6 +14,8 @@ export function loggedMs(bytes: Uint8Array, offset: number): number {
  */
 export class EntryContext implements ApplyContext {
   index = 0;
+  /** The `ClientId` of the command's session. */
+  client = "";
   #bytes: Uint8Array = new Uint8Array(0);
   #offset = 0;
   #proposerFrom = 0;

@@ -11,12 +11,11 @@ import {
   type EnterAnswer,
   type GateHoldAnswer,
   gateParts,
-  type GateState,
-  gateTopic,
   type ResolveAnswer,
 } from "./gates.ts";
 import type { Json } from "../core/json.ts";
 import { TestTable } from "./test-table.ts";
+import { type GateState, gateTopic } from "./gate-rows.ts";
 
 const ttlMs = 10_000;
 

@@ -5,41 +5,42 @@
  * happened and resolves it; it never resolves itself. SPEC.md has the invariants.
  */
 import { limits, MalformedError } from "../core/index.ts";
+import { proofOf } from "./access.ts";
+import {
+  afterNoRun,
+  type Approvals,
+  askUnder,
+  countedFor,
+  isSamePolicy,
+  newApprovals,
+  type Refusal,
+} from "./approvals.ts";
 import type { Fields } from "./fields.ts";
 import type { Json } from "../core/json.ts";
-import type { Table, TableClock, TableContext, TableMachineParts } from "./table.ts";
-
-export type Approvals = {
-  /** What the approvers are shown. */
-  readonly args: Json;
-  readonly from: readonly string[];
-  readonly needed: number;
-  readonly given: readonly string[];
-};
-
-export type GatePhase =
-  /** Not running: waits for approvals, or for the next request. */
-  | { readonly kind: "open" }
-  | { readonly kind: "running"; readonly token: number; readonly untilMs: number }
-  /** The action may have run completely, partly or not at all. */
-  | { readonly kind: "inDoubt"; readonly token: number; readonly because: string }
-  | {
-      readonly kind: "ran";
-      readonly receipt: Json;
-      /** The participant that resolved a doubt. */
-      readonly resolvedBy?: string;
-    };
-
-export type GateState = GatePhase & {
-  readonly name: string;
-  /** Hash of the action's arguments. */
-  readonly hash: string;
-  /** The participant that runs the action, has run it, or asked for approvals. */
-  readonly by: string;
-  /** In logged time, in milliseconds since 1970. */
-  readonly since: number;
-  readonly approvals?: Approvals;
-};
+import {
+  ask,
+  current,
+  erase,
+  find,
+  gateKey,
+  type GateRow,
+  type RowPhase,
+  stateOf,
+  store,
+  storeQuietly,
+  unfinished,
+} from "./gate-rows.ts";
+import {
+  isAsStrict,
+  type Policy,
+  readPolicy,
+  removeRule,
+  ruleFor,
+  rulesIn,
+  setRule,
+  type StoredRule,
+} from "./gate-rules.ts";
+import type { Table, TableContext, TableMachineParts } from "./table.ts";
 
 export type EnterAnswer =
   /** The caller must run the action now. */
@@ -50,7 +51,10 @@ export type EnterAnswer =
   | { readonly kind: "inDoubt"; readonly by: string; readonly since: number; readonly token: number }
   | { readonly kind: "argumentsDiffer"; readonly hash: string }
   /** The gate has another approval policy than the caller's. */
-  | { readonly kind: "approversDiffer"; readonly approvals: Approvals };
+  | { readonly kind: "approversDiffer"; readonly approvals: Approvals }
+  /** These two are only for callers that say `knowsRules`; others are rejected. Ask again with `args`: a rule wants them approved. */
+  | { readonly kind: "showArguments" }
+  | ({ readonly kind: "refused" } & Refusal);
 
 /** `lost`: the caller no longer holds the gate, because it was resolved or given back. */
 export type GateHoldAnswer = { readonly kind: "done" | "lost" };
@@ -62,27 +66,19 @@ export type ApproveAnswer =
 /** `noDoubt`: that run is not in doubt. */
 export type ResolveAnswer = { readonly kind: "resolved" | "running" | "noDoubt" };
 
-interface GateRow {
-  readonly hash: string;
-  readonly by: string;
-  readonly since: number;
-  readonly approvals?: Approvals;
-  readonly phase: RowPhase;
-}
-
-type RowPhase =
-  | { readonly kind: "open" }
-  /** Resolved as "has not run". The previous holder may still report otherwise until another one starts. */
-  | { readonly kind: "open"; readonly claim: string; readonly token: number }
-  | { readonly kind: "running"; readonly claim: string; readonly token: number; readonly until: number }
-  | { readonly kind: "inDoubt"; readonly claim: string; readonly token: number; readonly because: string }
-  | (Extract<GatePhase, { readonly kind: "ran" }> & { readonly claim: string });
-
 type HeldPhase = Extract<RowPhase, { readonly claim: string }>;
 
 export const gateParts: TableMachineParts = {
-  version: 1,
-  commands: { enter, renew, finish, doubt, withdraw, approve, resolve, forget },
+  // 2: rules and refusals; a client that asks can't approve; an index of unfinished gates.
+  version: 2,
+  since: [1, 2],
+  commands: { enter, renew, finish, doubt, withdraw, approve, refuse, resolve, forget, setRule, removeRule },
+  commandsSince: { refuse: 2, setRule: 2, removeRule: 2 },
+  // A caller that could forget a gate could hide from the approvers that it has run, or was refused.
+  isForAdmins: (table, command, fields) =>
+    command === "setRule" ||
+    command === "removeRule" ||
+    (command === "forget" && ruleFor(table, fields.name("name")) !== undefined),
   queries: {
     get: (table, fields, clock) => {
       const name = fields.name("name");
@@ -91,8 +87,13 @@ export const gateParts: TableMachineParts = {
     },
     list: (table, fields, clock) => {
       const { rows, next } = table.page<GateRow>(gateKey(""), fields);
-      return { gates: rows.map(({ key, value }) => stateOf(key, withExpiry(value, clock), clock)), ...next };
+      return {
+        gates: rows.map(({ key, value }) => stateOf(key, current(table, key, value, clock), clock)),
+        ...next,
+      };
     },
+    unfinished,
+    rules: rulesIn,
   },
 };
 
@@ -102,18 +103,21 @@ function enter(table: Table, fields: Fields, context: TableContext): Json {
   const hash = fields.name("hash");
   const claim = fields.name("claim");
   const ttlMs = fields.integer("ttlMs", 1, limits.leaseMsMax);
-  const approvals = readApprovals(fields);
+  const policy = fields.value("approvers") === undefined ? undefined : readPolicy(fields);
   const row = find(table, name, context);
   if (row === undefined && table.size >= limits.gatesMax)
     throw new MalformedError(`there are ${limits.gatesMax} gates already: forget some`);
-  if (row !== undefined && row.hash !== hash)
+  const rule = ruleFor(table, name);
+  // Only a call's first command corrects: two waiting callers would replace each other's arguments for ever.
+  const mayCorrect = rule !== undefined && row?.phase.kind === "open" && fields.value("corrects") === true;
+  if (row !== undefined && row.hash !== hash && !mayCorrect)
     return { kind: "argumentsDiffer", hash: row.hash } satisfies EnterAnswer;
   const phase = row?.phase;
   switch (phase?.kind) {
     case "ran":
       return { kind: "alreadyRan", receipt: phase.receipt, by: row!.by } satisfies EnterAnswer;
     case "inDoubt": {
-      store(table, name, row!);
+      store(table, name, row!, context);
       const { by, since } = row!;
       return { kind: "inDoubt", by, since, token: phase.token } satisfies EnterAnswer;
     }
@@ -125,22 +129,88 @@ function enter(table: Table, fields: Fields, context: TableContext): Json {
     case "open":
     case undefined:
   }
-  const wanted = row?.approvals ?? approvals;
-  if (wanted !== undefined && approvals !== undefined && !isSamePolicy(wanted, approvals))
-    return { kind: "approversDiffer", approvals: wanted } satisfies EnterAnswer;
-  const asked = {
-    hash,
-    by: context.proposer,
-    since: context.time,
-    ...(wanted !== undefined && { approvals: wanted }),
-  };
-  if (wanted !== undefined && wanted.given.length < wanted.needed) {
-    if (row === undefined) store(table, name, { ...asked, phase: { kind: "open" } });
-    return { kind: "asking", approvals: wanted } satisfies EnterAnswer;
+  const named = rule === undefined || (policy !== undefined && isAsStrict(policy, rule)) ? policy : undefined;
+  return start(table, fields, context, { name, hash, claim, ttlMs, row, rule, named });
+}
+
+interface Attempt {
+  readonly name: string;
+  readonly hash: string;
+  readonly claim: string;
+  readonly ttlMs: number;
+  /** Open, if there is one. It has another hash if the caller corrects the arguments. */
+  readonly row: GateRow | undefined;
+  readonly rule: StoredRule | undefined;
+  /** The caller's own approvers, unless a rule asks for more. */
+  readonly named: Policy | undefined;
+}
+
+/** Lets the caller run if no approval is missing, and asks for them otherwise. */
+function start(table: Table, fields: Fields, context: TableContext, attempt: Attempt): Json {
+  const { name, hash, claim, ttlMs, row } = attempt;
+  const kept = row?.hash === hash ? row.approvals : undefined;
+  const objection = objectionTo(attempt, kept, fields);
+  if (objection !== undefined) return objection;
+  const approvals = kept ?? firstRequest(fields, context, attempt);
+  const asked = { hash, by: context.proposer, since: context.time, ...(approvals && { approvals }) };
+  const counted = approvals && context.version >= 2 ? countedFor(nameOf(context), approvals) : approvals;
+  if (counted !== undefined && counted.given.length < counted.needed) {
+    // The new row has no claim, so an earlier run can no longer finish the gate (S44).
+    if (row === undefined || (kept === undefined && context.version >= 2))
+      ask(table, name, { ...asked, phase: { kind: "open" } }, context);
+    return { kind: "asking", approvals: counted } satisfies EnterAnswer;
   }
   const token = context.nextToken();
-  store(table, name, { ...asked, phase: { kind: "running", claim, token, until: context.now + ttlMs } });
+  const used = approvals?.rule && { approvals: { ...approvals, runs: (approvals.runs ?? 0) + 1 } };
+  const phase = { kind: "running", claim, token, until: context.now + ttlMs } as const;
+  store(table, name, { ...asked, ...used, phase }, context);
   return { kind: "yours", token } satisfies EnterAnswer;
+}
+
+/** `kept`: the request that the gate has for these arguments. */
+function objectionTo(
+  { rule, named }: Attempt,
+  kept: Approvals | undefined,
+  fields: Fields,
+): Json | undefined {
+  if (kept?.refused !== undefined) {
+    const { by, reason } = kept.refused;
+    return newAnswer(fields, { kind: "refused", by, reason }, `${by} has refused it: ${reason}`);
+  }
+  if (kept === undefined && rule !== undefined && fields.value("args") === undefined) {
+    const why = "a rule wants its arguments approved, and this client does not send them: upgrade it";
+    return newAnswer(fields, { kind: "showArguments" }, why);
+  }
+  if (kept !== undefined && named !== undefined && !isSamePolicy(kept, named))
+    return { kind: "approversDiffer", approvals: kept } satisfies EnterAnswer;
+  return undefined;
+}
+
+function firstRequest(
+  fields: Fields,
+  context: TableContext,
+  { row, rule, named }: Attempt,
+): Approvals | undefined {
+  const policy = named ?? rule;
+  if (policy === undefined) return undefined;
+  const approvals = newApprovals(fields.value("args") ?? null, policy);
+  if (context.version < 2) return approvals;
+  const asked = {
+    ...approvals,
+    asker: { name: nameOf(context), isProven: proofOf(context.client) !== undefined },
+  };
+  return rule === undefined ? asked : askUnder(rule, asked, row?.approvals);
+}
+
+/** A program of an earlier release might take an answer that it does not know for a success. */
+function newAnswer(fields: Fields, answer: EnterAnswer, rejection: string): Json {
+  if (fields.value("knowsRules") === true) return answer;
+  throw new MalformedError(rejection);
+}
+
+/** A client may give itself any name, so we prefer the one that it has proven. */
+function nameOf({ version, client, proposer }: TableContext): string {
+  return (version < 2 ? undefined : proofOf(client)?.name) ?? proposer;
 }
 
 function renew(table: Table, fields: Fields, context: TableContext): Json {
@@ -168,11 +238,14 @@ function doubt(table: Table, fields: Fields, context: TableContext): Json {
   });
 }
 
-/** The holder reports that nothing was done. Approvals stay, because they were not used. */
+/** The holder reports that nothing was done. Approvals stay, unless a rule has asked for them. */
 function withdraw(table: Table, fields: Fields, context: TableContext): Json {
   return changeHeld(table, fields, context, (row, { kind }) => {
     if (kind === "ran") return undefined;
-    return row.approvals === undefined ? "free" : { ...row, phase: { kind: "open" } };
+    if (row.approvals === undefined) return "free";
+    // If it is open already, the approvals are those of the next run.
+    const approvals = kind === "open" ? row.approvals : afterNoRun(row.approvals);
+    return { ...row, approvals, phase: { kind: "open" } };
   });
 }
 
@@ -192,22 +265,46 @@ function changeHeld(
   if (changed === undefined) return { kind: "lost" } satisfies GateHoldAnswer;
   if (changed === "free") erase(table, name);
   else if (changed.phase.kind === phase?.kind) storeQuietly(table, name, changed);
-  else store(table, name, changed);
+  else ask(table, name, changed, context);
   return { kind: "done" } satisfies GateHoldAnswer;
 }
 
 function approve(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
   const hash = fields.name("hash");
-  const row = find(table, name, context);
-  const approvals = row?.approvals;
-  if (row?.phase.kind !== "open" || approvals?.from.includes(context.proposer) !== true)
-    return { kind: "notAsked" } satisfies ApproveAnswer;
-  if (row.hash !== hash) return { kind: "argumentsDiffer" } satisfies ApproveAnswer;
+  const row = askingSender(table, name, context);
+  if (row === undefined) return { kind: "notAsked" } satisfies ApproveAnswer;
+  const { approvals } = row;
+  // An approval that comes late must not allow a second run of which the approver knows nothing.
+  const isLate =
+    context.version >= 2 && (fields.value("runs") ?? approvals.runs ?? 0) !== (approvals.runs ?? 0);
+  if (row.hash !== hash || isLate) return { kind: "argumentsDiffer" } satisfies ApproveAnswer;
   const given = new Set(approvals.given).add(context.proposer);
   const changed = { ...approvals, given: [...given] };
-  store(table, name, { ...row, approvals: changed });
+  store(table, name, { ...row, approvals: changed }, context);
   return { kind: "approved", approvals: changed } satisfies ApproveAnswer;
+}
+
+/** One approver's no is enough, also after others have approved. */
+function refuse(table: Table, fields: Fields, context: TableContext): Json {
+  const name = fields.name("name");
+  const reason = fields.value("reason");
+  if (typeof reason !== "string" || reason.length > limits.rejectionCharactersMax)
+    throw new MalformedError(`a reason is a text of up to ${limits.rejectionCharactersMax} characters`);
+  const row = askingSender(table, name, context);
+  if (row === undefined) return false;
+  const approvals = { ...row.approvals, refused: { by: context.proposer, reason } };
+  store(table, name, { ...row, approvals }, context);
+  return true;
+}
+
+/** The gate, if it takes an answer from the sender of this command. */
+function askingSender(table: Table, name: string, context: TableContext): Required<GateRow> | undefined {
+  const row = find(table, name, context);
+  const approvals = row?.approvals;
+  if (row?.phase.kind !== "open" || approvals?.from.includes(context.proposer) !== true) return undefined;
+  const isAsker = context.version >= 2 && context.proposer === (approvals.asker?.name ?? row.by);
+  return isAsker || approvals.refused !== undefined ? undefined : { ...row, approvals };
 }
 
 /**
@@ -224,11 +321,12 @@ function resolve(table: Table, fields: Fields, context: TableContext): Json {
     return { kind: "noDoubt" } satisfies ResolveAnswer;
   const { claim } = row.phase;
   if (receipt === undefined) {
-    // The gate keeps its arguments and approvals; `forget` removes them.
-    store(table, name, { ...row, phase: { kind: "open", claim, token } });
+    // The gate keeps its arguments and approvers; `forget` removes them.
+    const again = row.approvals && { approvals: afterNoRun(row.approvals) };
+    ask(table, name, { ...row, ...again, phase: { kind: "open", claim, token } }, context);
   } else {
-    const phase = { kind: "ran", claim, receipt, resolvedBy: context.proposer } as const;
-    store(table, name, { ...row, phase, since: context.time });
+    const phase = { kind: "ran", claim, receipt, resolvedBy: nameOf(context) } as const;
+    store(table, name, { ...row, phase, since: context.time }, context);
   }
   return { kind: "resolved" } satisfies ResolveAnswer;
 }
@@ -240,74 +338,4 @@ function forget(table: Table, fields: Fields, context: TableContext): Json {
   const isOver = kind === "ran" || kind === "open";
   if (isOver) erase(table, name);
   return isOver;
-}
-
-function readApprovals(fields: Fields): Approvals | undefined {
-  const from = fields.value("approvers");
-  if (from === undefined) return undefined;
-  if (!Array.isArray(from) || from.length > limits.approversMax)
-    throw new MalformedError(`approvers are not a list of up to ${limits.approversMax} names`);
-  const names = new Set(from.map((name) => fields.checkedName("approvers", name as Json)));
-  const args = fields.value("args") ?? null;
-  return { args, from: [...names], needed: fields.integer("needed", 1, names.size), given: [] };
-}
-
-function isSamePolicy(a: Approvals, b: Approvals): boolean {
-  return (
-    a.needed === b.needed && a.from.length === b.from.length && a.from.every((name) => b.from.includes(name))
-  );
-}
-
-function find(table: Table, name: string, clock: TableClock): GateRow | undefined {
-  const row = table.get<GateRow>(gateKey(name));
-  return row === undefined ? undefined : withExpiry(row, clock);
-}
-
-/** A holder that is silent for too long may have run the action or not. */
-function withExpiry(row: GateRow, { now }: TableClock): GateRow {
-  const { phase } = row;
-  if (phase.kind !== "running" || phase.until > now) return row;
-  const { claim, token } = phase;
-  return { ...row, phase: { kind: "inDoubt", claim, token, because: "nothing was heard of it in time" } };
-}
-
-/** Stores without a notification: otherwise every renewal would make all waiting clients ask again. */
-function storeQuietly(table: Table, name: string, row: GateRow): void {
-  table.set(gateKey(name), row);
-}
-
-function store(table: Table, name: string, row: GateRow): void {
-  storeQuietly(table, name, row);
-  table.notify(gateTopic(name), { kind: row.phase.kind });
-}
-
-function erase(table: Table, name: string): void {
-  table.delete(gateKey(name));
-  table.notify(gateTopic(name), { kind: "free" });
-}
-
-function stateOf(name: string, row: GateRow, { now, time }: TableClock): GateState {
-  const { hash, by, since, approvals, phase } = row;
-  const common = { name, hash, by, since, ...(approvals !== undefined && { approvals }) };
-  switch (phase.kind) {
-    case "running":
-      return { ...common, kind: "running", token: phase.token, untilMs: time + phase.until - now };
-    case "inDoubt":
-      return { ...common, kind: "inDoubt", token: phase.token, because: phase.because };
-    case "ran": {
-      const { claim: _, ...ran } = phase;
-      return { ...common, ...ran };
-    }
-    case "open":
-      return { ...common, kind: "open" };
-  }
-}
-
-/** The topic with news of a gate. */
-export function gateTopic(name: string): string {
-  return `${name}\0`;
-}
-
-function gateKey(name: string): string {
-  return `gate ${name}`;
 }

@@ -9,6 +9,7 @@ import type { Json } from "../core/json.ts";
 import type { Fields } from "./fields.ts";
 import type { Table, TableMachineParts } from "./table.ts";
 import { addDenial, denialsIn, wasDenied } from "./denials.ts";
+import { invite, isInvited, keepOnly, signIn, signOut, tokenKey, type TokenOwner } from "./logins.ts";
 
 /** The machine's name among the kinds of state. */
 export const accessMachine = "@access";
@@ -47,6 +48,17 @@ export function grantParts(state: GrantContext): TableMachineParts {
     since: [2],
     commands: {
       grant,
+      invite: (table, fields, context) => {
+        const name = fields.name("name");
+        const { role = "none" } = table.get<Grant>(grantKey(name)) ?? {};
+        if (role === "none" || name.startsWith("@"))
+          throw new MalformedError(`${name} has no role of its own`);
+        invite(table, name, fields, context);
+        return null;
+      },
+      // Only agents send these two, for a browser that has shown its code or token.
+      signIn,
+      signOut,
       // Not for clients: the state applies it in place of a command that it denies.
       deny: (table, _fields, context) => {
         addDenial(table, context);
@@ -59,7 +71,8 @@ export function grantParts(state: GrantContext): TableMachineParts {
         const { rows, next } = table.page<Grant>(grantKey(""), fields);
         return { grants: rows.map(({ value }) => value), ...next };
       },
-      owner: (table, fields) => table.get<Owner>(tokenKey(fields.name("tokenHash")))?.name ?? null,
+      owner: (table, fields) => table.get<TokenOwner>(tokenKey(fields.name("tokenHash"))) ?? null,
+      isInvited,
       denied: (table, fields) => wasDenied(table, fields.integer("index", 1, Number.MAX_SAFE_INTEGER)),
       readableFrom: (table) => denialsIn(table).forgottenThrough + 1,
       rights: (_table, fields) => {
@@ -72,11 +85,7 @@ export function grantParts(state: GrantContext): TableMachineParts {
   };
 }
 
-interface Owner {
-  readonly name: string;
-}
-
-/** Sets a name's role, and answers with the grant before. A token stays, unless there is a new one or the role is `none`. */
+/** Sets a name's role, and answers with the grant before. Its token and browsers stay, unless there is a new one or the role is `none`. */
 function grant(table: Table, fields: Fields): Json {
   const wanted = readGrant(fields);
   const { name, role, tokenHash: newHash } = wanted;
@@ -89,7 +98,8 @@ function grant(table: Table, fields: Fields): Json {
   const tokenHash = role === "none" ? undefined : (newHash ?? before?.tokenHash);
   if (before?.tokenHash !== undefined && before.tokenHash !== tokenHash)
     table.delete(tokenKey(before.tokenHash));
-  if (newHash !== undefined) table.set(tokenKey(newHash), { name } satisfies Owner);
+  if (newHash !== undefined) table.set(tokenKey(newHash), { name } satisfies TokenOwner);
+  if (newHash !== undefined || role === "none") keepOnly(table, name, []);
   table.set(grantKey(name), { ...wanted, tokenHash });
   return before ?? null;
 }
@@ -120,8 +130,4 @@ function readPrefixes(fields: Fields): readonly string[] | undefined {
 
 function grantKey(name: string): string {
   return `grant ${name}`;
-}
-
-function tokenKey(hash: string): string {
-  return `token ${hash}`;
 }

@@ -56,14 +56,13 @@ export { callBytes, decodeResult, type MachineCall, noSuchCall } from "./calls.t
 export { defineMachine, encodeCall, machineFrom, type Fn, type Machine } from "./define-machine.ts";
 export {
   gateParts,
-  gateTopic,
-  type Approvals,
   type ApproveAnswer,
   type EnterAnswer,
   type GateHoldAnswer,
-  type GateState,
   type ResolveAnswer,
 } from "./gates.ts";
+export type { Approvals } from "./approvals.ts";
+export { gateTopic, type GatePhase, type GateState } from "./gate-rows.ts";
 export {
   certainUntil,
   leaseParts,

@@ -11,6 +11,8 @@ export interface Holding {
   readonly token: number;
   readonly place: number;
   readonly since: number;
+  /** The last renewal, in logged time. Absent before the first, and in version 1. */
+  readonly heard?: number;
   /** By {@link TableClock.now}. */
   readonly until: number;
 }
@@ -37,12 +39,20 @@ export interface Waiter extends Turn {
 /** Rows checked for expiry per command. More than one, so that expired ones are removed faster than they are created. */
 export const checkedAtOnce = 2;
 
+const namedMax = 3;
+
 export function turnOf(table: Table, name: string, claim: string): number | undefined {
   return table.get<{ readonly turn: number }>(claimKey(name, claim))?.turn;
 }
 
 export function firstWaiter(table: Table, name: string): Waiter | undefined {
   return table.rows<Waiter>(waitersKey(name), 1)[0]?.value;
+}
+
+/** The names of the first in line. */
+export function firstInLine(table: Table, name: string, { now }: TableClock): readonly string[] {
+  const rows = table.rows<Waiter>(waitersKey(name), namedMax);
+  return rows.flatMap(({ value }) => (value.until > now ? [value.holder] : []));
 }
 
 /** Refreshes a waiter. */

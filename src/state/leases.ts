@@ -11,6 +11,7 @@ import type { Fields } from "./fields.ts";
 import type { Json } from "../core/json.ts";
 import {
   checkedAtOnce,
+  firstInLine,
   firstWaiter,
   type Holding,
   type Lease,
@@ -33,6 +34,8 @@ export type LeaseHolder = {
   readonly sinceMs: number;
   /** When it expires unless it is renewed, in logged time. */
   readonly untilMs: number;
+  /** When it was last renewed, in logged time. Absent before the first renewal. */
+  readonly heardAtMs?: number;
 };
 
 export type LeaseState = {
@@ -40,6 +43,8 @@ export type LeaseState = {
   readonly places: number;
   readonly holders: readonly LeaseHolder[];
   readonly waiting: number;
+  /** The names of the first three that wait. Absent if none does. */
+  readonly inLine?: readonly string[];
 };
 
 export type AcquireAnswer =
@@ -88,17 +93,17 @@ export function certainUntil(askedAt: number, ttl: number): number {
 
 export const leaseParts: TableMachineParts = {
   version: 2,
-  // 2: rounds through all leases have pauses between them.
+  // 2: rounds through all leases have pauses between them; the time of the last renewal is kept.
   since: [1, 2],
   commands: { acquire, renew, release, evict },
   queries: {
     get: (table, fields, clock) => {
       const name = fields.name("name");
-      return stateOf(name, table.get<Lease>(leaseKey(name)) ?? free(1), clock);
+      return stateOf(table, name, table.get<Lease>(leaseKey(name)) ?? free(1), clock);
     },
     list: (table, fields, clock) => {
       const { rows, next } = table.page<Lease>(leaseKey(""), fields);
-      const leases = rows.map(({ key, value }) => stateOf(key, value, clock));
+      const leases = rows.map(({ key, value }) => stateOf(table, key, value, clock));
       return { leases: leases.filter(({ holders, waiting }) => holders.length > 0 || waiting > 0), ...next };
     },
   },
@@ -134,7 +139,7 @@ function acquire(table: Table, fields: Fields, context: TableContext): Json {
   const until = context.now + ttlMs;
   const own = lease.holdings.find((holding) => holding.claim === claim);
   if (own !== undefined) {
-    store(table, name, extended(lease, own, until));
+    store(table, name, extended(lease, own, until, context));
     return { kind: "held", token: own.token, place: own.place } satisfies AcquireAnswer;
   }
   if (lease.holdings.length < lease.places) {
@@ -173,7 +178,7 @@ function renew(table: Table, fields: Fields, context: TableContext): Json {
   if (found === undefined) return { kind: "lost" } satisfies RenewAnswer;
   const lease = expireAndGrant(table, name, found, context);
   const own = lease.holdings.find((holding) => holding.claim === claim);
-  store(table, name, own === undefined ? lease : extended(lease, own, context.now + ttlMs));
+  store(table, name, own === undefined ? lease : extended(lease, own, context.now + ttlMs, context));
   return { kind: own === undefined ? "lost" : "held" } satisfies RenewAnswer;
 }
 
@@ -280,8 +285,8 @@ function isFree({ holdings, waiting }: Lease): boolean {
 }
 
 /** Never shortens a lease: the holder may know only the longer promise. */
-function extended(lease: Lease, own: Holding, until: number): Lease {
-  const longer = { ...own, until: Math.max(own.until, until) };
+function extended(lease: Lease, own: Holding, until: number, { version, time }: TableContext): Lease {
+  const longer = { ...own, until: Math.max(own.until, until), ...(version > 1 && { heard: time }) };
   return { ...lease, holdings: lease.holdings.map((holding) => (holding === own ? longer : holding)) };
 }
 
@@ -295,13 +300,20 @@ function free(places: number): Lease {
   return { places, holdings: [], waiting: 0, seen: 0 };
 }
 
-function stateOf(name: string, { places, holdings, waiting }: Lease, { now, time }: TableClock): LeaseState {
+function stateOf(
+  table: Table,
+  name: string,
+  { places, holdings, waiting }: Lease,
+  clock: TableClock,
+): LeaseState {
+  const { now, time } = clock;
   const holders = holdings
     .filter(({ until }) => until > now)
-    .map(({ holder, token, place, since, until }) => {
-      return { holder, token, place, sinceMs: since, untilMs: time + until - now };
+    .map(({ holder, token, place, since, until, heard }) => {
+      const renewed = heard !== undefined && { heardAtMs: heard };
+      return { holder, token, place, sinceMs: since, untilMs: time + until - now, ...renewed };
     });
-  return { name, places, holders, waiting };
+  return { name, places, holders, waiting, ...(waiting > 0 && { inLine: firstInLine(table, name, clock) }) };
 }
 
 function leaseKey(name: string): string {

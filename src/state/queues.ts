@@ -65,6 +65,17 @@ export type TaskPlace = {
   readonly waitsFor: readonly { readonly queue: string; readonly id: number; readonly state: TaskState }[];
 };
 
+/** A task that a worker has. Times are logged times, in milliseconds since 1970. */
+export type ClaimedTask = {
+  readonly id: number;
+  readonly value: Json;
+  readonly token: number;
+  /** Empty, and its times 0, if it was claimed before the group followed version 2. */
+  readonly holder: string;
+  readonly sinceMs: number;
+  readonly heardAtMs: number;
+};
+
 export type EnqueueAnswer = { readonly id: number };
 export type ClaimAnswer =
   | {
@@ -132,6 +143,15 @@ export const queueParts: TableMachineParts = {
       });
     },
     dead,
+    claimed: (table, fields, { now }) => {
+      const name = fields.name("name");
+      const due = tasksThatAre("due", table, name, limits.tableRowsPerReplyMax, 0);
+      const found = due.filter(({ state, dueAt }) => state === "claimed" && dueAt > now);
+      const shown = ({ id, token, held: [holder, sinceMs, heardAtMs] = ["", 0, 0] }: Task): ClaimedTask => {
+        return { id, value: valueOf(table, name, id), token, holder, sinceMs, heardAtMs };
+      };
+      return { tasks: fitting(found, shown) };
+    },
     task: (table, fields) => {
       const name = fields.name("name");
       const task = taskOf(table, name, fields.integer("id", 1, Number.MAX_SAFE_INTEGER));

@@ -374,6 +374,7 @@ export class ReplicatedState {
     const named = this.#machines.find(bytes, cursor.machine, cursor.machineEnd);
     if (named === undefined) return this.#skip(index, encodeAnswer("unknownMachine", index));
     this.#context.setEntry(bytes, offset, index, cursor.proposer, cursor.proposerEnd);
+    this.#context.client = client;
     let requestId = "";
     try {
       // First, so that a refused client neither uses up a request id nor learns its answer.

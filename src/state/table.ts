@@ -43,6 +43,8 @@ export interface TableContext extends TableClock {
   readonly version: number;
   readonly index: number;
   readonly proposer: string;
+  /** Who the agent found the proposer to be: see `ClientId`. */
+  readonly client: string;
   /**
    * Returns a fencing token, higher than all before. It follows the clock, so that tokens keep rising even if the whole
    * group is lost and starts anew.
@@ -68,6 +70,8 @@ export interface TableMachineParts {
   readonly queries: Readonly<Record<string, TableQuery>>;
   /** All names that a call touches, for roles that are limited to prefixes; undefined: any. Default: its `name`. */
   readonly namesOf?: (table: Table, fields: Fields) => readonly string[] | undefined;
+  /** Whether the role `write` is not enough for a command. */
+  readonly isForAdmins?: (table: Table, command: string, fields: Fields) => boolean;
 }
 
 /** The machine's own state, stored as the first row. */
@@ -169,7 +173,10 @@ export class TableMachine implements CallMachine {
     this.#version = version;
   }
 
-  apply({ name, argument }: MachineCall, { index, time, proposer }: ApplyContext): Json {
+  apply(
+    { name, argument }: MachineCall,
+    { index, time, proposer, client = "" }: ApplyContext & { readonly client?: string },
+  ): Json {
     const { commands, commandsSince = {} } = this.#parts;
     const isToCome = Object.hasOwn(commandsSince, name) && commandsSince[name]! > this.#version;
     const command = name === "tick" ? tick : functionNamed(isToCome ? {} : commands, name);
@@ -179,7 +186,7 @@ export class TableMachine implements CallMachine {
     const nextToken = (): number => (token = Math.max(token + 1, time));
     this.#table.index = index;
     const version = this.#version;
-    const context = { index, time, now, proposer, version, nextToken };
+    const context = { index, time, now, proposer, client, version, nextToken };
     const answer = command(this.#table, new Fields(argument), context);
     this.#head = { now, time, token };
     this.#headIndex = index;
@@ -198,6 +205,14 @@ export class TableMachine implements CallMachine {
     const fields = new Fields(argument);
     const { namesOf } = this.#parts;
     return namesOf === undefined ? [fields.name("name")] : namesOf(this.#table, fields);
+  }
+
+  /** Throws `MalformedError`. */
+  isForAdmins(command: Uint8Array): boolean {
+    const { isForAdmins } = this.#parts;
+    if (isForAdmins === undefined) return false;
+    const { name, argument } = callCodec.decode(command);
+    return isForAdmins(this.#table, name, new Fields(argument));
   }
 
   /** We can't know how much time has passed since the last command, so we count none of it. */

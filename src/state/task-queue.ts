@@ -44,6 +44,8 @@ export interface Task {
   readonly readyAt?: number;
   /** Token of the last claim; 0 if there was none. */
   readonly token: number;
+  /** Of the last claim: the client, and when it claimed and last extended, in logged time. Absent in version 1. */
+  readonly held?: readonly [holder: string, sinceMs: number, heardAtMs: number];
   /** For a dead task: why and when it failed. */
   readonly reason: string;
   readonly sinceMs: number;
@@ -157,8 +159,10 @@ export class TaskQueue {
     this.#removeWaiter(worker);
     const task = firstOf(this.#table, this.#name, "ready");
     if (task === undefined) return undefined;
+    const { proposer, time } = this.#context;
     const claimed = {
       ...task,
+      ...(this.#isSecond && { held: [proposer, time, time] as const }),
       state: "claimed" as const,
       attempts: task.attempts + 1,
       dueAt: this.#context.now + ttlMs,
@@ -181,7 +185,9 @@ export class TaskQueue {
   }
 
   extend(task: Task, ttlMs: number): void {
-    this.#change(task, { ...task, dueAt: this.#context.now + ttlMs });
+    const { now, time } = this.#context;
+    const heard = task.held && { held: [task.held[0], task.held[1], time] as const };
+    this.#change(task, { ...task, ...heard, dueAt: now + ttlMs });
   }
 
   /** The worker has not started the task: undoes the claim, except that its token is used up. */
@@ -373,7 +379,7 @@ export function nextDueMs(table: Table, name: string, { now, time }: TableClock)
 
 /** The first `count` tasks in this state with a higher id than `after`. */
 export function tasksThatAre(
-  state: "dead" | "blocked",
+  state: "dead" | "blocked" | "due",
   table: Table,
   name: string,
   count: number,

@@ -1,6 +1,6 @@
 /** A table machine for tests, with a controllable clock. */
 import { hex } from "../../test/support/state-log.ts";
-import { type ApplyContext, encodeWith, runToEnd } from "../core/index.ts";
+import { encodeWith, runToEnd } from "../core/index.ts";
 import { callBytes, decodeResult } from "./calls.ts";
 import type { Json } from "../core/json.ts";
 import { decodeMapChange, encodeMapFilter } from "./map-record.ts";
@@ -11,6 +11,8 @@ export const startMs = 1_767_225_600_000;
 
 export class TestTable {
   index = 0;
+  /** Who sends the commands: see `ClientId`. */
+  client = "";
   timeMs: number = startMs;
   #machine: TableMachine;
   readonly #parts: TableMachineParts;
@@ -33,7 +35,13 @@ export class TestTable {
   /** Applies a command at the current time. Throws what the machine throws. */
   call<Answer>(proposer: string, name: string, argument: Json): Answer {
     this.index += 1;
-    const context: ApplyContext = { index: this.index, proposer, time: this.timeMs, random: () => 0.5 };
+    const context = {
+      index: this.index,
+      proposer,
+      client: this.client,
+      time: this.timeMs,
+      random: () => 0.5,
+    };
     const command = this.#machine.commands.decode(callBytes(name, argument));
     const answer = this.#machine.apply(command, context);
     return decodeResult(encodeWith(this.#machine.answers, answer)) as Answer;

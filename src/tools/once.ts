@@ -47,15 +47,12 @@ async function runOnce<Input>(
   const name = key(input);
   const args = asJson(bind === undefined ? input : bind(input));
   let result: unknown;
-  const enter = async () => gates.once(name, args, async () => asJson((result = await act())));
-  let outcome = await enter();
-  if (outcome.kind === "inDoubt") {
-    const found = await look?.(input);
-    if (found !== undefined) {
-      await gates.resolve(name, outcome.token, found === "notRun" ? found : { ran: asJson(found.ran) });
-      outcome = await enter();
-    }
-  }
+  const outcome = await gates.once(name, args, async () => asJson((result = await act())), {
+    look: async () => {
+      const found = (await look?.(input)) ?? "unknown";
+      return typeof found === "string" ? found : { ran: asJson(found.ran) };
+    },
+  });
   if (outcome.kind === "argumentsDiffer")
     throw new Error(`Not run: ${name} was begun with other arguments. Don't try again; tell the user.`);
   if (outcome.kind === "inDoubt")

@@ -7,6 +7,7 @@ const run = promisify(execFile);
 
 /** The commands that show that a package is there. Each also succeeds if the program came from elsewhere. */
 const proofs = {
+  chromium: ["chromium", "--version"],
   serf: ["serf", "--version"],
   "prometheus-alertmanager": ["prometheus-alertmanager", "--version"],
   prometheus: ["promtool", "--version"],

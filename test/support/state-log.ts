@@ -34,6 +34,8 @@ export function restore(machine: AnyStateMachine, pieces: Iterable<Uint8Array>):
 export class StateLog {
   readonly entries: Uint8Array[] = [];
   readonly state: ReplicatedState;
+  /** Is added to the time of all further entries. */
+  timeMs = 0;
 
   constructor(machines: Readonly<Record<string, AnyStateMachine>> = {}, { rules }: StateOptions = {}) {
     this.state = new ReplicatedState(machines, rules);
@@ -43,7 +45,13 @@ export class StateLog {
   append(kind: EntryKind, session: number, sequence: number, payload: Uint8Array, unsettled = 1): Uint8Array {
     const entry = encodeCommand({ kind, session, sequence, unsettled }, payload);
     const index = this.state.applied + 1;
-    stampEntry(entry, 0, logIndex(index), term(1), 1_700_000_000_000_000 + index * 1_500);
+    stampEntry(
+      entry,
+      0,
+      logIndex(index),
+      term(1),
+      1_700_000_000_000_000 + index * 1_500 + this.timeMs * 1000,
+    );
     this.entries.push(entry);
     return this.state.apply(entry, 0);
   }

@@ -3,6 +3,7 @@
  * `npm run mutants` checks that the simulator finds it with random seeds.
  */
 import { accessBugs } from "./bugs/access.mjs";
+import { approvalBugs } from "./bugs/approvals.mjs";
 import { diskBugs } from "./bugs/disk.mjs";
 import { flowBugs } from "./bugs/flow.mjs";
 import { gossipStateBugs } from "./bugs/gossip-state.mjs";
@@ -59,6 +60,7 @@ const bugs = [
   ...signatureBugs,
   ...rulesBugs,
   ...accessBugs,
+  ...approvalBugs,
   ...areaBugs,
 ];
 

@@ -36,6 +36,7 @@ import type { Credentials } from "../../net/tls/credentials.ts";
 import { Entrance, placeOf, type Visitor } from "../../net/tls/entrance.ts";
 import type { ClientId } from "../../state/access.ts";
 import type { Doorkeeper } from "../doorkeeper.ts";
+import type { BrowserCertificate } from "../../net/tls/browser-certificate.ts";
 
 /** What a client may send in one frame: a batch of commands with some room for what is around it. */
 const clientFrameBytesMax: number = limits.batchBytesMax * 2;
@@ -46,6 +47,7 @@ export interface AgentServerOptions {
   readonly network: TcpNetwork;
   /** With these, the port accepts only agents and clients that have keys, too. */
   readonly credentials?: Credentials | undefined;
+  readonly forBrowsers?: BrowserCertificate | undefined;
   readonly clients: ClientHost;
   /** An agent of the same cluster wants to gossip over this connection. Absent: this agent does not gossip. */
   readonly gossip?: (
@@ -87,7 +89,8 @@ export class AgentServer {
     this.#refusals = { members: new Refusals(logger), strangers: new Refusals(logger) };
     const { credentials } = options;
     this.#entrance =
-      credentials && new Entrance(credentials, (socket, visitor) => this.#receive(socket, visitor));
+      credentials &&
+      new Entrance(credentials, (socket, visitor) => this.#receive(socket, visitor), options.forBrowsers);
   }
 
   get clientCount(): number {

@@ -35,6 +35,9 @@ interface Held {
   readonly context: SecureContext;
 }
 
+/** The host name that agents and clients ask for when they dial an agent. */
+export const dialledName = "quorate";
+
 /** What the keys of an agent are called in its data folder. */
 export const credentialsFileName = "keys.pem";
 
@@ -188,7 +191,7 @@ function isFolder(path: string): boolean {
 }
 
 /** Empty where there is none, or none that may be looked at. */
-function stampOf(path: string): string {
+export function stampOf(path: string): string {
   try {
     const { ino, mtimeMs, size } = statSync(path);
     return `${ino} ${mtimeMs} ${size}`;

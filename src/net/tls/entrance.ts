@@ -5,7 +5,8 @@
 import type { Socket } from "node:net";
 import { createServer, type Server, type TlsOptions, type TLSSocket } from "node:tls";
 import { limits } from "../../core/limits.ts";
-import { distrust, partyOf, type Credentials, type Party } from "./credentials.ts";
+import type { BrowserCertificate } from "./browser-certificate.ts";
+import { dialledName, distrust, partyOf, type Credentials, type Party } from "./credentials.ts";
 
 /** Who dialled, as far as that is known before the first frame. */
 export interface Visitor {
@@ -28,14 +29,19 @@ export class Entrance {
   /** Those who have proven it. */
   readonly #inside = new Set<Socket>();
 
-  constructor(credentials: Credentials, entered: (socket: Socket, visitor: Visitor) => void) {
+  constructor(
+    credentials: Credentials,
+    entered: (socket: Socket, visitor: Visitor) => void,
+    forBrowsers?: BrowserCertificate,
+  ) {
     this.#credentials = credentials;
     this.#entered = entered;
     // We reject nothing here: a missing proof is an objection, which we report when we answer the hello.
     const options = { ...credentials.options, requestCert: true, rejectUnauthorized: false };
     // A server's own context believes no authority without the root above it, whatever its options say (Node 24, too). One that is asked for
     // by a name does: so the one who dials gives one.
-    const SNICallback: TlsOptions["SNICallback"] = (_name, give) => give(null, credentials.context);
+    const SNICallback: TlsOptions["SNICallback"] = (name, give) =>
+      give(null, (name === dialledName ? undefined : forBrowsers?.contextFor(name)) ?? credentials.context);
     this.#server = createServer({ ...options, SNICallback }, (socket) => this.#secured(socket));
     this.#server.on("tlsClientError", (_error, socket) => socket.destroy());
     credentials.onRenewed(() => {

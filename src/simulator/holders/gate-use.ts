@@ -42,6 +42,8 @@ export function* passGate(process: HolderProcess, actions: GatedActions, name: s
         case "asking":
         case "argumentsDiffer":
         case "approversDiffer":
+        case "showArguments":
+        case "refused":
           throw new Error(`unexpected answer of a gate: ${answer.kind}`);
         default:
           unreachable(answer);

@@ -20,8 +20,8 @@ export const accessBugs = [
     ...inState,
     bug: "any token of a name has that name's role",
     file: "src/state/access.ts",
-    text: "own?.tokenHash === tokenHash ? own : undefined",
-    becomes: "own",
+    text: "own?.tokenHash === tokenHash",
+    becomes: "true",
     title: atIndex,
   },
   {

@@ -1,0 +1,110 @@
+/** `quorate gates rule`: sets, lists and removes the rules of gates. */
+import { type Command, Option } from "commander";
+
+import type { GateRule } from "../state/gate-rules.ts";
+import { localClients, otherCertificates } from "../state/grants.ts";
+import { openLog, type OpenLog, rightsIn, useGroup } from "./connection.ts";
+import type { CommandContext } from "./context.ts";
+import { refusal, usageFailure } from "./failure.ts";
+import { type ConnectionOptions, newCommand, wholeNumber } from "./options.ts";
+import { agentPlaces } from "./places.ts";
+import { shownText } from "./values.ts";
+
+interface RuleOptions extends ConnectionOptions {
+  readonly of?: readonly string[];
+  readonly needs?: number;
+  readonly remove?: true;
+}
+
+export function ruleCommand(context: CommandContext): Command {
+  const names = (text: string, before: readonly string[] = []): readonly string[] => [
+    ...before,
+    ...text
+      .split(/[,;]/)
+      .map((name) => name.trim())
+      .filter((name) => name !== ""),
+  ];
+  const command = newCommand("rule", "say who must approve some actions, whatever their callers say", [
+    "quorate gates rule 'refund:*' --needs 1 --of ann,bob",
+    "quorate gates rule 'refund:*' --remove",
+    "quorate gates rule                  # lists them",
+  ])
+    .argument("[gates]", "a gate's name, or the beginning of names and a *; the longest that fits counts")
+    .option("--of <names>", "the approvers, with commas between them", names)
+    .option("--needs <count>", "how many of them must approve (default: all)", wholeNumber(1))
+    .addOption(new Option("--remove", "remove the rule").conflicts(["of", "needs"]))
+    .addHelpText(
+      "after",
+      "\nThe first rule takes the role admin from clients without a token or certificate, and prints a token for you.",
+    );
+  return useGroup(context, command, async (group, gates: string | undefined, options: RuleOptions) => {
+    const { log, call } = group;
+    const { of: approvers = [], needs: needed = approvers.length, remove } = options;
+    if (gates === undefined && (approvers.length + needed > 0 || remove))
+      throw usageFailure("Say for which gates.", "Like this: quorate gates rule 'refund:*' --of ann,bob");
+    if (gates === undefined) {
+      const rules = await log.state.gates.rules(call);
+      return context.result({ rules }, rules.length === 0 ? ["There are no rules."] : rules.map(ruleLine));
+    }
+    if (remove) {
+      if (!(await log.state.gates.removeRule(gates, call)))
+        throw refusal("NO_SUCH_RULE", `There is no rule ${shownText(gates)}.`, "See: quorate gates rule");
+      return context.result({ gates, removed: true }, [`The rule ${shownText(gates)} is removed.`]);
+    }
+    if (approvers.length === 0) throw usageFailure("Say who approves.", "Like this: --of ann,bob");
+    return setRule({ gates, approvers, needed }, group, options, context);
+  });
+}
+
+function ruleLine({ gates, approvers, needed }: GateRule): string {
+  return `${shownText(gates)} needs ${needed} of ${approvers.map(shownText).join(", ")}`;
+}
+
+/** A rule protects nothing while every program on the machine is an admin, and may approve under any name. */
+async function setRule(
+  rule: GateRule,
+  group: OpenLog,
+  options: RuleOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { log, call } = group;
+  const isFirst = (await log.state.gates.rules(call)).length === 0;
+  await log.state.gates.setRule(rule, call);
+  const grants = await log.access.list(call);
+  const isAdmin = (name: string): boolean =>
+    (grants.find((grant) => grant.name === name)?.role ?? "admin") === "admin";
+  if (isAdmin(otherCertificates) && agentPlaces(options)[0]?.credentials !== undefined)
+    context.note(
+      `Certificates without a role of their own are admins. To change that: quorate access grant ${otherCertificates} --role write`,
+    );
+  if (!isAdmin(localClients)) return context.result(rule, [ruleLine(rule)]);
+  const isProven = (await rightsIn(group)).name !== undefined;
+  if (!isFirst) {
+    context.note(
+      `Clients without a token are admins, and their names are taken at their word: see quorate access.`,
+    );
+    return context.result(rule, [ruleLine(rule)]);
+  }
+  const withTokens = grants
+    .filter(({ tokenHash }) => tokenHash !== undefined)
+    .map((grant) => shownText(grant.name));
+  if (withTokens.length > 0)
+    context.note(`Check that you know who has the tokens of ${withTokens.join(", ")}.`);
+  let name = "admin";
+  for (let number = 2; grants.some((grant) => grant.name === name); number++) name = `admin-${number}`;
+  const token = isProven ? undefined : await log.access.newToken(name, "admin", call);
+  const handedOver = [
+    `From now on, clients without a token or certificate have the role write. This is the token of ${name}, shown only once:`,
+    `  QUORATE_ACCESS_TOKEN=${token}`,
+    `Keep it where your bots can't read it. With it, sign the approvers in: quorate login ${shownText(rule.approvers[0])}`,
+  ];
+  // First, so that the token is not lost if this command ends in between.
+  context.result({ ...rule, ...(token !== undefined && { admin: { name, token } }) }, [
+    ruleLine(rule),
+    ...(token === undefined
+      ? ["From now on, clients without a token or certificate have the role write."]
+      : handedOver),
+  ]);
+  await using admin = await openLog({ ...options, ...(token !== undefined && { token }) }, context);
+  await admin.log.access.grant(localClients, "write", call);
+}

@@ -1,0 +1,72 @@
+/** `quorate gates --watch`: tells people of each request for approval. */
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { QuorateError } from "../core/errors.ts";
+import type { GateRequest } from "../faces/gate-face.ts";
+import { runChild } from "./child.ts";
+import type { OpenLog } from "./connection.ts";
+import type { CommandContext } from "./context.ts";
+import { exactText, shownText } from "./values.ts";
+
+const attemptsMax = 3;
+const retryMs = 1000;
+/** A command that hangs must not keep people from hearing of later requests. */
+const commandMsMax = 60_000;
+
+/** Prints each request, and runs `command` for it unless that is empty. Ends at Ctrl-C. */
+export async function watchRequests(
+  { log }: OpenLog,
+  url: string,
+  command: readonly string[],
+  context: CommandContext,
+): Promise<void> {
+  const signal = context.interrupts;
+  while (!signal.aborted) {
+    try {
+      for await (const request of log.state.gates.watch({ signal }))
+        await tell(
+          request,
+          `${url}/#${new URLSearchParams({ gate: request.name }).toString()}`,
+          command,
+          context,
+        );
+      return;
+    } catch (error) {
+      // A new watch begins with all that wait, so no request is lost.
+      if (!(error instanceof QuorateError) || !["COMPACTED", "NO_QUORUM", "TIMEOUT"].includes(error.code))
+        throw error;
+      context.printers.err.line(`${error.message} Watching anew.`);
+    }
+  }
+}
+
+async function tell(
+  request: GateRequest,
+  link: string,
+  command: readonly string[],
+  context: CommandContext,
+): Promise<void> {
+  const { name, by, missing } = request;
+  const args = exactText(request.args);
+  const line = `${shownText(by)} asks ${missing.map(shownText).join(", ")} to approve ${shownText(name)} with ${args}: ${link}`;
+  context.result({ ...request, link }, [line]);
+  if (command.length === 0) return;
+  // Linux starts no program with a variable of 128 KiB.
+  const environment = {
+    QUORATE_GATE: name,
+    QUORATE_ARGS: args.slice(0, 20_000),
+    QUORATE_BY: shownText(by),
+    QUORATE_MISSING: missing.join(","),
+    QUORATE_LINK: link,
+  };
+  const input = `${context.json ? JSON.stringify({ ...request, link }) : line}\n`;
+  for (let attempt = 1; attempt <= attemptsMax && !context.interrupts.aborted; attempt++) {
+    if (attempt > 1) await sleep(retryMs * (attempt - 1));
+    const until = { signal: AbortSignal.timeout(commandMsMax), graceMs: retryMs };
+    const exitCode = await runChild({ command, environment, input, until, output: process.stderr });
+    if (exitCode === 0) return;
+    context.printers.err.line(
+      `${command[0]} ended with ${exitCode} for ${shownText(name)} (attempt ${attempt} of ${attemptsMax}).`,
+    );
+  }
+}

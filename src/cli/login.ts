@@ -1,0 +1,41 @@
+/** Prints links to an agent's page. */
+import type { Command } from "commander";
+
+import { rightsIn, useGroup } from "./connection.ts";
+import type { CommandContext } from "./context.ts";
+import { type PageOptions, pageUrl, withUrl } from "./page-url.ts";
+import { newCommand } from "./options.ts";
+import { shownText } from "./values.ts";
+
+export function loginCommand(context: CommandContext): Command {
+  const command = newCommand(
+    "login",
+    "print a link and a QR code that sign a browser in to the agent's page",
+    ["quorate login ann", "quorate login ann --url https://quorate.example.com:7101    # for her phone"],
+  )
+    .argument("<name>", "who uses the browser; one that has no role yet gets the role write")
+    .addHelpText(
+      "after",
+      "\nThe link works once, within five minutes. Only an admin, or that name's own client, gets it.",
+    );
+  return useGroup(context, withUrl(command), async (group, name: string, options: PageOptions) => {
+    const { log, call } = group;
+    const url = await pageUrl(options);
+    const me = await rightsIn(group);
+    let role = me.name === name ? me.role : undefined;
+    if (me.role === "admin") {
+      const granted = (await log.access.list(call)).find((grant) => grant.name === name)?.role;
+      role = granted ?? role ?? "write";
+      if (granted === undefined && !name.startsWith("@")) await log.access.grant(name, role, call);
+    }
+    const link = `${url}/#${new URLSearchParams({ login: await log.access.newLogin(name, call), name }).toString()}`;
+    const { renderUnicodeCompact } = await import("uqr");
+    if (url.startsWith("http:"))
+      context.note("It opens only on this machine. For a phone, see docs/guides/page.md.");
+    context.result({ name, role, link }, [
+      renderUnicodeCompact(link, { border: 2 }),
+      link,
+      `It signs one browser in as ${shownText(name)}, with the role ${role}, within five minutes.`,
+    ]);
+  });
+}

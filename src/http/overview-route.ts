@@ -1,0 +1,123 @@
+/** All that the agent's page shows, in one answer. Pages ask once a second, so they share what the agent has read. */
+import * as v from "valibot";
+
+import { orderedFor } from "../faces/choice-order.ts";
+import type { OwnRights } from "../faces/access-face.ts";
+import { deniedError } from "../net/gateway.ts";
+import { allows, objectionTo } from "../state/access.ts";
+import { type Health, healthOf } from "./group-health.ts";
+import { type Rows, rowsIn, shownGate, type ShownGate } from "./overview.ts";
+import { optional, whole, withDefault } from "./query.ts";
+import { route, type Route } from "./route.ts";
+
+type Lists = Omit<Rows, "isCurrent">;
+/** The first rows of a list, and how many fit the search. */
+export type Part<Row> = { readonly rows: readonly Row[]; readonly total: number };
+
+export type Overview = { readonly [List in keyof Lists]: Part<Lists[List][number]> } & {
+  readonly agent: string;
+  readonly timeMs: number;
+  readonly me: OwnRights;
+  readonly isCurrent: boolean;
+  /** The gate that the query names; null if there is none. */
+  readonly gate: ShownGate | null;
+  /** Null while the agent asks the members for the first time. */
+  readonly health: Health | null;
+};
+
+/** Work whose result serves all requests for a while. */
+class Shared<T> {
+  #running: Promise<T> | undefined;
+  #done: { value: T; index: number; atMs: number; tookMs: number } | undefined;
+
+  /** The last result, unless it is out of date by far. */
+  get last(): T | undefined {
+    return this.#done && performance.now() - this.#done.atMs < 5 * freshMs ? this.#done.value : undefined;
+  }
+
+  /** `index`: changes with the state. */
+  async get(work: () => Promise<T>, index: number): Promise<T> {
+    const startMs = performance.now();
+    const done = this.#done;
+    // However large the state is, we spend at most a third of the time on it.
+    if (done && startMs - done.atMs < Math.max(2 * done.tookMs, done.index === index ? freshMs : 0))
+      return done.value;
+    this.#running ??= work()
+      .then((value) => {
+        this.#done = { value, index, atMs: performance.now(), tookMs: performance.now() - startMs };
+        return value;
+      })
+      .finally(() => (this.#running = undefined));
+    return this.#running;
+  }
+}
+
+const freshMs = 1500;
+const rowsMax = 5000;
+const byHub = new WeakMap<object, { readonly rows: Shared<Rows>; readonly health: Shared<Health> }>();
+
+const part = v.object({ rows: v.array(v.looseObject({ name: v.string() })), total: v.number() });
+
+export const overviewRoute: Route = route({
+  method: "GET",
+  path: "/v1/overview",
+  does: "Says what waits for people, who does what, and how the group is. It serves the page, and changes with it.",
+  query: {
+    search: withDefault(v.string(), "", "Only rows that have this text."),
+    rows: withDefault(v.pipe(whole, v.maxValue(rowsMax)), "50", "How many rows of each list."),
+    gate: optional(v.string(), "Also this gate, in whatever state."),
+  },
+  answer: v.looseObject({ approvals: part, motions: part, doubts: part, dead: part, activity: part }),
+  run: async ({ query, agent, group, groupOfAgent }): Promise<Overview> => {
+    const { log, client, hub } = group();
+    const me = await log.access.me({ at: "local" });
+    const objection = objectionTo(me, { role: "read", names: [] });
+    if (objection !== undefined) throw deniedError(objection);
+    const shared = byHub.get(hub) ?? { rows: new Shared<Rows>(), health: new Shared<Health>() };
+    byHub.set(hub, shared);
+    // A member that hangs must not hold up the rest.
+    shared.health.get(async () => healthOf(agent, log.name), 0).catch(() => {});
+    const all = await shared.rows.get(async () => rowsIn(groupOfAgent()), hub.appliedIndex);
+    const gate =
+      query.gate === undefined ? undefined : await log.state.gates.get(query.gate, { at: "local" });
+    const search = query.search.trim().toLowerCase();
+    const shown = <Row extends { readonly name: string; readonly kind?: string }>(
+      rows: readonly Row[],
+    ): Part<Row> => {
+      const found = rows.filter(
+        (row) =>
+          // A role with prefixes sees no areas, as everywhere.
+          allows(me, { role: "read", names: row.kind === "area" ? undefined : [row.name] }) &&
+          (search === "" || hasText(row, search)),
+      );
+      return { rows: found.slice(0, query.rows), total: found.length };
+    };
+    const isMine = ({ missing }: { readonly missing: readonly string[] }): number =>
+      Number(missing.includes(client.proposer));
+    const motions = shown(all.motions.filter(isMine));
+    const inOwnOrder = motions.rows.map((motion) => {
+      const { name, choices } = motion;
+      return Object.assign({}, motion, choices && { choices: orderedFor(client.proposer, name, choices) });
+    });
+    return {
+      agent: agent.id,
+      timeMs: Date.now(),
+      me,
+      isCurrent: all.isCurrent,
+      gate: gate === undefined ? null : shownGate(gate),
+      approvals: shown(all.approvals.toSorted((a, b) => isMine(b) - isMine(a))),
+      motions: { ...motions, rows: inOwnOrder },
+      doubts: shown(all.doubts),
+      dead: shown(all.dead),
+      activity: shown(all.activity),
+      health: shared.health.last ?? null,
+    };
+  },
+});
+
+/** `text` is in lower case. */
+function hasText(value: unknown, text: string): boolean {
+  if (typeof value === "object" && value !== null)
+    return Object.values(value).some((inner) => hasText(inner, text));
+  return String(value).toLowerCase().includes(text);
+}

@@ -1,0 +1,144 @@
+/** Reads what the page shows of a group's state, as plain rows: what waits for people, and who does what. */
+import { QuorateError } from "../core/errors.ts";
+import type { MotionState } from "../faces/motion-face.ts";
+import { checkRead, type ReadCall } from "../faces/options.ts";
+import { activityIn, taskCounts } from "../faces/who.ts";
+import { missingApprovers } from "../state/approvals.ts";
+import { anyOverlap } from "../state/area-names.ts";
+import type { AreaHolder } from "../state/areas.ts";
+import type { DeadTask, GateState, Json, LeaseState, QueueState, TaskPlace } from "../state/index.ts";
+import type { ClaimedTask } from "../state/queues.ts";
+import type { CallerGroup } from "./callers.ts";
+
+/** `missing`: the approvers that it waits for. */
+export type ShownGate = GateState & { readonly missing: readonly string[] };
+export type DeadLetter = Omit<DeadTask, "value"> & { readonly name: string; readonly value: string };
+
+/** Something that a client holds, or that waits. Times are in milliseconds since 1970. */
+export interface ActivityRow {
+  readonly kind: "area" | "lock" | "task" | "queue";
+  readonly name: string;
+  /** Of a task. */
+  readonly id?: number;
+  readonly client?: string;
+  /** Absent unless it is held. */
+  readonly token?: number;
+  readonly sinceMs?: number;
+  readonly heardAtMs?: number;
+  /** An area's intent, a task's value, a queue's counts. */
+  readonly note: string;
+  /** Who waits, and why. */
+  readonly waits: string;
+}
+
+export interface Rows {
+  readonly approvals: readonly ShownGate[];
+  readonly motions: readonly MotionState[];
+  readonly doubts: readonly ShownGate[];
+  readonly dead: readonly DeadLetter[];
+  readonly activity: readonly ActivityRow[];
+  /** False: the group did not answer, so this is the agent's own copy. */
+  readonly isCurrent: boolean;
+}
+
+const groupAnswerMs = 1500;
+/** We read the tasks of so many queues. */
+const queuesMax = 100;
+const valueCharactersMax = 300;
+
+export async function rowsIn(group: CallerGroup): Promise<Rows> {
+  try {
+    if (group.hub.status()?.leader !== undefined) return await read(group, { timeoutMs: groupAnswerMs });
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+  }
+  return read(group, { at: "local" });
+}
+
+async function read({ log: { state }, gates, queues: tasks }: CallerGroup, call: ReadCall): Promise<Rows> {
+  const [unfinished, motions, { areas, locks, queues }] = await Promise.all([
+    gates.list(checkRead(call), "unfinished"),
+    state.motions.list(call),
+    activityIn(state, undefined, call),
+  ]);
+  const tasksThatAre = async <Task>(kind: "dead" | "claimed" | "blocked") => {
+    const names = queues.filter((queue) => queue[kind] > 0).map(({ name }) => name);
+    const pages = names.slice(0, queuesMax).map(async (name) => {
+      const page = await tasks.ask<{ tasks: Task[] }>(kind, { name, after: 0 }, checkRead(call));
+      return page.tasks.map((task) => Object.assign(task as Task & object, { name }));
+    });
+    return (await Promise.all(pages)).flat();
+  };
+  const [dead, claimed, blocked] = await Promise.all([
+    tasksThatAre<DeadTask>("dead"),
+    tasksThatAre<ClaimedTask>("claimed"),
+    tasksThatAre<TaskPlace>("blocked"),
+  ]);
+  const oldestFirst = unfinished.map(shownGate).toSorted((a, b) => a.since - b.since);
+  return {
+    approvals: oldestFirst.filter(({ missing }) => missing.length > 0),
+    motions: motions.filter(({ outcome }) => outcome === undefined),
+    doubts: oldestFirst.filter(({ kind }) => kind === "inDoubt"),
+    dead: dead.map((task) => Object.assign(task, { value: preview(task.value) })),
+    activity: [
+      ...areas.map((holder) => areaRow(holder, areas)),
+      ...locks.flatMap(lockRows),
+      ...queues.map(queueRow),
+      ...claimed.map(claimedRow),
+      ...blocked.map(blockedRow),
+    ],
+    isCurrent: call.at !== "local",
+  };
+}
+
+export function shownGate(gate: GateState): ShownGate {
+  return { ...gate, missing: gate.kind === "open" && gate.approvals ? missingApprovers(gate.approvals) : [] };
+}
+
+function areaRow(own: AreaHolder, all: readonly AreaHolder[]): ActivityRow {
+  const { holder: client, areas, intent = "", shared, token, sinceMs, heardMs } = own;
+  const row = {
+    kind: "area",
+    name: areas.join(", "),
+    client,
+    sinceMs,
+    heardAtMs: Date.now() - heardMs,
+  } as const;
+  if (token > 0) return { ...row, token, note: shared ? `shared ${intent}`.trim() : intent, waits: "" };
+  const inTheWay = all.filter(
+    (other) =>
+      other.token > 0 &&
+      other.holder !== client &&
+      !(shared && other.shared) &&
+      anyOverlap(areas, other.areas),
+  );
+  const holders = [...new Set(inTheWay.map(({ holder }) => holder))].join(", ");
+  return { ...row, note: intent, waits: `waits for ${holders || "earlier requests"}` };
+}
+
+function lockRows({ name, holders, waiting, inLine = [] }: LeaseState): readonly ActivityRow[] {
+  const more = waiting > inLine.length ? [`${waiting - inLine.length} more`] : [];
+  const waits = waiting === 0 ? "" : `in line: ${[...inLine, ...more].join(", ")}`;
+  return holders.map(({ holder: client, token, sinceMs, heardAtMs = sinceMs }) => {
+    return { kind: "lock", name, client, token, sinceMs, heardAtMs, note: "", waits };
+  });
+}
+
+function queueRow(queue: QueueState): ActivityRow {
+  const waits = queue.waiting === 0 ? "" : `idle workers: ${queue.waiting}`;
+  return { kind: "queue", name: queue.name, note: taskCounts(queue), waits };
+}
+
+function claimedRow({ holder, value, ...task }: ClaimedTask & { readonly name: string }): ActivityRow {
+  return { kind: "task", ...task, client: holder, note: preview(value), waits: "" };
+}
+
+function blockedRow({ name, id, waitsFor }: TaskPlace & { readonly name: string }): ActivityRow {
+  const others = waitsFor.map((other) => `task ${other.id} of ${other.queue} (${other.state})`);
+  return { kind: "task", name, id, note: "", waits: `waits for ${others.join(", ")}` };
+}
+
+function preview(value: Json): string {
+  const text = typeof value === "string" ? value : JSON.stringify(value);
+  return text.length > valueCharactersMax ? `${text.slice(0, valueCharactersMax)}…` : text;
+}

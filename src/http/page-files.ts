@@ -1,0 +1,71 @@
+/** Serves the files of the agent's page. They are the same for everybody, and hold nothing of the group. */
+import { readFile } from "node:fs/promises";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { createRequire } from "node:module";
+import { dirname, extname, join } from "node:path";
+import { gzipSync } from "node:zlib";
+
+import { refuse } from "./api.ts";
+import { HttpError } from "./problem.ts";
+
+/** Files of libraries, beside the file that Node would load. */
+const libraries: Readonly<Record<string, readonly [name: string, file: string]>> = {
+  "preact.js": ["preact", "preact.mjs"],
+  "htm.js": ["htm", "htm.mjs"],
+};
+
+const types: Readonly<Record<string, string>> = {
+  ".html": "text/html",
+  ".css": "text/css",
+  ".js": "text/javascript",
+  ".svg": "image/svg+xml",
+};
+
+/** Only our own files run, nothing is sent elsewhere, and no other page can frame this one to steal a click. */
+const safety = {
+  "content-security-policy":
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; " +
+    "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
+  "cross-origin-opener-policy": "same-origin",
+  "referrer-policy": "same-origin",
+  "x-content-type-options": "nosniff",
+};
+
+const pagePath = /^\/(?:page\/([a-z-]+\.(?:js|css|svg)))?(?:\?|$)/;
+const loaded = new Map<string, { readonly plain: Buffer; readonly gzip: Buffer }>();
+
+export function isForPage({ method, url = "" }: IncomingMessage): boolean {
+  return (method === "GET" || method === "HEAD") && pagePath.test(url);
+}
+
+/** Never rejects. */
+export async function sendPage(
+  { url = "", headers }: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const name = pagePath.exec(url)?.[1] ?? "index.html";
+  const file = loaded.get(name) ?? (await load(name).catch(() => undefined));
+  if (file === undefined)
+    return refuse(response, new HttpError("NOT_FOUND", `The page has no file ${name}.`, "It begins at /."));
+  loaded.set(name, file);
+  const isPacked = /\bgzip\b(?!;\s*q=0(?:\.0*)?(?:,|$))/.test(headers["accept-encoding"] ?? "");
+  const body = isPacked ? file.gzip : file.plain;
+  response.writeHead(200, {
+    ...safety,
+    "content-type": `${types[extname(name)]}; charset=utf-8`,
+    "content-length": body.length,
+    "cache-control": "no-store",
+    ...(isPacked && { "content-encoding": "gzip" }),
+  });
+  response.end(body);
+}
+
+async function load(name: string): Promise<{ readonly plain: Buffer; readonly gzip: Buffer }> {
+  const library = libraries[name];
+  const plain = await readFile(
+    library === undefined
+      ? new URL(`../page/${name}`, import.meta.url)
+      : join(dirname(createRequire(import.meta.url).resolve(library[0])), library[1]),
+  );
+  return { plain, gzip: gzipSync(plain) };
+}

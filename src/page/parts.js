@@ -1,0 +1,98 @@
+/** Small pieces that all sections use. Preact sets what users wrote as text, never as markup. */
+import htm from "./htm.js";
+import { h } from "./preact.js";
+import { ask, refresh, set, state } from "./store.js";
+
+const parse = htm.bind(h);
+/** @type {WeakMap<TemplateStringsArray, TemplateStringsArray>} */
+const joined = new WeakMap();
+
+/**
+ * Markup in a template. A line break counts as a space, as in HTML: htm would drop it, and the formatter moves them.
+ * @param {TemplateStringsArray} strings @param {unknown[]} values
+ */
+export function html(strings, ...values) {
+  const lines =
+    joined.get(strings) ??
+    Object.assign(
+      strings.map((each) => each.replaceAll(/\s*\n\s*/g, " ")),
+      { raw: [] },
+    );
+  joined.set(strings, lines);
+  return parse(lines, ...values);
+}
+
+/** Spells out characters that can't be seen, or that reorder their neighbours: they could disguise an amount. @param {string} written */
+export function visible(written) {
+  return written.replaceAll(
+    /[\p{C}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu,
+    (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,
+  );
+}
+
+/** A user's text, kept from changing the direction of ours. @param {string} written */
+export function text(written) {
+  return html`<bdi>${visible(written)}</bdi>`;
+}
+
+/** All of a value, as JSON: a text has quotes, so "42" is not 42. @param {unknown} value */
+export function exactly(value) {
+  const isRecord = typeof value === "object" && value !== null && !Array.isArray(value);
+  const entries = isRecord ? Object.entries(value) : [];
+  const pairs = entries.length > 0 ? entries : [/** @type {const} */ (["arguments", value])];
+  return html`<dl>
+    ${pairs.map(
+      ([key, each]) =>
+        html`<dt>${text(key)}</dt>
+          <dd>${text(JSON.stringify(each))}</dd>`,
+    )}
+  </dl>`;
+}
+
+/** How far a time is from now, by the agent's clock. @param {number} timeMs */
+export function span(timeMs) {
+  const nowMs = (state.overview?.timeMs ?? 0) + Date.now() - state.heardAtMs;
+  const seconds = Math.round(Math.abs(nowMs - timeMs) / 1000);
+  if (seconds < 120) return `${seconds} s`;
+  if (seconds < 7200) return `${Math.round(seconds / 60)} min`;
+  return seconds < 172_800 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} days`;
+}
+
+/**
+ * A button that asks before it changes anything. Readers get none.
+ * @param {string} label @param {string} about For screen readers, which list the buttons without their cards.
+ * @param {() => import("./store.js").Question} question @param {"yes" | "no" | ""} look
+ */
+export function button(label, about, question, look = "") {
+  if (state.overview?.me.role === "read") return undefined;
+  const isOff = state.problem !== undefined;
+  const name = `${label} ${visible(about)}`;
+  return html`<button class=${look} aria-label=${name} disabled=${isOff} onClick=${() => ask(question())}>
+    ${label}
+  </button>`;
+}
+
+/** @template Row @param {import("../http/overview-route.ts").Part<Row>} part @param {(row: Row) => unknown} draw */
+export function list({ rows, total }, draw) {
+  if (total === 0) return undefined;
+  const more = () => {
+    set({ rows: Math.min(rowsMax, state.rows * 4) });
+    void refresh();
+  };
+  const rest = html`<p class="buttons faint">
+    ${rows.length} of ${total.toLocaleString("en")}.
+    ${state.rows < rowsMax ? html`<button onClick=${more}>Show more</button>` : " Search for the others."}
+  </p>`;
+  return html`<ul>
+      ${rows.map(draw)}
+    </ul>
+    ${rows.length < total && rest}`;
+}
+
+const rowsMax = 3200;
+
+/** @param {FormData} form @param {string} name */
+export function field(form, name) {
+  const value = form.get(name);
+  return typeof value === "string" ? value.trim() : "";
+}

@@ -1,0 +1,159 @@
+/** What the page knows, and how it talks to its agent. Every change goes through `set`, which draws the page anew. */
+
+/** @typedef {import("../http/overview-route.ts").Overview} Overview */
+/**
+ * A question to the person before anything is changed. It keeps what it showed when it opened, so a request that changes, or a list
+ * that moves, can't redirect a click. `act` resolves to what happened.
+ * @typedef {{ title: string, body: unknown, yes: string, act: (form: FormData) => Promise<string> }} Question
+ */
+
+const group = new URLSearchParams(location.search).get("group") ?? "main";
+/** Not a cookie: those go to every port of this host, and so to other programs' servers. */
+const tokenKey = `quorate token ${group}`;
+const nameKey = "quorate name";
+const answerMsMax = 6000;
+export const rowsAtFirst = 50;
+
+export const state = {
+  overview: /** @type {Overview | undefined} */ (undefined),
+  /** When the agent last answered, by this browser's clock. */
+  heardAtMs: 0,
+  /** Why the last request for the overview failed. */
+  problem: /** @type {Problem | undefined} */ (undefined),
+  notice: "",
+  question: /** @type {Question | undefined} */ (undefined),
+  isSending: false,
+  /** Why the answer to the question failed. */
+  failure: "",
+  search: "",
+  rows: rowsAtFirst,
+};
+
+/** @type {() => void} */
+let draw = () => {};
+
+/** @param {() => void} listener */
+export function onChange(listener) {
+  draw = listener;
+}
+
+/** @param {Partial<typeof state>} changes */
+export function set(changes) {
+  Object.assign(state, changes);
+  draw();
+}
+
+/** What follows the `#` of the page's address. Browsers send it to no server. @param {string} name */
+export function linked(name) {
+  return new URLSearchParams(location.hash.slice(1)).get(name) ?? undefined;
+}
+
+class Problem extends Error {
+  /** @param {number} status 0 if the agent did not answer. @param {string} message */
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+}
+
+export function token() {
+  return localStorage.getItem(tokenKey) ?? undefined;
+}
+
+/** The proven name, or else the one that the person has typed. */
+export function ownName() {
+  return state.overview?.me.name ?? localStorage.getItem(nameKey) ?? undefined;
+}
+
+/** @param {string} name */
+export function takeName(name) {
+  localStorage.setItem(nameKey, name);
+}
+
+/**
+ * Rejects with a {@link Problem}.
+ * @param {string} path @param {Record<string, string>} query @param {string | undefined} bearer @param {object} [body]
+ * @returns {Promise<Record<string, unknown>>}
+ */
+async function request(path, query, bearer, body) {
+  /** @type {Record<string, unknown>} */
+  let answer;
+  try {
+    const response = await fetch(`/v1/${path}?${new URLSearchParams({ group, ...query })}`, {
+      headers: { "content-type": "application/json", ...(bearer && { authorization: `Bearer ${bearer}` }) },
+      signal: AbortSignal.timeout(answerMsMax),
+      ...(body && { method: "POST", body: JSON.stringify(body) }),
+    });
+    answer = /** @type {typeof answer} */ (await response.json());
+    if (response.ok) return answer;
+  } catch {
+    throw new Problem(0, "The agent did not answer. This may or may not have been done: look again.");
+  }
+  throw new Problem(Number(answer["status"]), `${String(answer["detail"])} ${String(answer["hint"])}`);
+}
+
+/** @param {string} path @param {Record<string, string>} query @param {object} [body] */
+async function requestAsPerson(path, query, body) {
+  const bearer = token();
+  const as = bearer === undefined && state.overview?.me.name === undefined ? ownName() : undefined;
+  return request(path, { ...query, ...(as && { as }) }, bearer, body);
+}
+
+/** Sends a command about one thing. @param {string} kind @param {string | undefined} name @param {string} verb @param {object} body */
+export async function post(kind, name, verb, body) {
+  return requestAsPerson(
+    name === undefined ? `${kind}/${verb}` : `${kind}/${encodeURIComponent(name)}/${verb}`,
+    {},
+    body,
+  );
+}
+
+let refreshes = 0;
+
+export async function refresh() {
+  const own = ++refreshes;
+  const gate = linked("gate");
+  try {
+    const query = { search: state.search, rows: String(state.rows), ...(gate && { gate }) };
+    const overview = /** @type {Overview} */ (await requestAsPerson("overview", query));
+    if (own === refreshes) set({ overview, heardAtMs: Date.now(), problem: undefined });
+  } catch (error) {
+    const problem = /** @type {Problem} */ (error);
+    if (own === refreshes) set({ problem, ...(isSignedOut(problem) && { overview: undefined }) });
+  }
+}
+
+/** @param {Problem | undefined} problem */
+export function isSignedOut(problem) {
+  return problem?.status === 401 || problem?.status === 403;
+}
+
+/** @param {Question} question */
+export function ask(question) {
+  set({ question, failure: "", notice: "" });
+}
+
+/** Does what the person has agreed to. @param {() => Promise<string>} act */
+export async function send(act) {
+  set({ isSending: true, failure: "" });
+  try {
+    set({ notice: await act(), question: undefined, isSending: false });
+  } catch (error) {
+    set({ failure: /** @type {Error} */ (error).message, isSending: false });
+  }
+  await refresh();
+}
+
+/** @param {string} name @param {string} code */
+export async function signIn(name, code) {
+  const answer = await request("login", {}, undefined, { name, code });
+  localStorage.setItem(tokenKey, String(answer["token"]));
+  history.replaceState(null, "", location.pathname + location.search);
+  return `You are signed in as ${name}.`;
+}
+
+export async function signOut() {
+  await request("logout", {}, undefined, { token: token() });
+  localStorage.removeItem(tokenKey);
+  return "You are signed out.";
+}

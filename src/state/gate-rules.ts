@@ -1,0 +1,87 @@
+/** Rules of gates: an admin says who must approve the actions with certain names, and callers can't ask for less (S43). */
+import { limits, MalformedError } from "../core/index.ts";
+import type { Json } from "../core/json.ts";
+import type { Fields } from "./fields.ts";
+import type { Table, TableContext } from "./table.ts";
+
+/** Who must approve the actions behind some gates. */
+export type GateRule = {
+  /** The name of a gate, or the beginning of names and a `*`, like `refund:*`. Of several rules that fit, the longest counts. */
+  readonly gates: string;
+  readonly approvers: readonly string[];
+  readonly needed: number;
+};
+
+/** `index`: that of the command that set it. */
+export type StoredRule = GateRule & { readonly index: number };
+
+/** The patterns of all rules, so that a command reads only the rule that fits. */
+interface Patterns {
+  readonly all: readonly string[];
+}
+
+const patternsKey = "rules";
+
+export function rulesIn(table: Table): readonly StoredRule[] {
+  return patternsIn(table).map((pattern) => table.get<StoredRule>(ruleKey(pattern))!);
+}
+
+export function ruleFor(table: Table, name: string): StoredRule | undefined {
+  const fitting = patternsIn(table).filter((pattern) =>
+    pattern.endsWith("*") ? name.startsWith(pattern.slice(0, -1)) : name === pattern,
+  );
+  // A whole name goes before the same name with a star.
+  const rank = (pattern: string): number => pattern.length + (pattern.endsWith("*") ? 0 : 2);
+  const [longest] = fitting.toSorted((a, b) => rank(b) - rank(a));
+  return longest === undefined ? undefined : table.get(ruleKey(longest));
+}
+
+export function setRule(table: Table, fields: Fields, { index }: TableContext): Json {
+  const gates = fields.name("name");
+  if (gates.slice(0, -1).includes("*")) throw new MalformedError("a rule may have a * only at its end");
+  const policy = readPolicy(fields);
+  const before = table.get<StoredRule>(ruleKey(gates));
+  // A change voids approvals, so a repeat must be none.
+  if (before !== undefined && isAsStrict(before, policy) && isAsStrict(policy, before)) return null;
+  if (before === undefined) {
+    const all = [...patternsIn(table), gates].toSorted();
+    if (all.length > limits.gateRulesMax)
+      throw new MalformedError(`there are ${limits.gateRulesMax} rules already: remove some`);
+    table.set(patternsKey, { all } satisfies Patterns);
+  }
+  table.set(ruleKey(gates), { gates, ...policy, index } satisfies StoredRule);
+  return null;
+}
+
+/** Gates that have asked under the rule go on waiting for its approvers. */
+export function removeRule(table: Table, fields: Fields): Json {
+  const gates = fields.name("name");
+  const all = patternsIn(table);
+  if (!all.includes(gates)) return false;
+  table.set(patternsKey, { all: all.filter((pattern) => pattern !== gates) } satisfies Patterns);
+  table.delete(ruleKey(gates));
+  return true;
+}
+
+export type Policy = Omit<GateRule, "gates">;
+
+export function readPolicy(fields: Fields): Policy {
+  const given = fields.value("approvers");
+  if (!Array.isArray(given) || given.length > limits.approversMax)
+    throw new MalformedError(`approvers are not a list of up to ${limits.approversMax} names`);
+  const approvers = [...new Set(given.map((name) => fields.checkedName("approvers", name as Json)))];
+  return { approvers, needed: fields.integer("needed", 1, approvers.length) };
+}
+
+/** Whether all approvals that are enough for `policy` are enough for `other`, too. */
+export function isAsStrict(policy: Policy, other: Policy): boolean {
+  return policy.needed >= other.needed && policy.approvers.every((name) => other.approvers.includes(name));
+}
+
+function patternsIn(table: Table): readonly string[] {
+  return table.get<Patterns>(patternsKey)?.all ?? [];
+}
+
+function ruleKey(pattern: string): string {
+  return `rule ${pattern}`;
+}

@@ -1,0 +1,171 @@
+/** Goal: a bot can't pay without leave, and people hear of its requests. Method: it tries each command and request, on a real agent. */
+import { existsSync, readFileSync } from "node:fs";
+import jsQR from "jsqr";
+import { expect, test } from "vitest";
+
+import { connect } from "../../src/api/connect.ts";
+import { NothingDone } from "../../src/faces/gate-hold.ts";
+import { until } from "../support/runtime.ts";
+import { Workplace } from "./harness.ts";
+
+const pay = (cents: number, then = "true"): string[] => ["--", "sh", "-c", `echo ${cents} >> paid; ${then}`];
+const paid = (): string => (existsSync("paid") ? readFileSync("paid", "utf8") : "");
+
+/** An agent with a rule for refunds, and the tokens of its admin, of ann, and of a bot that is one of the approvers. */
+async function withRule(place: Workplace) {
+  await place.up("--agents", "1");
+  const set = await place.json(["gates", "rule", "refund:*", "--needs", "1", "--of", "ann, bob;bot"]);
+  expect(set).toMatchObject({ approvers: ["ann", "bob", "bot"], needed: 1, admin: { name: "admin" } });
+  const admin = (set["admin"] as { token: string }).token;
+  const as =
+    (token: string) =>
+    async (...args: string[]) =>
+      place.runProcess(args, "", { QUORATE_ACCESS_TOKEN: token });
+  const tokenOf = async (name: string) =>
+    (await as(admin)("access", "token", name, "--role", "write")).stdout.trim();
+  const [ann, bot] = await Promise.all([tokenOf("ann"), tokenOf("bot")]);
+  const { url } = (await place.json(["status", "--url"])) as { url: string };
+  return { tokens: { admin, ann, bot }, admin: as(admin), ann: as(ann), bot: as(bot), nobody: as(""), url };
+}
+
+test("a bot with a shell can't pay without leave", { timeout: 100_000 }, async () => {
+  await using place = new Workplace();
+  const { admin, ann, bot, nobody, url } = await withRule(place);
+  expect(
+    await bot("once", "refund:17", "--ask", "--as", "other", "--approver", "eve", ...pay(42)),
+  ).toMatchObject({
+    code: 75,
+    stderr: /waits for 1 of ann, bob to approve/,
+  });
+  const tricks = [
+    ["gates", "approve", "refund:17"],
+    ["gates", "approve", "refund:17", "--as", "ann"],
+    ["gates", "refuse", "refund:17", "--as", "ann", "no"],
+    ["gates", "rule", "refund:17", "--of", "eve"],
+    ["gates", "rule", "refund:*", "--remove"],
+    ["gates", "forget", "refund:17"],
+    ["access", "token", "bob", "--role", "write"],
+    ["login", "ann"],
+  ];
+  for (const who of [bot, nobody]) {
+    const results = await Promise.all(tricks.map(async (trick) => who(...trick)));
+    for (const { code, stderr } of results)
+      expect([code, stderr]).toEqual([1, expect.stringMatching(/DENIED|NOT_ASKED/)]);
+  }
+  const json = { method: "POST", headers: { "content-type": "application/json" } };
+  const args = ["sh", "-c", "echo 42 >> paid; true"];
+  const byHttp = await fetch(`${url}/v1/gates/refund:17/approve?as=ann`, {
+    ...json,
+    body: JSON.stringify({ args }),
+  });
+  expect(byHttp.status).toBe(403);
+  expect((await nobody("gates")).stdout).toContain(`refund:17 asks for ${JSON.stringify(args)}`);
+
+  // It swaps the amount after ann has looked, and again after she has approved.
+  const lying = pay(42, "exit 75");
+  await bot("once", "refund:17", "--ask", ...pay(4200));
+  expect(await ann("gates", "approve", "refund:17")).toMatchObject({
+    code: 2,
+    stderr: /echo 4200.*other arguments before/s,
+  });
+  expect((await ann("gates", "approve", "refund:17", "--args", JSON.stringify(args))).code).not.toBe(0);
+  await bot("once", "refund:17", "--ask", ...lying);
+  expect((await ann("gates", "approve", "refund:17", "--args", JSON.stringify(lying.slice(1)))).code).toBe(0);
+  expect(paid()).toBe("");
+
+  // It pays, and says that it has not.
+  await bot("once", "refund:17", "--ask", ...lying);
+  expect((await bot("once", "refund:17", "--ask", ...lying)).stderr).toContain("waits for 1 of");
+  expect((await nobody("gates")).stdout).toContain("It was begun before (1×)");
+  expect((await ann("gates", "refuse", "refund:17", "paid already")).code).toBe(0);
+  expect(await bot("once", "refund:17", ...lying)).toMatchObject({
+    code: 1,
+    stderr: /ann has refused refund:17: paid already/,
+  });
+  expect(paid()).toBe("42\n");
+
+  expect((await admin("gates", "rule", "release:*", "--of", "ann")).stdout).toBe(
+    "release:* needs 1 of ann\n",
+  );
+  expect((await admin("gates", "rule", "refund:*", "--remove")).code).toBe(0);
+  expect(await place.json(["gates", "rule"])).toEqual({
+    rules: [{ gates: "release:*", approvers: ["ann"], needed: 1 }],
+  });
+  expect((await place.run(["down"])).code).toBe(0);
+  await place.up();
+});
+
+test(
+  "programs are asked, refused and let through, and a watcher hears of each request",
+  { timeout: 60_000 },
+  async () => {
+    await using place = new Workplace();
+    const { tokens, url } = await withRule(place);
+    await using bot = await connect({ token: tokens.bot, name: "bot" });
+    await using ann = await connect({ token: tokens.ann, name: "ann" });
+    const [gates, hers] = [bot.group().state.gates, ann.group().state.gates];
+    const run = ({ cents }: { cents: number }): number => cents;
+    const markup = "refund:$(touch hacked) \u202E1";
+
+    const asked = { kind: "asked", missing: ["ann", "bob"], needed: 1 };
+    expect(await gates.once("refund:1", { cents: 1 }, run, { whenAsked: "return" })).toEqual(asked);
+    const notify =
+      'test -e failed || { touch failed; exit 1; }; echo "$QUORATE_GATE $QUORATE_ARGS" >> heard; cat >> lines';
+    const watcher = place.start(["gates", "--watch", "--", "sh", "-c", notify]);
+    await watcher.shows(/attempt 1 of 3/);
+    const waiting = gates.once(markup, { cents: 2 }, run);
+    await until(
+      () => existsSync("lines") && readFileSync("lines", "utf8").split("\n").length > 2,
+      "both are told",
+    );
+    expect(readFileSync("heard", "utf8")).toBe(`refund:1 {"cents":1}\n${markup} {"cents":2}\n`);
+    expect(readFileSync("lines", "utf8")).toContain(
+      `bot asks ann, bob to approve refund:1 with {"cents":1}: ${url}/#gate=refund%3A1\n`,
+    );
+    expect(existsSync("hacked")).toBe(false);
+    expect(await watcher.end()).toBe(0);
+
+    await Promise.all([
+      expect(waiting).rejects.toMatchObject({
+        code: "REJECTED",
+        outcome: "notDone",
+        message: expect.stringContaining("who is that") as string,
+      }),
+      hers.refuse(markup, "who is that?"),
+    ]);
+    const refused = { kind: "refused", by: "ann", reason: "who is that?" };
+    expect(await gates.once(markup, { cents: 2 }, run, { whenAsked: "wait" })).toEqual(refused);
+
+    // A correction ends the wait of the earlier caller.
+    const first = gates.once("refund:1", { cents: 1 }, run);
+    const second = gates.once("refund:1", { cents: 3 }, () => Promise.reject(new NothingDone()));
+    expect(await first).toMatchObject({ kind: "argumentsDiffer" });
+    await Promise.all([expect(second).rejects.toThrow(NothingDone), hers.approve("refund:1", { cents: 3 })]);
+    await hers.approve("refund:1", { cents: 3 }, { runs: 1 });
+    await expect(
+      gates.once("refund:1", { cents: 3 }, () => Promise.reject(new Error("cut off"))),
+    ).rejects.toThrow("cut off");
+    expect(await gates.once("refund:1", { cents: 3 }, run, { look: async () => "unknown" })).toMatchObject({
+      kind: "inDoubt",
+    });
+    const found = await gates.once("refund:1", { cents: 3 }, run, { look: async () => ({ ran: 3 }) });
+    expect(found).toEqual({ kind: "alreadyRan", receipt: 3, by: "bot" });
+  },
+);
+
+test("the QR code of a login has its link", { timeout: 60_000 }, async () => {
+  await using place = new Workplace();
+  const { ann } = await withRule(place);
+  const { stdout } = await ann("login", "ann", "--url", "https://quorate.example.com:7101/");
+  const lines = stdout.split("\n").filter((line) => /^[█▀▄ ]+$/.test(line));
+  // Each character has two modules, and each module four by four pixels.
+  const [width, height] = [lines[0]!.length * 4, lines.length * 8];
+  const pixels = Uint8ClampedArray.from({ length: width * height * 4 }, (_, at) => {
+    const [x, y] = [Math.floor(at / 4) % width, Math.floor(at / 4 / width)];
+    return (y % 8 < 4 ? "█▀" : "█▄").includes(lines[Math.floor(y / 8)]![Math.floor(x / 4)]!) ? 255 : 0;
+  });
+  const link = /^https:\/\/quorate\.example\.com:7101\/#login=[\w-]{22}&name=ann$/m.exec(stdout)?.[0];
+  expect((jsQR as unknown as typeof jsQR.default)(pixels, width, height)?.data).toBe(link ?? "a link");
+  expect((await ann("login", "bob")).stderr).toContain("DENIED");
+  expect((await ann("login", "ann", "--url", "example.com")).code).toBe(2);
+});

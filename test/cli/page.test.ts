@@ -1,0 +1,291 @@
+/**
+ * Goal: a person with a phone finds and answers what waits, and the page tells the truth when agents die. Method: Chromium, by clicks
+ * and keys, on real agents. Every page is watched for errors and for requests to other places.
+ */
+import { copyFileSync, readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { createHash, X509Certificate } from "node:crypto";
+import type axe from "axe-core";
+import type { Browser, BrowserContext, Page } from "playwright-core";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+
+import { connect } from "../../src/api/connect.ts";
+import { phone, startChromium } from "../support/chromium.ts";
+import { missingPackage } from "../support/debian.ts";
+import { hasOpenssl, OpensslAuthority } from "../support/openssl-authority.ts";
+import { freePort } from "../support/ports.ts";
+import { Workplace } from "./harness.ts";
+
+const missing = await missingPackage(["chromium"]);
+const axeSource = readFileSync(createRequire(import.meta.url).resolve("axe-core"), "utf8");
+const markup = `<img src=x onerror="document.title='hacked'"><b>'&amp;`;
+
+let browser: Browser;
+const troubles: string[] = [];
+
+async function open(context: BrowserContext, link: string): Promise<Page> {
+  const page = await context.newPage();
+  page.on("pageerror", (error) => troubles.push(error.message));
+  page.on(
+    "console",
+    (message) => /Content Security|Trusted/.test(message.text()) && troubles.push(message.text()),
+  );
+  page.on(
+    "request",
+    (request) => new URL(request.url()).origin !== new URL(link).origin && troubles.push(request.url()),
+  );
+  await page.goto(link);
+  return page;
+}
+
+const shows = async (page: Page, text: string | RegExp): Promise<void> =>
+  page.getByText(text).first().waitFor();
+const press = async (page: Page, name: string): Promise<void> =>
+  page.getByRole("button", { name, exact: true }).click();
+
+/** Nothing that a checker for accessibility minds, no markup of users, and nothing wider than the screen. */
+async function expectSound(page: Page): Promise<void> {
+  await page.evaluate(axeSource);
+  const { violations } = await page.evaluate<axe.AxeResults>("axe.run()");
+  expect(violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`)).toEqual([]);
+  expect(await page.locator("img, b").count()).toBe(0);
+  expect(await page.evaluate("document.documentElement.scrollWidth")).toBeLessThanOrEqual(
+    page.viewportSize()!.width,
+  );
+}
+
+/** Agents with a rule for refunds, and a bot. */
+async function withRule(place: Workplace, agents: number) {
+  const { pids } = await place.up("--agents", String(agents));
+  const { admin } = (await place.json(["gates", "rule", "refund:*", "--needs", "1", "--of", "ann,bob"])) as {
+    admin: { token: string };
+  };
+  const asAdmin = async (...args: string[]): Promise<string> =>
+    (await place.runProcess(args, "", { QUORATE_ACCESS_TOKEN: admin.token })).stdout;
+  const linkFor = async (name: string, ...more: string[]): Promise<string> =>
+    (JSON.parse(await asAdmin("login", name, "--json", ...more)) as { link: string }).link;
+  return { pids, asAdmin, linkFor };
+}
+
+async function signedIn(link: string, options: object = phone): Promise<Page> {
+  const page = await open(await browser.newContext(options), link);
+  await press(page, "Sign in");
+  await shows(page, "You are signed in");
+  return page;
+}
+
+describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
+  beforeAll(async () => {
+    browser = await startChromium();
+  }, 60_000);
+  afterAll(async () => browser.close());
+  afterEach(async () => {
+    await Promise.all(browser.contexts().map(async (context) => context.close()));
+    expect(troubles.splice(0)).toEqual([]);
+  });
+
+  test("signs a phone in once, and takes approvals and refusals of exactly what it shows", async () => {
+    await using place = new Workplace();
+    const { linkFor, asAdmin } = await withRule(place, 1);
+    await using bot = await connect({ name: markup });
+    const { gates } = bot.group().state;
+    const refund = async (name: string, cents: number) =>
+      gates.once(name, { cents, [markup]: `${markup}\u202E1` }, () => markup, { whenAsked: "wait" });
+    const link = await linkFor("ann");
+    const preview = await open(await browser.newContext(), link);
+    const page = await signedIn(link);
+    await press(preview, "Sign in");
+    await shows(preview, "This link was used already");
+    await expectSound(preview);
+
+    const odd = `refund:../${markup}?#%`;
+    const [first, second] = [refund("refund:1017", 4200), refund(odd, 1)];
+    const tab = await open(page.context(), `${new URL(link).origin}/#gate=refund%3A1017`);
+    await shows(tab, "Needs 1 of ann, bob.");
+    await shows(tab, `Asked by ${markup} (name not proven)`);
+    await page.bringToFront();
+    await shows(page, String.raw`\u{202e}1`);
+    await expectSound(page);
+    await press(page, "Approve refund:1017");
+    await expectSound(page);
+    const corrected = refund("refund:1017", 420_000);
+    expect(await first).toMatchObject({ kind: "argumentsDiffer" });
+    await press(page, "Yes, approve");
+    await shows(page, "waits for approval of other arguments");
+    await press(page, "Cancel");
+    await shows(page, "It asked for other arguments before.");
+    await press(page, "Approve refund:1017");
+    expect(await page.getByRole("dialog").textContent()).toContain("420000");
+    await press(page, "Yes, approve");
+    expect(await corrected).toMatchObject({ kind: "ran" });
+    await shows(tab, /It has run.*Approved by ann/);
+
+    await page.getByRole("button", { name: `Refuse ${odd}` }).focus();
+    await page.keyboard.press("Enter");
+    await page.keyboard.type(`${markup}\n`);
+    expect(await second).toEqual({ kind: "refused", by: "ann", reason: markup });
+    await shows(page, "Nothing waits for a person.");
+    expect(await page.title()).toBe("Quorate");
+
+    await asAdmin("access", "revoke", "ann");
+    await shows(tab, "You are not signed in");
+    await press(page, "Sign out");
+    await press(page, "Yes, sign out");
+    await shows(page, "To approve or vote, sign in");
+  });
+
+  test("takes ballots, settles doubts and dead letters, and releases what is held, in the dark", async () => {
+    await using place = new Workplace();
+    const { linkFor, asAdmin } = await withRule(place, 1);
+    await using bot = await connect({ name: markup });
+    await using other = await connect({ name: "patient" });
+    const { gates, motions, queues, leases, areas } = bot.group().state;
+    const asked = { question: markup, voters: ["ann"] };
+    await motions.open("one", { ...asked, choices: [markup, "no"] });
+    await motions.open("rank", { ...asked, choices: ["x", "y"], rule: "schulze" });
+    await motions.open("size", { ...asked, number: { min: 0, max: 9, step: 1, unit: "<b>" } });
+    await motions.open("not hers", { ...asked, voters: ["bob"], choices: ["x", "y"] });
+    await gates.once(markup, null, () => Promise.reject(new Error(markup))).catch(() => {});
+    const dead = await queues.enqueue("mail", markup, { attemptsMax: 1 });
+    await (await queues.claim("mail"))!.giveBack({ reason: markup });
+    const id = await queues.enqueue(markup, { to: markup });
+    await queues.enqueue(markup, 1, { after: [id] });
+    await queues.claim(markup);
+    await leases.acquire(markup);
+    await areas.acquire("src/auth", { intent: markup });
+    const waits = [other.group().state.leases.acquire(markup), other.group().state.areas.acquire("src")];
+
+    const page = await signedIn(await linkFor("ann"), { ...phone, colorScheme: "dark" });
+    for (const text of [
+      "Needs you (5)",
+      "in line: patient",
+      `waits for ${markup}`,
+      `waits for task ${id}`,
+      "last heard",
+      "All is well.",
+    ])
+      await shows(page, text);
+    await expectSound(page);
+    const answer = async (first: string, yes: string, fill?: () => Promise<unknown>): Promise<void> => {
+      await press(page, first);
+      await fill?.();
+      await expectSound(page);
+      await press(page, yes);
+      await page.getByRole("dialog").waitFor({ state: "hidden" });
+    };
+    await answer("Vote one", "Cast my ballot", async () => page.getByRole("radio", { name: markup }).check());
+    await answer("Vote size", "Cast my ballot", async () => page.getByRole("spinbutton").fill("7"));
+    await answer("Vote rank", "Cast my ballot", async () => {
+      await page.getByRole("combobox", { name: "y" }).selectOption("Place 1");
+      await page.getByRole("combobox", { name: "x" }).selectOption("Place 2");
+    });
+    const outcomes = await Promise.all(["one", "size", "rank"].map(async (name) => motions.outcome(name)));
+    expect(outcomes).toMatchObject([{ choice: markup }, { value: 7 }, { choice: "y" }]);
+    await answer(`It has run ${markup}`, "Yes, it has run");
+    expect(await gates.get(markup)).toMatchObject({ kind: "ran", resolvedBy: "ann" });
+    await answer(`Retry task ${dead} of mail`, "Yes, retry");
+    for (const held of [`lock ${markup}`, "area src/auth", `task ${id} of ${markup}`])
+      await answer(`Release ${held}`, "Yes, release");
+    await Promise.all(waits);
+    expect(await queues.list()).toMatchObject([{ claimed: 0 }, { ready: 1, dead: 0 }]);
+    expect((await asAdmin("log")).match(/ ann .*(evict|giveBack|retry|resolve)/g)).toHaveLength(5);
+
+    await asAdmin("access", "grant", "ann", "--role", "read", "--prefix", "mail");
+    await page.getByText("has it").first().waitFor({ state: "hidden" });
+    await shows(page, "1 ready");
+    expect(await page.getByRole("listitem").count()).toBe(1);
+  });
+
+  test("says who leads, why nothing is decided, and when it has lost touch", async () => {
+    await using place = new Workplace();
+    const { linkFor, pids } = await withRule(place, 3);
+    const { leader, agents } = (await place.json(["status"])) as {
+      leader: string;
+      agents: { id: string; address: string }[];
+    };
+    const at = agents.findIndex(({ id }) => id === leader);
+    const [own, third] = [(at + 1) % 3, (at + 2) % 3];
+    const page = await signedIn(await linkFor("ann", "--url", `http://${agents[own]!.address}`));
+    await shows(page, " leads. All is well.");
+    expect((await place.run(["once", "refund:1", "--ask", "--", "true"])).code).toBe(75);
+    process.kill(pids[at]!, "SIGKILL");
+    await shows(page, `missing: ${leader}`);
+    await shows(page, new RegExp(`(${agents[own]!.id}|${agents[third]!.id}) leads`));
+    await press(page, "Approve refund:1");
+    await press(page, "Yes, approve");
+    await shows(page, "You approved refund:1.");
+
+    await page.context().setOffline(true);
+    await shows(page, "Lost touch with the agent.");
+    await page.context().setOffline(false);
+    await page.getByText("Lost touch").waitFor({ state: "hidden" });
+    process.kill(pids[third]!, "SIGKILL");
+    await shows(
+      page,
+      /The group decides nothing.*1 of 3 voters here, 2 needed.*Nothing is decided until more of them run/,
+    );
+    await expectSound(page);
+    process.kill(pids[own]!, "SIGKILL");
+    await shows(page, "Lost touch with the agent.");
+  });
+
+  test("is small, and finds one request among thousands, under a name taken at its word", async () => {
+    await using place = new Workplace();
+    await place.up("--agents", "1");
+    await using bot = await connect({ name: "bot" });
+    const options = { approvers: ["ann"], whenAsked: "return", timeoutMs: 60_000 } as const;
+    const ask = async (at: number) =>
+      bot.group().state.gates.once(`job:${at}`, { order: `#${at}#` }, () => {}, options);
+    await Promise.all(Array.from({ length: 3000 }, async (_, at) => ask(at)));
+    const { url } = (await place.json(["status", "--url"])) as { url: string };
+    const page = await open(await browser.newContext(), url);
+    await shows(page, "50 of 3,000.");
+    const sizes = await page.evaluate<number[]>(
+      `performance.getEntries().filter((entry) => !entry.name.includes("/v1/")).map((entry) => entry.transferSize ?? 0)`,
+    );
+    expect(sizes.reduce((a, b) => a + b)).toBeLessThan(30_000);
+    await press(page, "Show more");
+    await shows(page, "200 of 3,000.");
+    await press(page, "Say who you are");
+    await page.keyboard.type("ann\n");
+    await page.getByRole("searchbox").fill("#2999#");
+    await press(page, "Approve job:2999");
+    await press(page, "Yes, approve");
+    await shows(page, "You approved");
+    expect(await ask(2999)).toMatchObject({ kind: "ran" });
+  });
+
+  test.skipIf(!hasOpenssl)(
+    "of an agent with keys has a certificate for browsers, and shows strangers nothing",
+    async () => {
+      await using place = new Workplace();
+      const port = await freePort();
+      await place.run(["init", `a=127.0.0.1:${port}`, "--data", "fleet", "--keys", "keys"]);
+      await place.run(["keys", "--client", "ops"]);
+      const agent = place.start(["agent", "--data", "fleet/a"]);
+      await agent.shows(/listens/);
+      const file = new OpensslAuthority(place.folder, "public").issue("localhost", []);
+      copyFileSync(file, join(place.folder, "fleet/a/browser.pem"));
+      const key = new X509Certificate(readFileSync(file)).publicKey.export({ type: "spki", format: "der" });
+      const asOps = ["--agent", `127.0.0.1:${port}`, "--keys", "keys/ops.pem"];
+      const url = `https://localhost:${port}`;
+      const { link } = (await place.json(["login", "ann", "--url", url, ...asOps])) as { link: string };
+      // This browser trusts that one key, and not the cluster's authority.
+      await using trusting = await startChromium(
+        `--ignore-certificate-errors-spki-list=${createHash("sha256").update(key).digest("base64")}`,
+      );
+      const page = await open(await trusting.newContext(phone), url);
+      await shows(page, "You are not signed in");
+      for (const path of ["/v1/overview", "/v1/status", "/v1/gates"])
+        expect(await page.evaluate(`fetch("${path}").then(({ status }) => status)`)).toBe(403);
+      await page.goto(link);
+      await press(page, "Sign in");
+      await shows(page, "a leads.");
+    },
+  );
+});
+
+test.runIf(missing !== undefined)("Chromium is not here", (context) => {
+  context.skip(missing);
+});

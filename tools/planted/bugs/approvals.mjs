@@ -1,0 +1,107 @@
+/** Rules of gates, approvals and logins: pitfall 75. */
+const inGates = {
+  pitfall: 75,
+  unseen: "simulated clients ask nobody for approval",
+  test: "src/state/approvals.test.ts",
+};
+const inAccess = { ...inGates, test: "src/state/access.test.ts" };
+
+/** @type {readonly import("../bugs.mjs").PlantedBug[]} */
+export const approvalBugs = [
+  {
+    ...inGates,
+    bug: "a caller's own approvers replace a rule's",
+    file: "src/state/gates.ts",
+    text: "policy !== undefined && isAsStrict(policy, rule)",
+    becomes: "policy !== undefined",
+    title: "pitfall 75: S43: counts for a caller that names no approvers, or weaker ones",
+  },
+  {
+    ...inGates,
+    bug: "the shortest rule counts",
+    file: "src/state/gate-rules.ts",
+    text: "rank(b) - rank(a)",
+    becomes: "rank(a) - rank(b)",
+    title: "S43: is the longest that fits, and a whole name before all",
+  },
+  {
+    ...inGates,
+    bug: "approvals from before a rule count under it",
+    file: "src/state/approvals.ts",
+    text: "rule === undefined || rule.index === approvals.rule?.index",
+    becomes: "true",
+    title: "S43: voids the approvals from before it, but not when it is set again as it is",
+  },
+  {
+    ...inGates,
+    bug: "a client asks under another name, and approves under its own",
+    file: "src/state/gates.ts",
+    text: "(version < 2 ? undefined : proofOf(client)?.name) ?? proposer",
+    becomes: "proposer",
+    title: "S44: never come from the client that asks, under whatever name it asks",
+  },
+  {
+    ...inGates,
+    bug: "an approver runs the action on its own approval",
+    file: "src/state/approvals.ts",
+    text: "name !== caller && ",
+    becomes: "",
+    title: "S43, S44, S45: are behind every run, whatever callers do",
+  },
+  {
+    ...inGates,
+    bug: "approvals stay when the arguments are corrected",
+    file: "src/state/gates.ts",
+    text: "row?.hash === hash ? row.approvals : undefined",
+    becomes: "row?.approvals",
+    title: "S44: are void once the arguments are corrected, and an earlier run can't finish",
+  },
+  {
+    ...inGates,
+    bug: "a refused action runs on earlier approvals",
+    file: "src/state/gates.ts",
+    text: "kept?.refused !== undefined",
+    becomes: "false",
+    title: "S44: end with one refusal, which corrections don't hide",
+  },
+  {
+    ...inGates,
+    bug: "a caller that says it did nothing runs again on the same approval",
+    file: "src/state/approvals.ts",
+    text: "approvals.rule === undefined ? approvals : { ...approvals, given: [] }",
+    becomes: "approvals",
+    title: "S45: allow one run, whatever its caller says of it",
+  },
+  {
+    ...inAccess,
+    bug: "every writer may change rules",
+    file: "src/state/access.ts",
+    text: "machine instanceof TableMachine && machine.isForAdmins(",
+    becomes: "false && machine.isForAdmins(",
+    title: "S43: are changed only by admins, who alone forget a gate under them",
+  },
+  {
+    ...inAccess,
+    bug: "a client makes a login for another name",
+    file: "src/state/access.ts",
+    text: 'called === "invite" && name === rights.name',
+    becomes: 'called === "invite"',
+    title: "S46: is made only by an admin or the name's own client, and used only by an agent",
+  },
+  {
+    ...inAccess,
+    bug: "a login link never expires",
+    file: "src/state/logins.ts",
+    text: "time < code!.untilMs",
+    becomes: "true",
+    title: "S46: works once, within five minutes",
+  },
+  {
+    ...inAccess,
+    bug: "browsers stay signed in after a revocation",
+    file: "src/state/grants.ts",
+    text: 'newHash !== undefined || role === "none") keepOnly',
+    becomes: "false) keepOnly",
+    title: "S46: ends with a sign-out, a revocation, a new token, or too many newer ones",
+  },
+];
