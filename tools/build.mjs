@@ -1,5 +1,5 @@
 /**
- * Builds `dist` from `src`. The compiler checks the types and writes the declarations; esbuild bundles each entry point with shared chunks, and the
+ * Builds `dist` from `src`. The compiler checks the types and writes the declarations; Rolldown bundles each entry point with shared chunks, and the
  * commands of clients into one CommonJS file, which Node loads soonest. Does nothing if no source has changed. `--clean` removes `dist` first. `--lenient` is for `prepare`: type errors are shown, but
  * don't stop `npm ci`.
  */
@@ -16,7 +16,7 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const startedAt = new Date();
@@ -27,9 +27,10 @@ process.chdir(root);
 const stamp = "dist/.built";
 if (!process.argv.includes("--clean") && isUpToDate()) process.exit(0);
 
-const [{ build, transformSync }, { minifySync }] = await Promise.all([
+const [{ transformSync }, { build }, { parseSync, Visitor }] = await Promise.all([
   import("esbuild"),
-  import("oxc-minify"),
+  import("rolldown"),
+  import("rolldown/utils"),
 ]).catch(() => {
   // `npm install ../quorate` in another project runs `prepare` here, and installs nothing here.
   console.error(`Run \`npm ci\` in ${root} first: its build needs the packages that this installs.`);
@@ -51,63 +52,53 @@ const published = Object.values(manifest.exports).flatMap((target) =>
   typeof target === "string" ? [] : [target.default],
 );
 const entryPoints = [...published, "./dist/cli/main.js"].map((path) =>
-  path.replace("./dist/", "src/").replace(/\.js$/, ".ts"),
+  path.slice("./dist/".length, -".js".length),
 );
 
-/** The commands of clients are in one file, which loads all others from `main.js`. */
-const otherCommands = {
-  name: "other-commands",
-  /** @param {import("esbuild").PluginBuild} bundle */
-  setup(bundle) {
-    bundle.onResolve({ filter: /^\.\/main\.ts$/ }, () => ({ path: "./main.js", external: true }));
+/** These are built into files of their own: the commands that are not those of clients, and the SDK of MCP. */
+const builtApart = new Map([
+  ["./main.ts", "./main.js"],
+  ["./sdk.ts", "../mcp/sdk.js"],
+]);
+
+/** @type {import("rolldown").Plugin} */
+const ownCodeOnly = {
+  name: "own-code-only",
+  resolveId(id, importer) {
+    const isPackage = importer !== undefined && /^[\w@]/.test(id) && !id.startsWith("@oxc-project/runtime");
+    return isPackage || builtApart.has(id) ? { id: builtApart.get(id) ?? id, external: "absolute" } : null;
   },
 };
 
-/** The SDK of MCP is bundled into one file. Its default validator is a third of it, and no tool of ours needs one. */
-const mcpSdk = {
-  name: "mcp-sdk",
-  /** @param {import("esbuild").PluginBuild} bundle */
-  setup(bundle) {
-    bundle.onResolve({ filter: /^\.\/sdk\.ts$/ }, () => ({ path: "../mcp/sdk.js", external: true }));
-    bundle.onLoad({ filter: /server.dist.shimsNode\.mjs$/ }, () => ({
-      contents: `export { default as process } from "node:process";
-        export { CfWorkerJsonSchemaValidator as DefaultJsonSchemaValidator } from "./validators/cfWorker.mjs";`,
-    }));
-  },
+/** The SDK's default validator is a third of it, and no tool of ours needs one. @type {import("rolldown").Plugin} */
+const smallValidator = {
+  name: "small-validator",
+  load: (id) =>
+    /server.dist.shimsNode\.mjs$/.test(id)
+      ? `export { default as process } from "node:process";
+        export { CfWorkerJsonSchemaValidator as DefaultJsonSchemaValidator } from "./validators/cfWorker.mjs";`
+      : null,
 };
 
-/** @type {import("esbuild").BuildOptions & { write: false }} */
-const common = {
-  outbase: "src",
-  outdir: "dist",
-  bundle: true,
-  packages: "external",
-  platform: "node",
-  // Comments and white space are a fifth of the package. Stack traces still name functions and places.
-  minifySyntax: true,
-  minifyWhitespace: true,
-  lineLimit: 500,
-  target: "node20.19",
-  plugins: [otherCommands, mcpSdk],
-  write: false,
-  logLevel: "warning",
+/** Stack traces still name functions and classes. */
+const keepingNames = {
+  compress: { keepNames: { function: true, class: true } },
+  mangle: { toplevel: true, keepNames: true },
 };
-const modules = await build({
-  ...common,
-  entryPoints,
-  chunkNames: "chunks/[hash]",
-  splitting: true,
-  format: "esm",
-});
-const commands = await build({
-  ...common,
-  entryPoints: ["src/cli/quorate.ts"],
-  outExtension: { ".js": ".cjs" },
-  format: "cjs",
-  minifyIdentifiers: true,
-  define: { "import.meta.url": "thisFile" },
-  banner: { js: '"use strict"; const thisFile = require("node:url").pathToFileURL(__filename).href;' },
-});
+
+const outputFiles = [
+  ...(await bundled(entryPoints, ownCodeOnly, {
+    chunkFileNames: "chunks/[hash].js",
+    minify: keepingNames,
+  })),
+  ...(await bundled(["cli/quorate"], ownCodeOnly, {
+    format: "cjs",
+    entryFileNames: "[name].cjs",
+    codeSplitting: false,
+    strict: true,
+  })),
+  ...(await bundled(["mcp/sdk"], smallValidator, {})),
+];
 const licences = `/* This file holds code of others.
 ${["@modelcontextprotocol/server", "zod"]
   .map(
@@ -117,18 +108,7 @@ ${readFileSync(`node_modules/${name}/LICENSE`, "utf8")}`,
   )
   .join("")}*/
 `;
-const sdk = await build({
-  ...common,
-  entryPoints: ["src/mcp/sdk.ts"],
-  packages: "bundle",
-  format: "esm",
-});
-const keepingNames = {
-  compress: false,
-  mangle: { toplevel: false, keepNames: true },
-};
-const outputFiles = [...modules.outputFiles, ...commands.outputFiles, ...sdk.outputFiles];
-const made = new Set(outputFiles.map(({ path }) => relative(root, path)));
+const made = new Set(outputFiles.map(({ path }) => path));
 // The page runs as it is written. We only take out comments and white space, for the package's size.
 for (const name of readdirSync("src/page").filter((each) => !each.endsWith(".ts"))) {
   const text = readFileSync(join("src/page", name), "utf8");
@@ -140,11 +120,8 @@ for (const name of readdirSync("src/page").filter((each) => !each.endsWith(".ts"
   );
 }
 // Programs may start during the build. So we replace each file in one step, and remove unused files last.
-for (const { path, text } of modules.outputFiles) replace(path, shrunk(text, keepingNames));
-for (const { path, text } of commands.outputFiles)
-  replace(path, shrunk(text, { module: false, mangle: { toplevel: true } }));
-for (const { path, text } of sdk.outputFiles)
-  replace(path, Buffer.concat([shrunk(text, {}), Buffer.from(licences)]));
+for (const { path, text } of outputFiles)
+  replace(path, Buffer.from(path.endsWith("sdk.js") ? text + licences : text));
 for (const name of readdirSync("dist", { recursive: true, encoding: "utf8" })) {
   const path = join("dist", name);
   if (/\.c?js(\.map)?$/.test(name) && !made.has(path)) rmSync(path, { force: true });
@@ -203,12 +180,41 @@ function declarations(link) {
 }
 
 /**
- * Shortens local names. Oxc can keep those of functions and classes at no cost at run time, which esbuild can't. Then esbuild breaks the
- * lines, because Node prints the whole line of an uncaught error.
- * @param {string} code @param {import("oxc-minify").MinifyOptions} options
+ * Bundles and minifies these files of `src`.
+ * @param {readonly string[]} names @param {import("rolldown").Plugin} plugin @param {import("rolldown").OutputOptions} options
  */
-function shrunk(code, options) {
-  const short = minifySync("chunk.js", code, { module: true, ...options });
-  if (short.errors.length > 0) throw new Error(short.errors[0]?.message);
-  return Buffer.from(transformSync(short.code, { minifyWhitespace: true, lineLimit: 500 }).code);
+async function bundled(names, plugin, options) {
+  const { output } = await build({
+    input: Object.fromEntries(names.map((name) => [name, `./src/${name}.ts`])),
+    platform: "node",
+    transform: { target: "node20.19" },
+    plugins: [plugin],
+    write: false,
+    // V8 checks at each use whether a top-level `const` or `class` is initialized.
+    output: { minify: true, comments: false, topLevelVar: true, ...options },
+  });
+  return output.flatMap((file) =>
+    file.type === "chunk" ? [{ path: join("dist", file.fileName), text: inLines(file.code) }] : [],
+  );
+}
+
+/** Node prints the whole line of an uncaught error, so we begin a new one at a statement or member every 500 characters. @param {string} code */
+function inLines(code) {
+  /** @type {number[]} */
+  const starts = [];
+  const note = (/** @type {{ start: number }} */ { start }) => void starts.push(start);
+  const kinds = [
+    "ExpressionStatement",
+    "FunctionDeclaration",
+    "ImportDeclaration",
+    "MethodDefinition",
+    "Property",
+    "VariableDeclarator",
+  ];
+  new Visitor(Object.fromEntries(kinds.map((kind) => [kind, note]))).visit(
+    parseSync("chunk.js", code).program,
+  );
+  const cuts = [0];
+  for (const start of starts) if (start - (cuts.at(-1) ?? 0) > 500) cuts.push(start);
+  return cuts.map((cut, at) => code.slice(cut, cuts[at + 1])).join("\n");
 }
