@@ -9,6 +9,8 @@ export { connect, type Host } from "./api/connect.ts";
 export type { AgentInit, AgentOptions, ConnectOptions, GroupSpec } from "./api/host-options.ts";
 export {
   gates,
+  statements,
+  type StatementsKind,
   leases,
   map,
   motions,
@@ -74,7 +76,7 @@ export type {
   GateOutcome,
   GateRequest,
 } from "./faces/gate-face.ts";
-export type { GateRule } from "./state/gate-rules.ts";
+export type { CertificateRule, GateRule } from "./state/gate-rules.ts";
 export { NothingDone } from "./faces/gate-hold.ts";
 export type { BusyLease, LeaseFace, LeaseOptions } from "./faces/lease-face.ts";
 export type { Lease } from "./faces/held-lease.ts";
@@ -105,7 +107,12 @@ export {
 export { askPerson } from "./faces/ask-person.ts";
 export { modelVoter, type ModelVoterOptions } from "./faces/model-voter.ts";
 export type { MapTransaction, TransactAnswer } from "./faces/map-transaction.ts";
-export { verifyCertificate, type CertificateVerdict } from "./agent/proofs/certificate.ts";
+export { verifyCertificate } from "./agent/proofs/certificate.ts";
+export type { CertificateVerdict } from "./proofs/decisions.ts";
+export { mergeCertificates, type ProofVerdict, type VerifyOptions } from "./proofs/verify.ts";
+export type { Certification, StatementFace, StatementOptions } from "./faces/statement-face.ts";
+export type { Policy } from "./attestation/policy.ts";
+export type { About } from "./attestation/verdict.ts";
 export { verifyEvidence, type EvidenceVerdict } from "./agent/proofs/evidence.ts";
 export type { FoundEvidence } from "./agent/proofs/group-proofs.ts";
 export { MemoryNetwork } from "./net/memory-network.ts";

@@ -436,6 +436,7 @@ export class AgentRuntime {
       syncTimes: folder.disk.syncTimes,
       journalId: folder.identity.journal,
       identity,
+      keyOf: (peer) => this.#keys.keyOf(peer),
       logger,
       firstRules: firstRulesOf(folder.identity.cluster),
       rulesComing: () => rejectOlderPrograms(folder.path),

@@ -56,6 +56,7 @@ import {
   routeOfCommand,
 } from "./group-guard.ts";
 import { encodeRejection } from "../state/answers.ts";
+import { isForRecord } from "./proofs/seals.ts";
 
 /** A user of the group in this process. */
 export interface Subscriber {
@@ -99,6 +100,8 @@ export interface HubEvents {
   readonly parted?: (event: PartedEvent) => void;
   /** What can be proven of the group, where its members sign what they say. */
   readonly proofs?: GroupProofs | undefined;
+  /** Signs the reply to a question, if that is for a record. */
+  readonly seal?: ((question: Uint8Array, reply: Uint8Array) => Uint8Array) | undefined;
   /** A member of the group is proven to have lied. Called once for each. */
   readonly lied?: ((found: FoundEvidence) => void) | undefined;
   /** Rights of clients may have changed. Called before anything of a later state is answered. */
@@ -375,8 +378,13 @@ export class GroupHub implements GroupObserver {
 
   query(question: Uint8Array, at: "linearizable" | "local", done: (answer: QueryAnswer) => void): void {
     const hosted = this.#readable;
+    const { seal } = this.#events;
     if (hosted === undefined || this.#closed) this.#refuse(done);
-    else hosted.query(question, at, done);
+    else if (seal === undefined || !isForRecord(question)) hosted.query(question, at, done);
+    else
+      hosted.query(question, at, (answer) =>
+        done(answer.kind === "reply" ? { ...answer, bytes: seal(question, answer.bytes) } : answer),
+      );
   }
 
   /** Undefined if its state may differ from the group's. */

@@ -27,7 +27,7 @@ import { ReplicatedState } from "../state/replicated.ts";
 import { checksum } from "../platform/checksum.ts";
 import { checkGroup, type CheckedGroup, type GroupOptions } from "../driver/group-options.ts";
 import { codecOf, hostCore, type MemberIdentity } from "./hosted-cores.ts";
-import { GroupHub } from "./group-hub.ts";
+import { type HubEvents, GroupHub } from "./group-hub.ts";
 import type { OrderOptions } from "./group-orders.ts";
 import {
   afterContradiction,
@@ -42,9 +42,10 @@ import { describeError, silentLogger, type Logger } from "../platform/logger.ts"
 import { noteSnapshot } from "./snapshot-notes.ts";
 import { readEvidence } from "./proofs/evidence.ts";
 import { GroupProofs, type FoundEvidence } from "./proofs/group-proofs.ts";
-import { rosterOf } from "./proofs/roster.ts";
+import { rosterOf } from "../proofs/roster.ts";
 import type { SyncTimes } from "../files/sync-times.ts";
 import type { NetworkEvents } from "../net/tcp-network.ts";
+import { sealed } from "./proofs/seals.ts";
 
 /** A network that sends bytes has to know how a group's messages are encoded; one within a process does not. */
 export interface HostingNetwork extends Network {
@@ -67,8 +68,10 @@ export interface HostingOptions extends OrderOptions {
   readonly journalId: Uint8Array;
   /** Smaller segments and blocks than `limits` has, for journals in memory. */
   readonly journal?: { readonly segmentBytes: number; readonly blockBytesMax: number };
-  /** The key with which this agent signs: needed for groups of `pbft`. */
+  /** The key with which this agent signs: needed for groups of `pbft`, and for certificates. */
   readonly identity?: MemberIdentity;
+  /** The public key of another agent, if it is known. */
+  readonly keyOf?: (agent: AgentId) => Uint8Array | undefined;
   /** Makes the network, which tells what arrives through the events given. */
   readonly network: (events: NetworkEvents) => HostingNetwork;
   /**
@@ -183,6 +186,7 @@ export class Hosting {
         this.#log.error(`${group.name}: ${describeDivergence(this.self, index)}. ${afterDivergence}`),
       parted: (event) => this.#notePart(group.name, event),
       proofs: this.#proofsOf(group),
+      seal: this.#sealOf(group, () => hub.status()?.members ?? []),
       lied: (found) => this.#noteLie(group.name, found),
       accessChanged: () => this.#options.accessChanged?.(hub),
       snapshot: (news) => noteSnapshot(this.#log, group.name, news),
@@ -344,6 +348,18 @@ export class Hosting {
       this.#noteDecided();
       this.#noteDecidedLater();
     });
+  }
+
+  #sealOf(
+    { name: group, mechanism, machines, members: founders }: CheckedGroup,
+    voters: () => readonly string[],
+  ): HubEvents["seal"] {
+    const { identity, keyOf } = this.#options;
+    if (identity === undefined) return undefined;
+    const known = (id: AgentId) =>
+      id === this.self ? identity.signer.publicKey : (keyOf?.(id) ?? founders.keys.get(id));
+    const members = () => voters().map((id) => [id, known(id as AgentId)] as const);
+    return (question, reply) => sealed({ ...identity, group, mechanism, machines, members }, question, reply);
   }
 
   #proofsOf({ name, mechanism, members }: CheckedGroup): GroupProofs | undefined {

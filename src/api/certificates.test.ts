@@ -4,7 +4,8 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { afterEach, describe, expect, test } from "vitest";
-import { verifyCertificate, type CertificateVerdict } from "../agent/proofs/certificate.ts";
+import { verifyCertificate } from "../agent/proofs/certificate.ts";
+import { type CertificateVerdict } from "../proofs/decisions.ts";
 import type { QuorateError } from "../core/errors.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
 import { createConsensus } from "./create-consensus.ts";

@@ -38,6 +38,7 @@ import {
 } from "../faces/state-kinds.ts";
 import type { Log, Mechanism, Mechanisms } from "../faces/types.ts";
 import { Waiters } from "../faces/waiters.ts";
+import type { Signer } from "../platform/cryptography.ts";
 
 /** A running agent or a connected client. Both give handles of groups in the same way. */
 export interface Host extends AsyncDisposable {
@@ -69,6 +70,7 @@ export type FleetAccess = Pick<GossipHandleOptions<StateKinds>, "report"> & {
 export interface LogAccess extends Pick<PbftHandleOptions<StateKinds>, "isMember" | "proofs"> {
   readonly gateway: Gateway;
   readonly proposer: string;
+  readonly signer?: Signer | undefined;
 }
 
 /** All that an agent and a client have in common: their open handles, which are closed with them. */
@@ -93,11 +95,12 @@ export abstract class GroupHost implements Host {
     const checked = checkSpec(isChosen ? spec : { mechanism: "raft", state: standardState });
     if (this.#isClosed) throw closedError("notDone");
     if (checked.mechanism === "gossip") return this.#fleetHandle(group, checked);
-    const { gateway, proposer, ...access } = this.openLog(group, checked, isChosen);
+    const { gateway, proposer, signer, ...access } = this.openLog(group, checked, isChosen);
     const { mechanism, kinds } = checked;
     const client: GroupClient = new GroupClient({
       gateway,
       proposer,
+      signer,
       onClose: () => this.#clients.delete(client),
     });
     this.#clients.add(client);
@@ -133,13 +136,15 @@ export abstract class GroupHost implements Host {
 class ClientHost extends GroupHost {
   readonly #pool: ClientPool;
   readonly #name: string;
+  readonly #signer: Signer | undefined;
   /** Made for the first gossip handle, then shared by all of them. */
   #fleet: RemoteFleet | undefined;
 
-  constructor(pool: ClientPool, name: string) {
+  constructor(pool: ClientPool, name: string, signer: Signer | undefined) {
     super();
     this.#pool = pool;
     this.#name = name;
+    this.#signer = signer;
   }
 
   protected override openFleet(): FleetAccess {
@@ -148,7 +153,12 @@ class ClientHost extends GroupHost {
   }
 
   protected override openLog(group: GroupName): LogAccess {
-    return { gateway: this.#pool.gateway(group), proposer: this.#name, isMember: false };
+    return {
+      gateway: this.#pool.gateway(group),
+      proposer: this.#name,
+      signer: this.#signer,
+      isMember: false,
+    };
   }
 
   protected override async end(): Promise<void> {
@@ -192,7 +202,7 @@ async function openHost(options: CheckedConnect, ifNone: "wait" | "fail"): Promi
       attempt.whenLate ??= () => silentAgent(pool.targets().join(", "), timeoutMs);
       pool.open().then(() => {
         isOpen = true;
-        attempt.succeed(new ClientHost(pool, name));
+        attempt.succeed(new ClientHost(pool, name, options.signingKey));
       }, failed);
       return () => void (isOpen || pool.close());
     } catch (error) {

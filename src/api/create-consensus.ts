@@ -22,6 +22,8 @@ import {
   type MotionsKind,
   type NoState,
   type StateKinds,
+  statements,
+  type StatementsKind,
 } from "../faces/state-kinds.ts";
 import type { Group, Log, Mechanism, Mechanisms } from "../faces/types.ts";
 
@@ -80,6 +82,13 @@ export function createConsensus(
   peers: readonly string[],
   options?: Omit<ConsensusOptions, "state">,
 ): Log<{ readonly motions: MotionsKind }>;
+/** A group whose members attest: its log is ordered by Raft, and its state is `statements`. */
+export function createConsensus(
+  mechanism: "attestation",
+  agentId: string,
+  peers: readonly string[],
+  options?: Omit<ConsensusOptions, "state">,
+): Log<{ readonly statements: StatementsKind }>;
 /** For a mechanism that is known only at run time. */
 export function createConsensus(
   mechanism: string,
@@ -95,6 +104,8 @@ export function createConsensus(
 ): Group {
   if (mechanism === "voting")
     return createConsensus("raft", self, peers, { ...options, state: { motions: motions() } });
+  if (mechanism === "attestation")
+    return createConsensus("raft", self, peers, { ...options, state: { statements: statements() } });
   const known = checkMechanism(mechanism);
   const members = checkNames(known, self, peers);
   const { state, network, logger, gossipIntervalMs, ...others } = checkOptions(options);

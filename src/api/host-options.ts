@@ -32,6 +32,8 @@ import {
 import { checkKinds, type StateKinds } from "../faces/state-kinds.ts";
 import type { Mechanism } from "../faces/types.ts";
 import { checkToken, tokenOfEnvironment } from "../net/token.ts";
+import { readSigningKey } from "../files/signing-key.ts";
+import type { Signer } from "../platform/cryptography.ts";
 
 /** How to open a group: second argument of `group`. */
 export interface GroupSpec<M extends Mechanism = Mechanism, S = StateKinds> extends QuorumOptions {
@@ -130,6 +132,11 @@ export interface ConnectOptions extends Pick<Call, "signal"> {
    * certificate. Default: `QUORATE_ACCESS_TOKEN`; empty: none.
    */
   readonly token?: string | undefined;
+  /**
+   * The file with which this client signs statements and ballots, from `quorate attest key`. Default: `QUORATE_SIGNING_KEY`, or else a key
+   * that lasts as long as the handle.
+   */
+  readonly signingKey?: string | undefined;
   /** Name of this client, recorded with each command that it proposes. Default: a random one. */
   readonly name?: string | undefined;
   /** Stay connected to the first agent that answers, instead of moving to the leader. Default false. */
@@ -191,6 +198,7 @@ export interface CheckedConnect extends CheckedWait {
   readonly data: string | undefined;
   readonly keys: Credentials | undefined;
   readonly token: Uint8Array | undefined;
+  readonly signingKey: Signer | undefined;
   readonly name: string | undefined;
   readonly pin: boolean;
 }
@@ -201,6 +209,10 @@ const checkEachOfConnect = checker("connect", '{ agents: ["127.0.0.1:7400"] }', 
   keys: optional(checkKeys),
   token: (token, name) =>
     token === undefined ? tokenOfEnvironment() : token === "" ? undefined : checkToken(token, name),
+  signingKey: (path = process.env["QUORATE_SIGNING_KEY"] ?? "") => {
+    if (typeof path === "string") return path === "" ? undefined : readSigningKey(path);
+    throw badOption(`signingKey is ${shown(path)}.`, "Give the path of a file.");
+  },
   name: optional(checkClientName),
   pin: checkFlag,
   signal: checkSignal,
@@ -355,28 +367,19 @@ function checkFlag(flag: unknown = false, name: string = ""): boolean {
   throw badOption(`${name} is ${shown(flag)}.`, "Give true or false, or leave it out.");
 }
 
-/** Announced, but not implemented yet. */
-const plannedMechanisms: readonly string[] = ["attestation"];
-
 /** Throws `UNKNOWN_MECHANISM`; the error names the mechanisms that exist or are planned. */
 export function checkMechanism(name: unknown): Mechanism {
   const known: readonly Mechanism[] = [...hostedMechanisms, "gossip"];
   const found = known.find((mechanism) => mechanism === name);
   if (found !== undefined) return found;
-  const names = `Built in: ${known.join(", ")}. Planned: ${plannedMechanisms.join(", ")}.`;
+  const names = `Built in: ${known.join(", ")}. createConsensus also knows voting and attestation.`;
   if (typeof name !== "string") {
     throw unknownMechanism(
       `The mechanism is ${shown(name)}, not a name.`,
       `Name it first, as in createConsensus("raft", "a", ["b", "c"]) or group("main", { mechanism: "raft" }). ${names}`,
     );
   }
-  const isPlanned = plannedMechanisms.includes(name);
-  throw unknownMechanism(
-    isPlanned
-      ? `The mechanism ${shown(name)} is planned, but not built in yet.`
-      : `There is no mechanism ${shown(name)}.`,
-    names,
-  );
+  throw unknownMechanism(`There is no mechanism ${shown(name)}.`, names);
 }
 
 function unknownMechanism(message: string, hint: string): QuorateError {

@@ -27,7 +27,7 @@ import { LocalGateway } from "../agent/local-gateway.ts";
 import { withoutErrors, type Logger } from "../platform/logger.ts";
 import type { MemoryNetwork, MemoryPort } from "../net/memory-network.ts";
 import { LoopScheduler } from "../platform/scheduler.ts";
-import { rosterOf } from "../agent/proofs/roster.ts";
+import { rosterOf } from "../proofs/roster.ts";
 import { closedError, mismatchError } from "../faces/call.ts";
 import { GroupClient } from "../faces/group-client.ts";
 import type { LogHandle } from "../faces/log-face.ts";
@@ -311,6 +311,10 @@ class InProcessGroup {
         clock: systemClock,
         scheduler: this.#scheduler,
         ...storage.hosting,
+        keyOf: (id) => {
+          const other = this.#members.get(id);
+          return other && this.#keyOf(other);
+        },
         ...(logger !== undefined && { logger: withoutErrors(logger) }),
         network: (events) => {
           const port = network.join(member.id, this.#scheduler, events);
@@ -376,14 +380,13 @@ class InProcessGroup {
 
   /** The public keys of all members, if the mechanism needs them. */
   get #keys(): ReadonlyMap<string, Uint8Array> | undefined {
-    const { mechanism, dataDir } = this.#options;
-    if (mechanism !== "pbft") return undefined;
-    return new Map(
-      [...this.#members.values()].map(({ id, signer }) => [
-        id,
-        dataDir === undefined ? signer.publicKey : readIdentity(join(dataDir, id)).publicKey,
-      ]),
-    );
+    if (this.#options.mechanism !== "pbft") return undefined;
+    return new Map([...this.#members.values()].map((member) => [member.id, this.#keyOf(member)]));
+  }
+
+  #keyOf({ id, signer }: Member): Uint8Array {
+    const { dataDir } = this.#options;
+    return dataDir === undefined ? signer.publicKey : readIdentity(join(dataDir, id)).publicKey;
   }
 
   /**

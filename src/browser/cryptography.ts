@@ -6,6 +6,7 @@ import { ed25519 } from "@noble/curves/ed25519.js";
 import { bytesToNumberLE, concatBytes } from "@noble/curves/utils.js";
 import { sha256, sha512 } from "@noble/hashes/sha2.js";
 import { equalBytes, isSigningKey, signatureBytes, type AgentId, type Cryptography } from "../core/index.ts";
+import { type Verify, verifierWith } from "../proofs/verify.ts";
 
 const { Point } = ed25519;
 
@@ -52,3 +53,6 @@ export function browserCryptography(
 ): Cryptography {
   return { ...browserVerifier(keys), sign: (message) => ed25519.sign(message, secretKey) };
 }
+
+/** Checks a certificate with public keys alone, as `verifyCertificate` of `quorate` does. */
+export const verifyCertificate: Verify = verifierWith(browserVerifier);

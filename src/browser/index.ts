@@ -1,2 +1,2 @@
 /** Cryptography for browsers. The pure folders run there as they are. */
-export { browserCryptography, browserVerifier } from "./cryptography.ts";
+export { browserCryptography, browserVerifier, verifyCertificate } from "./cryptography.ts";

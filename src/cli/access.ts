@@ -134,9 +134,10 @@ function roleText({ role, prefixes }: OwnRights): string {
     : `${role} in ${prefixes.map((each) => `${shownText(each)}…`).join(", ")}`;
 }
 
-function proofText({ name, role, tokenHash }: Grant): string {
+function proofText({ name, role, tokenHash, browsers }: Grant): string {
   if (name === localClients) return "clients without a token or certificate";
   if (name === otherCertificates) return "all other certificates";
   if (role === "none") return "nobody";
-  return tokenHash === undefined ? "its certificate" : "its token";
+  const proof = tokenHash === undefined ? "its certificate" : "its token";
+  return browsers === undefined ? proof : `${proof}, and browsers: ${browsers}`;
 }

@@ -16,6 +16,7 @@ export const allCommands: CommandsByTitle = {
   },
   "Use a group:": {
     ...clientCommands,
+    gates: async () => (await import("./gates.ts")).gatesCommand,
     mcp: async () => (await import("./mcp.ts")).mcpCommand,
     log: async () => (await import("./log.ts")).logCommand,
     access: async () => (await import("./access.ts")).accessCommand,
@@ -24,6 +25,7 @@ export const allCommands: CommandsByTitle = {
     vote: async () => (await import("./vote/vote.ts")).voteCommand,
     transfer: async () => (await import("./transfer.ts")).transferCommand,
     backup: async () => (await import("./backup.ts")).backupCommand,
+    attest: async () => (await import("./proofs/attest.ts")).attestCommand,
     cert: async () => (await import("./proofs/cert.ts")).certCommand,
   },
   "Check and repair:": {

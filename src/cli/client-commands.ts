@@ -14,7 +14,6 @@ export const clientCommands: Commands = {
   lock: async () => (await import("./lock.ts")).lockCommand,
   leases: async () => (await import("./lock.ts")).leasesCommand,
   once: async () => (await import("./once.ts")).onceCommand,
-  gates: async () => (await import("./gates.ts")).gatesCommand,
   queue: async () => (await import("./queue.ts")).queueCommand,
   propose: async () => (await import("./propose.ts")).proposeCommand,
   gossip: async () => (await import("./gossip.ts")).gossipCommand,

@@ -28,6 +28,7 @@ interface GroupOptions extends ConnectionOptions {
   readonly pin?: true;
   /** Instead of that of the environment. */
   readonly token?: string;
+  readonly signingKey?: string;
 }
 
 /** Makes `run` the action of `command`, which gets the options of a connection, and hands it the open group. */
@@ -76,7 +77,13 @@ export async function openLog(options: GroupOptions, context: CommandContext, to
   const call = { timeoutMs: options.timeout, signal: context.interrupts };
   return openThrough(
     reach,
-    { pin: options.pin ?? to !== undefined, name: options.as, token: options.token, ...call },
+    {
+      pin: options.pin ?? to !== undefined,
+      name: options.as,
+      token: options.token,
+      signingKey: options.signingKey,
+      ...call,
+    },
     options.group,
   );
 }

@@ -1,7 +1,7 @@
 /** `quorate gates rule`: sets, lists and removes the rules of gates. */
 import { type Command, Option } from "commander";
 
-import type { GateRule } from "../state/gate-rules.ts";
+import type { CertificateRule, GateRule } from "../state/gate-rules.ts";
 import { localClients, otherCertificates } from "../state/grants.ts";
 import { openLog, type OpenLog, rightsIn, useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
@@ -9,11 +9,15 @@ import { refusal, usageFailure } from "./failure.ts";
 import { type ConnectionOptions, newCommand, wholeNumber } from "./options.ts";
 import { agentPlaces } from "./places.ts";
 import { shownText } from "./values.ts";
+import { policyText } from "../attestation/policy.ts";
+import { checkPolicy } from "../faces/statement-face.ts";
 
 interface RuleOptions extends ConnectionOptions {
   readonly of?: readonly string[];
   readonly needs?: number;
   readonly remove?: true;
+  readonly says?: string;
+  readonly policy?: string;
 }
 
 export function ruleCommand(context: CommandContext): Command {
@@ -26,21 +30,30 @@ export function ruleCommand(context: CommandContext): Command {
   ];
   const command = newCommand("rule", "say who must approve some actions, whatever their callers say", [
     "quorate gates rule 'refund:*' --needs 1 --of ann,bob",
+    "quorate gates rule 'release:*' --says clean --policy '2 of clamav, yara, ann'",
     "quorate gates rule 'refund:*' --remove",
     "quorate gates rule                  # lists them",
   ])
     .argument("[gates]", "a gate's name, or the beginning of names and a *; the longest that fits counts")
     .option("--of <names>", "the approvers, with commas between them", names)
     .option("--needs <count>", "how many of them must approve (default: all)", wholeNumber(1))
-    .addOption(new Option("--remove", "remove the rule").conflicts(["of", "needs"]))
+    .addOption(
+      new Option(
+        "--policy <policy>",
+        "instead of approvals: whose statements on the hash in the arguments are enough",
+      ).conflicts(["of", "needs"]),
+    )
+    .option("--says <text>", "with --policy: what those must affirm")
+    .addOption(new Option("--remove", "remove the rule").conflicts(["of", "needs", "policy"]))
     .addHelpText(
       "after",
-      "\nThe first rule takes the role admin from clients without a token or certificate, and prints a token for you.",
+      "\nThe first rule takes the role admin from clients without a token or certificate, signs all browsers out,\nand prints a token for you.",
     );
   return useGroup(context, command, async (group, gates: string | undefined, options: RuleOptions) => {
     const { log, call } = group;
-    const { of: approvers = [], needs: needed = approvers.length, remove } = options;
-    if (gates === undefined && (approvers.length + needed > 0 || remove))
+    const approvers = [...new Set(options.of)];
+    const { needs: needed = approvers.length, remove, says, policy } = options;
+    if (gates === undefined && (approvers.length + needed > 0 || remove || policy))
       throw usageFailure("Say for which gates.", "Like this: quorate gates rule 'refund:*' --of ann,bob");
     if (gates === undefined) {
       const rules = await log.state.gates.rules(call);
@@ -51,18 +64,32 @@ export function ruleCommand(context: CommandContext): Command {
         throw refusal("NO_SUCH_RULE", `There is no rule ${shownText(gates)}.`, "See: quorate gates rule");
       return context.result({ gates, removed: true }, [`The rule ${shownText(gates)} is removed.`]);
     }
+    if (/[:/-]$/.test(gates))
+      context.note(`This covers only the gate ${shownText(gates)} itself. For all that begin so, add a *.`);
+    if ((says === undefined) !== (policy === undefined))
+      throw usageFailure("--says and --policy go together.", "Give both.");
+    if (says !== undefined)
+      return setRule({ gates, says, policy: checkPolicy(policy) }, group, options, context);
+    if (needed > approvers.length && approvers.length > 0)
+      throw usageFailure(
+        `${needed} can't approve: there are only ${approvers.length}.`,
+        "Name more with --of, or lower --needs.",
+      );
     if (approvers.length === 0) throw usageFailure("Say who approves.", "Like this: --of ann,bob");
     return setRule({ gates, approvers, needed }, group, options, context);
   });
 }
 
-function ruleLine({ gates, approvers, needed }: GateRule): string {
+function ruleLine(rule: GateRule | CertificateRule): string {
+  if ("policy" in rule)
+    return `${shownText(rule.gates)} needs ${shownText(policyText(rule.policy))} to affirm ${shownText(rule.says)}`;
+  const { gates, approvers, needed } = rule;
   return `${shownText(gates)} needs ${needed} of ${approvers.map(shownText).join(", ")}`;
 }
 
 /** A rule protects nothing while every program on the machine is an admin, and may approve under any name. */
 async function setRule(
-  rule: GateRule,
+  rule: GateRule | CertificateRule,
   group: OpenLog,
   options: RuleOptions,
   context: CommandContext,
@@ -96,7 +123,7 @@ async function setRule(
   const handedOver = [
     `From now on, clients without a token or certificate have the role write. This is the token of ${name}, shown only once:`,
     `  QUORATE_ACCESS_TOKEN=${token}`,
-    `Keep it where your bots can't read it. With it, sign the approvers in: quorate login ${shownText(rule.approvers[0])}`,
+    `Keep it where your bots can't read it. With it, let people in: quorate login NAME, or quorate access token NAME --role write`,
   ];
   // First, so that the token is not lost if this command ends in between.
   context.result({ ...rule, ...(token !== undefined && { admin: { name, token } }) }, [
@@ -107,4 +134,6 @@ async function setRule(
   ]);
   await using admin = await openLog({ ...options, ...(token !== undefined && { token }) }, context);
   await admin.log.access.grant(localClients, "write", call);
+  // Until now, any program on the machine could sign in under any name.
+  for (const grant of await admin.log.access.list(call)) await admin.log.access.signOut(grant.name, call);
 }

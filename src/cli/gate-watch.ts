@@ -48,7 +48,9 @@ async function tell(
 ): Promise<void> {
   const { name, by, missing } = request;
   const args = exactText(request.args);
-  const line = `${shownText(by)} asks ${missing.map(shownText).join(", ")} to approve ${shownText(name)} with ${args}: ${link}`;
+  // Ours comes first, and what the bot wrote is in quotes: it can't imitate the link, or begin a command of `mail`.
+  const asker = `${exactText(by)}${request.isProven ? "" : " (name not proven)"}`;
+  const line = `Approve or refuse at ${link} (${missing.map(shownText).join(", ")}): ${exactText(name)} with ${args}, asked by ${asker}`;
   context.result({ ...request, link }, [line]);
   if (command.length === 0) return;
   // Linux starts no program with a variable of 128 KiB.

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { missingApprovers } from "../state/approvals.ts";
+import { missingAt } from "../state/gate-rows.ts";
 import type { Approvals, GateState } from "../state/index.ts";
 import { openLog, type OpenLog, useGroup, useGroupAsPerson } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
@@ -21,6 +21,7 @@ import { type PageOptions, pageUrl, withUrl } from "./page-url.ts";
 import { confirm } from "./terminal/confirm.ts";
 import { exactText, shownText } from "./values.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
+import { type OutOptions, saveCertificate, withOut } from "./proofs/save-certificate.ts";
 
 interface ResolveOptions extends NamedOptions {
   readonly ran?: string | true;
@@ -38,6 +39,7 @@ export function gatesCommand(context: CommandContext): Command {
     approveCommand(context),
     refuseCommand(context),
     ruleCommand(context),
+    receiptCommand(context),
     resolveCommand(context),
     forgetCommand(context),
   ]);
@@ -77,7 +79,7 @@ function gateLines(gates: readonly GateState[], context: CommandContext): readon
     noteOf(gate),
   ]);
   const requests = gates.flatMap((gate) =>
-    missingApprovals(gate).length > 0 ? ["", ...requestLines(gate.name, gate.approvals!)] : [],
+    missingAt(gate).length > 0 ? ["", ...requestLines(gate.name, gate.approvals!)] : [],
   );
   return [
     ...tableLines(["gate", "state", "by", "since", "token", ""], rows, context.printers.out.paint),
@@ -87,7 +89,7 @@ function gateLines(gates: readonly GateState[], context: CommandContext): readon
 
 function stateOf(gate: GateState): string {
   if (gate.kind === "open" && gate.approvals?.refused !== undefined) return "refused";
-  if (gate.kind === "open") return missingApprovals(gate).length > 0 ? "waits for approval" : "may run";
+  if (gate.kind === "open") return missingAt(gate).length > 0 ? "waits for approval" : "may run";
   return { running: "running", inDoubt: "in doubt", ran: "has run" }[gate.kind];
 }
 
@@ -97,21 +99,16 @@ function noteOf(gate: GateState): string {
     return `according to ${shownText(gate.resolvedBy)}`;
   const { refused, given = [] } = gate.approvals ?? {};
   if (refused !== undefined) return `${shownText(refused.by)}: ${shownText(refused.reason)}`;
-  const missing = missingApprovals(gate);
+  const missing = missingAt(gate);
   if (missing.length === 0 && given.length > 0) return `approved by ${given.map(shownText).join(", ")}`;
   return missing.length === 0 ? "" : `asked: ${missing.map(shownText).join(", ")}`;
 }
 
-/** Who was asked and has not approved yet; empty once enough have. */
-export function missingApprovals(gate: GateState): readonly string[] {
-  return gate.kind === "open" && gate.approvals !== undefined ? missingApprovers(gate.approvals) : [];
-}
-
 /** All that an approver needs to know. */
 function requestLines(name: string, { args, corrected, runs = 0 }: Approvals): readonly string[] {
-  const earlier = corrected?.refused;
+  const earlier = corrected?.refusals.at(-1);
   const why =
-    earlier === undefined ? "" : ` ${shownText(earlier.by)} refused those: ${shownText(earlier.reason)}`;
+    earlier === undefined ? "" : ` ${shownText(earlier.by)} refused some: ${shownText(earlier.reason)}`;
   return [
     `${shownText(name)} asks for ${exactText(args)}`,
     ...(corrected === undefined ? [] : [`  It asked for other arguments before.${why}`]),
@@ -177,6 +174,15 @@ function notAsked(gate: GateState, person: string): Error {
     return fails(`was asked for by ${person}, who can't approve it`, "Ask another approver.");
   if (from.length === 0) return fails("does not wait for approval", "See: quorate gates");
   return fails(`waits for approval by ${from.join(", ")}, not by ${person}`, "Say who you are with --as.");
+}
+
+function receiptCommand(context: CommandContext): Command {
+  const command = newCommand("receipt", "get a certificate of who allowed an action, and what came out", [
+    "quorate gates receipt refund:1017 --out refund.cert",
+  ]).argument("<name>", "the gate");
+  return useGroup(context, withOut(command), async (group, name: string, options: OutOptions) =>
+    saveCertificate(group, options, context, async ({ state }, call) => state.gates.receipt(name, call)),
+  );
 }
 
 function resolveCommand(context: CommandContext): Command {

@@ -10,7 +10,7 @@ import { type Output, runChild, tokensAbove, within } from "./child.ts";
 import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { CommandFailure, interruption, refusal, exitCodes } from "./failure.ts";
-import { missingApprovals } from "./gates.ts";
+import { missingAt } from "../state/gate-rows.ts";
 import { untilInterrupted } from "./interrupts.ts";
 import { collected, type NamedOptions, newCommand, timeMs, timeOption, withName } from "./options.ts";
 import { shownText, textFromValue } from "./values.ts";
@@ -54,7 +54,7 @@ export function onceCommand(context: CommandContext): Command {
     )
     .option(
       "--ask",
-      `if approvals are missing, ask for them and end with ${nothingDoneExitCode}, instead of waiting`,
+      `if a rule or --approver wants approvals, ask for them and end with ${nothingDoneExitCode}, instead of waiting`,
     )
     .addHelpText(
       "after",
@@ -138,7 +138,7 @@ async function showWaitReason(
   if (run.token > 0 || (gate?.kind !== "open" && gate?.kind !== "running")) return;
   const why =
     gate.kind === "open"
-      ? `waits for ${missingApprovals(gate).join(", ")} to approve`
+      ? `waits for ${missingAt(gate).join(", ")} to approve`
       : `waits while ${gate.by} runs it`;
   printers.err.line(printers.err.paint("dim", `${why} …`));
 }
@@ -220,7 +220,7 @@ function show(name: string, outcome: GateOutcome<Receipt> | AskedOutcome, contex
       if (context.json) out.line(JSON.stringify({ gate: name, ...outcome }));
       else
         err.line(
-          `${shownText(name)} waits for ${outcome.needed} of ${outcome.missing.join(", ")} to approve. Run this again then.`,
+          `${shownText(name)} waits for ${outcome.needed} of ${outcome.missing.join(", ")} to agree. Run this again then.`,
         );
       return nothingDoneExitCode;
     case "refused":

@@ -80,7 +80,7 @@ export function foundText(
 
 // Control characters and Unicode line separators: they could move the cursor, change colours or end the line.
 // oxlint-disable-next-line no-control-regex -- they are what is looked for
-const control = /[\u0000-\u001F\u007F-\u009F\u2028\u2029]/g;
+const control = /[\u0000-\u001F\u007F-\u009F\u2028-\u202E\u2066-\u2069]/g;
 
 /** A value on a line for people: like {@link textFromValue}, but quoted if it is empty or has control characters. */
 export function shownText(value: unknown): string {
@@ -95,7 +95,8 @@ export function shownText(value: unknown): string {
 
 /** A value that a person is to approve: as JSON, with all characters spelled out that can't be seen, or that reorder their neighbours. */
 export function exactText(value: Json): string {
-  return JSON.stringify(value).replaceAll(/[\p{C}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu, (hidden) =>
-    hidden.replaceAll(/[^]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`),
+  return JSON.stringify(value).replaceAll(
+    /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]/gu,
+    (hidden) => hidden.replaceAll(/[^]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`),
   );
 }

@@ -45,3 +45,6 @@ export interface Cryptography {
   /** Whether that member signed the message. Never throws, even if the signature is malformed. */
   verify(signer: AgentId, message: Uint8Array, signature: Uint8Array): boolean;
 }
+
+/** Makes what hashes, and verifies the signatures of these public keys. Node and browsers each have their own. */
+export type VerifierOf = (keys: ReadonlyMap<AgentId, Uint8Array>) => Pick<Cryptography, "hash" | "verify">;

@@ -151,6 +151,18 @@ const declared = {
   gatesMax: 1_000_000,
   /** state: Approvers that one gate may name. More: `BAD_OPTION`. */
   approversMax: 100,
+  /** state: Rows of statements in one state: up to three for each. More: `REJECTED`. */
+  statementRowsMax: 3_000_000,
+  /** state: A signed statement or ballot with its key, as JSON. More: `REJECTED`. */
+  signedCharactersMax: 12_288,
+  /** state: Pieces of evidence that one statement names. More: `REJECTED`. */
+  evidenceMax: 16,
+  /** state: Names in one policy. More: `BAD_OPTION`. */
+  policyNamesMax: 64,
+  /** state: Signing keys that one name registers, one after the other. More: `REJECTED`. */
+  keysPerNameMax: 256,
+  /** state: Refusals of one gate under a rule. After that many it is refused for all arguments, until an admin forgets it. */
+  refusalsMax: 8,
   /** state: Rules of gates in one state. More: `REJECTED`. */
   gateRulesMax: 100,
   /** state: The arguments of an action that a rule wants approved, as JSON. More: `REJECTED`. */

@@ -33,6 +33,8 @@ export interface AccessFace {
    * needs a grant; only an admin or that name's own client may ask.
    */
   newLogin(name: string, call?: Call): Promise<string>;
+  /** Signs all of a name's browsers out, and ends its link. */
+  signOut(name: string, call?: Call): Promise<void>;
   /** Takes all rights from a name, and closes its connections. Its token ends for good. Resolves to the grant before. */
   revoke(name: string, call?: Call): Promise<Grant | undefined>;
   /** This client's own role, and the name that it has proven, if any. Every client may ask. */
@@ -73,6 +75,7 @@ export function accessFace(client: GroupClient): AccessFace {
       await table.change("invite", name, { codeHash: hashOfToken(Buffer.from(code)) }, checkCall(call));
       return code;
     },
+    signOut: async (name, call) => void (await table.change("signOutAll", name, {}, checkCall(call))),
     revoke: async (name, call) =>
       (await table.change<Grant | null>("grant", name, { role: "none" }, checkCall(call))) ?? undefined,
     me: async (call) => table.ask("me", {}, checkRead(call)),

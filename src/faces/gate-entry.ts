@@ -69,10 +69,15 @@ export async function enter(
   try {
     for (;;) {
       const { answer, index, askedAtMs } = await ask();
-      if (answer.kind !== "asking" && answer.kind !== "running") return { answer, askedAtMs };
-      if (answer.kind === "asking" && whenAsked === "return") return { answer, askedAtMs };
+      if (!isWaiting(answer) || (answer.kind !== "running" && whenAsked === "return"))
+        return { answer, askedAtMs };
       waitsFor = waitedFor(answer);
-      const untilMs = answer.kind === "running" ? Math.min(answer.remainingMs + 1, clockTickMs) : lookMs;
+      const untilMs =
+        answer.kind === "running"
+          ? Math.min(answer.remainingMs + 1, clockTickMs)
+          : answer.kind === "asking"
+            ? lookMs
+            : clockTickMs;
       const timeoutMs = Math.min(untilMs, claim.leftMs);
       await table.waitForNews(gateTopic(name), index, { timeoutMs, signal });
     }
@@ -102,7 +107,14 @@ export function hashOf(args: Json): string {
     .digest("hex");
 }
 
-function waitedFor(answer: Extract<EnterAnswer, { readonly kind: "asking" | "running" }>): string {
+type Waiting = Extract<EnterAnswer, { readonly kind: "asking" | "running" | "uncertified" }>;
+
+export function isWaiting(answer: EnterAnswer): answer is Waiting {
+  return answer.kind === "asking" || answer.kind === "running" || answer.kind === "uncertified";
+}
+
+function waitedFor(answer: Waiting): string {
+  if (answer.kind === "uncertified") return `waits for statements, and ${answer.because}`;
   if (answer.kind === "running") return `is being run by ${answer.by}`;
   const { given, needed } = answer.approvals;
   const missing = missingApprovers(answer.approvals);

@@ -5,7 +5,7 @@ import { notDone, QuorateError } from "../core/errors.ts";
 import { missingApprovers } from "../state/approvals.ts";
 import { noSuchCall } from "../state/calls.ts";
 import type { GateNews } from "../state/gate-rows.ts";
-import type { GateRule, StoredRule } from "../state/gate-rules.ts";
+import type { CertificateRule, GateRule, StoredRule } from "../state/gate-rules.ts";
 import type { ApproveAnswer, EnterAnswer, GateState, Json, Plain, ResolveAnswer } from "../state/index.ts";
 import { tooOldError, unlessEnded } from "./call.ts";
 import { Claim, claimChecks, silenceMsMax } from "./claim.ts";
@@ -37,6 +37,10 @@ import {
   type WatchOptions,
 } from "./options.ts";
 import { TableClient } from "./table-client.ts";
+import type { Policy } from "../attestation/policy.ts";
+import { fetchFile } from "./signed-calls.ts";
+import { checkPolicy } from "./statement-face.ts";
+import { checkedJson } from "../core/json.ts";
 
 /** The result of `once`. */
 export type GateOutcome<R> =
@@ -65,6 +69,8 @@ export interface GateRequest {
   readonly name: string;
   readonly args: Json;
   readonly by: string;
+  /** Whether a token or certificate proves that name. */
+  readonly isProven: boolean;
   readonly missing: readonly string[];
 }
 
@@ -78,7 +84,7 @@ export interface GateOptions extends Omit<Call, "requestId"> {
   /**
    * Names of clients (`connect({ name })`) that must approve these arguments before the action runs. The first call for
    * a gate decides: later calls must give the same approvers or none, and then wait for the same approvals. Under a
-   * rule they count only if they ask for no less. A client that asks can't approve.
+   * rule, only a higher `needed` of the rule's own approvers counts. A client that asks can't approve.
    */
   readonly approvers?: readonly string[] | undefined;
   /** How many of the approvers are needed. Default: all. */
@@ -139,16 +145,21 @@ export interface GateFace {
    * asked for approval.
    */
   approve<A extends Plain<A>>(name: string, args: A, call?: ApproveOptions): Promise<boolean>;
-  /** Says no, under this client's name; callers get the reason. Resolves to false if this client is not asked. */
-  refuse(name: string, reason: string, call?: Call): Promise<boolean>;
+  /** Says no, under this client's name; callers get the reason. Resolves to false if this client is not asked, or not about these `args`. */
+  refuse(name: string, reason: string, call?: Call & { readonly args?: Json | undefined }): Promise<boolean>;
   /** Yields each request for approval: first those that wait now, or with `from` those since that index. One may come twice. */
   watch(options?: WatchOptions): AsyncIterable<GateRequest>;
   /** Sets who must approve the actions with these names, whatever their callers say. Needs the role `admin`. */
-  setRule(rule: GateRule, call?: Call): Promise<void>;
+  setRule(
+    rule: GateRule | (Omit<CertificateRule, "policy"> & { readonly policy: Policy | string }),
+    call?: Call,
+  ): Promise<void>;
   /** Resolves to false if there is no rule for exactly this pattern. */
   removeRule(gates: string, call?: Call): Promise<boolean>;
   /** All rules, sorted by their patterns. */
-  rules(call?: ReadCall): Promise<readonly GateRule[]>;
+  rules(call?: ReadCall): Promise<readonly (GateRule | CertificateRule)[]>;
+  /** A certificate of an action that has run: who approved which arguments, when, and what came out. For `verifyCertificate`. */
+  receipt(name: string, call?: ReadCall): Promise<Uint8Array>;
   /**
    * Settles a gate that is in doubt, after you have found out whether the action ran: `{ ran: receipt }` if it did, or
    * `"notRun"`, after which it may run again. The log records who settled it. `token` is that of the run in doubt, as
@@ -187,11 +198,23 @@ const checkApprove = checker("an approval", "{ timeoutMs: 30_000 }", {
   runs: optional((runs) => checkWhole("runs", runs, 0, Number.MAX_SAFE_INTEGER)),
 } satisfies Checks<ApproveOptions>);
 
+const checkRefuse = checker("a refusal", "{ timeoutMs: 30_000 }", { ...callChecks, args: (args) => args });
+
 const checkRule = checker("a rule", '{ gates: "refund:*", approvers: ["ann", "bob"], needed: 1 }', {
   gates: (gates) => checkName("gate", gates),
   approvers: (approvers) => checkApprovers(approvers ?? null),
   needed: (needed) => needed,
 } satisfies Checks<GateRule>);
+
+const checkCertificateRule = checker(
+  "a rule",
+  '{ gates: "release:*", says: "clean", policy: "2 of a, b, c" }',
+  {
+    gates: (gates) => checkName("gate", gates),
+    says: (says) => checkName("statement", says),
+    policy: checkPolicy,
+  } satisfies Checks<CertificateRule>,
+);
 
 export function gateTable(client: GroupClient, machine: string): TableClient<GateState> {
   const endOf = (gate: GateState): number =>
@@ -215,20 +238,39 @@ export function gateFace(client: GroupClient, machine: string): GateFace {
         "Use gates.get to see the arguments.",
       );
     },
-    refuse: async (name, reason, call) => {
+    refuse: async (name, reason, options) => {
+      const { args, ...call } = checkRefuse(options);
       if (typeof reason !== "string") throw badOption(`The reason is ${shown(reason)}.`, "Give a text.");
-      return table.change<boolean>("refuse", name, { reason }, checkCall(call)).catch(tooOld);
+      return table
+        .change<boolean>(
+          "refuse",
+          name,
+          { reason, ...(args !== undefined && { hash: hashOf(args as Json) }) },
+          call,
+        )
+        .catch(tooOld);
     },
     watch: (options) => requests(table, checkFrom("watch", options)),
     setRule: async (rule, call) => {
-      const { gates, ...policy } = checkRule(rule);
-      await table.change("setRule", gates, approvalOf(policy, null), checkCall(call)).catch(tooOld);
+      const { gates, ...wanted } = "policy" in Object(rule) ? checkCertificateRule(rule) : checkRule(rule);
+      const details = "policy" in wanted ? wanted : approvalOf(wanted, null);
+      await table.change("setRule", gates, details, checkCall(call)).catch(tooOld);
     },
     removeRule: async (gates, call) =>
       table.change<boolean>("removeRule", gates, {}, checkCall(call)).catch(tooOld),
     rules: async (call) => {
       const rules = await table.ask<readonly StoredRule[]>("rules", {}, checkRead(call)).catch(tooOld);
-      return rules.map(({ gates, approvers, needed }) => ({ gates, approvers, needed }));
+      return rules.map(({ index: _index, ...rule }) => rule);
+    },
+    receipt: async (name, call) => {
+      const found = await fetchFile<string>(table, { name: table.named(name) }, checkRead(call)).catch(
+        tooOld,
+      );
+      if ("bytes" in found) return found.bytes;
+      throw badOption(
+        `The gate ${shown(name)} ${found.none}.`,
+        "Only an action that others allowed has a receipt to prove.",
+      );
     },
     resolve: async (name, token, outcome, call) => resolve(table, name, checkToken(token), outcome, call),
     forget: async (name, call) => table.change("forget", name, {}, checkCall(call)),
@@ -238,7 +280,7 @@ export function gateFace(client: GroupClient, machine: string): GateFace {
 async function once<A extends Plain<A>, R extends Plain<R> | void>(
   table: TableClient,
   name: string,
-  args: A,
+  given: A,
   run: (args: A, lease: Lease) => Promise<R> | R,
   options: GateOptions | undefined,
 ): Promise<GateOutcome<R> | AskedOutcome> {
@@ -246,6 +288,8 @@ async function once<A extends Plain<A>, R extends Plain<R> | void>(
     throw badOption(`The action of the gate ${shown(name)} is ${shown(run)}.`, "Give a function.");
   const checked = checkGateOptions(options);
   const { ttlMs, whenAsked, look, signal } = checked;
+  // A copy: the caller may change its object while people approve what it held before.
+  const args = checkedJson(given) as A;
   const ask = entering(args, checked, async (details) =>
     claim.ask<EnterAnswer>("enter", { ttlMs, ...details }),
   );
@@ -267,9 +311,15 @@ async function once<A extends Plain<A>, R extends Plain<R> | void>(
         break;
       }
       case "asking": {
-        const { needed, given } = answer.approvals;
-        return { kind: "asked", missing: missingApprovers(answer.approvals), needed: needed - given.length };
+        const { approvals } = answer;
+        return {
+          kind: "asked",
+          missing: missingApprovers(approvals),
+          needed: approvals.needed - approvals.given.length,
+        };
       }
+      case "uncertified":
+        return { kind: "asked", missing: answer.from, needed: answer.needed };
       case "refused":
         if (whenAsked !== undefined) return answer;
         throw notDone(
@@ -322,10 +372,21 @@ function requestOf(gate: GateState | undefined, index: number): readonly GateReq
   if (gate?.kind !== "open" || gate.approvals === undefined) return [];
   const { args, asker } = gate.approvals;
   const missing = missingApprovers(gate.approvals);
-  return missing.length === 0 ? [] : [{ index, name: gate.name, args, by: asker?.name ?? gate.by, missing }];
+  return missing.length === 0
+    ? []
+    : [
+        {
+          index,
+          name: gate.name,
+          args,
+          by: asker?.name ?? gate.by,
+          isProven: asker?.isProven === true,
+          missing,
+        },
+      ];
 }
 
 function tooOld(error: unknown): never {
   const isUnknown = error instanceof QuorateError && error.message === noSuchCall;
-  throw isUnknown ? tooOldError("agent", "for rules, refusals and watches of gates") : error;
+  throw isUnknown ? tooOldError("agent", "for rules, refusals, receipts and watches of gates") : error;
 }

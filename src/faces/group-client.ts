@@ -13,6 +13,7 @@ import { LastSeen } from "./last-seen.ts";
 import { Questions } from "./questions.ts";
 import { SessionClient } from "./session-client.ts";
 import { Waiters } from "./waiters.ts";
+import { newSigner, type Signer } from "../platform/cryptography.ts";
 
 /** How long closing a handle waits for the group. */
 const closingMsMax = 1000;
@@ -20,6 +21,8 @@ const closingMsMax = 1000;
 export interface GroupClientOptions {
   readonly gateway: Gateway;
   readonly proposer: string;
+  /** Signs statements and ballots. Default: a key that lasts as long as this client. */
+  readonly signer?: Signer | undefined;
   readonly clock?: FaceClock;
   /**
    * Keeps the process alive: called when the first call begins to wait. The function that it returns is called when the
@@ -37,6 +40,10 @@ export class GroupClient implements GatewayListener {
   readonly session: SessionClient;
   readonly questions: Questions;
   readonly lastSeen: LastSeen = new LastSeen();
+  readonly hasOwnKey: boolean;
+  /** Of the last statement or ballot that it has signed. */
+  lastNumber = 0;
+  #signer: Signer | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #stopListening: () => void;
   readonly #onClose: () => void;
@@ -52,12 +59,18 @@ export class GroupClient implements GatewayListener {
     this.clock = options.clock ?? nodeFaceClock;
     this.waiters = new Waiters(this.clock, options.hold);
     this.proposer = options.proposer;
+    this.#signer = options.signer;
+    this.hasOwnKey = options.signer !== undefined;
     const { gateway, clock, waiters, lastSeen, proposer } = this;
     this.session = new SessionClient({ gateway, clock, waiters, lastSeen, proposer });
     this.questions = new Questions(gateway, clock, waiters, lastSeen);
     this.#requestPrefix = clock.unique();
     this.#onClose = options.onClose ?? (() => {});
     this.#stopListening = gateway.listen(this);
+  }
+
+  get signer(): Signer {
+    return (this.#signer ??= newSigner());
   }
 
   /** The reason why it is closed; undefined while it is open. */

@@ -28,6 +28,9 @@ import {
   readChecks,
 } from "./options.ts";
 import { TableClient, type Details } from "./table-client.ts";
+import type { SignAnswer } from "../state/motions.ts";
+import { ballotContent } from "../state/signed-ballots.ts";
+import { fetchFile, sendNumbered } from "./signed-calls.ts";
 
 /** What every motion says. */
 export interface AskedMotion {
@@ -38,6 +41,8 @@ export interface AskedMotion {
   readonly quorum?: number | undefined;
   /** Nobody is shown a ballot before the close. Default true: those who see votes follow them. */
   readonly sealed?: boolean | undefined;
+  /** Voters sign their ballots, so that `record` can prove the outcome. Default false. */
+  readonly signed?: boolean | undefined;
   /** Default 10 minutes. */
   readonly closesInMs?: number | undefined;
   /** Voters against whose ballot nothing is chosen. */
@@ -65,6 +70,8 @@ export interface MotionState {
   readonly rule?: Rule | undefined;
   readonly number?: Scale | undefined;
   readonly closesAtMs: number;
+  /** The hash that its ballots name, if they are signed. */
+  readonly sha256?: string | undefined;
   /** Voters that have not answered. */
   readonly missing: readonly string[];
   /** From the close on. */
@@ -89,6 +96,8 @@ export interface MotionFace {
   close(name: string, call?: Call): Promise<boolean>;
   /** Deletes a closed motion, so that its name is free. Resolves to false if it is open. */
   forget(name: string, call?: Call): Promise<boolean>;
+  /** A certificate of a closed motion with signed ballots, for `verifyCertificate`. */
+  record(name: string, call?: ReadCall): Promise<Uint8Array>;
   get(name: string, call?: ReadCall): Promise<MotionState | undefined>;
   /** All motions, sorted by name. `mine`: open ones that wait for this client's ballot. */
   list(call?: ReadCall & { readonly mine?: boolean | undefined }): Promise<readonly MotionState[]>;
@@ -111,6 +120,7 @@ const checkMotion = checker("a motion", like, {
   quorum: asGiven,
   vetoes: (vetoes = []) => vetoes,
   sealed: (sealed = true) => sealed,
+  signed: asGiven,
   closesInMs: (closesInMs = closesInMsDefault) => closesInMs,
 } satisfies Checks<ChoiceMotion & NumberMotion>);
 
@@ -136,7 +146,29 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
         ballot: checkedJson(ballot),
         ...(reason !== undefined && { reason: checkedJson(reason) }),
       };
-      return table.change("cast", name, details, call);
+      const answer = await table.change<CastAnswer | Extract<SignAnswer, { kind: "sign" }>>(
+        "cast",
+        name,
+        details,
+        call,
+      );
+      if (answer.kind !== "sign") return answer;
+      const given = { ...details, voter: proposer } as GivenBallot;
+      return sendNumbered<CastAnswer>(
+        client,
+        (number) => ballotContent({ name, sha256: answer.sha256 }, given, number),
+        async (signed) => table.change("cast", name, { signed }, { ...call, requestId: "" }),
+      );
+    },
+    record: async (name, call) => {
+      // That makes the machine notice if its time is over.
+      await get(name, call);
+      const found = await fetchFile<string>(table, { name }, checkRead(call));
+      if ("bytes" in found) return found.bytes;
+      throw badOption(
+        `The motion ${shown(name)} ${found.none}.`,
+        "Only a closed motion with signed ballots has a record.",
+      );
     },
     outcome: async (name, call) => {
       const { requestId: _, ...options } = checkWait(call);
@@ -171,7 +203,7 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
 
 function seenBy(
   proposer: string,
-  { name, question, about, closesAtMs, missing, outcome, ballots }: StoredMotion,
+  { name, question, about, closesAtMs, missing, outcome, ballots, sha256 }: StoredMotion,
 ): MotionState {
   const asked =
     "number" in about
@@ -185,6 +217,7 @@ function seenBy(
     missing,
     ...(outcome !== undefined && { outcome }),
     ...(ballots !== undefined && { ballots }),
+    ...(sha256 !== undefined && { sha256 }),
   };
 }
 

@@ -255,7 +255,18 @@ export function checkRequestId(what: string, requestId: unknown): string {
 
 /** Throws `BAD_OPTION`. */
 export function checkName(
-  of: "lease" | "gate" | "approver" | "queue" | "key" | "motion" | "area" | "grant" | "prefix",
+  of:
+    | "lease"
+    | "gate"
+    | "approver"
+    | "queue"
+    | "statement"
+    | "subject"
+    | "key"
+    | "motion"
+    | "area"
+    | "grant"
+    | "prefix",
   name: unknown,
 ): string {
   const isName =

@@ -5,7 +5,7 @@ import { QuorateError } from "../core/errors.ts";
 import { decodeAnswer, type Learned, type Plain } from "../state/index.ts";
 import type { CertificateResult } from "../net/gateway.ts";
 import type { FoundEvidence, GroupProofs } from "../agent/proofs/group-proofs.ts";
-import { encodeSigners, type Signers } from "../agent/proofs/roster.ts";
+import { encodeSigners, type Signers } from "../proofs/roster.ts";
 import { tooOldError } from "./call.ts";
 import type { GroupClient } from "./group-client.ts";
 import { learn, LogHandle, type LogHandleOptions } from "./log-face.ts";

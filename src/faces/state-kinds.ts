@@ -24,6 +24,7 @@ import {
 import type { Mechanism } from "./types.ts";
 import { accessMachine } from "../state/grants.ts";
 import { areaFace, type AreaFace } from "./area-face.ts";
+import { statementFace, type StatementFace } from "./statement-face.ts";
 
 /** A replicated map from text keys to values of type `V`. Made by {@link map}. */
 export interface MapKind<V = Json> {
@@ -73,10 +74,14 @@ export interface AreasKind {
   readonly kind: "areas";
 }
 
+/** What clients have signed about things. Made by {@link statements}. */
+export interface StatementsKind {
+  readonly kind: "statements";
+}
+
 /**
  * A state machine for a group with a log: made by {@link map}, {@link leases}, {@link gates}, {@link queues}, {@link motions},
- * {@link areas}, or your
- * own by `defineMachine`.
+ * {@link areas}, {@link statements}, or your own by `defineMachine`.
  */
 export type LogKind =
   | { readonly kind: "map" | "queues" }
@@ -84,6 +89,7 @@ export type LogKind =
   | GatesKind
   | MotionsKind
   | AreasKind
+  | StatementsKind
   | Machine;
 
 /** Any kind of state: a state machine for a log, or values shared by gossip. */
@@ -113,11 +119,13 @@ export type Face<Kind> = Kind extends MixedMapKind
             ? MotionFace
             : Kind extends AreasKind
               ? AreaFace
-              : Kind extends QueuesKind<infer Value>
-                ? QueueFace<Value>
-                : Kind extends Machine<infer _State, infer Commands, infer Queries>
-                  ? MachineFace<Commands, Queries>
-                  : never;
+              : Kind extends StatementsKind
+                ? StatementFace
+                : Kind extends QueuesKind<infer Value>
+                  ? QueueFace<Value>
+                  : Kind extends Machine<infer _State, infer Commands, infer Queries>
+                    ? MachineFace<Commands, Queries>
+                    : never;
 
 /** The handles of a group's state machines, by the names given under `state`. */
 export type Faces<S> = { readonly [Name in keyof S]: Face<S[Name]> };
@@ -165,6 +173,11 @@ export function areas(): AreasKind {
   return { kind: "areas" };
 }
 
+/** Signed statements about things, judged by policies. Gates and motions find them under the name `statements`. */
+export function statements(): StatementsKind {
+  return { kind: "statements" };
+}
+
 /** The state machines of a group made by `quorate up` or `quorate agent`. */
 export interface StandardState {
   readonly map: MixedMapKind;
@@ -173,6 +186,7 @@ export interface StandardState {
   readonly queues: MixedQueuesKind;
   readonly motions: MotionsKind;
   readonly areas: AreasKind;
+  readonly statements: StatementsKind;
 }
 
 export const standardState: StandardState = {
@@ -182,6 +196,7 @@ export const standardState: StandardState = {
   queues: queues(),
   motions: motions(),
   areas: areas(),
+  statements: statements(),
 };
 
 /** Makes the handle of each built-in state machine. */
@@ -192,6 +207,7 @@ const stockFaces: { readonly [Kind in StockKind]: (client: GroupClient, machine:
   queues: queueFace,
   motions: motionFace,
   areas: areaFace,
+  statements: statementFace,
 };
 
 /**
@@ -246,7 +262,7 @@ function describe(kind: StateKind | undefined): string {
   return `machine of version ${kind.version}: ${names.toSorted().join(", ")}`;
 }
 
-const logKinds: readonly (() => LogKind)[] = [map, leases, gates, queues, motions, areas];
+const logKinds: readonly (() => LogKind)[] = [map, leases, gates, queues, motions, areas, statements];
 const sharedKinds: readonly (() => AnySharedKind)[] = [shared, counters, highest, sets, versions];
 const statesByName = "Give each a name, like { config: map(), counter: defineMachine({ … }) }.";
 

@@ -39,7 +39,7 @@ type Page<T> = Readonly<Record<string, string | readonly T[]>>;
 
 /** What a table has rows of. */
 export interface Rows<Row> {
-  readonly of: "area" | "gate" | "grant" | "lease" | "motion" | "queue";
+  readonly of: "area" | "gate" | "grant" | "lease" | "motion" | "queue" | "statement";
   /** When the row should have changed by itself, in milliseconds since 1970. Default: never. */
   endOf?(row: Row): number;
 }

@@ -3,13 +3,14 @@ import { randomBytes } from "node:crypto";
 import { MalformedError } from "../core/errors.ts";
 import { logIndex, type LogIndex } from "../core/ids.ts";
 import { rulesNumberMax } from "../core/rules.ts";
+import { toHex } from "../core/byte-text.ts";
 
 export const clusterIdBytes = 16;
 /** Matches any cluster. For clients only. */
 export const anyCluster: Uint8Array = new Uint8Array(clusterIdBytes);
 
 export function clusterIdText(cluster: Uint8Array): string {
-  return Buffer.from(cluster).toString("hex");
+  return toHex(cluster);
 }
 
 /** Throws {@link MalformedError}. */

@@ -76,6 +76,15 @@ export class PeerKeys {
     return undefined;
   }
 
+  /** Undefined if we have never met the peer, and no group has defined its key. */
+  keyOf(peer: AgentId): Uint8Array | undefined {
+    return (
+      this.#admitted.get(peer) ??
+      this.#keysInGroups(peer).find((key) => key !== undefined) ??
+      this.#firstKeys.get(peer)
+    );
+  }
+
   /** Checks a peer's key without storing it. Returns an error if it is wrong. */
   objection(peer: AgentId, key: Uint8Array | undefined): QuorateError | undefined {
     if (this.#isConsistent(peer, key)) return undefined;

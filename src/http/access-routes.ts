@@ -17,6 +17,7 @@ const grant = v.object({
   role: v.picklist(["none", "read", "write", "admin"]),
   prefixes,
   tokenHash: v.optional(v.string()),
+  browsers: v.optional(v.number()),
 });
 const changed = v.object({ before: v.nullable(grant) });
 

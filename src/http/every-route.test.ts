@@ -8,6 +8,9 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Json } from "../core/json.ts";
 import { routes } from "./routes.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
+import { sign } from "../attestation/dsse.ts";
+import { statementContent } from "../attestation/verdict.ts";
+import { newSigner } from "../platform/cryptography.ts";
 
 let agent: AgentByHttp;
 const called = new Set<string>();
@@ -81,6 +84,7 @@ test("leases and gates", async () => {
   await call("GET /v1/gates");
   await call("POST /v1/gates/{name}/finish?claim=one", ["pay"], { receipt: 1 });
   await call("GET /v1/gates/{name}", ["pay"]);
+  await call("GET /v1/gates/{name}/receipt", ["pay"]);
   await call("POST /v1/gates/{name}/resolve", ["pay"], { token: 1 });
   expect(await call("DELETE /v1/gates/{name}", ["pay"])).toMatchObject({ forgotten: true });
   await call("DELETE /v1/gate-rules/{gates}", ["pay*"]);
@@ -151,6 +155,29 @@ test("areas", async () => {
   expect(await agent.ask("PUT", "/v1/areas", { areas: ["docs"] })).toMatchObject({ status: 409 });
   await call("DELETE /v1/areas?claim=one");
   expect(await call("POST /v1/areas/evict", [], { token: (await waiting).token })).toEqual({ evicted: true });
+});
+
+test("statements and records", async () => {
+  const about = { subject: { name: "app", sha256: "ab".repeat(32) }, says: "clean" };
+  const signed = sign(
+    statementContent({ ...about, verdict: "affirm", evidence: [] }, "http", 1),
+    newSigner(),
+  );
+  const { id } = await call("POST /v1/statements", [], signed);
+  await call("POST /v1/statements/certify", [], { ...about, policy: "1 of http" });
+  expect(await call("POST /v1/statements/revoke", [], { id, reason: "no" })).toEqual({ revoked: true });
+  const missing = { status: 409, found: { from: ["http"] } };
+  expect(await agent.ask("POST", "/v1/statements/certify", { ...about, policy: "http" })).toMatchObject(
+    missing,
+  );
+  await call("PUT /v1/motions/{name}", ["signed"], {
+    question: "?",
+    choices: ["a", "b"],
+    voters: ["http"],
+    signed: true,
+  });
+  await call("POST /v1/motions/{name}/cast", ["signed"], { ballot: { choice: "a" } });
+  await call("GET /v1/motions/{name}/record", ["signed"]);
 });
 
 test("hooks are not answered on a port", async () => {

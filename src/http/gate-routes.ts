@@ -1,7 +1,7 @@
 /** Gates: actions that run at most once. A client begins one, does what it has to, and finishes with a receipt. */
 import * as v from "valibot";
 
-import { entering } from "../faces/gate-entry.ts";
+import { entering, isWaiting } from "../faces/gate-entry.ts";
 import { checkTtlMs } from "../faces/keep-alive.ts";
 import { gateTopic, type EnterAnswer, type GateHoldAnswer } from "../state/index.ts";
 import { askedAgain, askUntil, checkedCall, claiming, newClaim } from "./claims.ts";
@@ -10,6 +10,7 @@ import { HttpError } from "./problem.ts";
 import { reading, waiting } from "./query.ts";
 import { route, type Route } from "./route.ts";
 import { claim, json, next, token } from "./shapes.ts";
+import type { GateRule } from "../state/gate-rules.ts";
 
 const gate = v.looseObject({
   name: v.string(),
@@ -33,7 +34,12 @@ const gate = v.looseObject({
   ),
 });
 
-const policy = { approvers: v.array(v.string()), needed: v.number() };
+const approvers = { approvers: v.array(v.string()), needed: v.number() };
+const statements = { says: v.string(), policy: json };
+const rule = v.union([
+  v.object({ gates: v.string(), ...approvers }),
+  v.object({ gates: v.string(), ...statements }),
+]);
 
 /** What an action may be answered that must not run now. */
 function refusalOf(
@@ -50,6 +56,7 @@ function refusalOf(
       "One name is one action: take another name, or the same arguments.",
     ],
     approversDiffer: ["needs approval by others", "Give the same approvers, or none."],
+    uncertified: ["waits for statements", "`found` says whose. Ask again with ?wait=20s."],
     refused: [
       "was refused by an approver",
       "`found` has the reason. Don't ask again with the same arguments.",
@@ -98,7 +105,7 @@ export const gateRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/gates/{name}/begin",
-    does: "Asks to run an action. `run`: do it now, then finish. `alreadyRan`: don't; there is its receipt.",
+    does: "Asks to run an action. `run`: do it now, then finish. `alreadyRan`: don't; there is its receipt. The same claim again is the same run.",
     query: claiming,
     body: v.strictObject({
       args: v.optional(json),
@@ -129,7 +136,7 @@ export const gateRoutes: readonly Route[] = [
         table,
         gateTopic(name),
         ask,
-        ({ kind }) => kind !== "running" && kind !== "asking",
+        (heard) => !isWaiting(heard),
         query.wait ?? 0,
         signal,
       );
@@ -203,12 +210,21 @@ export const gateRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/gates/{name}/refuse",
     does: "Says no to an action, in the name of this client. Its callers get the reason.",
-    body: v.strictObject({ reason: v.string() }),
+    body: v.strictObject({
+      reason: v.string(),
+      args: v.optional(v.pipe(json, v.description("Refuse only if these are its arguments."))),
+    }),
     answer: v.object({ name: v.string(), refused: v.boolean() }),
     run: async (request) => {
       const { name } = request.path;
       const { gates } = request.group().log.state;
-      return { name, refused: await gates.refuse(name, request.body.reason, callOf(request)) };
+      return {
+        name,
+        refused: await gates.refuse(name, request.body.reason, {
+          ...callOf(request),
+          args: request.body.args,
+        }),
+      };
     },
   }),
   route({
@@ -225,7 +241,7 @@ export const gateRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/gate-rules",
     does: "Lists who must approve which actions.",
-    answer: v.object({ rules: v.array(v.object({ gates: v.string(), ...policy })) }),
+    answer: v.object({ rules: v.array(rule) }),
     run: async (request) => {
       const { timeoutMs, signal } = callOf(request);
       return { rules: await request.group().log.state.gates.rules({ timeoutMs, signal }) };
@@ -235,12 +251,12 @@ export const gateRoutes: readonly Route[] = [
     method: "PUT",
     path: "/v1/gate-rules/{gates}",
     does: "Sets who must approve the actions with names like `refund:*`, whatever their callers say.",
-    body: v.strictObject(policy),
-    answer: v.object({ gates: v.string(), ...policy }),
+    body: v.union([v.strictObject(approvers), v.strictObject(statements)]),
+    answer: rule,
     run: async (request) => {
-      const rule = { ...request.path, ...request.body };
-      await request.group().log.state.gates.setRule(rule, callOf(request));
-      return rule;
+      const wanted = { ...request.path, ...request.body };
+      await request.group().log.state.gates.setRule(wanted as GateRule, callOf(request));
+      return wanted;
     },
   }),
   route({

@@ -35,6 +35,9 @@ const asked = v.strictObject({
   ),
   quorum: v.optional(v.number()),
   sealed: v.optional(v.boolean()),
+  signed: v.optional(
+    v.pipe(v.boolean(), v.description("Keeps a record. The agent signs for those that vote by HTTP.")),
+  ),
   closesInMs: v.optional(v.number()),
   vetoes: v.optional(names),
 });
@@ -59,6 +62,7 @@ const motion = {
   rule: v.optional(rule),
   number: v.optional(scale),
   closesAtMs: v.number(),
+  sha256: v.optional(v.string()),
   missing: v.pipe(names, v.description("Voters that have not answered.")),
   outcome: v.optional(outcome),
   ballots: v.optional(v.array(v.object({ voter: v.string(), ballot, reason: v.optional(v.string()) }))),

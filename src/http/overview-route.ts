@@ -54,6 +54,7 @@ class Shared<T> {
 
 const freshMs = 1500;
 const rowsMax = 5000;
+const partCharactersMax = 1_000_000;
 const byHub = new WeakMap<object, { readonly rows: Shared<Rows>; readonly health: Shared<Health> }>();
 
 const part = v.object({ rows: v.array(v.looseObject({ name: v.string() })), total: v.number() });
@@ -90,7 +91,11 @@ export const overviewRoute: Route = route({
           allows(me, { role: "read", names: row.kind === "area" ? undefined : [row.name] }) &&
           (search === "" || hasText(row, search)),
       );
-      return { rows: found.slice(0, query.rows), total: found.length };
+      // Without a rule, arguments may be very long, and the page asks once a second.
+      let characters = 0;
+      const fits = (row: Row, at: number): boolean =>
+        (characters += JSON.stringify(row).length) <= partCharactersMax || at === 0;
+      return { rows: found.slice(0, query.rows).filter(fits), total: found.length };
     };
     const isMine = ({ missing }: { readonly missing: readonly string[] }): number =>
       Number(missing.includes(client.proposer));

@@ -3,7 +3,7 @@ import { QuorateError } from "../core/errors.ts";
 import type { MotionState } from "../faces/motion-face.ts";
 import { checkRead, type ReadCall } from "../faces/options.ts";
 import { activityIn, taskCounts } from "../faces/who.ts";
-import { missingApprovers } from "../state/approvals.ts";
+import { missingAt } from "../state/gate-rows.ts";
 import { anyOverlap } from "../state/area-names.ts";
 import type { AreaHolder } from "../state/areas.ts";
 import type { DeadTask, GateState, Json, LeaseState, QueueState, TaskPlace } from "../state/index.ts";
@@ -92,7 +92,7 @@ async function read({ log: { state }, gates, queues: tasks }: CallerGroup, call:
 }
 
 export function shownGate(gate: GateState): ShownGate {
-  return { ...gate, missing: gate.kind === "open" && gate.approvals ? missingApprovers(gate.approvals) : [] };
+  return { ...gate, missing: missingAt(gate) };
 }
 
 function areaRow(own: AreaHolder, all: readonly AreaHolder[]): ActivityRow {

@@ -16,12 +16,15 @@ import { route, type Route } from "./route.ts";
 import { sharedRoutes } from "./shared-routes.ts";
 import { loginRoutes } from "./login-routes.ts";
 import { overviewRoute } from "./overview-route.ts";
+import { proofRoutes } from "./proof-routes.ts";
 
 export const routes: readonly Route[] = [
   ...mapRoutes,
   ...leaseRoutes,
   ...areaRoutes,
   ...hookRoutes,
+  // Before the routes whose names take all that is left of a path.
+  ...proofRoutes,
   ...gateRoutes,
   ...queueRoutes,
   ...motionRoutes,

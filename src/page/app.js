@@ -114,7 +114,7 @@ function trouble() {
   const { overview, problem, heardAtMs } = state;
   if (problem === undefined || isSignedOut(problem)) {
     if (overview?.isCurrent !== false) return undefined;
-    const [cause] = overview.health?.findings ?? [];
+    const cause = overview.health?.findings.find(({ level }) => level === "problem");
     return html`<p class="banner">
       The group decides nothing at the moment, so this may be out of date. ${cause && sentence(cause)}
     </p>`;
@@ -143,7 +143,7 @@ function dialog() {
   const form =
     question &&
     html`<form onSubmit=${submit}>
-      <h2 id="question">${text(question.title)}</h2>
+      <h2 id="question" tabindex="-1">${text(question.title)}</h2>
       ${question.body}
       <p class="bad" role="alert">${visible(failure)}</p>
       <p class="buttons">
@@ -159,7 +159,12 @@ onChange(() => {
   const count = state.overview === undefined ? 0 : waitingCount(state.overview);
   document.title = count === 0 ? "Quorate" : `(${count}) Quorate`;
   const modal = /** @type {HTMLDialogElement} */ (document.querySelector("dialog"));
-  if (state.question !== undefined && !modal.open) modal.showModal();
+  if (state.question !== undefined && !modal.open) {
+    modal.showModal();
+    // The browser would scroll to the first button, and so past what is asked.
+    (modal.querySelector("input") ?? modal.querySelector("h2"))?.focus();
+    modal.scrollTop = 0;
+  }
   if (state.question !== undefined || !modal.open) return;
   modal.close();
   // The button that had the focus is about to go away with its card.

@@ -21,7 +21,7 @@ export function gateCard(gate) {
 
 /** All that an approver needs to know. @param {Gate} gate @param {Approvals} approvals */
 function request(gate, { args, asker, corrected, runs = 0 }) {
-  const earlier = corrected?.refused;
+  const earlier = corrected?.refusals.at(-1);
   const isOpen = gate.kind === "open";
   return html`${exactly(args)}
     <p class="faint">
@@ -33,7 +33,7 @@ function request(gate, { args, asker, corrected, runs = 0 }) {
       corrected &&
       html`<p class="warning">
         It asked for other arguments
-        before.${earlier && html` ${text(earlier.by)} refused those: ${text(earlier.reason)}`}
+        before.${earlier && html` ${text(earlier.by)} refused some: ${text(earlier.reason)}`}
       </p>`
     }
     ${
@@ -54,8 +54,9 @@ function progress(gate) {
     return html`${text(by)} began it ${span(gate.since)} ago, and nobody knows whether it finished:
     ${text(gate.because)}.`;
   if (gate.kind === "ran")
-    return html`It has run${gate.resolvedBy && html`, says ${text(gate.resolvedBy)}`}. Receipt:
-      <code>${text(JSON.stringify(gate.receipt))}</code>.`;
+    return html`It has
+      run${gate.resolvedBy && html`, says ${text(gate.resolvedBy)}${gate.isResolverProven ? "" : " (name not proven)"}`}.
+      Receipt: <code>${text(JSON.stringify(gate.receipt))}</code>.`;
   if (approvals?.refused)
     return html`Refused by ${text(approvals.refused.by)}: ${text(approvals.refused.reason)}`;
   if (approvals === undefined || missing.length === 0) return "It may run.";
@@ -67,8 +68,9 @@ function answers(gate, approvals) {
   const { name, missing } = gate;
   const { args, runs = 0 } = approvals;
   const { name: proven, role } = state.overview?.me ?? {};
-  if (!missing.includes(ownName() ?? "") || (proven === undefined && role !== "admin")) return undefined;
-  const gone = "It no longer waits for you: another person may have answered.";
+  const own = ownName() ?? "";
+  if (!approvals.from.includes(own) || (proven === undefined && role !== "admin")) return undefined;
+  const gone = "It no longer waits for you: it has changed, or another person has answered.";
   const approve = () => ({
     title: `Approve ${name}?`,
     body: html`${request(gate, approvals)}
@@ -86,12 +88,12 @@ function answers(gate, approvals) {
       /></label>`,
     yes: "Yes, refuse",
     act: async (/** @type {FormData} */ form) => {
-      const answer = await post("gates", name, "refuse", { reason: field(form, "reason") });
+      const answer = await post("gates", name, "refuse", { reason: field(form, "reason"), args });
       return answer["refused"] ? `You refused ${name}.` : gone;
     },
   });
   return html`<p class="buttons">
-    ${button("Approve", name, approve, "yes")}${button("Refuse", name, refuse, "no")}
+    ${missing.includes(own) && button("Approve", name, approve, "yes")}${button("Refuse", name, refuse, "no")}
   </p>`;
 }
 

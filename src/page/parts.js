@@ -25,7 +25,7 @@ export function html(strings, ...values) {
 /** Spells out characters that can't be seen, or that reorder their neighbours: they could disguise an amount. @param {string} written */
 export function visible(written) {
   return written.replaceAll(
-    /[\p{C}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu,
+    /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]/gu,
     (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,
   );
 }
@@ -33,6 +33,13 @@ export function visible(written) {
 /** A user's text, kept from changing the direction of ours. @param {string} written */
 export function text(written) {
   return html`<bdi>${visible(written)}</bdi>`;
+}
+
+/** Each text in it by itself, so that one in Hebrew or Arabic can't reorder its neighbours. @param {unknown} value */
+function json(value) {
+  return JSON.stringify(value)
+    .split(/("(?:[^"\\]|\\.)*")/)
+    .map((piece, at) => (at % 2 === 0 ? piece : text(piece)));
 }
 
 /** All of a value, as JSON: a text has quotes, so "42" is not 42. @param {unknown} value */
@@ -43,8 +50,8 @@ export function exactly(value) {
   return html`<dl>
     ${pairs.map(
       ([key, each]) =>
-        html`<dt>${text(key)}</dt>
-          <dd>${text(JSON.stringify(each))}</dd>`,
+        html`<dt>${/^[\w-]+$/.test(key) ? key : json(key)}</dt>
+          <dd>${json(each)}</dd>`,
     )}
   </dl>`;
 }

@@ -89,7 +89,10 @@ async function request(path, query, bearer, body) {
   } catch {
     throw new Problem(0, "The agent did not answer. This may or may not have been done: look again.");
   }
-  throw new Problem(Number(answer["status"]), `${String(answer["detail"])} ${String(answer["hint"])}`);
+  // Hints are for programmers.
+  const doubt =
+    body && answer["outcome"] === "unknown" ? " It may or may not have been done: look again." : "";
+  throw new Problem(Number(answer["status"]), String(answer["detail"]) + doubt);
 }
 
 /** @param {string} path @param {Record<string, string>} query @param {object} [body] */

@@ -2,19 +2,22 @@ import { randomInt } from "node:crypto";
 import type { AnyStateMachine } from "../core/machine.ts";
 import { gateParts, leaseParts, mapMachine, motionParts, queueParts, TableMachine } from "../state/index.ts";
 import { areaParts } from "../state/areas.ts";
+import { statementParts } from "../state/statements.ts";
+import { nodeVerifier } from "./cryptography.ts";
 
 /** The kinds of state that are part of Quorate. */
-export type StockKind = "map" | "leases" | "gates" | "queues" | "motions" | "areas";
+export type StockKind = "map" | "leases" | "gates" | "queues" | "motions" | "areas" | "statements";
 
 type HashKey = readonly [number, number];
 
 const makers: { readonly [Kind in StockKind]: (hashKey: HashKey) => AnyStateMachine } = {
   map: mapMachine,
   leases: (hashKey) => new TableMachine(leaseParts, hashKey),
-  gates: (hashKey) => new TableMachine(gateParts, hashKey),
+  gates: (hashKey) => new TableMachine(gateParts, hashKey, nodeVerifier),
   queues: (hashKey) => new TableMachine(queueParts, hashKey),
-  motions: (hashKey) => new TableMachine(motionParts, hashKey),
+  motions: (hashKey) => new TableMachine(motionParts, hashKey, nodeVerifier),
   areas: (hashKey) => new TableMachine(areaParts, hashKey),
+  statements: (hashKey) => new TableMachine(statementParts, hashKey, nodeVerifier),
 };
 
 const words = 2 ** 32;

@@ -62,6 +62,8 @@ export interface RunCounts extends NetworkCounts, Readonly<FaultSchedule["counts
   readonly tasks: number;
   /** Motions whose outcome was heard. */
   readonly votes: number;
+  /** Verdicts on statements that were checked. */
+  readonly verdicts: number;
   /** Histories without a verdict, because the linearizability search took too long. */
   readonly unjudged: number;
   /** Events: deliveries, timers, turns. */
@@ -232,6 +234,7 @@ export class Simulation {
         gated: this.#holders.actions.done,
         tasks: this.#holders.tasks.done,
         votes: this.#holders.votes.closed,
+        verdicts: this.#holders.statements.verdicts,
         unjudged: this.#histories.filter(({ isUnjudged }) => isUnjudged).length,
         steps: events.happened,
         simulatedSeconds: this.simulatedSeconds,

@@ -358,6 +358,7 @@ describe("a login", () => {
     const ends = [
       () => group.admin(accessMachine, callBytes("signOut", { tokenHash: "phone" })),
       () => [group.grant("ann", "none"), group.grant("ann", "write")],
+      () => group.admin(accessMachine, callBytes("signOutAll", { name: "ann" })),
       () => group.grant("ann", "write", { tokenHash: "new" }),
       () => Array.from({ length: limits.browsersPerNameMax }, (_, at) => add(String(at))),
     ];

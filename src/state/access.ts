@@ -253,9 +253,10 @@ function objectionToGrant(rights: Rights, command: Uint8Array): string | undefin
   const { name: called, argument } = callCodec.decode(command);
   const fields = new Fields(argument);
   const name = fields.name("name");
-  const isOwnLogin = called === "invite" && name === rights.name && rights.role !== "none";
+  const isLogin = called === "invite" || called === "signOutAll";
+  const isOwnLogin = isLogin && name === rights.name && rights.role !== "none";
   const objection = isOwnLogin ? undefined : objectionTo(rights, { role: "admin" });
-  if (objection !== undefined || called === "invite") return objection;
+  if (objection !== undefined || isLogin) return objection;
   if (called !== "grant") throw new MalformedError(noSuchCall);
   const staysAdmin = fields.value("role") === ("admin" satisfies ClientRole);
   if (

@@ -62,11 +62,32 @@ const askedOf = (...from: string[]) => ({ kind: "asking", approvals: { from, giv
 
 describe("a rule", () => {
   it("pitfall 75: S43: counts for a caller that names no approvers, or weaker ones", () => {
-    for (const own of [{}, { approvers: ["eve"], needed: 1 }, { approvers: ["ann", "bob"], needed: 1 }]) {
+    for (const own of [
+      {},
+      { approvers: ["eve"], needed: 1 },
+      { approvers: ["ann"], needed: 1 },
+      { approvers: ["ann", "bob"], needed: 1 },
+    ]) {
       const gates = new Gates().rule("refund:*", ["ann", "bob"], 2);
       expect(gates.enter("bot", 42, own)).toMatchObject({ approvals: { from: ["ann", "bob"], needed: 2 } });
       expect(gates.approve("eve")).toBe("notAsked");
     }
+  });
+
+  it("S43: lets no caller keep its request from an approver", () => {
+    const gates = new Gates().rule();
+    expect(gates.enter("ann", 42, { approvers: ["bob"], needed: 1 })).toMatchObject(askedOf("ann", "bob"));
+    expect(gates.send("ann", "refuse", { reason: "that was not me" })).toBe(true);
+  });
+
+  it("S43: voids approvals for good when it changes, and tells watchers", () => {
+    const gates = new Gates().rule();
+    gates.enter("bot");
+    gates.approve("ann");
+    gates.rule(name, ["cyd"]);
+    expect(gates.news("", gates.index)).toEqual([{ kind: "open", asks: name }]);
+    gates.call("admin", "removeRule", { name });
+    expect(gates.enter("bot")).toMatchObject(askedOf("ann", "bob"));
   });
 
   it("lets a caller ask for more", () => {
@@ -156,8 +177,9 @@ describe("approvals", () => {
     const gates = new Gates().rule();
     gates.enter("bot");
     gates.approve("ann");
-    expect(gates.enter("ann").kind).toBe("asking");
+    expect(() => gates.enter("ann")).toThrow("another one has to run it");
     expect(gates.enter("bot").kind).toBe("yours");
+    expect(gates.enter("twin", 42, { claim: "bot" }).kind).toBe("running");
   });
 
   it("S44: are void once the arguments are corrected, and an earlier run can't finish", () => {
@@ -188,8 +210,16 @@ describe("approvals", () => {
     ]);
     expect(gates.enter("bot", 42, { corrects: true })).toEqual({ kind: "refused", by: "ann", reason: "no" });
     expect(gates.approve("bob")).toBe("notAsked");
-    for (const cents of [41, 42]) gates.enter("bot", cents, { corrects: true });
-    expect(gates.state.approvals).toMatchObject({ given: [], corrected: { refused: { by: "ann" } } });
+    gates.enter("bot", 41, { corrects: true });
+    expect(gates.state.approvals).toMatchObject({ given: [], corrected: { refusals: [{ by: "ann" }] } });
+    expect(gates.enter("bot", 42, { corrects: true }).kind).toBe("refused");
+    expect(gates.send("ann", "refuse", { reason: "late", hash: "42" })).toBe(false);
+    for (let cents = 1; cents < limits.refusalsMax; cents++) {
+      gates.send("ann", "refuse", { reason: "no" });
+      expect(gates.enter("bot", cents, { corrects: true }).kind).toBe(
+        cents < limits.refusalsMax - 1 ? "asking" : "refused",
+      );
+    }
   });
 
   it("S45: allow one run, whatever its caller says of it", () => {
@@ -251,12 +281,12 @@ describe("approvals", () => {
   });
 });
 
-/** Undefined if there are too few approvers besides the caller. */
+/** Undefined if there are too few approvers or approvals besides the caller's. */
 function attempt(enter: () => EnterAnswer): EnterAnswer | undefined {
   try {
     return enter();
   } catch (error) {
-    if (error instanceof MalformedError && error.message.includes("too few")) return undefined;
+    if (error instanceof MalformedError && /too few|another one has to/.test(error.message)) return undefined;
     throw error;
   }
 }

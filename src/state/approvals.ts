@@ -1,10 +1,16 @@
 /** A gate's request for approval: whom it asks, and which approvals count (S22, S43 to S45). */
 import { limits, MalformedError } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
-import { isAsStrict, type Policy, type StoredRule } from "./gate-rules.ts";
+import { isAsStrict, type Approvers, type ApprovalRule } from "./gate-rules.ts";
+
+/** `isProven`: by a token or certificate. */
+export type Person = { readonly name: string; readonly isProven: boolean };
 
 /** An approver's no. */
 export type Refusal = { readonly by: string; readonly reason: string };
+
+/** One approver's yes. `atMs`: in logged time. `isProven`: its name, by a token or certificate. */
+export type Approval = { readonly by: string; readonly atMs: number; readonly isProven: boolean };
 
 export type Approvals = {
   /** What the approvers are shown. */
@@ -12,14 +18,17 @@ export type Approvals = {
   readonly from: readonly string[];
   readonly needed: number;
   readonly given: readonly string[];
-  /** The client that asked for these arguments. `isProven`: by a token or certificate. Absent in gates of earlier releases. */
-  readonly asker?: { readonly name: string; readonly isProven: boolean };
+  /** The last approval of each name, and those on which the last run began. Absent in gates of earlier releases. */
+  readonly details?: readonly Approval[];
+  readonly used?: readonly Approval[];
+  /** The client that asked for these arguments. Absent in gates of earlier releases. */
+  readonly asker?: Person;
   /** The rule under which it asks, and the log index at which that was set. */
   readonly rule?: { readonly gates: string; readonly index: number };
   /** The action does not run with these arguments. */
   readonly refused?: Refusal;
-  /** It has asked for other arguments before, and this was the last refusal of those, if any. */
-  readonly corrected?: { readonly refused?: Refusal };
+  /** It has asked for other arguments before. Those with these hashes were refused, and stay so. */
+  readonly corrected?: { readonly refusals: readonly (Refusal & { readonly hash: string })[] };
   /** Under a rule: how often the action was begun. Each run needs approvals of its own. */
   readonly runs?: number;
 };
@@ -30,33 +39,50 @@ export function missingApprovers({ from, needed, given, asker, refused }: Approv
   return from.filter((name) => !given.includes(name) && name !== asker?.name);
 }
 
-export function newApprovals(args: Json, { approvers, needed }: Policy): Approvals {
+export function newApprovals(args: Json, { approvers, needed }: Approvers): Approvals {
   return { args, from: approvers, needed, given: [] };
 }
 
-export function isSamePolicy(approvals: Approvals, policy: Policy): boolean {
+export function isSamePolicy(approvals: Approvals, policy: Approvers): boolean {
   const own = { approvers: approvals.from, needed: approvals.needed };
   return isAsStrict(own, policy) && isAsStrict(policy, own);
 }
 
 /** A new request under a rule. `before`: the one whose arguments it corrects. Throws `MalformedError`. */
-export function askUnder(rule: StoredRule, asked: Approvals, before: Approvals | undefined): Approvals {
+export function askUnder(
+  rule: ApprovalRule,
+  asked: Approvals,
+  before: { readonly hash: string; readonly approvals?: Approvals } | undefined,
+): Approvals {
   if (JSON.stringify(asked.args).length > limits.approvalCharactersMax) {
     throw new MalformedError(
       `people must read these arguments, so they may have ${limits.approvalCharactersMax} characters as JSON`,
     );
   }
-  const refused = before?.refused ?? before?.corrected?.refused;
+  const { refused, corrected, runs } = before?.approvals ?? {};
+  const refusals = [
+    ...(corrected?.refusals ?? []),
+    ...(before && refused ? [{ ...refused, hash: before.hash }] : []),
+  ];
   return {
     ...asked,
     rule: { gates: rule.gates, index: rule.index },
-    ...(before !== undefined && { corrected: refused === undefined ? {} : { refused } }),
-    ...(before?.runs !== undefined && { runs: before.runs }),
+    ...(before?.approvals && { corrected: { refusals } }),
+    ...(runs !== undefined && { runs }),
   };
 }
 
+/** The refusal that stands against these arguments, of a gate whose present ones are others. After many, it stands against all. */
+export function earlierRefusal({ refused, corrected }: Approvals, hash: string): Refusal | undefined {
+  const refusals = corrected?.refusals ?? [];
+  return (
+    refusals.find((each) => each.hash === hash) ??
+    (refusals.length + 1 >= limits.refusalsMax ? refused : undefined)
+  );
+}
+
 /** Approvals from before the rule don't count: the caller may have chosen the approvers, or their names were not proven. */
-export function underRule(approvals: Approvals, rule: StoredRule | undefined): Approvals {
+export function underRule(approvals: Approvals, rule: ApprovalRule | undefined): Approvals {
   if (rule === undefined || rule.index === approvals.rule?.index) return approvals;
   const { gates, index } = rule;
   return { ...approvals, ...newApprovals(approvals.args, rule), rule: { gates, index } };
@@ -67,10 +93,26 @@ export function countedFor(caller: string, approvals: Approvals): Approvals {
   const isOther = (name: string): boolean => name !== caller && name !== approvals.asker?.name;
   if (approvals.from.filter(isOther).length < approvals.needed)
     throw new MalformedError("a client that asks can't approve, and there are too few other approvers");
-  return { ...approvals, given: approvals.given.filter(isOther) };
+  const given = approvals.given.filter(isOther);
+  // Nobody would be asked for another approval, so the caller would wait for ever.
+  if (given.length < approvals.needed && approvals.given.length >= approvals.needed)
+    throw new MalformedError("this client has approved the action, so another one has to run it");
+  return { ...approvals, given };
 }
 
 /** Under a rule we don't trust a caller that says its run did nothing, so the next run needs new approvals (S45). */
 export function afterNoRun(approvals: Approvals): Approvals {
   return approvals.rule === undefined ? approvals : { ...approvals, given: [] };
+}
+
+/** The request once a run begins on the approvals of `counted`. */
+export function usedUp(approvals: Approvals, { given }: Approvals): Approvals {
+  const used = approvals.details?.filter(({ by }) => given.includes(by));
+  // Some of them may be from an earlier release.
+  const isComplete = used !== undefined && used.length >= approvals.needed;
+  return {
+    ...approvals,
+    ...(isComplete && { used }),
+    ...(approvals.rule && { runs: (approvals.runs ?? 0) + 1 }),
+  };
 }

@@ -1,4 +1,5 @@
 import { type ApplyContext, decodeText, entryTerm, entryTime, Prng } from "../core/index.ts";
+import type { TableContext } from "./table.ts";
 
 const indexRange = 0x1_0000_0000;
 const termRange = 0x20_0000;
@@ -16,6 +17,7 @@ export class EntryContext implements ApplyContext {
   index = 0;
   /** The `ClientId` of the command's session. */
   client = "";
+  ask: TableContext["ask"] | undefined;
   #bytes: Uint8Array = new Uint8Array(0);
   #offset = 0;
   #proposerFrom = 0;

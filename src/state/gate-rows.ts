@@ -1,10 +1,13 @@
 /** How gates are stored, found and shown. */
 import { limits } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
-import { type Approvals, missingApprovers, underRule } from "./approvals.ts";
+import { type Approvals, missingApprovers, type Person, underRule } from "./approvals.ts";
 import type { Fields } from "./fields.ts";
 import { ruleFor } from "./gate-rules.ts";
 import type { Table, TableClock, TableContext } from "./table.ts";
+import type { Policy } from "../attestation/policy.ts";
+import type { StoredWord } from "../attestation/verdict.ts";
+import type { AsOf } from "./statements.ts";
 
 export type GatePhase =
   /** Not running: waits for approvals, or for the next request. */
@@ -17,6 +20,8 @@ export type GatePhase =
       readonly receipt: Json;
       /** The participant that resolved a doubt. */
       readonly resolvedBy?: string;
+      /** A token or certificate has proven that name. */
+      readonly isResolverProven?: true;
     };
 
 export type GateState = GatePhase & {
@@ -33,11 +38,23 @@ export type GateState = GatePhase & {
 /** `asks`: the name of the gate, if it has just begun to wait for approvals. */
 export type GateNews = { readonly kind: GatePhase["kind"] | "free"; readonly asks?: string };
 
+/** The statements on which a run was allowed. */
+export type Certified = {
+  readonly args: Json;
+  readonly says: string;
+  readonly policy: Policy;
+  readonly asOf: AsOf;
+  readonly statements: readonly StoredWord[];
+};
+
 export interface GateRow {
   readonly hash: string;
   readonly by: string;
   readonly since: number;
   readonly approvals?: Approvals;
+  readonly certified?: Certified;
+  /** Of a run that others allowed. */
+  readonly runner?: Person;
   readonly phase: RowPhase;
 }
 
@@ -79,7 +96,11 @@ export function find(table: Table, name: string, clock: TableClock): GateRow | u
 /** The row as of the present time and rules. */
 export function current(table: Table, name: string, row: GateRow, clock: TableClock): GateRow {
   if (row.phase.kind !== "open" || row.approvals === undefined) return withExpiry(row, clock);
-  return { ...row, approvals: underRule(row.approvals, ruleFor(table, name)) };
+  const rule = ruleFor(table, name);
+  const { approvals, ...withoutApprovals } = row;
+  return rule !== undefined && "policy" in rule
+    ? withoutApprovals
+    : { ...row, approvals: underRule(approvals, rule) };
 }
 
 /** A holder that is silent for too long may have run the action or not. */
@@ -114,6 +135,16 @@ export function ask(table: Table, name: string, row: GateRow, context: TableCont
   const { approvals, phase } = current(table, name, row, context);
   const isAsking = phase.kind === "open" && approvals !== undefined && missingApprovers(approvals).length > 0;
   store(table, name, row, context, isAsking && context.version >= 2 ? { asks: name } : undefined);
+}
+
+/** After a change of rules: stores that approvals are void, so that they can't come back, and tells watchers who is asked now. */
+export function askAnew(table: Table, context: TableContext): void {
+  for (const { key } of table.rows(unfinishedKey(""), Number.POSITIVE_INFINITY)) {
+    const name = key.slice(unfinishedKey("").length);
+    const stored = table.get<GateRow>(gateKey(name))!;
+    const row = current(table, name, stored, context);
+    if (row.approvals !== stored.approvals) ask(table, name, row, context);
+  }
 }
 
 export function erase(table: Table, name: string): void {
@@ -163,6 +194,11 @@ export function stateOf(name: string, row: GateRow, { now, time }: TableClock): 
     case "open":
       return { ...common, kind: "open" };
   }
+}
+
+/** The approvers that a gate waits for. */
+export function missingAt({ kind, approvals }: GateState): readonly string[] {
+  return kind === "open" && approvals !== undefined ? missingApprovers(approvals) : [];
 }
 
 /** The topic with news of a gate. */

@@ -3,6 +3,7 @@ import { limits, MalformedError } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
 import type { Fields } from "./fields.ts";
 import type { Table, TableContext } from "./table.ts";
+import { type Policy, readPolicy } from "../attestation/policy.ts";
 
 /** Who must approve the actions behind some gates. */
 export type GateRule = {
@@ -12,8 +13,12 @@ export type GateRule = {
   readonly needed: number;
 };
 
+/** Instead of approvals, these actions need statements that say this of the hash in their arguments, and meet this policy. */
+export type CertificateRule = Pick<GateRule, "gates"> & { readonly says: string; readonly policy: Policy };
+
 /** `index`: that of the command that set it. */
-export type StoredRule = GateRule & { readonly index: number };
+export type StoredRule = (GateRule | CertificateRule) & { readonly index: number };
+export type ApprovalRule = Extract<StoredRule, GateRule>;
 
 /** The patterns of all rules, so that a command reads only the rule that fits. */
 interface Patterns {
@@ -39,17 +44,27 @@ export function ruleFor(table: Table, name: string): StoredRule | undefined {
 export function setRule(table: Table, fields: Fields, { index }: TableContext): Json {
   const gates = fields.name("name");
   if (gates.slice(0, -1).includes("*")) throw new MalformedError("a rule may have a * only at its end");
-  const policy = readPolicy(fields);
+  const wanted =
+    fields.value("policy") === undefined
+      ? readApprovers(fields)
+      : { says: fields.name("says"), policy: readPolicy(fields.value("policy")) };
   const before = table.get<StoredRule>(ruleKey(gates));
   // A change voids approvals, so a repeat must be none.
-  if (before !== undefined && isAsStrict(before, policy) && isAsStrict(policy, before)) return null;
+  if (
+    before !== undefined &&
+    "needed" in before &&
+    "needed" in wanted &&
+    isAsStrict(before, wanted) &&
+    isAsStrict(wanted, before)
+  )
+    return null;
   if (before === undefined) {
     const all = [...patternsIn(table), gates].toSorted();
     if (all.length > limits.gateRulesMax)
       throw new MalformedError(`there are ${limits.gateRulesMax} rules already: remove some`);
     table.set(patternsKey, { all } satisfies Patterns);
   }
-  table.set(ruleKey(gates), { gates, ...policy, index } satisfies StoredRule);
+  table.set(ruleKey(gates), { gates, ...wanted, index } satisfies StoredRule);
   return null;
 }
 
@@ -63,9 +78,9 @@ export function removeRule(table: Table, fields: Fields): Json {
   return true;
 }
 
-export type Policy = Omit<GateRule, "gates">;
+export type Approvers = Omit<GateRule, "gates">;
 
-export function readPolicy(fields: Fields): Policy {
+export function readApprovers(fields: Fields): Approvers {
   const given = fields.value("approvers");
   if (!Array.isArray(given) || given.length > limits.approversMax)
     throw new MalformedError(`approvers are not a list of up to ${limits.approversMax} names`);
@@ -74,8 +89,17 @@ export function readPolicy(fields: Fields): Policy {
 }
 
 /** Whether all approvals that are enough for `policy` are enough for `other`, too. */
-export function isAsStrict(policy: Policy, other: Policy): boolean {
+export function isAsStrict(policy: Approvers, other: Approvers): boolean {
   return policy.needed >= other.needed && policy.approvers.every((name) => other.approvers.includes(name));
+}
+
+/** Whether it has the same approvers, and needs more of them. With fewer approvers, a caller could keep its request from a strict one. */
+export function needsMore(policy: Approvers, rule: Approvers): boolean {
+  return (
+    policy.needed > rule.needed &&
+    policy.approvers.length === rule.approvers.length &&
+    isAsStrict(policy, rule)
+  );
 }
 
 function patternsIn(table: Table): readonly string[] {

@@ -11,14 +11,18 @@ import {
   type Approvals,
   askUnder,
   countedFor,
+  earlierRefusal,
   isSamePolicy,
   newApprovals,
+  type Person,
   type Refusal,
+  usedUp,
 } from "./approvals.ts";
 import type { Fields } from "./fields.ts";
 import type { Json } from "../core/json.ts";
 import {
   ask,
+  askAnew,
   current,
   erase,
   find,
@@ -31,16 +35,19 @@ import {
   unfinished,
 } from "./gate-rows.ts";
 import {
-  isAsStrict,
-  type Policy,
-  readPolicy,
+  needsMore,
+  type Approvers,
+  readApprovers,
   removeRule,
   ruleFor,
   rulesIn,
   setRule,
-  type StoredRule,
+  type ApprovalRule,
+  type CertificateRule,
 } from "./gate-rules.ts";
-import type { Table, TableContext, TableMachineParts } from "./table.ts";
+import type { Table, TableCommand, TableContext, TableMachineParts } from "./table.ts";
+import { certify, receiptRecord } from "./gate-receipts.ts";
+import { recordQuery } from "./sealed-records.ts";
 
 export type EnterAnswer =
   /** The caller must run the action now. */
@@ -52,9 +59,15 @@ export type EnterAnswer =
   | { readonly kind: "argumentsDiffer"; readonly hash: string }
   /** The gate has another approval policy than the caller's. */
   | { readonly kind: "approversDiffer"; readonly approvals: Approvals }
-  /** These two are only for callers that say `knowsRules`; others are rejected. Ask again with `args`: a rule wants them approved. */
+  /** These three are only for callers that say `knowsRules`; others are rejected. Ask again with `args`: a rule wants them approved. */
   | { readonly kind: "showArguments" }
-  | ({ readonly kind: "refused" } & Refusal);
+  | ({ readonly kind: "refused" } & Refusal)
+  | {
+      readonly kind: "uncertified";
+      readonly from: readonly string[];
+      readonly needed: number;
+      readonly because: string;
+    };
 
 /** `lost`: the caller no longer holds the gate, because it was resolved or given back. */
 export type GateHoldAnswer = { readonly kind: "done" | "lost" };
@@ -72,7 +85,19 @@ export const gateParts: TableMachineParts = {
   // 2: rules and refusals; a client that asks can't approve; an index of unfinished gates.
   version: 2,
   since: [1, 2],
-  commands: { enter, renew, finish, doubt, withdraw, approve, refuse, resolve, forget, setRule, removeRule },
+  commands: {
+    enter,
+    renew,
+    finish,
+    doubt,
+    withdraw,
+    approve,
+    refuse,
+    resolve,
+    forget,
+    setRule: changingRules(setRule),
+    removeRule: changingRules(removeRule),
+  },
   commandsSince: { refuse: 2, setRule: 2, removeRule: 2 },
   // A caller that could forget a gate could hide from the approvers that it has run, or was refused.
   isForAdmins: (table, command, fields) =>
@@ -94,8 +119,17 @@ export const gateParts: TableMachineParts = {
     },
     unfinished,
     rules: rulesIn,
+    [recordQuery]: receiptRecord,
   },
 };
+
+function changingRules(change: TableCommand): TableCommand {
+  return (table, fields, context) => {
+    const answer = change(table, fields, context);
+    askAnew(table, context);
+    return answer;
+  };
+}
 
 /** Starts a run. A repeat with the same claim extends that run. */
 function enter(table: Table, fields: Fields, context: TableContext): Json {
@@ -103,7 +137,7 @@ function enter(table: Table, fields: Fields, context: TableContext): Json {
   const hash = fields.name("hash");
   const claim = fields.name("claim");
   const ttlMs = fields.integer("ttlMs", 1, limits.leaseMsMax);
-  const policy = fields.value("approvers") === undefined ? undefined : readPolicy(fields);
+  const policy = fields.value("approvers") === undefined ? undefined : readApprovers(fields);
   const row = find(table, name, context);
   if (row === undefined && table.size >= limits.gatesMax)
     throw new MalformedError(`there are ${limits.gatesMax} gates already: forget some`);
@@ -122,15 +156,20 @@ function enter(table: Table, fields: Fields, context: TableContext): Json {
       return { kind: "inDoubt", by, since, token: phase.token } satisfies EnterAnswer;
     }
     case "running":
-      if (phase.claim !== claim)
+      if (phase.claim !== claim || (context.version >= 2 && row!.by !== context.proposer))
         return { kind: "running", by: row!.by, remainingMs: phase.until - context.now } satisfies EnterAnswer;
       storeQuietly(table, name, { ...row!, phase: { ...phase, until: context.now + ttlMs } });
       return { kind: "yours", token: phase.token } satisfies EnterAnswer;
     case "open":
     case undefined:
   }
-  const named = rule === undefined || (policy !== undefined && isAsStrict(policy, rule)) ? policy : undefined;
-  return start(table, fields, context, { name, hash, claim, ttlMs, row, rule, named });
+  const run = { name, hash, claim, ttlMs };
+  if (rule !== undefined && "policy" in rule) return startCertified(table, fields, context, run, rule);
+  return start(table, fields, context, { ...run, row, rule, named: counting(policy, rule) });
+}
+
+function counting(own: Approvers | undefined, rule: Approvers | undefined): Approvers | undefined {
+  return rule === undefined || (own !== undefined && needsMore(own, rule)) ? own : undefined;
 }
 
 interface Attempt {
@@ -140,9 +179,9 @@ interface Attempt {
   readonly ttlMs: number;
   /** Open, if there is one. It has another hash if the caller corrects the arguments. */
   readonly row: GateRow | undefined;
-  readonly rule: StoredRule | undefined;
+  readonly rule: ApprovalRule | undefined;
   /** The caller's own approvers, unless a rule asks for more. */
-  readonly named: Policy | undefined;
+  readonly named: Approvers | undefined;
 }
 
 /** Lets the caller run if no approval is missing, and asks for them otherwise. */
@@ -161,7 +200,11 @@ function start(table: Table, fields: Fields, context: TableContext, attempt: Att
     return { kind: "asking", approvals: counted } satisfies EnterAnswer;
   }
   const token = context.nextToken();
-  const used = approvals?.rule && { approvals: { ...approvals, runs: (approvals.runs ?? 0) + 1 } };
+  const used = approvals &&
+    counted && {
+      approvals: usedUp(approvals, counted),
+      ...(context.version >= 2 && { runner: personOf(context) }),
+    };
   const phase = { kind: "running", claim, token, until: context.now + ttlMs } as const;
   store(table, name, { ...asked, ...used, phase }, context);
   return { kind: "yours", token } satisfies EnterAnswer;
@@ -169,18 +212,17 @@ function start(table: Table, fields: Fields, context: TableContext, attempt: Att
 
 /** `kept`: the request that the gate has for these arguments. */
 function objectionTo(
-  { rule, named }: Attempt,
+  { row, hash, rule, named }: Attempt,
   kept: Approvals | undefined,
   fields: Fields,
 ): Json | undefined {
-  if (kept?.refused !== undefined) {
-    const { by, reason } = kept.refused;
+  const refused = kept === undefined ? row?.approvals && earlierRefusal(row.approvals, hash) : kept.refused;
+  if (refused !== undefined) {
+    const { by, reason } = refused;
     return newAnswer(fields, { kind: "refused", by, reason }, `${by} has refused it: ${reason}`);
   }
-  if (kept === undefined && rule !== undefined && fields.value("args") === undefined) {
-    const why = "a rule wants its arguments approved, and this client does not send them: upgrade it";
-    return newAnswer(fields, { kind: "showArguments" }, why);
-  }
+  if (kept === undefined && rule !== undefined && fields.value("args") === undefined)
+    return showArguments(fields);
   if (kept !== undefined && named !== undefined && !isSamePolicy(kept, named))
     return { kind: "approversDiffer", approvals: kept } satisfies EnterAnswer;
   return undefined;
@@ -197,15 +239,53 @@ function firstRequest(
   if (context.version < 2) return approvals;
   const asked = {
     ...approvals,
-    asker: { name: nameOf(context), isProven: proofOf(context.client) !== undefined },
+    asker: personOf(context),
   };
-  return rule === undefined ? asked : askUnder(rule, asked, row?.approvals);
+  return rule === undefined ? asked : askUnder(rule, asked, row);
+}
+
+/** Lets the caller run if the statements meet the rule's policy now. Nothing is stored until then. */
+function startCertified(
+  table: Table,
+  fields: Fields,
+  context: TableContext,
+  { name, hash, claim, ttlMs }: Pick<Attempt, "name" | "hash" | "claim" | "ttlMs">,
+  { says, policy }: CertificateRule,
+): Json {
+  const args = fields.value("args");
+  if (args === undefined) return showArguments(fields);
+  const { verdict, certified } = certify(table, context, { args, says, policy }, nameOf(context));
+  const { from, needed, because } = verdict;
+  if (needed > 0)
+    return newAnswer(fields, { kind: "uncertified", from, needed, because }, `a rule ${because}`);
+  const token = context.nextToken();
+  const phase = { kind: "running", claim, token, until: context.now + ttlMs } as const;
+  store(
+    table,
+    name,
+    { hash, by: context.proposer, since: context.time, certified, runner: personOf(context), phase },
+    context,
+  );
+  return { kind: "yours", token } satisfies EnterAnswer;
+}
+
+function showArguments(fields: Fields): Json {
+  const why = "a rule wants to see its arguments, and this client does not send them: upgrade it";
+  return newAnswer(fields, { kind: "showArguments" }, why);
 }
 
 /** A program of an earlier release might take an answer that it does not know for a success. */
 function newAnswer(fields: Fields, answer: EnterAnswer, rejection: string): Json {
   if (fields.value("knowsRules") === true) return answer;
   throw new MalformedError(rejection);
+}
+
+function isProven({ version, client }: TableContext): boolean {
+  return version >= 2 && proofOf(client) !== undefined;
+}
+
+function personOf(context: TableContext): Person {
+  return { name: nameOf(context), isProven: isProven(context) };
 }
 
 /** A client may give itself any name, so we prefer the one that it has proven. */
@@ -273,38 +353,48 @@ function approve(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
   const hash = fields.name("hash");
   const row = askingSender(table, name, context);
-  if (row === undefined) return { kind: "notAsked" } satisfies ApproveAnswer;
+  const isAsker = context.version >= 2 && context.proposer === (row?.approvals.asker?.name ?? row?.by);
+  if (row === undefined || isAsker) return { kind: "notAsked" } satisfies ApproveAnswer;
   const { approvals } = row;
   // An approval that comes late must not allow a second run of which the approver knows nothing.
   const isLate =
     context.version >= 2 && (fields.value("runs") ?? approvals.runs ?? 0) !== (approvals.runs ?? 0);
   if (row.hash !== hash || isLate) return { kind: "argumentsDiffer" } satisfies ApproveAnswer;
   const given = new Set(approvals.given).add(context.proposer);
-  const changed = { ...approvals, given: [...given] };
+  const own = {
+    by: context.proposer,
+    atMs: context.time,
+    isProven: proofOf(context.client)?.name === context.proposer,
+  };
+  const details = [...(approvals.details ?? []).filter(({ by }) => by !== own.by), own];
+  const changed = { ...approvals, given: [...given], ...(context.version >= 2 && { details }) };
   store(table, name, { ...row, approvals: changed }, context);
   return { kind: "approved", approvals: changed } satisfies ApproveAnswer;
 }
 
-/** One approver's no is enough, also after others have approved. */
+/** One approver's no is enough, also after others have approved, and also if a bot has asked in this approver's name. */
 function refuse(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
   const reason = fields.value("reason");
   if (typeof reason !== "string" || reason.length > limits.rejectionCharactersMax)
     throw new MalformedError(`a reason is a text of up to ${limits.rejectionCharactersMax} characters`);
   const row = askingSender(table, name, context);
-  if (row === undefined) return false;
+  if (row === undefined || (fields.value("hash") ?? row.hash) !== row.hash) return false;
   const approvals = { ...row.approvals, refused: { by: context.proposer, reason } };
   store(table, name, { ...row, approvals }, context);
   return true;
 }
 
 /** The gate, if it takes an answer from the sender of this command. */
-function askingSender(table: Table, name: string, context: TableContext): Required<GateRow> | undefined {
+function askingSender(
+  table: Table,
+  name: string,
+  context: TableContext,
+): (GateRow & { readonly approvals: Approvals }) | undefined {
   const row = find(table, name, context);
   const approvals = row?.approvals;
   if (row?.phase.kind !== "open" || approvals?.from.includes(context.proposer) !== true) return undefined;
-  const isAsker = context.version >= 2 && context.proposer === (approvals.asker?.name ?? row.by);
-  return isAsker || approvals.refused !== undefined ? undefined : { ...row, approvals };
+  return approvals.refused !== undefined ? undefined : { ...row, approvals };
 }
 
 /**
@@ -325,7 +415,13 @@ function resolve(table: Table, fields: Fields, context: TableContext): Json {
     const again = row.approvals && { approvals: afterNoRun(row.approvals) };
     ask(table, name, { ...row, ...again, phase: { kind: "open", claim, token } }, context);
   } else {
-    const phase = { kind: "ran", claim, receipt, resolvedBy: nameOf(context) } as const;
+    const phase = {
+      kind: "ran",
+      claim,
+      receipt,
+      resolvedBy: nameOf(context),
+      ...(isProven(context) && { isResolverProven: true as const }),
+    } as const;
     store(table, name, { ...row, phase, since: context.time }, context);
   }
   return { kind: "resolved" } satisfies ResolveAnswer;

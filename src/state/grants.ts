@@ -9,7 +9,16 @@ import type { Json } from "../core/json.ts";
 import type { Fields } from "./fields.ts";
 import type { Table, TableMachineParts } from "./table.ts";
 import { addDenial, denialsIn, wasDenied } from "./denials.ts";
-import { invite, isInvited, keepOnly, signIn, signOut, tokenKey, type TokenOwner } from "./logins.ts";
+import {
+  browsersOf,
+  invite,
+  isInvited,
+  keepOnly,
+  signIn,
+  signOut,
+  tokenKey,
+  type TokenOwner,
+} from "./logins.ts";
 
 /** The machine's name among the kinds of state. */
 export const accessMachine = "@access";
@@ -33,6 +42,8 @@ export type Grant = {
   readonly prefixes?: readonly string[];
   /** SHA-256 of the name's token, in hexadecimal digits. Absent: a certificate proves the name. */
   readonly tokenHash?: string;
+  /** In lists: how many browsers are signed in under the name, if any. */
+  readonly browsers?: number;
 };
 
 /** What the rest of the state knows. */
@@ -56,6 +67,10 @@ export function grantParts(state: GrantContext): TableMachineParts {
         invite(table, name, fields, context);
         return null;
       },
+      signOutAll: (table, fields) => {
+        keepOnly(table, fields.name("name"), []);
+        return null;
+      },
       // Only agents send these two, for a browser that has shown its code or token.
       signIn,
       signOut,
@@ -69,7 +84,7 @@ export function grantParts(state: GrantContext): TableMachineParts {
       get: (table, fields) => table.get<Grant>(grantKey(fields.name("name"))) ?? null,
       list: (table, fields) => {
         const { rows, next } = table.page<Grant>(grantKey(""), fields);
-        return { grants: rows.map(({ value }) => value), ...next };
+        return { grants: rows.map(({ value }) => ({ ...value, ...browsersOf(table, value.name) })), ...next };
       },
       owner: (table, fields) => table.get<TokenOwner>(tokenKey(fields.name("tokenHash"))) ?? null,
       isInvited,

@@ -75,15 +75,7 @@ export {
   type RenewAnswer,
 } from "./leases.ts";
 export { motionError } from "./motion-fields.ts";
-export {
-  motionParts,
-  motionTopic,
-  type Asked,
-  type CastAnswer,
-  type GivenBallot,
-  type MotionState,
-  type OpenAnswer,
-} from "./motions.ts";
+export { motionParts, motionTopic, type CastAnswer, type MotionState, type OpenAnswer } from "./motions.ts";
 export {
   queueParts,
   type ClaimAnswer,
@@ -110,3 +102,5 @@ export {
   encodeProposal,
   type Learned,
 } from "./proposals.ts";
+export type { Asked } from "./motion-fields.ts";
+export type { GivenBallot } from "./motion-fields.ts";

@@ -57,6 +57,11 @@ export function keepOnly(table: Table, name: string, tokenHashes: readonly strin
   else table.delete(loginsKey(name));
 }
 
+export function browsersOf(table: Table, name: string): { readonly browsers?: number } {
+  const browsers = loginsOf(table, name).tokenHashes.length;
+  return browsers === 0 ? {} : { browsers };
+}
+
 export function tokenKey(hash: string): string {
   return `token ${hash}`;
 }

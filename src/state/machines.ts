@@ -19,6 +19,7 @@ import {
 } from "../core/index.ts";
 import { EnvelopeCursor } from "./envelope.ts";
 import { accessMachine } from "./grants.ts";
+import type { Json } from "../core/json.ts";
 
 export interface NamedMachine extends KindOfState {
   readonly nameBytes: Uint8Array;
@@ -39,6 +40,7 @@ const standardKinds: ReadonlySet<string> = new Set([
   "map",
   "motions",
   "queues",
+  "statements",
 ]);
 
 export class Machines implements RulesView {
@@ -120,6 +122,12 @@ export class Machines implements RulesView {
   named(name: string): NamedMachine | undefined {
     return this.all.find((named) => named.name === name);
   }
+
+  /** Lets one built-in machine ask another. Only those in use, since members may differ in the others. */
+  readonly ask = (name: string, query: string, argument: Json): Json | undefined => {
+    const named = this.#present.find((each) => each.name === name && each.isUsed);
+    return named?.machine.query({ name: query, argument }) as Json | undefined;
+  };
 
   kindOf(command: Uint8Array): string | undefined {
     const cursor = this.#cursor;

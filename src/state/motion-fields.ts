@@ -3,7 +3,6 @@ import { encodeText, isWellFormed, limits, MalformedError } from "../core/index.
 import type { Json } from "../core/json.ts";
 import { electorateError, questionError, type Ballot, type Question, type Rule } from "../voting/index.ts";
 import { Fields } from "./fields.ts";
-import type { Asked } from "./motions.ts";
 
 /** What is wrong with the argument of `open`; undefined if a state machine takes it. */
 export function motionError(argument: Json): string | undefined {
@@ -34,6 +33,7 @@ function readAsked(fields: Fields): Asked {
     quorum: fields.integer("quorum", 1, Number.MAX_SAFE_INTEGER),
     vetoes: names(fields, "vetoes", limits.motionVotersMax),
     sealed: fields.value("sealed") === true,
+    ...(fields.value("signed") === true && { signed: true as const }),
   };
   const electorate = { weights: new Map(voters), quorum: asked.quorum, vetoes: new Set(asked.vetoes) };
   const error = questionError(asked.about) ?? electorateError(electorate);
@@ -99,3 +99,19 @@ function list(fields: Fields, field: string, countMax: number): readonly Json[] 
   if (Array.isArray(given) && given.length <= countMax) return given as readonly Json[];
   throw new MalformedError(`${field} is not a list of up to ${countMax}`);
 }
+
+/** What was asked, as the command that opened the motion had it. */
+export type Asked = {
+  readonly question: string;
+  readonly about: Question;
+  readonly voters: readonly (readonly [name: string, weight: number])[];
+  readonly quorum: number;
+  readonly vetoes: readonly string[];
+  /** Nobody is shown a ballot before the motion closes. */
+  readonly sealed: boolean;
+  /** Voters sign their ballots. */
+  readonly signed?: true;
+};
+
+/** A voter's last ballot before the close. */
+export type GivenBallot = { readonly voter: string; readonly ballot: Ballot; readonly reason?: string };

@@ -11,31 +11,28 @@ import {
   type Ballot,
   type Electorate,
   type Outcome,
-  type Question,
 } from "../voting/index.ts";
 import type { Fields } from "./fields.ts";
-import { readBallot, readMotion, readText } from "./motion-fields.ts";
+import { type Asked, type GivenBallot, readBallot, readMotion, readText } from "./motion-fields.ts";
 import type { Table, TableClock, TableContext, TableMachineParts } from "./table.ts";
-
-/** What was asked, as the command that opened the motion had it. */
-export type Asked = {
-  readonly question: string;
-  readonly about: Question;
-  readonly voters: readonly (readonly [name: string, weight: number])[];
-  readonly quorum: number;
-  readonly vetoes: readonly string[];
-  /** Nobody is shown a ballot before the motion closes. */
-  readonly sealed: boolean;
-};
-
-/** A voter's last ballot before the close. */
-export type GivenBallot = { readonly voter: string; readonly ballot: Ballot; readonly reason?: string };
+import { recordQuery, type RecordReply } from "./sealed-records.ts";
+import {
+  ballotKey,
+  ballotOf,
+  motionHash,
+  motionText,
+  readSignedBallot,
+  signedBallots,
+} from "./signed-ballots.ts";
+import type { AsOf } from "./statements.ts";
 
 export type MotionState = Asked & {
   readonly name: string;
   /** In logged time, in milliseconds since 1970. */
   readonly closesAtMs: number;
   readonly missing: readonly string[];
+  /** What signed ballots name. */
+  readonly sha256?: string;
   /** From the close on. */
   readonly outcome?: Outcome;
   /** From the close on, or at once if the motion is not sealed. */
@@ -48,12 +45,20 @@ export type CastAnswer =
   | { readonly kind: "closed" | "noVoter" | "noMotion" }
   | { readonly kind: "badBallot"; readonly because: string };
 
+/** Further answers of a motion with signed ballots: sign it for this hash, or with a higher number than this. */
+export type SignAnswer =
+  | { readonly kind: "sign"; readonly sha256: string }
+  | { readonly kind: "stale"; readonly number: number };
+
 interface MotionRow {
   readonly asked: Asked;
   /** In the machine's own time (`TableClock.now`). */
   readonly until: number;
   readonly isClosed: boolean;
   readonly ballots: readonly GivenBallot[];
+  /** Of a motion with signed ballots. */
+  readonly opened?: AsOf;
+  readonly sha256?: string;
 }
 
 export const motionParts: TableMachineParts = {
@@ -71,6 +76,7 @@ export const motionParts: TableMachineParts = {
       const { rows, next } = table.page<MotionRow>(motionKey(""), fields);
       return { motions: rows.map(({ key, value }) => stateOf(key, withTime(value, clock), clock)), ...next };
     },
+    [recordQuery]: record,
   },
 };
 
@@ -86,26 +92,60 @@ function open(table: Table, fields: Fields, context: TableContext): Json {
   }
   if (table.size >= limits.motionsMax)
     throw new MalformedError(`there are ${limits.motionsMax} motions already: forget some`);
-  store(table, name, { asked, until: context.now + lastsMs, isClosed: false, ballots: [] });
+  const opened = { index: context.index, timeMs: context.time };
+  const named = asked.signed && { opened, sha256: motionHash(table, motionText(name, asked, opened)) };
+  store(table, name, { asked, until: context.now + lastsMs, isClosed: false, ballots: [], ...named });
   return { kind: "open" } satisfies OpenAnswer;
 }
 
 /** Counts the ballot of the client that sent the command. It replaces an earlier one. */
 function cast(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
-  const ballot = readBallot(fields.value("ballot"));
-  const reason = fields.value("reason") === undefined ? {} : { reason: readText(fields, "reason") };
   const row = find(table, name, context);
   const voter = context.proposer;
   if (row === undefined) return { kind: "noMotion" } satisfies CastAnswer;
   if (!row.asked.voters.some(([known]) => known === voter)) return { kind: "noVoter" } satisfies CastAnswer;
   if (row.isClosed) return { kind: "closed" } satisfies CastAnswer;
-  const because = ballotError(ballot, row.asked.about);
+  const { sha256 } = row;
+  if (sha256 !== undefined && fields.value("signed") === undefined)
+    return { kind: "sign", sha256 } satisfies SignAnswer;
+  const { sent, last } =
+    sha256 === undefined ? {} : readSignedBallot(table, fields, context, { name, sha256 });
+  const given = sent === undefined ? unsignedBallot(fields, voter) : ballotOf(sent);
+  const because = ballotError(given.ballot, row.asked.about);
   if (because !== undefined) return { kind: "badBallot", because } satisfies CastAnswer;
-  const ballots = [...row.ballots.filter((other) => other.voter !== voter), { voter, ballot, ...reason }];
+  if (sent && last && sent.number < last.number)
+    return { kind: "stale", number: last.number } satisfies SignAnswer;
+  if (last) table.set(ballotKey(name, voter), last);
+  const ballots = [...row.ballots.filter((other) => other.voter !== voter), last ? ballotOf(last) : given];
   const isClosed = isDecided(row.asked.about, electorateOf(row.asked), ballotsOf(ballots));
   store(table, name, { ...row, ballots, isClosed });
   return { kind: "counted" } satisfies CastAnswer;
+}
+
+function unsignedBallot(fields: Fields, voter: string): GivenBallot {
+  const reason = fields.value("reason") !== undefined && { reason: readText(fields, "reason") };
+  return { voter, ballot: readBallot(fields.value("ballot")), ...reason };
+}
+
+/** `none`: why the motion has no record, as the end of a sentence about it. */
+function record(table: Table, fields: Fields, clock: TableClock): RecordReply<string> {
+  const name = fields.name("name");
+  const row = find(table, name, clock);
+  if (row?.isClosed !== true) return { none: row === undefined ? "does not exist" : "is still open" };
+  const { asked, opened, sha256 } = row;
+  if (opened === undefined || sha256 === undefined) return { none: "was not opened for signed ballots" };
+  const ballots = signedBallots(table, name);
+  const predicate = {
+    motion: motionText(name, asked, opened),
+    ballots,
+    outcome: outcomeFor(asked, ballots.map(ballotOf)),
+  };
+  return { record: { subject: { name, sha256 }, type: "motion", predicate } };
+}
+
+export function outcomeFor(asked: Asked, ballots: readonly GivenBallot[]): Outcome {
+  return outcomeOf(asked.about, electorateOf(asked), ballotsOf(ballots));
 }
 
 /** Closes a motion before its time. The ballots cast so far count. */
@@ -129,6 +169,7 @@ function forget(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
   if (find(table, name, context)?.isClosed !== true) return false;
   table.delete(motionKey(name));
+  for (const { by } of signedBallots(table, name)) table.delete(ballotKey(name, by));
   table.notify(motionTopic(name, "closed"), { name });
   return true;
 }
@@ -155,7 +196,8 @@ function stateOf(name: string, row: MotionRow, { now, time }: TableClock): Motio
     name,
     closesAtMs: time + until - now,
     missing: asked.voters.map(([voter]) => voter).filter((voter) => !given.has(voter)),
-    ...(isClosed && { outcome: outcomeOf(asked.about, electorateOf(asked), given) }),
+    ...(isClosed && { outcome: outcomeFor(asked, ballots) }),
+    ...(row.sha256 !== undefined && { sha256: row.sha256 }),
     ...((isClosed || !asked.sealed) && { ballots }),
   };
 }

@@ -42,9 +42,11 @@ export function needOfWatch(machine: AnyStateMachine, prefix: Uint8Array): Need 
   return { role: "read", names: isByName ? [decodeText(prefix)] : undefined };
 }
 
-const personalCalls = ["approve", "refuse", "cast"].map((name) => callBytes(name, undefined));
+const personalCalls = ["approve", "refuse", "cast", "attest", "revoke", "addKey"].map((name) =>
+  callBytes(name, undefined),
+);
 
-/** Whether the command at `from` is an approval, a refusal or a ballot, which counts for the name of its sender. */
+/** Whether the command at `from` is an approval, a ballot, a statement or the like, which counts for the name of its sender. */
 export function isPersonal(machine: AnyStateMachine, bytes: Uint8Array, from: number): boolean {
   return machine instanceof TableMachine && personalCalls.some((call) => hasAt(bytes, from, call));
 }

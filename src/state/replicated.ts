@@ -113,6 +113,7 @@ export class ReplicatedState {
     });
     const own = { "": proposals, [accessMachine]: new TableMachine(grants) };
     this.#machines = new Machines({ ...machines, ...own }, { number: rules });
+    this.#context.ask = this.#machines.ask;
     this.access = new Access(this.#machines, (session) => this.#sessions.find(session));
   }
 

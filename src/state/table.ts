@@ -9,6 +9,7 @@ import {
   type Codec,
   decodeText,
   limits,
+  MalformedError,
   type RestoredState,
   type Steps,
 } from "../core/index.ts";
@@ -18,6 +19,7 @@ import { type Json, jsonAt } from "../core/json.ts";
 import { type HashKey, fixedHashKey } from "./keyed-hash.ts";
 import { keyEnd } from "./map-record.ts";
 import { readRecords, Records } from "./records.ts";
+import type { VerifierOf } from "../core/cryptography.ts";
 
 /** A row. The machine that wrote it knows the type of its value. */
 export interface Row<T> {
@@ -50,6 +52,8 @@ export interface TableContext extends TableClock {
    * group is lost and starts anew.
    */
   nextToken(): number;
+  /** Runs a query of another machine of the group. Undefined if the group lacks it, which must mean the same as an empty one. */
+  readonly ask: (machine: string, query: string, argument: Json) => Json | undefined;
 }
 
 /** To reject a command, throw `MalformedError` before changing anything. */
@@ -88,8 +92,11 @@ export class Table {
   /** Index of the command that changes the rows. */
   index = 0;
 
-  constructor(records: Records) {
+  readonly verifierOf: VerifierOf;
+
+  constructor(records: Records, verifierOf: VerifierOf) {
     this.records = records;
+    this.verifierOf = verifierOf;
   }
 
   /** Number of all rows, plus one for the head. */
@@ -157,12 +164,16 @@ export class TableMachine implements CallMachine {
   #isHeadWritten = true;
   #version: number;
 
-  /** Starts without rows. `hashKey`: as for `mapMachine`. */
-  constructor(parts: TableMachineParts, hashKey: HashKey = fixedHashKey) {
+  /** Starts without rows. `hashKey`: as for `mapMachine`. Without `verifierOf`, it rejects all that is signed. */
+  constructor(
+    parts: TableMachineParts,
+    hashKey: HashKey = fixedHashKey,
+    verifierOf: VerifierOf = noVerifier,
+  ) {
     this.version = parts.version;
     this.#version = parts.version;
     this.#parts = parts;
-    this.#table = new Table(new Records(hashKey));
+    this.#table = new Table(new Records(hashKey), verifierOf);
   }
 
   versionAt(number: number): number {
@@ -175,7 +186,13 @@ export class TableMachine implements CallMachine {
 
   apply(
     { name, argument }: MachineCall,
-    { index, time, proposer, client = "" }: ApplyContext & { readonly client?: string },
+    {
+      index,
+      time,
+      proposer,
+      client = "",
+      ask = noMachine,
+    }: ApplyContext & Partial<Pick<TableContext, "ask" | "client">>,
   ): Json {
     const { commands, commandsSince = {} } = this.#parts;
     const isToCome = Object.hasOwn(commandsSince, name) && commandsSince[name]! > this.#version;
@@ -186,7 +203,7 @@ export class TableMachine implements CallMachine {
     const nextToken = (): number => (token = Math.max(token + 1, time));
     this.#table.index = index;
     const version = this.#version;
-    const context = { index, time, now, proposer, client, version, nextToken };
+    const context = { index, time, now, proposer, client, version, nextToken, ask };
     const answer = command(this.#table, new Fields(argument), context);
     this.#head = { now, time, token };
     this.#headIndex = index;
@@ -235,7 +252,7 @@ export class TableMachine implements CallMachine {
   *restoring(pieces: Iterable<Uint8Array>): Steps<RestoredState> {
     const records = yield* readRecords(pieces, this.#table.records.hashKey);
     const install = (): void => {
-      this.#table = new Table(records);
+      this.#table = new Table(records, this.#table.verifierOf);
       this.#headIndex = records.changedAt;
       this.#head = this.#table.get<Head>(headKey) ?? newHead;
       this.#isHeadWritten = true;
@@ -262,6 +279,12 @@ export class TableMachine implements CallMachine {
     this.#table.index = this.#headIndex;
     this.#table.set(headKey, this.#head);
   }
+}
+
+const noMachine = (): undefined => undefined;
+
+function noVerifier(): never {
+  throw new MalformedError("this machine can't verify signatures");
 }
 
 /** A command of every table machine, which only advances the time. */

@@ -5,6 +5,7 @@ import { callBytes, decodeResult } from "./calls.ts";
 import type { Json } from "../core/json.ts";
 import { decodeMapChange, encodeMapFilter } from "./map-record.ts";
 import { TableMachine, type TableMachineParts } from "./table.ts";
+import type { VerifierOf } from "../core/cryptography.ts";
 
 /** Time of the first command: 2026-01-01. */
 export const startMs = 1_767_225_600_000;
@@ -16,13 +17,15 @@ export class TestTable {
   timeMs: number = startMs;
   #machine: TableMachine;
   readonly #parts: TableMachineParts;
+  readonly #verifierOf: VerifierOf | undefined;
   #version: number;
 
   /** `version`: the version that the group follows. */
-  constructor(parts: TableMachineParts, version: number = parts.version) {
+  constructor(parts: TableMachineParts, version: number = parts.version, verifierOf?: VerifierOf) {
+    this.#verifierOf = verifierOf;
     this.#parts = parts;
     this.#version = version;
-    this.#machine = new TableMachine(parts);
+    this.#machine = new TableMachine(parts, undefined, verifierOf);
     this.#machine.follow(version);
   }
 
@@ -77,7 +80,7 @@ export class TestTable {
 
   /** Replaces the machine with a new one, restored from its snapshot. */
   restore(): void {
-    const machine = new TableMachine(this.#parts, [1, 2]);
+    const machine = new TableMachine(this.#parts, [1, 2], this.#verifierOf);
     machine.follow(this.#version);
     runToEnd(machine.restoring(this.#machine.snapshot())).install();
     this.#machine = machine;

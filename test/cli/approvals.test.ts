@@ -120,7 +120,7 @@ test(
     );
     expect(readFileSync("heard", "utf8")).toBe(`refund:1 {"cents":1}\n${markup} {"cents":2}\n`);
     expect(readFileSync("lines", "utf8")).toContain(
-      `bot asks ann, bob to approve refund:1 with {"cents":1}: ${url}/#gate=refund%3A1\n`,
+      `Approve or refuse at ${url}/#gate=refund%3A1 (ann, bob): "refund:1" with {"cents":1}, asked by "bot"\n`,
     );
     expect(existsSync("hacked")).toBe(false);
     expect(await watcher.end()).toBe(0);
@@ -150,6 +150,28 @@ test(
     });
     const found = await gates.once("refund:1", { cents: 3 }, run, { look: async () => ({ ran: 3 }) });
     expect(found).toEqual({ kind: "alreadyRan", receipt: 3, by: "bot" });
+  },
+);
+
+test(
+  "a browser that a bot has signed in before the first rule is out after it",
+  { timeout: 60_000 },
+  async () => {
+    await using place = new Workplace();
+    await place.up("--agents", "1");
+    const link = new URL(String((await place.json(["login", "ann"]))["link"]));
+    const body = JSON.stringify({ name: "ann", code: new URLSearchParams(link.hash.slice(1)).get("login") });
+    const answer = await fetch(`${link.origin}/v1/login`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body,
+    });
+    const { token } = (await answer.json()) as { token: string };
+    const me = async () => place.runProcess(["access", "me"], "", { QUORATE_ACCESS_TOKEN: token });
+    expect((await me()).stdout).toContain("ann has the role write");
+    expect((await place.run(["access"])).stdout).toContain("browsers: 1");
+    await place.json(["gates", "rule", "refund:*", "--of", "ann"]);
+    expect((await me()).stderr).toContain("unknown or revoked");
   },
 );
 

@@ -91,7 +91,12 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await using bot = await connect({ name: markup });
     const { gates } = bot.group().state;
     const refund = async (name: string, cents: number) =>
-      gates.once(name, { cents, [markup]: `${markup}\u202E1` }, () => markup, { whenAsked: "wait" });
+      gates.once(
+        name,
+        { cents, [markup]: `${markup}\u202E1`, "cents\u00A0": "x ".repeat(900) },
+        () => markup,
+        { whenAsked: "wait" },
+      );
     const link = await linkFor("ann");
     const preview = await open(await browser.newContext(), link);
     const page = await signedIn(link);
@@ -117,6 +122,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await shows(page, "It asked for other arguments before.");
     await press(page, "Approve refund:1017");
     expect(await page.getByRole("dialog").textContent()).toContain("420000");
+    expect((await page.getByRole("dialog").getByText("420000").boundingBox())?.y).toBeGreaterThan(0);
     await press(page, "Yes, approve");
     expect(await corrected).toMatchObject({ kind: "ran" });
     await shows(tab, /It has run.*Approved by ann/);

@@ -13,11 +13,12 @@ import { statement } from "../../src/pbft/statements.ts";
 import { AgentRuntime, type SpeaksThrough } from "../../src/agent/agent.ts";
 import { evidenceFilesIn } from "../../src/files/evidence-folder.ts";
 import { verifyEvidence } from "../../src/agent/proofs/evidence.ts";
-import { verificationContext, encodeSigners, rosterOf } from "../../src/agent/proofs/roster.ts";
+import { verificationContext, encodeSigners, rosterOf } from "../../src/proofs/roster.ts";
 import { stockMachines } from "../../src/platform/stock-machines.ts";
 import { decidedValues } from "../support/commands.ts";
 import { Load, ProcessCluster } from "../support/process-cluster.ts";
 import { until } from "../support/runtime.ts";
+import { nodeVerifier } from "../../src/platform/cryptography.ts";
 
 const group = "main" as GroupName;
 
@@ -82,7 +83,7 @@ class Liar {
   }
 
   readonly speaksThrough: SpeaksThrough = (network, { cluster, signer }) => {
-    const court = verificationContext(rosterOf(cluster, group, this.#keys));
+    const court = verificationContext(nodeVerifier, rosterOf(cluster, group, this.#keys));
     const sign = (vote: Vote): Vote => {
       const { kind, view, sequence, digest } = vote;
       return { ...vote, signature: signer.sign(statement(court.group, kind, view, sequence, digest)) };

@@ -23,6 +23,7 @@ import { snapshotBugs } from "./bugs/snapshots.mjs";
 import { stateBugs } from "./bugs/state.mjs";
 import { seenByScenarios } from "./bugs/scenarios.mjs";
 import { swarmBugs } from "./bugs/swarm.mjs";
+import { statementBugs } from "./bugs/statements.mjs";
 
 /**
  * @typedef {object} Mutant
@@ -61,6 +62,7 @@ const bugs = [
   ...rulesBugs,
   ...accessBugs,
   ...approvalBugs,
+  ...statementBugs,
   ...areaBugs,
 ];
 

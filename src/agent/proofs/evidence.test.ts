@@ -6,11 +6,11 @@ import { afterEach, describe, expect, test } from "vitest";
 import type { AgentId, GroupName, Sequence, Term } from "../../core/ids.ts";
 import { encodeEvidence, type UniqueStatementKind, type SignedStatement } from "../../pbft/evidence.ts";
 import { statement } from "../../pbft/statements.ts";
-import { newSigner } from "../../platform/cryptography.ts";
+import { newSigner, nodeVerifier } from "../../platform/cryptography.ts";
 import { encodeEvidenceFile, readEvidence, verifyEvidence } from "./evidence.ts";
 import { evidenceFilesIn, keepEvidence } from "../../files/evidence-folder.ts";
 import { GroupProofs } from "./group-proofs.ts";
-import { verificationContext, encodeSigners, rosterOf } from "./roster.ts";
+import { verificationContext, encodeSigners, rosterOf } from "../../proofs/roster.ts";
 
 const cluster = new Uint8Array(16).fill(7);
 const signers = new Map(["a", "b", "c", "d"].map((id) => [id, newSigner()] as const));
@@ -26,7 +26,7 @@ function word(
   sequence = 41 as Sequence,
 ): SignedStatement {
   const digest = new Uint8Array(32).fill(fill);
-  const bytes = statement(verificationContext(roster).group, said, view, sequence, digest);
+  const bytes = statement(verificationContext(nodeVerifier, roster).group, said, view, sequence, digest);
   return { sequence, digest, signature: signers.get(by)!.sign(bytes) };
 }
 

@@ -8,8 +8,9 @@ import {
   type UniqueStatementKind,
   type SignedStatement,
 } from "../../pbft/evidence.ts";
-import { decodeProofFile, encodeProofFile, verified } from "./proof-file.ts";
-import { verificationContext, type Roster, type Signers } from "./roster.ts";
+import { decodeProofFile, encodeProofFile, verified } from "../../proofs/proof-file.ts";
+import { verificationContext, type Roster, type Signers } from "../../proofs/roster.ts";
+import { nodeVerifier } from "../../platform/cryptography.ts";
 
 /** What the evidence says. */
 export interface Accusation {
@@ -55,7 +56,7 @@ export function verifyEvidence(
   return verified("evidence", bytes, members, (roster, proof) => {
     const evidence = decodeEvidence(proof);
     const accusation = describe(roster, evidence);
-    if (isProof(verificationContext(roster), evidence)) return { kind: "valid", ...accusation };
+    if (isProof(verificationContext(nodeVerifier, roster), evidence)) return { kind: "valid", ...accusation };
     return { kind: "invalid", why: `${accusation.accused} did not sign both statements, or may sign both` };
   });
 }

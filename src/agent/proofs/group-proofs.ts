@@ -3,7 +3,7 @@ import type { AgentId, LogIndex } from "../../core/ids.ts";
 import type { PbftRecord } from "../../pbft/messages.ts";
 import { certificateOf } from "./certificate.ts";
 import { encodeEvidenceFile } from "./evidence.ts";
-import type { Roster } from "./roster.ts";
+import type { Roster } from "../../proofs/roster.ts";
 
 /** Evidence that a member lied, with everything needed to check it. */
 export interface FoundEvidence {

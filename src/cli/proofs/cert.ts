@@ -5,12 +5,9 @@ import type { Call } from "../../faces/options.ts";
 import { refuseExisting } from "../../files/backup/backup-writer.ts";
 import { writeFileDurably } from "../../files/durable-file.ts";
 import { findDataFolder } from "../../client/find-socket.ts";
-import {
-  signersInCertificate,
-  verifyCertificate,
-  type CertificateVerdict,
-} from "../../agent/proofs/certificate.ts";
-import { encodeSigners } from "../../agent/proofs/roster.ts";
+import { signersInCertificate, verifyCertificate } from "../../agent/proofs/certificate.ts";
+import { type CertificateVerdict } from "../../proofs/decisions.ts";
+import { encodeSigners } from "../../proofs/roster.ts";
 import type { CommandContext } from "../context.ts";
 import { connectThrough, openLog } from "../connection.ts";
 import { usageFailure } from "../failure.ts";
@@ -32,6 +29,8 @@ import {
   type MapCommand,
 } from "../../state/index.ts";
 import { shownText } from "../values.ts";
+import { proofLines } from "./save-certificate.ts";
+import { subjectOf } from "./subject.ts";
 
 interface GetOptions extends ConnectionOptions {
   readonly requestId?: string;
@@ -111,25 +110,54 @@ function verifiedCertificate(bytes: Uint8Array, { data, agent }: GetOptions): Va
   throw invalidProof("The agent's certificate", verdict.why, "Ask another one: --agent <host:port>.");
 }
 
-function verifyCommand(context: CommandContext): Command {
-  const command = newCommand("verify", "verify a certificate; needs no running agent", [
+interface VerifyOptions extends MembersOptions {
+  readonly keys?: string;
+  readonly about?: string;
+  readonly says?: string;
+  readonly policy?: string;
+}
+
+export function verifyCommand(context: CommandContext): Command {
+  const command = newCommand("verify", "verify any certificate; needs no running agent", [
     "quorate cert verify model.cert --members cluster.json",
-    "quorate cert verify model.cert --offline --json",
-  ]).argument("<file>", "a file from `quorate cert get`");
-  return context.act(withMembers(command), async (file: string, options: MembersOptions) => {
+    "quorate attest verify app.cert --keys keys.json --about app.tgz --says clean --policy '2 of clamav, yara, ann'",
+  ])
+    .argument("<file>", "from `cert get`, `attest certify`, `gates receipt` or `vote record`")
+    .option(
+      "--keys <file>",
+      "public keys from `quorate attest keys`, from a trusted source; instead of --members",
+    )
+    .option("--about <thing>", "it must be about this file, or this SHA-256")
+    .option("--says <text>", "its statements must say this")
+    .option("--policy <policy>", "its statements must meet this policy");
+  return context.act(withMembers(command), async (file: string, options: VerifyOptions) => {
     const bytes = readFileSync(file);
-    const verdict = verifyCertificate(bytes, { members: membersFor(options) });
+    const { about, says, policy, members, keys = members } = options;
+    if (keys === undefined && bytes.includes('"payloadType"'))
+      throw usageFailure(
+        "Say whose signatures you trust.",
+        "Give --keys with a file from `quorate attest keys`.",
+      );
+    const expected = {
+      sha256: about === undefined ? undefined : (await subjectOf(about)).sha256,
+      says,
+      policy,
+    };
+    const verdict = verifyCertificate(bytes, {
+      keys: membersFor(keys === undefined ? {} : { members: keys }),
+      ...expected,
+    });
     if (verdict.kind === "invalid") {
       throw invalidProof(
         file,
-        verdict.why,
+        shownText(verdict.why),
         "Don't rely on it. Check that the file is complete, and that it was made by these members.",
       );
     }
-    const { paint } = context.printers.out;
-    const [what = "", ...more] = verdictLines(verdict);
-    context.result({ file, text: commandText(verdict.value), ...verdict }, [
-      `${paint("green", "✔")} ${what}`,
+    const [what = "", ...more] = verdict.of === "decision" ? verdictLines(verdict) : proofLines(verdict);
+    const text = verdict.of === "decision" && { text: commandText(verdict.value) };
+    context.result({ file, ...text, ...verdict }, [
+      `${context.printers.out.paint("green", "✔")} ${what}`,
       ...more,
     ]);
   });

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 
 import { MalformedError } from "../../core/errors.ts";
-import { decodeSigners } from "../../agent/proofs/roster.ts";
+import { decodeSigners } from "../../proofs/roster.ts";
 import { findDataFolder } from "../../client/find-socket.ts";
 import { clusterFileIn, dataFoldersIn } from "../cluster/cluster-folder.ts";
 import { type CommandFailure, refusal, usageFailure } from "../failure.ts";
@@ -39,7 +39,7 @@ export function membersFor({ members }: MembersOptions): Uint8Array {
     throw refusal(
       "NO_KEYS",
       `${path} does not have the members' keys: ${error.message}.`,
-      "Name the cluster.json of a pbft cluster: only its members sign their decisions.",
+      "Name the cluster.json of a pbft cluster: only its members sign their decisions. For other certificates, use `quorate attest keys`.",
     );
   }
   return bytes;

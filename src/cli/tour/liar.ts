@@ -7,7 +7,7 @@ import type { PbftMessage, PbftPromise, PrePrepare } from "../../pbft/messages.t
 import { statement } from "../../pbft/statements.ts";
 import type { SpeaksThrough } from "../../agent/agent.ts";
 import { nodeVerifier } from "../../platform/cryptography.ts";
-import { verificationContext, rosterOf } from "../../agent/proofs/roster.ts";
+import { verificationContext, rosterOf } from "../../proofs/roster.ts";
 import { keysIn } from "../../files/cluster-file.ts";
 import { runAgent } from "../agent.ts";
 import { requestIn } from "../cluster/agent-process.ts";
@@ -55,7 +55,7 @@ class Equivocation {
   }
 
   readonly speaksThrough: SpeaksThrough = (network, { cluster, signer }) => {
-    const court = verificationContext(rosterOf(cluster, this.#group, this.#keys));
+    const court = verificationContext(nodeVerifier, rosterOf(cluster, this.#group, this.#keys));
     const digests = new Digests(nodeVerifier(new Map()));
     const otherThan = (honest: PrePrepare): PrePrepare => {
       const { view, sequence } = honest;

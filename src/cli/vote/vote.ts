@@ -22,6 +22,7 @@ import { tableLines } from "../terminal/table.ts";
 import { shownText } from "../values.ts";
 import { askForBallot } from "./ask-for-ballot.ts";
 import { worthCommand } from "./worth.ts";
+import { type OutOptions, saveCertificate, withOut } from "../proofs/save-certificate.ts";
 
 export function voteCommand(context: CommandContext): Command {
   const command = newCommand("vote", "put questions to a vote, and cast ballots", [
@@ -35,6 +36,7 @@ export function voteCommand(context: CommandContext): Command {
     castCommand(context),
     resultCommand(context),
     closeCommand(context),
+    recordCommand(context),
     forgetCommand(context),
     worthCommand(context),
   ]);
@@ -75,6 +77,7 @@ interface OpenOptions extends ConnectionOptions {
   readonly veto: readonly string[];
   readonly closes: number;
   readonly unsealed?: true;
+  readonly signed?: true;
 }
 
 function openCommand(context: CommandContext): Command {
@@ -105,6 +108,7 @@ function openCommand(context: CommandContext): Command {
         "10min",
       ).argParser(timeUpTo("30d")),
     )
+    .option("--signed", "voters sign their ballots, so that `vote record` can prove the outcome")
     .option("--unsealed", "show ballots before the close; voters then tend to follow others");
   return useGroup(
     context,
@@ -134,7 +138,15 @@ function motionFrom(question: string, options: OpenOptions): ChoiceMotion | Numb
       return [name, Number(weight)];
     }),
   );
-  const asked = { question, voters, quorum, vetoes, closesInMs, sealed: unsealed !== true };
+  const asked = {
+    question,
+    voters,
+    quorum,
+    vetoes,
+    closesInMs,
+    sealed: unsealed !== true,
+    signed: options.signed,
+  };
   if (number === undefined) return { ...asked, choices: listed(choices ?? "yes,no"), rule: ruleFrom(rule) };
   const [, min, max] = /^(-?\d+)\.\.(-?\d+)$/.exec(number) ?? [];
   if (max === undefined) throw usageFailure(`${number} is no range.`, "Write it like 1..100.");
@@ -314,4 +326,13 @@ async function existing({ log, call }: OpenLog, name: string): Promise<MotionSta
   const motion = await log.state.motions.get(name, call);
   if (motion !== undefined) return motion;
   throw refusal("NO_SUCH_VOTE", `There is no vote ${shownText(name)}.`, "See: quorate vote");
+}
+
+function recordCommand(context: CommandContext): Command {
+  const command = newCommand("record", "get a certificate of a closed vote with signed ballots", [
+    "quorate vote record merge:17 --out merge.cert",
+  ]).argument("<name>", "the vote");
+  return useGroup(context, withOut(command), async (group, name: string, options: OutOptions) =>
+    saveCertificate(group, options, context, async ({ state }, call) => state.motions.record(name, call)),
+  );
 }

@@ -17,6 +17,8 @@ import type { Stage } from "../stage.ts";
 import { Violation } from "../violation.ts";
 import { watchMachine, watchState, type MachineStep, type StateObserver } from "./watched.ts";
 import { areaParts } from "../../state/areas.ts";
+import { statementParts } from "../../state/statements.ts";
+import { simulatedVerifier } from "../byzantine/simulated-keys.ts";
 
 /** We compare digests at every so many entries. */
 const digestEvery = 8;
@@ -64,6 +66,7 @@ export function watchedState(stage: Stage, agent: number): AppliedState {
       queues: watched("queues", new TableMachine(queueParts)),
       motions: watched("motions", new TableMachine(motionParts)),
       areas: watched("areas", new TableMachine(areaParts)),
+      statements: watched("statements", new TableMachine(statementParts, undefined, simulatedVerifier)),
     },
     firstRules(stage.options),
   );

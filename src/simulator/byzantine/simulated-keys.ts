@@ -3,7 +3,7 @@
  * with real keys, a liar can only sign for itself.
  */
 import { concatBytes, equalBytes } from "../../core/bytes.ts";
-import { digestBytes, signatureBytes, type Cryptography } from "../../core/cryptography.ts";
+import { digestBytes, signatureBytes, type Cryptography, type VerifierOf } from "../../core/cryptography.ts";
 import type { AgentId } from "../../core/ids.ts";
 import type { PbftMember } from "../../pbft/options.ts";
 import { emptyHash, hashBytes, hashRange } from "../../state/hash.ts";
@@ -46,3 +46,9 @@ function spread(bytes: Uint8Array, secret: number, byteLength: number): Uint8Arr
   for (let at = 0; at < byteLength; at += partBytes) result.set(part, at);
   return result;
 }
+
+/** For clients, whose signature is a hash of their key and the message. */
+export const simulatedVerifier: VerifierOf = (keys) => ({
+  hash: cheapHash,
+  verify: (signer, message, signature) => equalBytes(cheapHash([keys.get(signer)!, message]), signature),
+});

@@ -44,6 +44,7 @@ export function* passGate(process: HolderProcess, actions: GatedActions, name: s
         case "approversDiffer":
         case "showArguments":
         case "refused":
+        case "uncertified":
           throw new Error(`unexpected answer of a gate: ${answer.kind}`);
         default:
           unreachable(answer);

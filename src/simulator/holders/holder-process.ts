@@ -131,6 +131,16 @@ export class HolderProcess {
     return answered as Answered<Answer>;
   }
 
+  /** Sends a command that the machine should reject. */
+  *isTaken(machine: string, call: string, argument: Json): Script<boolean> {
+    const isTaken = yield (resume) => {
+      const heard = this.#ofThisLife(resume);
+      const input = { kind: "machine", machine, command: callBytes(call, argument) } as const;
+      this.client.run({ input, settled: (settled) => heard(settled !== undefined) });
+    };
+    return isTaken as boolean;
+  }
+
   /** Waits for this long, or until `listen` passes on a message. Returns the message. */
   *listen<News>(ttlShare: number, listen: (tell: (news: News) => void) => void): Script<News | undefined> {
     const told = yield (resume) => {

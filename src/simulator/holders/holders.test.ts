@@ -43,6 +43,7 @@ describe("simulated holders", () => {
     const { failure, counts } = run(5, { wanted: ["vote"] });
     expect(failure?.detail).toBeUndefined();
     expect(counts.votes).toBeGreaterThan(5);
+    expect(counts.verdicts).toBeGreaterThan(5);
   });
 
   it("finish with all of them at once", () => {

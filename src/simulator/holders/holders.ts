@@ -1,5 +1,5 @@
 /**
- * Processes that use leases, gates, a queue and votes. They have faults of their own: they end, or stop for longer than a lease lasts and then
+ * Processes that use leases, gates, a queue, votes and statements. They have faults of their own: they end, or stop for longer than a lease lasts and then
  * continue. Once the faults are over, each must finish what it does, and all tasks must end.
  */
 import { checkLinearizable } from "../checking/linearizable.ts";
@@ -17,6 +17,7 @@ import { TaskLedger } from "./task-ledger.ts";
 import { useQueue } from "./task-use.ts";
 import { vote, Votes } from "./vote-use.ts";
 import { useAreas } from "./area-use.ts";
+import { attest, Statements } from "./statement-use.ts";
 
 /** Mean pause between two uses, as a share of a lease's TTL. */
 const restShare = 0.3;
@@ -30,6 +31,7 @@ export class Holders {
   readonly actions: GatedActions = new GatedActions();
   readonly tasks: TaskLedger;
   readonly votes: Votes;
+  readonly statements: Statements;
   readonly calls: ClientCalls<LeaseInput, LeaseOutput>;
   readonly #stage: Stage;
   readonly #holders: readonly HolderProcess[];
@@ -54,6 +56,7 @@ export class Holders {
       return new HolderProcess(this.#stage, client, (holder) => this.#injectFault(holder));
     });
     this.votes = new Votes(this.#holders.map(({ name }) => name));
+    this.statements = new Statements(this.#holders.map(({ name }) => name));
     this.#owingTasks = new Set(wanted.includes("task") ? this.#holders : []);
   }
 
@@ -102,7 +105,9 @@ export class Holders {
     this.#uses += 1;
     const name = `${process.name}/${this.#uses}`;
     // A group with earlier agents follows rules without motions and areas at first.
-    if (what === "vote" && this.#stage.options.earlierAgents === 0) return vote(process, this.votes);
+    // Processes that vote also attest, in turns.
+    if (what === "vote" && this.#stage.options.earlierAgents === 0)
+      return this.#uses % 2 === 0 ? attest(process, this.statements) : vote(process, this.votes);
     if (what === "areas" && this.#stage.options.earlierAgents === 0)
       return useAreas(process, this.#areaLedger, name);
     if (what === "gate" || what === "vote" || what === "areas") return passGate(process, this.actions, name);

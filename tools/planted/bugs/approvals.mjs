@@ -12,8 +12,8 @@ export const approvalBugs = [
     ...inGates,
     bug: "a caller's own approvers replace a rule's",
     file: "src/state/gates.ts",
-    text: "policy !== undefined && isAsStrict(policy, rule)",
-    becomes: "policy !== undefined",
+    text: "own !== undefined && needsMore(own, rule)",
+    becomes: "own !== undefined",
     title: "pitfall 75: S43: counts for a caller that names no approvers, or weaker ones",
   },
   {
@@ -60,8 +60,8 @@ export const approvalBugs = [
     ...inGates,
     bug: "a refused action runs on earlier approvals",
     file: "src/state/gates.ts",
-    text: "kept?.refused !== undefined",
-    becomes: "false",
+    text: ": kept.refused;",
+    becomes: ": undefined;",
     title: "S44: end with one refusal, which corrections don't hide",
   },
   {
@@ -84,8 +84,8 @@ export const approvalBugs = [
     ...inAccess,
     bug: "a client makes a login for another name",
     file: "src/state/access.ts",
-    text: 'called === "invite" && name === rights.name',
-    becomes: 'called === "invite"',
+    text: "isLogin && name === rights.name",
+    becomes: "isLogin",
     title: "S46: is made only by an admin or the name's own client, and used only by an agent",
   },
   {

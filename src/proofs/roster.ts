@@ -2,16 +2,16 @@
  * The members of a group that signs its messages, with their public keys. In the format of `cluster.json`, so that file
  * can be used as well as the result of a group's `roster()`.
  */
-import { encodeText } from "../../core/text.ts";
-import { equalBytes } from "../../core/bytes.ts";
-import { MalformedError } from "../../core/errors.ts";
-import { agentId, groupName, publicKeyBytes, type GroupName } from "../../core/ids.ts";
-import { limits } from "../../core/limits.ts";
-import type { VerificationContext } from "../../pbft/evidence.ts";
-import type { PbftMember } from "../../pbft/options.ts";
-import { groupDigest } from "../../pbft/statements.ts";
-import { nodeVerifier } from "../../platform/cryptography.ts";
-import { clusterIdFrom, clusterIdText } from "../../files/cluster-id.ts";
+import { decodeText, encodeText } from "../core/text.ts";
+import { equalBytes } from "../core/bytes.ts";
+import { MalformedError } from "../core/errors.ts";
+import { agentId, groupName, publicKeyBytes, type GroupName } from "../core/ids.ts";
+import { limits } from "../core/limits.ts";
+import type { VerificationContext } from "../pbft/evidence.ts";
+import type { PbftMember } from "../pbft/options.ts";
+import { groupDigest } from "../pbft/statements.ts";
+import { fromBase64, fromHex, toBase64Url, toHex } from "../core/byte-text.ts";
+import type { VerifierOf } from "../core/cryptography.ts";
 
 export interface Roster {
   readonly cluster: Uint8Array;
@@ -32,8 +32,11 @@ export function rosterOf(
   return { cluster, group, members: sorted(members) };
 }
 
-export function verificationContext({ cluster, group, members }: Roster): VerificationContext {
-  const cryptography = nodeVerifier(new Map(members.map(({ id, publicKey }) => [id, publicKey])));
+export function verificationContext(
+  verifierOf: VerifierOf,
+  { cluster, group, members }: Roster,
+): VerificationContext {
+  const cryptography = verifierOf(new Map(members.map(({ id, publicKey }) => [id, publicKey])));
   return { cryptography, members, group: groupDigest(cryptography, cluster, group, members) };
 }
 
@@ -53,13 +56,13 @@ export interface MemberJson {
 export function membersToJson({ members }: Signers): readonly MemberJson[] {
   return members.map(({ id, publicKey }) => ({
     id,
-    publicKey: Buffer.from(publicKey).toString("base64url"),
+    publicKey: toBase64Url(publicKey),
   }));
 }
 
 export function encodeSigners(signers: Signers): Uint8Array {
   const agents = membersToJson(signers);
-  const cluster = clusterIdText(signers.cluster);
+  const cluster = toHex(signers.cluster);
   return encodeText(`${JSON.stringify({ format: 1, cluster, agents, mechanism: "pbft" }, undefined, 2)}\n`);
 }
 
@@ -73,22 +76,24 @@ export function decodeSigners(bytes: Uint8Array): Signers {
 export function signersFrom(cluster: unknown, members: unknown): Signers {
   if (!Array.isArray(members) || members.length === 0 || members.length > limits.votersMax)
     throw new MalformedError("it names no members");
-  const known = (members as Partial<MemberJson>[]).map(memberFrom);
+  const known = members.map(memberFrom);
   if (new Set(known.map(({ id }) => id)).size < known.length)
     throw new MalformedError("it names a member twice");
   return { cluster: clusterFrom(cluster), members: sorted(known) };
 }
 
-function memberFrom({ id, publicKey }: Partial<MemberJson>): PbftMember {
+function memberFrom(member: unknown): PbftMember {
+  const { id, publicKey } = Object(member) as Partial<MemberJson>;
   if (typeof id !== "string") throw new MalformedError("a member has no name");
   if (typeof publicKey !== "string") throw new MalformedError(`it has no key of ${id}`);
-  const key = new Uint8Array(Buffer.from(publicKey, "base64url"));
+  const key = fromBase64(`the key of ${id}`, publicKey);
   if (key.length !== publicKeyBytes) throw new MalformedError(`the key of ${id} is invalid`);
   return { id: wellFormed(() => agentId(id)), publicKey: key };
 }
 
 function clusterFrom(text: unknown): Uint8Array {
-  return wellFormed(() => clusterIdFrom(String(text)));
+  if (typeof text === "string" && /^[0-9a-f]{32}$/.test(text)) return fromHex(text);
+  throw new MalformedError("a cluster id is 32 hexadecimal digits");
 }
 
 export function groupFrom(text: unknown): GroupName {
@@ -107,7 +112,7 @@ function wellFormed<T>(read: () => T): T {
 export function readObject(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   let value: unknown;
   try {
-    value = JSON.parse(Buffer.from(bytes).toString("utf8"));
+    value = JSON.parse(decodeText(bytes));
   } catch (cause) {
     throw new MalformedError("it is not JSON", { cause });
   }
@@ -118,7 +123,7 @@ export function readObject(bytes: Uint8Array): Readonly<Record<string, unknown>>
 /** Why a proof with the members `found` does not apply to `known`; undefined if it does. */
 export function mismatch(found: Signers, known: Signers): string | undefined {
   if (!equalBytes(found.cluster, known.cluster))
-    return `it is of cluster ${clusterIdText(found.cluster)}, and the members given are of ${clusterIdText(known.cluster)}`;
+    return `it is of cluster ${toHex(found.cluster)}, and the members given are of ${toHex(known.cluster)}`;
   const namesOf = ({ members }: Signers): string => members.map(({ id }) => id).join(", ");
   if (namesOf(found) !== namesOf(known))
     return `it is of a group of ${namesOf(found)}, and the members given are ${namesOf(known)}`;

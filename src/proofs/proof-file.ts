@@ -1,7 +1,7 @@
 /** A proof as one JSON object, for people to keep and to send. To check it, only trusted keys are needed. */
-import { encodeText } from "../../core/text.ts";
-import { MalformedError } from "../../core/errors.ts";
-import { clusterIdText } from "../../files/cluster-id.ts";
+import { encodeText } from "../core/text.ts";
+import { MalformedError } from "../core/errors.ts";
+import { fromBase64, toBase64Url, toHex } from "../core/byte-text.ts";
 import {
   decodeSigners,
   groupFrom,
@@ -32,11 +32,11 @@ export function encodeProofFile(
   const value = {
     format,
     kind,
-    cluster: clusterIdText(roster.cluster),
+    cluster: toHex(roster.cluster),
     group: roster.group,
     members: membersToJson(roster),
     ...about,
-    proof: Buffer.from(proof).toString("base64url"),
+    proof: toBase64Url(proof),
   };
   return encodeText(`${JSON.stringify(value, undefined, 2)}\n`);
 }
@@ -52,7 +52,7 @@ export function decodeProofFile(bytes: Uint8Array, wanted: ProofKind): ProofFile
   return {
     kind: wanted,
     roster: { ...signersFrom(cluster, members), group: groupFrom(group) },
-    proof: new Uint8Array(Buffer.from(proof, "base64url")),
+    proof: fromBase64("its proof", proof),
   };
 }
 

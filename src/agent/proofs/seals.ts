@@ -1,0 +1,57 @@
+/** An agent signs the records of its groups: that is its word that the log said so. */
+import { sign } from "../../attestation/dsse.ts";
+import { toBase64Url, toHex } from "../../core/byte-text.ts";
+import { concatBytes, hasAt } from "../../core/bytes.ts";
+import { decodeJson, encodeJson, type Json } from "../../core/json.ts";
+import type { AnyStateMachine } from "../../core/machine.ts";
+import type { Signer } from "../../platform/cryptography.ts";
+import { decodeAnswer } from "../../state/answers.ts";
+import { callBytes } from "../../state/calls.ts";
+import { decodeQuestion } from "../../state/envelope.ts";
+import { recordQuery, type RecordReply } from "../../state/sealed-records.ts";
+import { TableMachine } from "../../state/table.ts";
+
+export interface SealOptions {
+  readonly cluster: Uint8Array;
+  readonly group: string;
+  readonly mechanism: string;
+  readonly signer: Signer;
+  readonly machines: Readonly<Record<string, AnyStateMachine>>;
+  /** The group's voters, each with its public key if this agent knows it. */
+  readonly members: () => readonly (readonly [id: string, key: Uint8Array | undefined])[];
+}
+
+const recordCall = callBytes(recordQuery, undefined);
+
+export function isForRecord(question: Uint8Array): boolean {
+  return hasAt(question, 1 + (question[0] ?? 0), recordCall);
+}
+
+/** The answer to such a question as the client is to get it: with a certificate in place of a record. */
+export function sealed(options: SealOptions, question: Uint8Array, bytes: Uint8Array): Uint8Array {
+  const answer = decodeAnswer(bytes);
+  if (
+    answer.kind !== "answered" ||
+    !(options.machines[decodeQuestion(question).machine] instanceof TableMachine)
+  )
+    return bytes;
+  const reply = replyFor(options, decodeJson(answer.bytes) as RecordReply<Json>);
+  return concatBytes([bytes.subarray(0, bytes.length - answer.bytes.length), encodeJson(reply)]);
+}
+
+function replyFor(
+  { cluster: id, group, mechanism, signer, members }: SealOptions,
+  reply: RecordReply<Json>,
+): Json {
+  const cluster = toHex(id);
+  if ("none" in reply) return reply;
+  if ("clients" in reply) {
+    const agents = members().map(([member, key]) => ({
+      id: member,
+      publicKey: key === undefined ? null : toBase64Url(key),
+    }));
+    return { file: { format: 1, cluster, agents, mechanism, clients: reply.clients } };
+  }
+  const { record } = reply;
+  return { file: sign({ ...record, predicate: { ...record.predicate, cluster, group } }, signer).envelope };
+}

@@ -1,0 +1,135 @@
+/** Gets a certificate from as many agents as have to sign it, checks it, and saves it. */
+import type { Command } from "commander";
+
+import { verifyCertificate } from "../../agent/proofs/certificate.ts";
+import { decodeText } from "../../core/text.ts";
+import type { ReadCall } from "../../faces/options.ts";
+import { refuseExisting } from "../../files/backup/backup-writer.ts";
+import { writeFileDurably } from "../../files/durable-file.ts";
+import { readKeys } from "../../proofs/keys.ts";
+import { mergeCertificates, type ProofVerdict } from "../../proofs/verify.ts";
+import { answerMsMax, queryAgents } from "../../client/diagnosis/query-agents.ts";
+import { openLog, type OpenLog } from "../connection.ts";
+import type { CommandContext } from "../context.ts";
+import type { ConnectionOptions } from "../options.ts";
+import { agentPlaces } from "../places.ts";
+import { exactText, shownText } from "../values.ts";
+import { invalidProof } from "./members.ts";
+
+export interface OutOptions extends ConnectionOptions {
+  readonly out?: string;
+  readonly force?: boolean;
+}
+
+type Fetch = (log: OpenLog["log"], call: ReadCall) => Promise<Uint8Array>;
+
+/** Agents sign the same only while they are at the same entry, so we may have to ask again. */
+const roundsMax = 10;
+
+export function withOut(command: Command): Command {
+  return command
+    .option("--out <file>", "write it to a file (default: print it)")
+    .option("--force", "replace an existing file");
+}
+
+/** False if it has printed the bytes instead. */
+export function saveFile(bytes: Uint8Array, { out, force }: OutOptions, context: CommandContext): boolean {
+  if (out === undefined) context.printers.out.raw(decodeText(bytes));
+  else {
+    if (force !== true) refuseExisting(out);
+    writeFileDurably(out, decodeText(bytes), 0o644);
+  }
+  return out !== undefined;
+}
+
+export async function saveCertificate(
+  { log, call }: OpenLog,
+  options: OutOptions,
+  context: CommandContext,
+  fetch: Fetch,
+): Promise<void> {
+  let bytes = await fetch(log, call);
+  const keys = await log.state.statements.keys(call);
+  let verdict = verifyCertificate(bytes, { keys });
+  for (
+    let round = 0;
+    verdict.kind === "invalid" && readKeys(keys).sealsMin > 1 && round < roundsMax;
+    round++
+  ) {
+    const all = await fromEachAgent(options, context, fetch);
+    const merged = all.map((one) => mergeCertificates([one, ...all]));
+    bytes = merged.find((one) => verifyCertificate(one, { keys }).kind === "valid") ?? bytes;
+    verdict = verifyCertificate(bytes, { keys });
+  }
+  if (verdict.kind === "invalid")
+    throw invalidProof(
+      "The agent's certificate",
+      verdict.why,
+      "Check that the other agents run, and try again.",
+    );
+  if (saveFile(bytes, options, context))
+    context.result({ file: options.out, ...verdict }, [`${options.out}:`, ...proofLines(verdict)]);
+}
+
+async function fromEachAgent(
+  options: OutOptions,
+  context: CommandContext,
+  fetch: Fetch,
+): Promise<readonly Uint8Array[]> {
+  const places = agentPlaces(options);
+  const views = (await queryAgents(places, answerMsMax)).filter(({ report }) => report !== undefined);
+  const results = await Promise.allSettled(
+    views.map(async ({ id, address }) => {
+      const isHere = places.some((place) => place.id === id);
+      await using group = await (isHere
+        ? openLog(options, context, id)
+        : openLog({ ...options, agent: [address], pin: true }, context));
+      // Its own copy: a read through the log would move the entry as of which the others answer.
+      return await fetch(group.log, { ...group.call, at: "local" });
+    }),
+  );
+  return results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+}
+
+export function proofLines(verdict: Extract<ProofVerdict, { kind: "valid" }>): readonly string[] {
+  return [
+    ...contentLines(verdict),
+    `  signed by ${verdict.signers.join(", ")}, for the group ${shownText(verdict.group)}`,
+    ...verdict.proven.map((line) => `  proves ${shownText(line)}`),
+    ...verdict.notProven.map((line) => `  does not prove ${shownText(line)}`),
+  ];
+}
+
+function contentLines(verdict: Extract<ProofVerdict, { kind: "valid" }>): readonly string[] {
+  const time = (ms: number): string => new Date(Math.min(ms, 8.64e15)).toISOString();
+  switch (verdict.of) {
+    case "statements":
+      return [
+        `${shownText(verdict.subject.name)}: ${shownText(verdict.says)}, as of ${time(verdict.asOf.timeMs)}`,
+        ...verdict.stands.map(
+          ({ by, stands, reason }) =>
+            `  ${shownText(by)}: ${stands}${reason ? ` (${shownText(reason)})` : ""}`,
+        ),
+        ...(verdict.untilMs === undefined
+          ? []
+          : [`  ${verdict.untilMs > Date.now() ? "expires" : "HAS EXPIRED"} at ${time(verdict.untilMs)}`]),
+      ];
+    case "receipt":
+      return [
+        `${shownText(verdict.gate)} ran with ${exactText(verdict.args)}`,
+        ...verdict.approvals.map(({ by, atMs }) => `  approved by ${shownText(by)} at ${time(atMs)}`),
+        `  result ${exactText(verdict.result)} at ${time(verdict.finishedAtMs)}`,
+      ];
+    case "motion":
+      return [
+        `${shownText(verdict.motion)}: ${shownText(verdict.question)}`,
+        ...verdict.ballots.map(
+          ({ voter, ballot, reason }) =>
+            `  ${shownText(voter)}: ${exactText(ballot)}${reason ? ` (${shownText(reason)})` : ""}`,
+        ),
+        `  outcome ${exactText(verdict.outcome)}`,
+      ];
+    case "decision":
+      return [`${verdict.group} decided: ${shownText(verdict.value)}`];
+  }
+}

@@ -1,0 +1,44 @@
+/** Bytes as text, for the pure folders, which have no `Buffer`. */
+import { MalformedError } from "./errors.ts";
+
+const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+const values = new Map([
+  ...Array.from(digits, (digit, value) => [digit, value] as const),
+  ["-", 62],
+  ["_", 63],
+]);
+
+export function toBase64(bytes: Uint8Array): string {
+  let text = "";
+  for (let at = 0; at < bytes.length; at += 3) {
+    const bits = (bytes[at]! << 16) | ((bytes[at + 1] ?? 0) << 8) | (bytes[at + 2] ?? 0);
+    for (let place = 0; place < 4; place++)
+      text += at + place > bytes.length ? "=" : digits[(bits >> (18 - 6 * place)) & 63]!;
+  }
+  return text;
+}
+
+export function toBase64Url(bytes: Uint8Array): string {
+  return toBase64(bytes).replaceAll("=", "").replaceAll("+", "-").replaceAll("/", "_");
+}
+
+/** Reads both alphabets, with or without padding. Throws `MalformedError`, which names `what`. */
+export function fromBase64(what: string, given: unknown): Uint8Array {
+  const text = typeof given === "string" ? given.replace(/==?$/, "") : "?";
+  if (text.length % 4 === 1 || /[^\w+/-]/.test(text)) throw new MalformedError(`${what} is not base64`);
+  const bytes = new Uint8Array(Math.floor((text.length * 3) / 4));
+  for (let at = 0; at < bytes.length; at++) {
+    const first = Math.floor((at * 4) / 3);
+    bytes[at] = ((values.get(text[first]!)! << 6) | values.get(text[first + 1]!)!) >> (4 - 2 * (at % 3));
+  }
+  return bytes;
+}
+
+export function toHex(bytes: Uint8Array): string {
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+/** The text must be pairs of hexadecimal digits. */
+export function fromHex(text: string): Uint8Array {
+  return Uint8Array.from(text.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
+}

@@ -1,0 +1,112 @@
+/** Statements, and the certificates of statements, gates and motions. */
+import * as v from "valibot";
+
+import { decodeJson } from "../core/json.ts";
+import { callOf } from "./news.ts";
+import { HttpError } from "./problem.ts";
+import { route, type Route } from "./route.ts";
+import { json } from "./shapes.ts";
+
+const envelope = v.pipe(
+  v.looseObject({
+    payloadType: v.string(),
+    payload: v.string(),
+    signatures: v.array(v.looseObject({ sig: v.string() })),
+  }),
+  v.description("DSSE over an in-toto statement: see docs/certificates.md."),
+);
+
+const question = v.strictObject({
+  subject: v.strictObject({ name: v.string(), sha256: v.string() }),
+  says: v.string(),
+  policy: v.pipe(
+    json,
+    v.description('Like "2 of ann, bob, cyd", or { "atLeast": 2, "of": ["ann", "bob", "cyd"] }.'),
+  ),
+});
+
+/** Reads take no request id. */
+function readOf(request: Parameters<typeof callOf>[0]): Omit<ReturnType<typeof callOf>, "requestId"> {
+  const { timeoutMs, signal } = callOf(request);
+  return { timeoutMs, signal };
+}
+
+export const proofRoutes: readonly Route[] = [
+  route({
+    method: "POST",
+    path: "/v1/statements",
+    does: "Stores a statement that this client has signed. `key` is its Ed25519 public key, in base64.",
+    body: v.strictObject({ key: v.string(), envelope }),
+    answer: v.object({ kind: v.picklist(["stored", "revoked", "contradicts"]), id: v.string() }),
+    run: async (request) => {
+      const answer = await request.group().log.state.statements.add(request.body, callOf(request));
+      if (answer.kind !== "stale") return answer;
+      throw new HttpError(
+        "CONFLICT",
+        "This name has signed a later statement.",
+        "Sign it with a higher number.",
+        answer,
+      );
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/v1/statements/revoke",
+    does: "Takes back a statement of this client, for good.",
+    body: v.strictObject({ id: v.string(), reason: v.string() }),
+    answer: v.object({ revoked: v.boolean() }),
+    run: async (request) => {
+      const { id, reason } = request.body;
+      return { revoked: await request.group().log.state.statements.revoke(id, reason, callOf(request)) };
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/v1/statements/certify",
+    does: "Gives a certificate that the statements meet a policy. If they don't, `found` says what is missing.",
+    body: question,
+    answer: envelope,
+    run: async (request) => {
+      const { policy, ...about } = request.body;
+      const found = await request
+        .group()
+        .log.state.statements.certify(about, policy as string, readOf(request));
+      if (found.kind === "certified") return decodeJson(found.certificate) as object;
+      throw new HttpError(
+        "CONFLICT",
+        `The policy ${found.because}.`,
+        "Ask again once they have affirmed it.",
+        found,
+      );
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/v1/gates/{name}/receipt",
+    does: "Gives a certificate of an action that has run: who allowed which arguments, and what came out.",
+    answer: envelope,
+    run: async (request) =>
+      decodeJson(await request.group().log.state.gates.receipt(request.path.name, readOf(request))) as object,
+  }),
+  route({
+    method: "GET",
+    path: "/v1/motions/{name}/record",
+    does: "Gives a certificate of a closed motion with signed ballots.",
+    answer: envelope,
+    run: async (request) =>
+      decodeJson(
+        await request.group().log.state.motions.record(request.path.name, readOf(request)),
+      ) as object,
+  }),
+  route({
+    method: "GET",
+    path: "/v1/keys",
+    does: "Gives the public keys with which certificates are verified.",
+    answer: v.looseObject({
+      cluster: v.string(),
+      agents: v.array(v.object({ id: v.string(), publicKey: v.string() })),
+    }),
+    run: async (request) =>
+      decodeJson(await request.group().log.state.statements.keys(readOf(request))) as object,
+  }),
+];

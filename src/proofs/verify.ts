@@ -1,0 +1,134 @@
+/** The one verifier: of decisions, statements, receipts and motions. It needs public keys and nothing else. */
+import { type Content, contentOf, objectIn, readEnvelope, strictJson, textIn } from "../attestation/dsse.ts";
+import type { Policy } from "../attestation/policy.ts";
+import { toHex } from "../core/byte-text.ts";
+import type { VerifierOf } from "../core/cryptography.ts";
+import { encodeText, MalformedError } from "../core/index.ts";
+import { type CertificateVerdict, verifyDecision } from "./decisions.ts";
+import { readKeys, sealsOn } from "./keys.ts";
+import {
+  type Findings,
+  motionIn,
+  type MotionProof,
+  receiptIn,
+  type ReceiptProof,
+  statementsIn,
+  type StatementsProof,
+} from "./sealed.ts";
+
+/** What the verifier trusts, and what it expects. Anybody can get a certificate for a policy or a thing of their own choice. */
+export interface VerifyOptions {
+  /** From someone you trust: a file of `quorate attest keys`, or the `cluster.json` of a PBFT cluster. */
+  readonly keys: Uint8Array;
+  /** It must be about this hash: of the thing, of an action's arguments, or of a motion. */
+  readonly sha256?: string | undefined;
+  /** It must certify statements that say this. */
+  readonly says?: string | undefined;
+  /** It must certify statements that meet this policy, too. */
+  readonly policy?: Policy | string | undefined;
+}
+
+type Decision = Omit<Extract<CertificateVerdict, { kind: "valid" }>, "kind"> & { readonly of: "decision" };
+
+export type ProofVerdict =
+  | ({
+      readonly kind: "valid";
+      /** Check this: the same agents may have several groups. */
+      readonly group: string;
+      /** The agents that have signed. */
+      readonly signers: readonly string[];
+      /** In sentences. They quote what clients wrote. */
+      readonly proven: readonly string[];
+      readonly notProven: readonly string[];
+    } & (Decision | StatementsProof | ReceiptProof | MotionProof))
+  | { readonly kind: "invalid"; readonly why: string };
+
+export interface Verify {
+  /** Accepts only decisions of PBFT. `members`: the bytes of a `cluster.json`, or the result of `roster()`, from someone you trust. */
+  (bytes: Uint8Array, options: { readonly members: Uint8Array }): CertificateVerdict;
+  /** Accepts every kind of certificate; `of` says which it is. */
+  (bytes: Uint8Array, options: VerifyOptions): ProofVerdict;
+}
+
+export function verifierWith(verifierOf: VerifierOf): Verify {
+  return ((bytes: Uint8Array, options: VerifyOptions | { readonly members: Uint8Array }) => {
+    if (!("keys" in options)) return verifyDecision(verifierOf, bytes, options.members);
+    try {
+      return verify(verifierOf, bytes, options);
+    } catch (error) {
+      if (error instanceof MalformedError) return { kind: "invalid", why: error.message };
+      throw error;
+    }
+  }) as Verify;
+}
+
+function verify(verifierOf: VerifierOf, bytes: Uint8Array, options: VerifyOptions): ProofVerdict {
+  const file = objectIn("it", strictJson(bytes));
+  if (file["kind"] === "certificate") return decisionIn(verifierOf, bytes, options);
+  const keys = readKeys(options.keys);
+  const envelope = readEnvelope(file);
+  const signers = sealsOn(verifierOf, envelope, keys);
+  const content = contentOf(envelope);
+  if (content.predicate["cluster"] !== toHex(keys.cluster))
+    throw new MalformedError("it is of another cluster");
+  requireExpected(content, options);
+  const read = readers.get(content.type);
+  if (read === undefined)
+    throw new MalformedError(`this version reads no certificate of the type ${content.type}`);
+  const { notProven, ...found } = read({ verifierOf, keys, content, policy: options.policy });
+  const trust =
+    keys.sealsMin === 1
+      ? `that ${signers.join(" or ")} told the truth about the log`
+      : "that fewer than a third of the agents lie";
+  const group = textIn("group", content.predicate["group"]);
+  return { kind: "valid", ...found, group, signers, notProven: [...notProven, trust] };
+}
+
+const readers = new Map<
+  string,
+  (given: Parameters<typeof statementsIn>[0]) => Findings & (StatementsProof | ReceiptProof | MotionProof)
+>([
+  ["statements", statementsIn],
+  ["receipt", receiptIn],
+  ["motion", motionIn],
+]);
+
+function requireExpected(
+  { subject, type, predicate }: Content,
+  { sha256, says, policy }: VerifyOptions,
+): void {
+  if (sha256 !== undefined && sha256.toLowerCase() !== subject.sha256)
+    throw new MalformedError(`it is about another thing, with the hash ${subject.sha256}`);
+  if ((says ?? policy) !== undefined && type !== "statements")
+    throw new MalformedError("it certifies no statements");
+  if (says !== undefined && says !== predicate["says"])
+    throw new MalformedError("its statements say something else");
+}
+
+function decisionIn(
+  verifierOf: VerifierOf,
+  bytes: Uint8Array,
+  { keys, sha256, says, policy }: VerifyOptions,
+): ProofVerdict {
+  if ((sha256 ?? says ?? policy) !== undefined)
+    throw new MalformedError("it certifies a decision, and no statements");
+  const verdict = verifyDecision(verifierOf, bytes, keys);
+  if (verdict.kind === "invalid") return verdict;
+  return {
+    ...verdict,
+    of: "decision",
+    proven: [`${verdict.group} decided this, and nothing else in its place`],
+    notProven: ["what came of it when it was applied", "that fewer than a third of the agents lie"],
+  };
+}
+
+/** One certificate with the signatures of all those that say the same as the first. A group of PBFT needs several. Throws `MalformedError`. */
+export function mergeCertificates(certificates: readonly Uint8Array[]): Uint8Array {
+  const [first, ...others] = certificates.map((bytes) => readEnvelope(strictJson(bytes)));
+  if (first === undefined) throw new MalformedError("there is no certificate");
+  const all = [first, ...others.filter(({ payload }) => payload === first.payload)].flatMap(
+    ({ signatures }) => signatures,
+  );
+  const signatures = [...new Set(all.map(({ sig }) => sig))].map((sig) => ({ sig }));
+  return encodeText(`${JSON.stringify({ ...first, signatures }, undefined, 2)}\n`);
+}

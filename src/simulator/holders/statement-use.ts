@@ -1,0 +1,127 @@
+/**
+ * Processes affirm, deny and revoke, and ask for verdicts. Any of them sends its earlier statements again, and ends at any step. The first
+ * is a liar: it signs two statements with one number, signs in another's name, and sends statements that are cut off.
+ */
+import { sign, type Signed, type SigningKey } from "../../attestation/dsse.ts";
+import { idOf, type Stand, statementContent } from "../../attestation/verdict.ts";
+import { encodeText } from "../../core/text.ts";
+import type { AttestAnswer, Explanation } from "../../state/statements.ts";
+import { cheapHash, simulatedVerifier } from "../byzantine/simulated-keys.ts";
+import { Violation } from "../violation.ts";
+import type { HolderProcess, Script } from "./holder-process.ts";
+
+function keyOf(name: string): SigningKey {
+  const publicKey = cheapHash([encodeText(name)]);
+  return { publicKey, sign: (message) => cheapHash([publicKey, message]) };
+}
+
+const about = { subject: { name: "release", sha256: "0".repeat(64) }, says: "clean" };
+
+interface Sent {
+  readonly signed: Signed;
+  readonly number: number;
+  readonly verdict: "affirm" | "deny";
+  /** The entries at which the group stored and revoked it, once its signer has heard of them. */
+  storedAt?: number;
+  revokedAt?: number;
+}
+
+export class Statements {
+  /** Number of verdicts that were checked. */
+  verdicts = 0;
+  readonly names: readonly string[];
+  readonly #sent = new Map<string, Map<string, Sent>>();
+  readonly #byIndex = new Map<number, string>();
+  #number = 0;
+
+  constructor(names: readonly string[]) {
+    this.names = names;
+  }
+
+  /** By id, oldest first. */
+  of(name: string): Map<string, Sent> {
+    const sent = this.#sent.get(name) ?? new Map<string, Sent>();
+    this.#sent.set(name, sent);
+    return sent;
+  }
+
+  sign(by: string, verdict: Sent["verdict"], number: number = ++this.#number): Sent {
+    const signed = sign(statementContent({ ...about, verdict, evidence: [] }, by, number), keyOf(by));
+    const id = idOf(simulatedVerifier, signed);
+    const sent = this.of(by).get(id) ?? { signed, number, verdict };
+    this.of(by).set(id, sent);
+    return sent;
+  }
+
+  heard({ asOf: { index }, stands, needed }: Explanation): void {
+    const text = JSON.stringify([stands, needed]);
+    const earlier = this.#byIndex.get(index) ?? text;
+    if (earlier !== text)
+      throw new Violation("oneVerdict", `as of entry ${index}: ${earlier}, and also ${text}`);
+    this.#byIndex.set(index, text);
+    this.verdicts += 1;
+    for (const stand of stands) {
+      const wrong = this.#wrongIn(stand, index);
+      if (wrong !== undefined)
+        throw new Violation("oneVerdict", `as of entry ${index}, ${stand.by} ${stand.stands}, but ${wrong}`);
+    }
+  }
+
+  #wrongIn({ by, stands, id = "" }: Stand, index: number): string | undefined {
+    if (stands === "contradicts") return by === this.names[0] ? undefined : "it is honest";
+    const stored = [...this.of(by).values()].filter(
+      ({ storedAt = Number.POSITIVE_INFINITY }) => storedAt <= index,
+    );
+    const shown = this.of(by).get(id);
+    if (stands === "silent") return stored.length === 0 ? undefined : "it has signed";
+    if (shown === undefined) return "it never signed that";
+    if (stored.some((other) => other !== shown && other.number >= shown.number))
+      return "it has signed a later one, or another one";
+    if (stands === "revoked") return undefined;
+    if ((shown.revokedAt ?? Number.POSITIVE_INFINITY) <= index) return "it has revoked that";
+    return (stands === "affirms") === (shown.verdict === "affirm") ? undefined : "it said the opposite";
+  }
+}
+
+export function* attest(process: HolderProcess, statements: Statements): Script {
+  const { name } = process;
+  const [liar, victim = ""] = statements.names;
+  process.doing = "attests";
+  const earlier = [...statements.of(name).values()].slice(-3);
+  const own = statements.sign(name, process.chance(0.7) ? "affirm" : "deny");
+  yield* send(process, own);
+  if (name === liar) {
+    if (process.chance(0.5))
+      yield* send(process, statements.sign(name, own.verdict === "deny" ? "affirm" : "deny", own.number));
+    const { key, envelope } = own.signed;
+    const forged = sign(
+      statementContent({ ...about, verdict: "deny", evidence: [] }, victim, 2 ** 40),
+      keyOf(name),
+    );
+    const cut = { key, envelope: { ...envelope, payload: envelope.payload.slice(0, -8) } };
+    const signed = process.chance(0.5) ? forged : cut;
+    if (yield* process.isTaken("statements", "attest", { name: about.says, signed }))
+      throw new Violation("oneVerdict", `the group takes a statement of ${name} that is forged or cut off`);
+  }
+  if (process.chance(0.3)) {
+    const id = idOf(simulatedVerifier, own.signed);
+    const [isRevoked, index] = yield* process.ask<boolean>("statements", "revoke", {
+      id,
+      reason: "a mistake",
+    });
+    if (isRevoked) own.revokedAt = index;
+  }
+  for (const again of [...earlier, own]) if (process.chance(0.3)) yield* send(process, again);
+  const policy = { atLeast: 2, of: statements.names };
+  const question = { name: about.says, sha256: about.subject.sha256, policy };
+  const [explanation] = yield* process.ask<Explanation>("statements", "look", question);
+  statements.heard(explanation);
+}
+
+function* send(process: HolderProcess, sent: Sent): Script {
+  const [{ kind }, index] = yield* process.ask<AttestAnswer>("statements", "attest", {
+    name: about.says,
+    signed: sent.signed,
+  });
+  if (kind !== "stale") sent.storedAt ??= index;
+}

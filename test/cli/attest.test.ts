@@ -1,0 +1,105 @@
+/** Goal: people with tokens and keys get certificates that verify when no agent runs, also from a group in which one agent is gone. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { describe, expect, test } from "vitest";
+
+import { Workplace } from "./harness.ts";
+
+describe.each([
+  ["raft", "1", 1],
+  ["pbft", "4", 3],
+])("with %s", (mechanism, agents, seals) => {
+  test("statements, receipts and votes are proven offline", { timeout: 150_000 }, async () => {
+    await using place = new Workplace();
+    const { pids } = await place.up("--mechanism", mechanism, "--agents", agents);
+    const rule = await place.json([
+      "gates",
+      "rule",
+      "release:*",
+      "--says",
+      "clean",
+      "--policy",
+      "2 of ann, bob, cyd",
+    ]);
+    const as =
+      (token: string, key = "") =>
+      async (...args: string[]) =>
+        place.runProcess(args, "", { QUORATE_ACCESS_TOKEN: token, QUORATE_SIGNING_KEY: key });
+    const admin = as((rule["admin"] as { token: string }).token);
+    const tokenOf = async (name: string) =>
+      (await admin("access", "token", name, "--role", "write")).stdout.trim();
+    const [hers, his] = await Promise.all([tokenOf("ann"), tokenOf("bob")]);
+    const [ann, bob, nobody] = [as(hers, "ann.key"), as(his), as("")];
+    writeFileSync("app.tgz", "version 1");
+    const about = ["app.tgz", "--says", "clean"];
+    const policy = ["--policy", "2 of ann, bob, cyd"];
+
+    expect((await as(hers)("attest", "key", "old.key")).code).toBe(0);
+    const { subject } = JSON.parse(
+      (await as(hers, "old.key")("attest", "affirm", ...about, "--json")).stdout,
+    ) as { subject: { sha256: string } };
+    await as(hers)("attest", "key", "ann.key");
+    expect((await as(hers, "old.key")("attest", "affirm", ...about)).stderr).toContain(
+      "ann has registered another key",
+    );
+    expect((await nobody("attest", "affirm", ...about, "--as", "bob")).stderr).toContain("DENIED");
+    expect(await nobody("attest", "explain", ...about, ...policy)).toMatchObject({
+      code: 1,
+      stdout: /still needs 1 of bob, cyd/,
+    });
+    const release = ["once", "release:1", "--ask", "--", "echo", subject.sha256];
+    expect((await nobody(...release)).code).toBe(75);
+    await bob(
+      "attest",
+      "affirm",
+      `${subject.sha256.toUpperCase()}  *app.tgz\r\n`,
+      "--says",
+      "clean",
+      "--evidence",
+      "app.tgz",
+      "--expires",
+      "30d",
+    );
+    expect((await nobody(...release)).code).toBe(0);
+
+    await admin("gates", "rule", "refund:*", "--of", "ann");
+    const refund = ["once", "refund:1", "--ask", "--", "echo", "42.00"];
+    await bob(...refund);
+    await ann("gates", "approve", "refund:1");
+    await bob(...refund);
+    await nobody("vote", "open", "merge", "Merge?", "--voters", "ann,bob", "--signed");
+    await Promise.all([ann("vote", "cast", "merge", "yes"), bob("vote", "cast", "merge", "yes")]);
+
+    if (pids.length > 1) process.kill(pids[3]!, "SIGKILL");
+    const made = await Promise.all([
+      nobody("attest", "keys", "--out", "keys.json"),
+      nobody("attest", "certify", ...about, ...policy, "--out", "app.cert"),
+      nobody("gates", "receipt", "release:1", "--out", "release.cert"),
+      nobody("gates", "receipt", "refund:1", "--out", "refund.cert"),
+      nobody("vote", "record", "merge", "--out", "merge.cert"),
+    ]);
+    expect(made.map(({ stderr }) => stderr).join("")).toBe("");
+    await place.run(["down"]);
+
+    const verify = async (file: string, ...more: string[]) =>
+      place.run(["cert", "verify", file, "--keys", "keys.json", ...more]);
+    const app = await verify("app.cert", "--about", ...about, ...policy);
+    expect(app.stdout).toMatch(
+      /ann: affirms\n {2}bob: affirms\n {2}cyd: silent\n {2}expires at .*does not prove that the keys of bob are theirs/s,
+    );
+    const { signers } = JSON.parse((await verify("refund.cert", "--json")).stdout) as { signers: string[] };
+    expect(signers.length).toBeGreaterThanOrEqual(Math.min(seals, 2));
+    expect((await verify("refund.cert")).stdout).toMatch(
+      /refund:1 ran with \["echo","42.00"\]\n {2}approved by ann at /,
+    );
+    expect((await verify("release.cert")).stdout).toContain('proves that "clean" was affirmed by ann, bob');
+    expect((await verify("merge.cert")).stdout).toContain("does not prove that no ballot was left out");
+    writeFileSync("app.tgz", "version 2");
+    expect(await verify("app.cert", "--about", "app.tgz")).toMatchObject({
+      code: 1,
+      stderr: /about another thing/,
+    });
+    writeFileSync("windows.cert", `\uFEFF${readFileSync("app.cert", "utf8").replaceAll("\n", "\r\n")}`);
+    expect((await verify("windows.cert")).code).toBe(0);
+    expect(await place.run(["cert", "verify", "app.cert"])).toMatchObject({ code: 2, stderr: /--keys/ });
+  });
+});
