@@ -2,6 +2,7 @@
 import fc from "fast-check";
 import "./environment.ts";
 import "./equal-bytes.ts";
+import "./patterns.ts";
 
 // Use the full `maxLength`: by default, fast-check draws at most ten items. If long ones take too long, a test can set fewer runs or a `size`.
 fc.configureGlobal({ defaultSizeToMaxWhenMaxSpecified: true });
