@@ -75,7 +75,12 @@ export interface LogAccess extends Pick<PbftHandleOptions<StateKinds>, "isMember
 
 /** All that an agent and a client have in common: their open handles, which are closed with them. */
 export abstract class GroupHost implements Host {
-  readonly #clients = new Set<GroupClient>();
+  readonly #clients = new Set<WeakRef<GroupClient>>();
+  /**
+   * Ends what is left of handles that were dropped without `close`. Their sessions stay open in the group, because a
+   * request id may still name one.
+   */
+  readonly #dropped = new FinalizationRegistry<() => void>((end) => end());
   readonly #fleets = new Set<GossipHandle>();
   #isClosed = false;
 
@@ -97,20 +102,22 @@ export abstract class GroupHost implements Host {
     if (checked.mechanism === "gossip") return this.#fleetHandle(group, checked);
     const { gateway, proposer, signer, ...access } = this.openLog(group, checked, isChosen);
     const { mechanism, kinds } = checked;
-    const client: GroupClient = new GroupClient({
-      gateway,
-      proposer,
-      signer,
-      onClose: () => this.#clients.delete(client),
-    });
-    this.#clients.add(client);
+    // No function here may name `client`: all of them would keep it in memory.
+    const onClose = (): void => {
+      this.#clients.delete(weak);
+      gateway.close();
+    };
+    const client = new GroupClient({ gateway, proposer, signer, onClose });
+    const { weak } = client;
+    this.#clients.add(weak);
+    this.#dropped.register(client, onClose);
     return makeLogHandle({ client, name: group, mechanism, kinds, ...access });
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.all(Array.from(this.#fleets, async (handle) => handle.close()));
-    await Promise.all(Array.from(this.#clients, async (client) => client.closeGracefully()));
+    await Promise.all(Array.from(this.#clients, async (client) => client.deref()?.closeGracefully()));
     await this.end();
   }
 

@@ -2,8 +2,6 @@
  * What a handle uses to talk to one group: a session for commands, `questions` for reads, and one list of waiting
  * calls. It listens to the gateway and passes its events on.
  */
-import type { Refusal } from "../core/boundary.ts";
-import type { ProgressState } from "../core/decision.ts";
 import type { QuorateError } from "../core/errors.ts";
 import { NumberTable } from "../core/number-table.ts";
 import type { Gateway, GatewayListener } from "../net/gateway.ts";
@@ -32,7 +30,8 @@ export interface GroupClientOptions {
   readonly onClose?: () => void;
 }
 
-export class GroupClient implements GatewayListener {
+export class GroupClient {
+  readonly weak: WeakRef<GroupClient> = new WeakRef(this);
   readonly gateway: Gateway;
   readonly proposer: string;
   readonly clock: FaceClock;
@@ -57,7 +56,7 @@ export class GroupClient implements GatewayListener {
   constructor(options: GroupClientOptions) {
     this.gateway = options.gateway;
     this.clock = options.clock ?? nodeFaceClock;
-    this.waiters = new Waiters(this.clock, options.hold);
+    this.waiters = new Waiters(this.clock, options.hold, this.weak);
     this.proposer = options.proposer;
     this.#signer = options.signer;
     this.hasOwnKey = options.signer !== undefined;
@@ -66,7 +65,7 @@ export class GroupClient implements GatewayListener {
     this.questions = new Questions(gateway, clock, waiters, lastSeen);
     this.#requestPrefix = clock.unique();
     this.#onClose = options.onClose ?? (() => {});
-    this.#stopListening = gateway.listen(this);
+    this.#stopListening = gateway.listen(listenerFor(this.weak, this.session, this.#listeners));
   }
 
   get signer(): Signer {
@@ -139,26 +138,7 @@ export class GroupClient implements GatewayListener {
     this.#onClose();
   }
 
-  answered(session: number, sequence: number, answer: Uint8Array): void {
-    this.session.answered(session, sequence, answer);
-  }
-
-  refused(session: number, sequence: number, refusal: Refusal): void {
-    this.session.refused(session, sequence, refusal);
-  }
-
-  progressed(session: number, sequence: number, state: ProgressState): void {
-    this.session.progressed(session, sequence, state);
-  }
-
-  interrupted(): void {
-    this.session.interrupted();
-  }
-
-  statusChanged(): void {
-    for (const listener of this.#listeners) listener();
-  }
-
+  /** The gateway has closed. */
   closed(error?: QuorateError): void {
     if (this.#closed !== undefined) return;
     this.#end(error ?? closedError("notDone"));
@@ -171,4 +151,25 @@ export class GroupClient implements GatewayListener {
     this.questions.close(error);
     this.#listeners.clear();
   }
+}
+
+/** The gateway must not keep a client in memory that nobody uses: people open a group for each request. */
+function listenerFor(
+  client: WeakRef<GroupClient>,
+  session: SessionClient,
+  listeners: Set<() => void>,
+): GatewayListener {
+  return {
+    answered: (number, sequence, answer) => session.answered(number, sequence, answer),
+    refused: (number, sequence, refusal) => session.refused(number, sequence, refusal),
+    progressed: (number, sequence, state) => session.progressed(number, sequence, state),
+    interrupted: () => session.interrupted(),
+    statusChanged: () => {
+      for (const listener of listeners) listener();
+    },
+    closed: (error) => {
+      client.deref()?.closed(error);
+      session.close(error);
+    },
+  };
 }

@@ -40,14 +40,18 @@ export class Waiters {
 
   readonly #hold: (() => () => void) | undefined;
   #release: (() => void) | undefined;
+  readonly #owner: WeakRef<object> | undefined;
+  // oxlint-disable-next-line no-unused-private-class-members -- it is only there for the garbage collector
+  #kept: object | undefined;
 
   /**
    * `hold` is called when the first call begins to wait; the function that it returns is called soon after the last one
-   * has ended.
+   * has ended. `owner` stays in memory while a call waits.
    */
-  constructor(clock: FaceClock, hold?: () => () => void) {
+  constructor(clock: FaceClock, hold?: () => () => void, owner?: WeakRef<object>) {
     this.#clock = clock;
     this.#hold = hold;
+    this.#owner = owner;
   }
 
   get count(): number {
@@ -63,6 +67,7 @@ export class Waiters {
     else this.#last.nextWaiter = waiter;
     this.#last = waiter;
     this.#count += 1;
+    this.#kept ??= this.#owner?.deref();
     listenToAbort(waiter.signal, waiter);
     if (this.#hold !== undefined && this.#release === undefined) this.#release = this.#hold();
     const timerAtMs = Math.min(waiter.deadlineMs, nowMs + timerMsMax);
@@ -91,6 +96,7 @@ export class Waiters {
     waiter.nextWaiter = undefined;
     this.#count -= 1;
     if (this.#count > 0) return;
+    this.#kept = undefined;
     // Unreference the timer instead of clearing it: with sequential calls, each would set a new one.
     this.#timer?.unref();
     if (this.#release !== undefined) this.#clock.idle(() => this.#letGo());
