@@ -8,6 +8,7 @@ import { benchByzantine } from "./byzantine.ts";
 import { benchCoding } from "./coding.ts";
 import { contender, type Measured } from "./contender.ts";
 import { benchCore } from "./core.ts";
+import { benchCrowds } from "./crowds.ts";
 import { etcdVersion } from "./etcd.ts";
 import { benchFailover } from "./failover.ts";
 import { benchGossip } from "./gossip.ts";
@@ -41,6 +42,8 @@ const partsToMeasure = {
   locks: "locks taken and given back, one for each caller, and then one that all of them want; beside etcd",
   redis:
     "writes, locks and tasks with one agent and with three, beside Redis and BullMQ, where it is installed",
+  crowds:
+    "waiters for one lease, handles, large values and watches, each at a size and at ten times that size",
   http: "writes and reads by HTTP, beside etcd's JSON gateway; needs etcd and wrk",
   coding: "an MCP tool call, the start of `quorate mcp`, and hooks, each beside the least that it could take",
   failover: "kill -9 of the leader, --kills times: median and worst time to the next acknowledged write",
@@ -140,6 +143,7 @@ const measures: Readonly<Record<Part, readonly Measure[]>> = {
     async (folder, options) => cluster(folder, "handOver", options),
   ],
   redis: [redis],
+  crowds: [crowds],
   http: [http],
   coding: [
     async (folder) =>
@@ -310,6 +314,15 @@ async function redis(folder: string, options: Options): Promise<string> {
   results["redis"] = rows;
   const titles = Object.entries(redisWorkloads) as [keyof typeof redisWorkloads, string][];
   return titles.map(([workload, title]) => table(title, rows[workload])).join("\n");
+}
+
+async function crowds(folder: string, options: Options): Promise<string> {
+  const tables = await benchCrowds(folder, options, progress);
+  progress("");
+  results["crowds"] = tables;
+  return Object.entries(tables)
+    .map(([title, rows]) => table(title, rows))
+    .join("\n");
 }
 
 async function http(folder: string, options: Options): Promise<string> {
