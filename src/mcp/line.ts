@@ -1,6 +1,4 @@
 /** Keeps a model's place in line between its tool calls, each of which has to end within seconds. */
-import { setTimeout as sleep } from "node:timers/promises";
-
 import type { Lease } from "../faces/held-lease.ts";
 import type { ToolContext } from "./tool.ts";
 
@@ -29,10 +27,14 @@ export class Line<Held extends Lease> {
     cancelled.throwIfAborted();
     const place = this.#places.get(key) ?? this.#join(key, acquire);
     clearTimeout(place.timer);
-    const answered = new AbortController();
-    cancelled.addEventListener("abort", place.leave, { signal: answered.signal });
+    // No signal ends these two: an abort makes two errors, each with its stack.
+    cancelled.addEventListener("abort", place.leave);
+    let timer: NodeJS.Timeout | undefined;
+    const late = new Promise<undefined>((resolve) => {
+      timer = setTimeout(resolve, waitMs, undefined);
+    });
     try {
-      const held = await Promise.race([place.granted, sleep(waitMs, undefined, { signal: answered.signal })]);
+      const held = await Promise.race([place.granted, late]);
       if (held === undefined) place.timer = setTimeout(place.leave, keptMs).unref();
       else this.#places.delete(key);
       return held;
@@ -40,7 +42,8 @@ export class Line<Held extends Lease> {
       this.#places.delete(key);
       throw error;
     } finally {
-      answered.abort();
+      clearTimeout(timer);
+      cancelled.removeEventListener("abort", place.leave);
     }
   }
 

@@ -94,8 +94,9 @@ export class Session {
   /** Forgets what could not be renewed, and says what that is. */
   takeLost(): readonly string[] {
     const before = this.held;
-    for (const lease of this.areas) if (lease.signal.aborted) this.areas.delete(lease);
-    for (const [name, lease] of this.locks) if (lease.signal.aborted) this.locks.delete(name);
+    // A lease makes its signal only on demand, and then an error when it is released.
+    for (const lease of this.areas) if (lease.remainingMs === 0) this.areas.delete(lease);
+    for (const [name, lease] of this.locks) if (lease.remainingMs === 0) this.locks.delete(name);
     for (const [id, { task, area }] of this.tasks) {
       if (!task.signal.aborted) continue;
       this.tasks.delete(id);
