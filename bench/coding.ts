@@ -14,6 +14,13 @@ const program = join(root, "dist/cli/main.js");
 const idleServer = `import { McpServer } from "@modelcontextprotocol/server";
   import { serveStdio } from "@modelcontextprotocol/server/stdio";
   serveStdio(() => new McpServer({ name: "idle", version: "1" }));`;
+const emptyTools = `import { McpServer } from "@modelcontextprotocol/server";
+  import { serveStdio } from "@modelcontextprotocol/server/stdio";
+  serveStdio(() => {
+    const server = new McpServer({ name: "empty", version: "1" });
+    for (const name of ["lock", "unlock"]) server.registerTool(name, {}, () => ({ content: [{ type: "text", text: name }] }));
+    return server;
+  });`;
 
 type Row = Record<string, string>;
 /** Resolves to what has to be closed afterwards, outside of the measured time. */
@@ -30,17 +37,22 @@ export async function benchCoding(folder: string): Promise<readonly Row[]> {
   try {
     await using agents = await connect({ data: join(cwd, ".quorate") });
     const { leases } = agents.group().state;
-    const server = await start([program, "mcp"], cwd);
-    const lock = await inTurns(
-      "lock and unlock by MCP",
-      "connect()",
-      2000,
-      async () => {
-        for (const name of ["lock", "unlock"]) await server.callTool({ name, arguments: { name: "a" } });
-      },
-      async () => (await leases.acquire("a")).release(),
-    );
-    await server.close();
+    const locking = async (what: string, args: string[], from: string): Promise<Row> => {
+      const server = await start(args, from);
+      const row = await inTurns(
+        what,
+        "connect()",
+        2000,
+        async () => {
+          for (const name of ["lock", "unlock"]) await server.callTool({ name, arguments: { name: "a" } });
+        },
+        async () => (await leases.acquire("a")).release(),
+      );
+      await server.close();
+      return row;
+    };
+    const lock = await locking("lock and unlock by MCP", [program, "mcp"], cwd);
+    const empty = await locking("two tools that do nothing", ["--input-type=module", "-e", emptyTools], root);
     const first = await inTurns(
       "first answer of quorate mcp",
       "an idle server",
@@ -73,6 +85,7 @@ export async function benchCoding(folder: string): Promise<readonly Row[]> {
       });
     return [
       lock,
+      empty,
       first,
       await inTurns("hook before an edit", "curl", 41, hook("PreToolUse"), curl),
       await inTurns("hook after it", "curl", 41, hook("PostToolUse"), curl),
