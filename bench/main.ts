@@ -20,6 +20,7 @@ import { PaxosCore } from "../dist/paxos/index.js";
 import { RaftCore } from "../dist/raft/index.js";
 import { hasProbe, type LimitResult, measureLimit } from "./limit.ts";
 import type { Workload } from "./load.ts";
+import { benchOneLock } from "./one-lock.ts";
 import { benchSideBySide, type Kind } from "./side-by-side.ts";
 import { benchQuorums } from "./quorums.ts";
 import { benchRedis, redisWorkloads } from "./redis.ts";
@@ -42,6 +43,7 @@ const partsToMeasure = {
   locks: "locks taken and given back, one for each caller, and then one that all of them want; beside etcd",
   redis:
     "writes, locks and tasks with one agent and with three, beside Redis and BullMQ, where it is installed",
+  profile: "one lock of one caller with one agent, step by step, in microseconds",
   crowds:
     "waiters for one lease, handles, large values and watches, each at a size and at ten times that size",
   http: "writes and reads by HTTP, beside etcd's JSON gateway; needs etcd and wrk",
@@ -143,6 +145,10 @@ const measures: Readonly<Record<Part, readonly Measure[]>> = {
     async (folder, options) => cluster(folder, "handOver", options),
   ],
   redis: [redis],
+  profile: [
+    async (folder) =>
+      table("One lock from call to return: medians in µs", (results["profile"] = await benchOneLock(folder))),
+  ],
   crowds: [crowds],
   http: [http],
   coding: [

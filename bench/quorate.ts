@@ -42,11 +42,20 @@ interface AgentLine {
   readonly status?: { readonly role: string };
 }
 
-function spawnAgent(data: string, logFile: string, flags: readonly string[]): ChildProcess {
+function spawnAgent(
+  data: string,
+  logFile: string,
+  flags: readonly string[],
+  nodeFlags: readonly string[],
+): ChildProcess {
   const log = openSync(logFile, "a");
-  const child = spawn(process.execPath, [...agentNodeFlags, command, "agent", "--data", data, ...flags], {
-    stdio: ["ignore", log, log],
-  });
+  const child = spawn(
+    process.execPath,
+    [...agentNodeFlags, ...nodeFlags, command, "agent", "--data", data, ...flags],
+    {
+      stdio: ["ignore", log, log],
+    },
+  );
   closeSync(log);
   return child;
 }
@@ -72,6 +81,8 @@ async function makeFolders(
 export interface QuorateOptions {
   /** Of `quorate agent`, the same for all of them. */
   readonly flags?: readonly string[];
+  /** Of Node, in each agent. */
+  readonly nodeFlags?: readonly string[];
   readonly mechanism?: HostedMechanism;
   readonly count?: number;
   /** They talk to each other and to clients over TLS, as between machines. */
@@ -80,7 +91,7 @@ export interface QuorateOptions {
 
 export async function startQuorate(
   parentFolder: string,
-  { flags = [], mechanism = "raft", count = 3, hasKeys = false }: QuorateOptions = {},
+  { flags = [], nodeFlags = [], mechanism = "raft", count = 3, hasKeys = false }: QuorateOptions = {},
 ): Promise<QuorateCluster> {
   const folder = mkdtempSync(join(parentFolder, "quorate-"));
   const keyFolder = hasKeys ? join(parentFolder, "keys") : undefined;
@@ -90,7 +101,7 @@ export async function startQuorate(
   const addresses = places.map(({ address }) => address);
   const start = (position: number): ChildProcess => {
     const { dataFolder, logFile } = places[position]!;
-    return spawnAgent(dataFolder, logFile, flags);
+    return spawnAgent(dataFolder, logFile, flags, nodeFlags);
   };
   const children = places.map((_, position) => start(position));
   const leader = (): number | undefined => {
