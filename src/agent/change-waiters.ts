@@ -61,12 +61,13 @@ export class ChangeWaiters {
     return this.#waiters.size;
   }
 
-  add(wanted: ChangesWanted): Cancel {
-    const start = textOf(wanted.filter);
-    const name = start.slice(0, 1 + (wanted.filter[0] ?? 0));
+  add({ filter, from, dueAt, done, passed }: ChangesWanted): Cancel {
+    const start = textOf(filter);
+    const name = start.slice(0, 1 + (filter[0] ?? 0));
     const machine = this.#machines.get(name) ?? new Machine(name);
     this.#machines.set(name, machine);
-    const waiter: Waiter = { ...wanted, machine, start, isCurrent: false };
+    // No spread: V8 would give each of these objects a hidden class of its own.
+    const waiter: Waiter = { filter, from, dueAt, done, passed, machine, start, isCurrent: false };
     const same = machine.byStart.get(start);
     if (same === undefined) {
       machine.byStart.set(start, new Set([waiter]));
@@ -147,7 +148,7 @@ function wake({ name, byStart, lengths, through }: Machine, state: Watched, awak
 }
 
 function textOf(bytes: Uint8Array): string {
-  return String.fromCharCode(...bytes);
+  return Reflect.apply(String.fromCharCode, undefined, bytes) as string;
 }
 
 function bytesOf(text: string): Uint8Array {
