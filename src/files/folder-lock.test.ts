@@ -16,6 +16,7 @@ import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Child } from "../../test/support/child.ts";
 import { failure, temporaryFolder, until } from "../../test/support/runtime.ts";
+import { skipTime } from "../../test/support/skip-time.ts";
 import { createDataFolder, DataFolder } from "./data-folder.ts";
 import { FolderLock, LockHolder, lockHolder } from "./folder-lock.ts";
 import {
@@ -163,6 +164,7 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
     } finally {
       clearInterval(rewriting);
     }
+    skipTime(9000);
     const beganAtMs = performance.now();
     (await FolderLock.acquire(path)).release();
     expect(performance.now() - beganAtMs).toBeGreaterThanOrEqual(9990);

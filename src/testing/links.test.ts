@@ -4,6 +4,7 @@
 import { describe, expect, it, test } from "vitest";
 import { FakeAgent } from "../../test/support/fake-agent.ts";
 import { freePort } from "../../test/support/runtime.ts";
+import { skipTime } from "../../test/support/skip-time.ts";
 import type { AgentId } from "../core/index.ts";
 import type { Network } from "../driver/index.ts";
 import { LoopScheduler, MemoryNetwork, type NetworkEvents } from "../runtime/index.ts";
@@ -138,6 +139,8 @@ describe("a link with a flaw fails the test for that flaw", () => {
   });
 
   it.each(Object.entries(flaws))("%s", async (title, flaw) => {
+    // The suite waits ten seconds for what this flaw keeps from happening.
+    if (flaw.closing !== undefined) skipTime(3000, 3000, 3000);
     expect(await failedBy(flaw)).toContain(title);
   });
 
