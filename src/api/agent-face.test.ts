@@ -269,7 +269,7 @@ describe("what is refused", () => {
     const { agent, main } = await oneAgent();
     expect(() => agent.group("other", { mechanism: "raft" })).toThrow(/does not host/);
     expect(() => main.peer("b")).toThrow(QuorateError);
-    expect(() => agent.group("other", { mechanism: "attestation" as never })).toThrow(/planned/);
+    expect(() => agent.group("other", { mechanism: "attestation" as never })).toThrow(/a kind of state/);
   });
 
   test("CANNOT_CONNECT if no agent answers, and nothing stays open", async () => {

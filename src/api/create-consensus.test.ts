@@ -120,13 +120,7 @@ describe("what is refused", () => {
     const error = errorOf(() => createConsensus("zab", "a", ["b"]));
     expect(error).toMatchObject({ code: "UNKNOWN_MECHANISM", outcome: "notDone" });
     expect(error.message).toContain('"zab"');
-    expect(error.hint).toContain("raft");
-  });
-
-  test("attestation is known to be planned", () => {
-    const error = errorOf(() => createConsensus("attestation", "a", ["b"]));
-    expect(error.code).toBe("UNKNOWN_MECHANISM");
-    expect(error.message).toContain("planned");
+    expect(error.hint).toMatch(/raft, paxos, pbft, gossip.*voting and attestation/);
   });
 
   test.each([

@@ -379,6 +379,13 @@ export function checkMechanism(name: unknown): Mechanism {
       `Name it first, as in createConsensus("raft", "a", ["b", "c"]) or group("main", { mechanism: "raft" }). ${names}`,
     );
   }
+  if (name === "voting" || name === "attestation") {
+    const kind = name === "voting" ? "motions" : "statements";
+    throw unknownMechanism(
+      `Here, ${name} is a kind of state, not a mechanism.`,
+      `Use raft with state: { ${kind}: ${kind}() }.`,
+    );
+  }
   throw unknownMechanism(`There is no mechanism ${shown(name)}.`, names);
 }
 

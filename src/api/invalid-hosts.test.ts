@@ -279,10 +279,10 @@ const oddGroups: readonly OddRow<ReturnType<typeof untyped<Host>>>[] = [
   ["no mechanism", (host) => host.group("main", {}), "UNKNOWN_MECHANISM", "undefined"],
   ["a misspelt mechanism", (host) => host.group("main", { mecanism: "raft" }), "BAD_OPTION", '"mecanism"'],
   [
-    "a planned mechanism",
+    "a mechanism that only createConsensus knows",
     (host) => host.group("main", { mechanism: "attestation" }),
     "UNKNOWN_MECHANISM",
-    "planned",
+    "a kind of state",
   ],
   [
     "a number of members",
