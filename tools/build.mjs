@@ -88,7 +88,7 @@ const keepingNames = {
 
 const outputFiles = [
   ...(await bundled(entryPoints, ownCodeOnly, {
-    chunkFileNames: "chunks/[hash].js",
+    chunkFileNames: chunkName,
     minify: keepingNames,
   })),
   ...(await bundled(["cli/quorate"], ownCodeOnly, {
@@ -130,13 +130,16 @@ for (const program of ["main.js", "quorate.cjs"]) chmodSync(join("dist/cli", pro
 
 // Programs can only import what the package exports, so it has only the declarations that those entry points reach.
 const reached = declarations(/(?:from|import)\s*\(?"(\.[^"]+)"/g);
-// Only what is exported keeps its comments, and not the protocols' inner parts, which are used with their sources at hand. That saves 4 %.
-const innerParts = /^dist.(?:driver|gossip|journal|log|pbft)\b/;
+// Only what is exported keeps its comments, and not the protocols' inner parts, which are used with their sources at hand. LIMITS.md has
+// those of the limits. That saves 5 %.
+const innerParts = /^dist.(?:driver|gossip|journal|log|pbft|core.limits)\b/;
+/** Handles show these types without exporting each. */
+const handles = /^dist.faces.(?:.*-faces?|held-.*|options|types|decision|history|shared-.*)\.d\.ts$/;
 const exported = declarations(/export (?:type )?(?:\*|\{[^}]*\}) from "(\.[^"]+)"/g);
 for (const path of reached) {
-  if ((exported.has(path) && !innerParts.test(path)) || path.startsWith(join("dist", "faces"))) continue;
+  if ((exported.has(path) && !innerParts.test(path)) || handles.test(path)) continue;
   const text = readFileSync(path, "utf8");
-  replace(path, Buffer.from(text.replaceAll(/^[ \t]*\/\*\*(?:(?!\*\/)[^])*\*\/\n/gm, "")));
+  replace(path, Buffer.from(text.replaceAll(/^[ \t]*\/\*\*(?:(?!\*\/)[^])*\*\/\n|^ +/gm, "")));
 }
 const unreached = readdirSync("dist", { recursive: true, encoding: "utf8" }).filter(
   (name) => name.endsWith(".d.ts") && !reached.has(join("dist", name)),
@@ -217,4 +220,12 @@ function inLines(code) {
   const cuts = [0];
   for (const start of starts) if (start - (cuts.at(-1) ?? 0) > 500) cuts.push(start);
   return cuts.map((cut, at) => code.slice(cut, cuts[at + 1])).join("\n");
+}
+
+/** Begins with the folder of most of its modules. So similar code is adjacent in the package, which packs better. @param {import("rolldown").PreRenderedChunk} chunk */
+function chunkName({ moduleIds }) {
+  const folders = moduleIds
+    .map((id) => /src.(\w+)[\\/]/.exec(id.slice(root.length))?.[1] ?? "other")
+    .toSorted();
+  return `chunks/${folders[Math.floor(folders.length / 2)] ?? "other"}-[hash].js`;
 }

@@ -220,7 +220,7 @@ function show(name: string, outcome: GateOutcome<Receipt> | AskedOutcome, contex
       if (context.json) out.line(JSON.stringify({ gate: name, ...outcome }));
       else
         err.line(
-          `${shownText(name)} waits for ${outcome.needed} of ${outcome.missing.join(", ")} to agree. Run this again then.`,
+          `${shownText(name)} waits for ${outcome.needed} of ${outcome.missing.join(", ")} to approve. Run this again then.`,
         );
       return nothingDoneExitCode;
     case "refused":

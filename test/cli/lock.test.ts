@@ -181,7 +181,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
       [[], /Missing required argument 'command'/],
       [["--places", "0", "--", "true"], /from 1 to 256/],
       [["--ttl", "1ms", "--", "true"], /ttlMs is 1\./],
-      [["--wait", "soon", "--", "true"], /like 500ms, 5s or 1min/],
+      [["--wait", "soon", "--", "true"], /like 500ms, 10s, 5m or 1.5h/],
     ] as const)
       expect(await place.run(["lock", "deploy", ...options])).toMatchObject({ code: 2, stderr: says });
     // In floating point this is 16,100.000000000002 ms.
