@@ -132,7 +132,8 @@ for (const program of ["main.js", "quorate.cjs"]) chmodSync(join("dist/cli", pro
 const reached = declarations(/(?:from|import)\s*\(?"(\.[^"]+)"/g);
 // Only what is exported keeps its comments, and not the protocols' inner parts, which are used with their sources at hand. LIMITS.md has
 // those of the limits. That saves 5 %.
-const innerParts = /^dist.(?:driver|gossip|journal|log|pbft|core.limits)\b/;
+const innerParts =
+  /^dist.(?:driver|gossip|journal|log|pbft|core.limits|simulator.(?:agents|byzantine|clients|faults|fleet|holders|watches|world))\b/;
 /** Handles show these types without exporting each. */
 const handles = /^dist.faces.(?:.*-faces?|held-.*|options|types|decision|history|shared-.*)\.d\.ts$/;
 const exported = declarations(/export (?:type )?(?:\*|\{[^}]*\}) from "(\.[^"]+)"/g);

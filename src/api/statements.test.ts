@@ -104,6 +104,7 @@ describe("statements", () => {
     for (const other of [
       { policy: "ann, cyd" },
       { says: "safe" },
+      { subject: about.subject },
       { sha256: "cd".repeat(32) },
       { keys: (await group()).keys },
     ])
@@ -247,6 +248,7 @@ describe("a gate", () => {
     expect(verdict).toHaveProperty("notProven.1", expect.stringContaining("who ann, bot really is"));
     expect(forged(bytes, keys, setting({ arguments: '{"cents":1}' }))).toContain("another hash");
     expect(forged(bytes, keys, setting({ approvals: [] }))).toContain("fewer approvals");
+    expect(forged(bytes, keys, setting({ approvers: ["bob"] }))).toContain("was not asked");
     await bot.gates.once("plain", null, () => {});
     await expect(ann.gates.receipt("plain")).rejects.toThrow("ran without approvals");
     await expect(ann.gates.receipt("none")).rejects.toThrow("has not run");
@@ -254,6 +256,13 @@ describe("a gate", () => {
 
   test("S50: that wants a certificate runs only while others affirm the hash in its arguments", async () => {
     const { ann, bob, cyd, bot, keys } = await group();
+    // Anybody could have said this in her name.
+    await ann.statements.affirm(about);
+    await bot.gates.once("release:no", { sha256: about.subject.sha256 }, () => {}, {
+      approvers: ["bob"],
+      whenAsked: "return",
+    });
+    await bob.gates.refuse("release:no", "never");
     await ann.gates.setRule({ gates: "release:*", says: "clean", policy: "2 of ann, bob, cyd, bot" });
     const args = { sha256: about.subject.sha256 };
     const release = async (run: () => string) =>
@@ -272,7 +281,16 @@ describe("a gate", () => {
     const waiting = bot.gates.once("release:1", args, () => "out");
     await cyd.statements.affirm(about);
     expect(await waiting).toMatchObject({ kind: "ran" });
-    const verdict = verifyCertificate(await ann.gates.receipt("release:1"), { keys });
+    await expect(bot.gates.once("release:no", args, early)).rejects.toThrow("never");
+    await expect(bot.gates.once("release:2", args, early, { approvers: ["bob"] })).rejects.toThrow(
+      "can't have approvers",
+    );
+    const verdict = verifyCertificate(await ann.gates.receipt("release:1"), {
+      keys,
+      ...args,
+      says: "clean",
+      policy: "ann, cyd",
+    });
     expect(verdict).toMatchObject({ of: "receipt", result: "out", certified: { says: "clean" } });
   });
 });

@@ -86,6 +86,7 @@ describe("DSSE", () => {
       "[".repeat(9999) + "]".repeat(9999),
     ])
       expect(() => strictJson(encodeText(text))).toThrow(MalformedError);
+    expect(strictJson(encodeText(JSON.stringify("\n".repeat(3e6))))).toHaveLength(3e6);
     const text = String.raw`{"__proto__":{"a":"\":"},"a":"a"}`;
     expect(JSON.stringify(strictJson(encodeText(text)))).toBe(text);
   });

@@ -127,11 +127,20 @@ export function strictJson(bytes: Uint8Array): Json {
   } catch {
     throw new MalformedError("it is not JSON, or is nested too deeply");
   }
-  const keysIn = (json: string): number =>
-    [...json.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?/g)].filter(([, colon]) => colon !== undefined).length;
   if (keysIn(text) !== keysIn(JSON.stringify(value)))
     throw new MalformedError("an object in it has a key twice");
   return value;
+}
+
+/** Counts the colons outside of texts. A regular expression would overflow the stack on a long text. */
+function keysIn(json: string): number {
+  let [count, isInText] = [0, false];
+  for (let at = 0; at < json.length; at++) {
+    if (json[at] === "\\") at += 1;
+    else if (json[at] === '"') isInText = !isInText;
+    else if (json[at] === ":" && !isInText) count += 1;
+  }
+  return count;
 }
 
 export function objectIn(what: string, value: Json | undefined): JsonObject {

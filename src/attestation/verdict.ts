@@ -61,8 +61,8 @@ export function idOf(verifierOf: VerifierOf, { envelope }: Signed): string {
   return sha256Of(verifierOf, fromBase64("its payload", envelope.payload));
 }
 
-/** `revoked`: why. */
-export type StoredWord = LastWord & { readonly revoked?: string };
+/** `revoked`: why. `unprovenAt`: the entry that stored it, if no token or certificate proved the name. */
+export type StoredWord = LastWord & { readonly revoked?: string; readonly unprovenAt?: number };
 
 /** Where one name stands. Only `affirms` counts. `contradicts`: it has signed two different statements with one number. */
 export type Stand = {
@@ -116,8 +116,9 @@ export function subjectOfArguments(args: unknown): string {
   const candidates: readonly unknown[] = Array.isArray(args)
     ? args
     : [(Object(args) as { sha256?: unknown }).sha256];
-  const hashes = candidates.flatMap((each) =>
-    typeof each === "string" && /^[0-9a-f]{64}$/i.test(each) ? each.toLowerCase() : [],
+  const hashes = candidates.flatMap(
+    (each) =>
+      (typeof each === "string" && /^(?:sha256:)?([0-9a-f]{64})$/i.exec(each)?.[1]?.toLowerCase()) || [],
   );
   if (new Set(hashes).size === 1) return hashes[0]!;
   throw new MalformedError(

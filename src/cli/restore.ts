@@ -29,7 +29,7 @@ interface RestoreOptions extends GroupChoice {
 
 export const gatesFromOption = [
   "--gates-from <folder>",
-  "also take later gates, tasks and request ids, from the data folder of the old group's agents",
+  "also take later gates, tasks, statements and request ids, from the data folder of the old group's agents",
 ] as const;
 
 export function restoreCommand(context: CommandContext): Command {
@@ -78,7 +78,9 @@ export function missingDecisions({ snapshot }: BackupReport, gatesFrom?: string)
   const at = new Date(lastMs).toISOString().slice(0, 19).replace("T", " ");
   const old = `The backup's last entry is ${age(Date.now() - lastMs)} old, of ${at} UTC. Later decisions are missing`;
   if (gatesFrom !== undefined)
-    return [`${old}, except for gates, tasks and their request ids: those come from ${gatesFrom}.`];
+    return [
+      `${old}, except for gates, tasks, statements and their request ids: those come from ${gatesFrom}.`,
+    ];
   return [
     `${old}:`,
     "gates and tasks that were settled since then are open again, so their actions would run a second time. If an old agent's",

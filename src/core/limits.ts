@@ -155,6 +155,8 @@ const declared = {
   statementRowsMax: 3_000_000,
   /** state: A signed statement or ballot with its key, as JSON. More: `REJECTED`. */
   signedCharactersMax: 12_288,
+  /** state: A certificate that the verifier reads. Agents make none of a record above `replyBytesMax`. More: invalid. */
+  certificateBytesMax: 8_388_608, // 8 MiB
   /** state: Pieces of evidence that one statement names. More: `REJECTED`. */
   evidenceMax: 16,
   /** state: Names in one policy. More: `BAD_OPTION`. */

@@ -2,10 +2,11 @@
 import * as v from "valibot";
 
 import { decodeJson } from "../core/json.ts";
-import { callOf } from "./news.ts";
+import { atOf, callOf } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { route, type Route } from "./route.ts";
 import { json } from "./shapes.ts";
+import { reading } from "./query.ts";
 
 const envelope = v.pipe(
   v.looseObject({
@@ -64,13 +65,14 @@ export const proofRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/statements/certify",
     does: "Gives a certificate that the statements meet a policy. If they don't, `found` says what is missing.",
+    query: reading,
     body: question,
     answer: envelope,
     run: async (request) => {
       const { policy, ...about } = request.body;
       const found = await request
         .group()
-        .log.state.statements.certify(about, policy as string, readOf(request));
+        .log.state.statements.certify(about, policy as string, { ...readOf(request), at: atOf(request) });
       if (found.kind === "certified") return decodeJson(found.certificate) as object;
       throw new HttpError(
         "CONFLICT",

@@ -25,7 +25,9 @@ export function readKeys(bytes: Uint8Array): TrustedKeys {
       all.map((key) => toBase64Url(fromBase64(`a key of ${name}`, textIn("a key", key)))),
     ] as const;
   });
-  const sealsMin = mechanism === "pbft" ? byzantineQuorum(signers.members.length).weak : 1;
+  // In doubt we assume that agents may lie.
+  const sealsMin =
+    mechanism === "raft" || mechanism === "paxos" ? 1 : byzantineQuorum(signers.members.length).weak;
   return { ...signers, sealsMin, clients: new Map(byName) };
 }
 

@@ -41,6 +41,7 @@ export interface Findings {
 
 export interface StatementsProof {
   readonly of: "statements";
+  /** Its name is what the client that asked for the certificate has called it. */
   readonly subject: Subject;
   readonly says: string;
   readonly policy: Policy;
@@ -86,8 +87,10 @@ export function statementsIn({
   const entries = listIn("statements", predicate["statements"], limits.policyNamesMax);
   const isMeant = (content: Content): boolean =>
     content.subject.sha256 === subject.sha256 && readStatement(content).says === says;
+  const unproven: string[] = [];
   const words = readWords(verifierOf, entries, isMeant).map((word, at) => {
-    const { revoked } = objectIn("an entry", entries[at]);
+    const { revoked, unprovenAt } = objectIn("an entry", entries[at]);
+    if (unprovenAt !== undefined) unproven.push(word.by);
     return Object.assign(word, revoked !== undefined && { revoked: textIn("revoked", revoked) });
   });
   const policies = own === undefined ? [policy] : [policy, readPolicy(own)];
@@ -112,6 +115,7 @@ export function statementsIn({
     notProven: [
       "that what they affirmed is true",
       "that none was revoked or has expired since",
+      ...takenAtTheirWord(unproven.filter((name) => !keys.clients.has(name))),
       ...vouched(unknownSigners(words, keys)),
     ],
   };
@@ -120,7 +124,15 @@ export function statementsIn({
 export function receiptIn(given: Given): ReceiptProof & Findings {
   const { subject, predicate } = given.content;
   const args = hashedJson(given, "arguments");
-  const { approvals = [], needed = 0, certified, result = null, runner, resolver = runner } = predicate;
+  const {
+    approvers = [],
+    approvals = [],
+    needed,
+    certified,
+    result = null,
+    runner,
+    resolver = runner,
+  } = predicate;
   const all = listIn("approvals", approvals, limits.approversMax).map((each) => {
     const { by, atMs, isProven } = objectIn("an approval", each);
     return { by: textIn("by", by), atMs: wholeIn("atMs", atMs), isProven: isProven === true };
@@ -136,6 +148,9 @@ export function receiptIn(given: Given): ReceiptProof & Findings {
             predicate: objectIn("certified", certified),
           },
         });
+  const names = listIn("approvers", approvers, limits.approversMax);
+  if (all.some(({ by }) => !names.includes(by)))
+    throw new MalformedError("it has an approval of somebody who was not asked");
   if (
     statements === undefined &&
     new Set(all.map(({ by }) => by)).size < Math.max(1, wholeIn("needed", needed))
@@ -166,9 +181,7 @@ export function receiptIn(given: Given): ReceiptProof & Findings {
     ],
     notProven: [
       "what the action really did",
-      ...(unproven.length === 0
-        ? []
-        : [`who ${unproven.join(", ")} really is: no token or certificate proved that`]),
+      ...takenAtTheirWord(unproven),
       ...(statements?.notProven ?? []),
     ],
   };
@@ -214,4 +227,8 @@ function vouched(names: readonly string[]): readonly string[] {
   return names.length === 0
     ? []
     : [`that the keys of ${names.join(", ")} are theirs: only the agents say so`];
+}
+
+function takenAtTheirWord(names: readonly string[]): readonly string[] {
+  return names.length === 0 ? [] : [`who ${names.join(", ")} really is: no token or certificate proved that`];
 }

@@ -1,9 +1,9 @@
 /** The one verifier: of decisions, statements, receipts and motions. It needs public keys and nothing else. */
-import { type Content, contentOf, objectIn, readEnvelope, strictJson, textIn } from "../attestation/dsse.ts";
+import { contentOf, objectIn, readEnvelope, strictJson, textIn } from "../attestation/dsse.ts";
 import type { Policy } from "../attestation/policy.ts";
 import { toHex } from "../core/byte-text.ts";
 import type { VerifierOf } from "../core/cryptography.ts";
-import { encodeText, MalformedError } from "../core/index.ts";
+import { encodeText, limits, MalformedError } from "../core/index.ts";
 import { type CertificateVerdict, verifyDecision } from "./decisions.ts";
 import { readKeys, sealsOn } from "./keys.ts";
 import {
@@ -20,7 +20,7 @@ import {
 export interface VerifyOptions {
   /** From someone you trust: a file of `quorate attest keys`, or the `cluster.json` of a PBFT cluster. */
   readonly keys: Uint8Array;
-  /** It must be about this hash: of the thing, of an action's arguments, or of a motion. */
+  /** It must be about this hash: of the thing that its statements are about; without any, of an action's arguments or of a motion. */
   readonly sha256?: string | undefined;
   /** It must certify statements that say this. */
   readonly says?: string | undefined;
@@ -63,6 +63,12 @@ export function verifierWith(verifierOf: VerifierOf): Verify {
 }
 
 function verify(verifierOf: VerifierOf, bytes: Uint8Array, options: VerifyOptions): ProofVerdict {
+  // A misspelt expectation would go unchecked.
+  const unknown = Object.keys(options).find((name) => !["keys", "sha256", "says", "policy"].includes(name));
+  if (unknown !== undefined)
+    throw new MalformedError(`the verifier has no option ${unknown}, only keys, sha256, says and policy`);
+  if (bytes.length > limits.certificateBytesMax)
+    throw new MalformedError(`it has more than ${limits.certificateBytesMax} bytes`);
   const file = objectIn("it", strictJson(bytes));
   if (file["kind"] === "certificate") return decisionIn(verifierOf, bytes, options);
   const keys = readKeys(options.keys);
@@ -71,11 +77,15 @@ function verify(verifierOf: VerifierOf, bytes: Uint8Array, options: VerifyOption
   const content = contentOf(envelope);
   if (content.predicate["cluster"] !== toHex(keys.cluster))
     throw new MalformedError("it is of another cluster");
-  requireExpected(content, options);
   const read = readers.get(content.type);
   if (read === undefined)
     throw new MalformedError(`this version reads no certificate of the type ${content.type}`);
   const { notProven, ...found } = read({ verifierOf, keys, content, policy: options.policy });
+  requireExpected(
+    content.subject.sha256,
+    found.of === "receipt" ? found.certified : found.of === "statements" ? found : undefined,
+    options,
+  );
   const trust =
     keys.sealsMin === 1
       ? `that ${signers.join(" or ")} told the truth about the log`
@@ -93,15 +103,18 @@ const readers = new Map<
   ["motion", motionIn],
 ]);
 
+/** `statements`: those that the certificate is of, or on which its action ran. */
 function requireExpected(
-  { subject, type, predicate }: Content,
+  own: string,
+  statements: StatementsProof | undefined,
   { sha256, says, policy }: VerifyOptions,
 ): void {
-  if (sha256 !== undefined && sha256.toLowerCase() !== subject.sha256)
-    throw new MalformedError(`it is about another thing, with the hash ${subject.sha256}`);
-  if ((says ?? policy) !== undefined && type !== "statements")
+  const hash = statements?.subject.sha256 ?? own;
+  if (sha256 !== undefined && sha256.toLowerCase() !== hash)
+    throw new MalformedError(`it is about another thing, with the hash ${hash}`);
+  if ((says ?? policy) !== undefined && statements === undefined)
     throw new MalformedError("it certifies no statements");
-  if (says !== undefined && says !== predicate["says"])
+  if (says !== undefined && says !== statements?.says)
     throw new MalformedError("its statements say something else");
 }
 

@@ -197,7 +197,7 @@ export class Access {
       const claimed = decodeText(bytes, envelope.proposer, envelope.proposerEnd);
       const proven = rights.name ?? "no name";
       if (claimed !== rights.name)
-        return `${deniedStart}approvals and ballots need a proven name, and this client proves ${proven}, not ${claimed}.`;
+        return `${deniedStart}approvals, ballots and statements need a proven name, and this client proves ${proven}, not ${claimed}.`;
     }
     if (machine instanceof TableMachine && machine.isForAdmins(bytes.subarray(envelope.command, end)))
       return objectionTo(rights, { role: "admin" });

@@ -8,18 +8,21 @@ import { statementsMachine } from "./statements.ts";
 import type { Table, TableClock, TableContext } from "./table.ts";
 
 /**
- * Judges the statements as of this entry, so a revocation holds at once. An affirmation of the caller does not count. Throws
- * `MalformedError`.
+ * Judges the statements as of this entry, so a revocation holds at once. An affirmation of the caller does not count, nor one from
+ * before the rule under a name that was not proven. Throws `MalformedError`.
  */
 export function certify(
   table: Table,
   context: TableContext,
   { args, says, policy }: Pick<Certified, "args" | "says" | "policy">,
   caller: string,
+  ruleIndex: number,
 ): { readonly verdict: Verdict; readonly certified: Certified } {
   const question = { name: says, sha256: subjectOfArguments(args), policy };
   const words = (context.ask(statementsMachine, "words", question) ?? []) as readonly StoredWord[];
-  const statements = words.filter(({ by }) => by !== caller);
+  const statements = words.filter(
+    ({ by, unprovenAt = Number.POSITIVE_INFINITY }) => by !== caller && unprovenAt > ruleIndex,
+  );
   const asOf = { index: context.index, timeMs: context.time };
   const verdict = judge(table.verifierOf, policy, statements, asOf.timeMs);
   return { verdict, certified: { args, says, policy, asOf, statements } };

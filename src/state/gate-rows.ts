@@ -98,9 +98,8 @@ export function current(table: Table, name: string, row: GateRow, clock: TableCl
   if (row.phase.kind !== "open" || row.approvals === undefined) return withExpiry(row, clock);
   const rule = ruleFor(table, name);
   const { approvals, ...withoutApprovals } = row;
-  return rule !== undefined && "policy" in rule
-    ? withoutApprovals
-    : { ...row, approvals: underRule(approvals, rule) };
+  if (rule !== undefined && "policy" in rule) return approvals.refused === undefined ? withoutApprovals : row;
+  return { ...row, approvals: underRule(approvals, rule) };
 }
 
 /** A holder that is silent for too long may have run the action or not. */

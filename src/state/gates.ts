@@ -44,6 +44,7 @@ import {
   setRule,
   type ApprovalRule,
   type CertificateRule,
+  type StoredRule,
 } from "./gate-rules.ts";
 import type { Table, TableCommand, TableContext, TableMachineParts } from "./table.ts";
 import { certify, receiptRecord } from "./gate-receipts.ts";
@@ -163,9 +164,9 @@ function enter(table: Table, fields: Fields, context: TableContext): Json {
     case "open":
     case undefined:
   }
-  const run = { name, hash, claim, ttlMs };
+  const run = { name, hash, claim, ttlMs, row };
   if (rule !== undefined && "policy" in rule) return startCertified(table, fields, context, run, rule);
-  return start(table, fields, context, { ...run, row, rule, named: counting(policy, rule) });
+  return start(table, fields, context, { ...run, rule, named: counting(policy, rule) });
 }
 
 function counting(own: Approvers | undefined, rule: Approvers | undefined): Approvers | undefined {
@@ -217,10 +218,7 @@ function objectionTo(
   fields: Fields,
 ): Json | undefined {
   const refused = kept === undefined ? row?.approvals && earlierRefusal(row.approvals, hash) : kept.refused;
-  if (refused !== undefined) {
-    const { by, reason } = refused;
-    return newAnswer(fields, { kind: "refused", by, reason }, `${by} has refused it: ${reason}`);
-  }
+  if (refused !== undefined) return refusedAnswer(fields, refused);
   if (kept === undefined && rule !== undefined && fields.value("args") === undefined)
     return showArguments(fields);
   if (kept !== undefined && named !== undefined && !isSamePolicy(kept, named))
@@ -249,12 +247,15 @@ function startCertified(
   table: Table,
   fields: Fields,
   context: TableContext,
-  { name, hash, claim, ttlMs }: Pick<Attempt, "name" | "hash" | "claim" | "ttlMs">,
-  { says, policy }: CertificateRule,
+  { name, hash, claim, ttlMs, row }: Omit<Attempt, "rule" | "named">,
+  { says, policy, index }: Extract<StoredRule, CertificateRule>,
 ): Json {
   const args = fields.value("args");
+  if (fields.value("approvers") !== undefined)
+    throw new MalformedError("a rule decides on this gate by statements, so it can't have approvers");
+  if (row?.approvals?.refused !== undefined) return refusedAnswer(fields, row.approvals.refused);
   if (args === undefined) return showArguments(fields);
-  const { verdict, certified } = certify(table, context, { args, says, policy }, nameOf(context));
+  const { verdict, certified } = certify(table, context, { args, says, policy }, nameOf(context), index);
   const { from, needed, because } = verdict;
   if (needed > 0)
     return newAnswer(fields, { kind: "uncertified", from, needed, because }, `a rule ${because}`);
@@ -267,6 +268,10 @@ function startCertified(
     context,
   );
   return { kind: "yours", token } satisfies EnterAnswer;
+}
+
+function refusedAnswer(fields: Fields, { by, reason }: Refusal): Json {
+  return newAnswer(fields, { kind: "refused", by, reason }, `${by} has refused it: ${reason}`);
 }
 
 function showArguments(fields: Fields): Json {

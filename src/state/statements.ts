@@ -11,6 +11,7 @@ import type { Json } from "../core/json.ts";
 import type { Fields } from "./fields.ts";
 import { recordQuery, type RecordReply } from "./sealed-records.ts";
 import type { Table, TableContext, TableMachineParts } from "./table.ts";
+import { proofOf } from "./access.ts";
 
 /** An entry of the log, and its logged time in milliseconds since 1970. */
 export type AsOf = { readonly index: number; readonly timeMs: number };
@@ -66,7 +67,7 @@ function attest(table: Table, fields: Fields, context: TableContext): Json {
   if (after !== before) {
     if (before !== undefined) table.delete(idKey(idOf(table.verifierOf, before.signed[0]!)));
     if (after === word) table.set(idKey(id), { key });
-    table.set(key, after);
+    table.set(key, { ...after, ...(proofOf(context.client) === undefined && { unprovenAt: context.index }) });
     table.set(ownerKey(signed.key), { by: word.by });
     advance(table, context);
   }

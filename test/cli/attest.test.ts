@@ -1,14 +1,33 @@
 /** Goal: people with tokens and keys get certificates that verify when no agent runs, also from a group in which one agent is gone. */
+import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 
-import { Workplace } from "./harness.ts";
+import { missingPackage } from "../support/debian.ts";
+import { root, Workplace } from "./harness.ts";
+
+const missing = await missingPackage(["python3-cryptography"]);
+
+test("a restore with --gates-from keeps a later revocation", { timeout: 90_000 }, async () => {
+  await using place = new Workplace();
+  await place.up("--agents", "1");
+  const about = ["ab".repeat(32), "--says", "clean"];
+  const { id } = await place.json(["attest", "affirm", ...about, "--as", "ann"]);
+  await place.json(["backup", "all.backup"]);
+  await place.json(["attest", "revoke", String(id), "wrong", "--as", "ann"]);
+  await place.run(["down"]);
+  await place.json(["restore", "all.backup", "--data", "again", "--gates-from", ".quorate"]);
+  await place.up("--data", "again");
+  expect(
+    (await place.run(["attest", "explain", ...about, "--policy", "ann", "--data", "again"])).stdout,
+  ).toMatch(/ann +revoked/);
+});
 
 describe.each([
   ["raft", "1", 1],
   ["pbft", "4", 3],
 ])("with %s", (mechanism, agents, seals) => {
-  test("statements, receipts and votes are proven offline", { timeout: 150_000 }, async () => {
+  test("statements, receipts and votes are proven offline", { timeout: 150_000 }, async (context) => {
     await using place = new Workplace();
     const { pids } = await place.up("--mechanism", mechanism, "--agents", agents);
     const rule = await place.json([
@@ -101,5 +120,23 @@ describe.each([
     writeFileSync("windows.cert", `\uFEFF${readFileSync("app.cert", "utf8").replaceAll("\n", "\r\n")}`);
     expect((await verify("windows.cert")).code).toBe(0);
     expect(await place.run(["cert", "verify", "app.cert"])).toMatchObject({ code: 2, stderr: /--keys/ });
+
+    context.skip(missing !== undefined, missing);
+    const inPython = (file: string): string =>
+      spawnSync("/usr/bin/python3", [`${root}test/support/verify-certificate.py`, file, "keys.json"], {
+        encoding: "utf8",
+      }).stdout.trim();
+    writeFileSync(
+      "damaged.cert",
+      readFileSync("app.cert", "utf8").replace(/("payload": ".{200})..../, "$1AAAA"),
+    );
+    const verdicts = ["app", "release", "refund", "merge", "damaged"].map((name) => inPython(`${name}.cert`));
+    expect(verdicts).toEqual([
+      "valid statements",
+      "valid receipt",
+      "valid receipt",
+      "valid motion",
+      /^invalid/,
+    ]);
   });
 });

@@ -31,6 +31,7 @@ import {
 import { shownText } from "../values.ts";
 import { proofLines } from "./save-certificate.ts";
 import { subjectOf } from "./subject.ts";
+import { checkPolicy } from "../../faces/statement-face.ts";
 
 interface GetOptions extends ConnectionOptions {
   readonly requestId?: string;
@@ -141,7 +142,7 @@ export function verifyCommand(context: CommandContext): Command {
     const expected = {
       sha256: about === undefined ? undefined : (await subjectOf(about)).sha256,
       says,
-      policy,
+      policy: policy === undefined ? undefined : checkPolicy(policy),
     };
     const verdict = verifyCertificate(bytes, {
       keys: membersFor(keys === undefined ? {} : { members: keys }),
@@ -151,7 +152,7 @@ export function verifyCommand(context: CommandContext): Command {
       throw invalidProof(
         file,
         shownText(verdict.why),
-        "Don't rely on it. Check that the file is complete, and that it was made by these members.",
+        "Don't rely on it. Check that the file is complete, and that it was made by these members. Use the keys from its time.",
       );
     }
     const [what = "", ...more] = verdict.of === "decision" ? verdictLines(verdict) : proofLines(verdict);

@@ -15,6 +15,7 @@ import type { ConnectionOptions } from "../options.ts";
 import { agentPlaces } from "../places.ts";
 import { exactText, shownText } from "../values.ts";
 import { invalidProof } from "./members.ts";
+import { decodeJson, encodeJson } from "../../core/json.ts";
 
 export interface OutOptions extends ConnectionOptions {
   readonly out?: string;
@@ -49,7 +50,9 @@ export async function saveCertificate(
   fetch: Fetch,
 ): Promise<void> {
   let bytes = await fetch(log, call);
-  const keys = await log.state.statements.keys(call);
+  const allKeys = await log.state.statements.keys(call);
+  // Clients may have signed before they registered their keys.
+  const keys = encodeJson({ ...(decodeJson(allKeys) as object), clients: {} });
   let verdict = verifyCertificate(bytes, { keys });
   for (
     let round = 0;
@@ -66,6 +69,12 @@ export async function saveCertificate(
       "The agent's certificate",
       verdict.why,
       "Check that the other agents run, and try again.",
+    );
+  const strict = verifyCertificate(bytes, { keys: allKeys });
+  if (strict.kind === "valid") verdict = strict;
+  else
+    context.note(
+      `Against today's keys, ${shownText(strict.why)}. To verify it, take that name out of "clients" in the file of keys.`,
     );
   if (saveFile(bytes, options, context))
     context.result({ file: options.out, ...verdict }, [`${options.out}:`, ...proofLines(verdict)]);
@@ -105,7 +114,7 @@ function contentLines(verdict: Extract<ProofVerdict, { kind: "valid" }>): readon
   switch (verdict.of) {
     case "statements":
       return [
-        `${shownText(verdict.subject.name)}: ${shownText(verdict.says)}, as of ${time(verdict.asOf.timeMs)}`,
+        `${shownText(verdict.says)}: sha256 ${verdict.subject.sha256}, as of ${time(verdict.asOf.timeMs)}`,
         ...verdict.stands.map(
           ({ by, stands, reason }) =>
             `  ${shownText(by)}: ${stands}${reason ? ` (${shownText(reason)})` : ""}`,

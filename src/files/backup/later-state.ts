@@ -11,8 +11,8 @@ import type { BackupReport, ReadBackup } from "./backup-file.ts";
 import { storedLog, storedState } from "./stored-state.ts";
 import { accessMachine } from "../../state/grants.ts";
 
-/** Kinds of state whose actions must run at most once. */
-const onceOnlyKinds = ["gates", "queues"] as const;
+/** Kinds of state whose actions must run at most once, and the statements on which gates rely: a revocation is final. */
+const onceOnlyKinds = ["gates", "queues", "statements"] as const;
 
 /**
  * Replaces the backup's gates and tasks by the later ones, with the request ids used for them and for plain values. Rejects

@@ -96,7 +96,7 @@ export function* attest(process: HolderProcess, statements: Statements): Script 
     const { key, envelope } = own.signed;
     const forged = sign(
       statementContent({ ...about, verdict: "deny", evidence: [] }, victim, 2 ** 40),
-      keyOf(name),
+      keyOf(`${name} as ${victim}`),
     );
     const cut = { key, envelope: { ...envelope, payload: envelope.payload.slice(0, -8) } };
     const signed = process.chance(0.5) ? forged : cut;
