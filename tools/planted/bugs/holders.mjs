@@ -130,7 +130,7 @@ export const holderBugs = [
   {
     pitfall: 27,
     bug: "a gate in doubt opens by itself",
-    file: "src/state/gates.ts",
+    file: "src/state/gate-rows.ts",
     text: 'return { ...row, phase: { kind: "inDoubt", claim, token, because: "nothing was heard of it in time" } };',
     becomes: "return undefined;",
   },
@@ -138,8 +138,8 @@ export const holderBugs = [
     pitfall: 27,
     bug: "a gate lets the next one in while its action runs",
     file: "src/state/gates.ts",
-    text: "if (phase.claim !== claim)\n",
-    becomes: "if (phase.claim.length === 0)\n",
+    text: "if (phase.claim !== claim || (context.version >= 2 && row!.by !== context.proposer))",
+    becomes: "if (phase.claim.length === 0)",
   },
   {
     pitfall: 27,
@@ -167,8 +167,8 @@ export const holderBugs = [
     pitfall: 11,
     bug: "a worker loses its task although it renews its claim",
     file: "src/state/task-queue.ts",
-    text: "this.#change(task, { ...task, dueAt: this.#context.now + ttlMs });",
-    becomes: "this.#change(task, { ...task, dueAt: Math.min(task.dueAt, this.#context.now + ttlMs) });",
+    text: "...heard, dueAt: now + ttlMs",
+    becomes: "...heard, dueAt: Math.min(task.dueAt, now + ttlMs)",
   },
   {
     pitfall: 11,
