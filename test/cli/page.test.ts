@@ -239,12 +239,13 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
   test("is small, and finds one request among thousands, under a name taken at its word", async () => {
     await using place = new Workplace();
     await place.up("--agents", "1");
+    const { url } = (await place.json(["status", "--url"])) as { url: string };
     await using bot = await connect({ name: "bot" });
     const options = { approvers: ["ann"], whenAsked: "return", timeoutMs: 60_000 } as const;
     const ask = async (at: number) =>
       bot.group().state.gates.once(`job:${at}`, { order: `#${at}#` }, () => {}, options);
-    await Promise.all(Array.from({ length: 3000 }, async (_, at) => ask(at)));
-    const { url } = (await place.json(["status", "--url"])) as { url: string };
+    for (let from = 0; from < 3000; from += 100)
+      await Promise.all(Array.from({ length: 100 }, async (_, at) => ask(from + at)));
     const page = await open(await browser.newContext(), url);
     await shows(page, "50 of 3,000.");
     const sizes = await page.evaluate<number[]>(
