@@ -190,7 +190,8 @@ function declarations(link) {
 async function bundled(names, plugin, options) {
   const { output } = await build({
     input: Object.fromEntries(names.map((name) => [name, `./src/${name}.ts`])),
-    platform: "node",
+    // For Node, Rolldown imports `node:module` in every entry point, also in those for browsers.
+    platform: names.includes("browser/index") ? "neutral" : "node",
     transform: { target: "node20.19" },
     plugins: [plugin],
     write: false,

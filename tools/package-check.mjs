@@ -19,6 +19,7 @@ import {
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { buildSync } from "esbuild";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const modules = join(root, "node_modules");
@@ -85,6 +86,19 @@ writeFileSync(join(stranger, "imported.mjs"), lines.join(""));
 writeFileSync(join(stranger, "typed.mts"), lines.join(""));
 step('require("quorate")', process.execPath, ["required.cjs"], stranger);
 step("import every subpath", process.execPath, ["imported.mjs"], stranger);
+
+const pure = ["browser", "core", "log", "raft", "paxos", "pbft", "gossip", "state", "simulator"];
+writeFileSync(
+  join(stranger, "page.mjs"),
+  pure.map((name) => `export * as ${name} from "quorate/${name}";\n`).join(""),
+);
+buildSync({
+  entryPoints: [join(stranger, "page.mjs")],
+  bundle: true,
+  platform: "browser",
+  write: false,
+  logLevel: "error",
+});
 
 const compiler = join(modules, "typescript/bin/tsc");
 /** TypeScript 7 no longer resolves modules as Node 10 did. The one that attw brings does. */
