@@ -4,7 +4,7 @@ import { notDone, QuorateError } from "../core/errors.ts";
 
 import { missingApprovers } from "../state/approvals.ts";
 import { noSuchCall } from "../state/calls.ts";
-import type { GateNews } from "../state/gate-rows.ts";
+import { type GateNews, missingAt } from "../state/gate-rows.ts";
 import type { CertificateRule, GateRule, StoredRule } from "../state/gate-rules.ts";
 import type { ApproveAnswer, EnterAnswer, GateState, Json, Plain, ResolveAnswer } from "../state/index.ts";
 import { tooOldError, unlessEnded } from "./call.ts";
@@ -39,7 +39,7 @@ import {
 import { TableClient } from "./table-client.ts";
 import type { Policy } from "../attestation/policy.ts";
 import { fetchFile } from "./signed-calls.ts";
-import { checkPolicy } from "./statement-face.ts";
+import { checkPolicy, checkReason } from "./statement-face.ts";
 import { checkedJson } from "../core/json.ts";
 
 /** The result of `once`. */
@@ -240,15 +240,11 @@ export function gateFace(client: GroupClient, machine: string): GateFace {
     },
     refuse: async (name, reason, options) => {
       const { args, ...call } = checkRefuse(options);
-      if (typeof reason !== "string") throw badOption(`The reason is ${shown(reason)}.`, "Give a text.");
-      return table
-        .change<boolean>(
-          "refuse",
-          name,
-          { reason, ...(args !== undefined && { hash: hashOf(args as Json) }) },
-          call,
-        )
-        .catch(tooOld);
+      const details = {
+        reason: checkReason(reason),
+        ...(args !== undefined && { hash: hashOf(args as Json) }),
+      };
+      return table.change<boolean>("refuse", name, details, call).catch(tooOld);
     },
     watch: (options) => requests(table, checkFrom("watch", options)),
     setRule: async (rule, call) => {
@@ -369,21 +365,10 @@ async function* requests(
 
 /** Empty if the gate does not wait for approvals. */
 function requestOf(gate: GateState | undefined, index: number): readonly GateRequest[] {
-  if (gate?.kind !== "open" || gate.approvals === undefined) return [];
-  const { args, asker } = gate.approvals;
-  const missing = missingApprovers(gate.approvals);
-  return missing.length === 0
-    ? []
-    : [
-        {
-          index,
-          name: gate.name,
-          args,
-          by: asker?.name ?? gate.by,
-          isProven: asker?.isProven === true,
-          missing,
-        },
-      ];
+  const missing = gate === undefined ? [] : missingAt(gate);
+  if (gate?.approvals === undefined || missing.length === 0) return [];
+  const { args, asker = { name: gate.by, isProven: false } } = gate.approvals;
+  return [{ index, name: gate.name, args, by: asker.name, isProven: asker.isProven, missing }];
 }
 
 function tooOld(error: unknown): never {

@@ -173,7 +173,7 @@ function checkSubject(subject: unknown): Subject {
   return { name: checkName("subject", name), sha256: asOption("The subject", () => hashIn(sha256)) };
 }
 
-function checkReason(reason: unknown): string {
+export function checkReason(reason: unknown): string {
   if (typeof reason === "string") return reason;
   throw badOption(`The reason is ${shown(reason)}.`, "Give a text.");
 }
