@@ -25,6 +25,10 @@ const table = routes.map((route) => {
   return { route, parts: route.path.split("/"), query, byDefault: v.safeParse(query, {}) };
 });
 
+/** The word behind /v1 rules out most routes. */
+const rowsByWord = new Map<string | undefined, Row[]>();
+for (const row of table) rowsByWord.set(row.parts[2], [...(rowsByWord.get(row.parts[2]) ?? []), row]);
+
 /** Who sends a request, and what is there for it. */
 export interface Caller {
   readonly agent: AgentRuntime;
@@ -128,9 +132,8 @@ function find(
 ): { readonly row: Row; readonly path: Record<string, string> } {
   const given = pathname.includes("%") ? pathname.split("/").map(decoded) : pathname.split("/");
   const others: string[] = [];
-  for (const row of table) {
-    // The word behind /v1 rules out most routes.
-    const path = row.parts[2] === given[2] ? match(row.parts, given) : undefined;
+  for (const row of rowsByWord.get(given[2]) ?? []) {
+    const path = match(row.parts, given);
     if (path === undefined) continue;
     if (row.route.method === method) return { row, path };
     others.push(row.route.method);
