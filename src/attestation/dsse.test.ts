@@ -1,9 +1,15 @@
-/** Goal: other programs read our envelopes, and we read theirs. Method: the published vector, and Node as the other side. */
+/** Goal: other programs read our envelopes, and we read theirs. Method: published vectors, and Node as the other side. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { fromBase64, toBase64, toBase64Url } from "../core/byte-text.ts";
 import { encodeText, MalformedError } from "../core/index.ts";
-import { base64ByNode, isPublishedSignature, newSigner, nodeVerifier } from "../../test/support/signers.ts";
+import {
+  base64ByNode,
+  isPublishedSignature,
+  newSigner,
+  nodeVerifier,
+  publishedByInToto,
+} from "../../test/support/signers.ts";
 import { contentOf, readEnvelope, readSigned, sign, signedBytes, strictJson } from "./dsse.ts";
 
 const content = {
@@ -18,6 +24,16 @@ describe("DSSE", () => {
     expect(bytes).toEqual(encodeText("DSSEv1 29 http://example.com/HelloWorld 11 hello world"));
     expect(isPublishedSignature(bytes)).toBe(true);
     expect(signedBytes("é", encodeText("中"))).toEqual(encodeText("DSSEv1 2 é 3 中"));
+  });
+
+  it("verifies an envelope that in-toto has published, and refuses it as none of our statements", () => {
+    const { key, envelope } = publishedByInToto();
+    const signed = readSigned(nodeVerifier, { key, envelope });
+    expect(() => contentOf(signed.envelope)).toThrow(MalformedError);
+    const payload = toBase64(fromBase64("it", signed.envelope.payload).with(9, 0));
+    expect(() => readSigned(nodeVerifier, { key, envelope: { ...signed.envelope, payload } })).toThrow(
+      "has not signed",
+    );
   });
 
   it("reads and writes base64 as Node does, in both alphabets", () => {

@@ -64,6 +64,8 @@ export interface RunCounts extends NetworkCounts, Readonly<FaultSchedule["counts
   readonly votes: number;
   /** Verdicts on statements that were checked. */
   readonly verdicts: number;
+  /** Certificates of statements that were verified. */
+  readonly certificates: number;
   /** Histories without a verdict, because the linearizability search took too long. */
   readonly unjudged: number;
   /** Events: deliveries, timers, turns. */
@@ -235,6 +237,7 @@ export class Simulation {
         tasks: this.#holders.tasks.done,
         votes: this.#holders.votes.closed,
         verdicts: this.#holders.statements.verdicts,
+        certificates: this.#holders.statements.certificates,
         unjudged: this.#histories.filter(({ isUnjudged }) => isUnjudged).length,
         steps: events.happened,
         simulatedSeconds: this.simulatedSeconds,

@@ -44,7 +44,7 @@ export const invariants = {
   oneLease: "All answers about a lease fit one that has one holder at a time (Gray and Cheriton, 1989).",
   runsOnce: "An action behind a gate runs once, and no caller hears that it is done before it is.",
   oneVerdict:
-    "As of one entry there is one verdict, by each name's last word, and it accuses nobody who is honest (S47 to S49).",
+    "As of one entry there is one verdict, in every certificate too, by each name's last word, and it accuses nobody who is honest (S47 to S49).",
   votesCount: "A motion counts each voter's last ballot before its close, and comes to one outcome (S33).",
   keysInOrder: "Tasks of one key are handed out in the order in which they were enqueued.",
   doneForGood: "A task that was acknowledged is never handed out again.",

@@ -1,5 +1,5 @@
 /** What machines give an agent to sign. `agent/proofs/seals.ts` turns it into a certificate. */
-import type { Content } from "../attestation/dsse.ts";
+import { type Content, type Envelope, sign, type SigningKey } from "../attestation/dsse.ts";
 import type { Json } from "../core/json.ts";
 
 /** The query for it. No machine of a user can have its replies signed. */
@@ -10,3 +10,12 @@ export type RecordReply<None extends Json> =
   | { readonly record: Content }
   | { readonly none: None }
   | { readonly clients: Readonly<Record<string, readonly string[]>> };
+
+/** The certificate: the record and where it is from, signed by an agent. */
+export function seal(
+  record: Content,
+  from: { readonly cluster: string; readonly group: string },
+  key: SigningKey,
+): Envelope {
+  return sign({ ...record, predicate: { ...record.predicate, ...from } }, key).envelope;
+}

@@ -1,5 +1,4 @@
 /** An agent signs the records of its groups: that is its word that the log said so. */
-import { sign } from "../../attestation/dsse.ts";
 import { toBase64Url, toHex } from "../../core/byte-text.ts";
 import { concatBytes, hasAt } from "../../core/bytes.ts";
 import { decodeJson, encodeJson, type Json } from "../../core/json.ts";
@@ -8,7 +7,7 @@ import type { Signer } from "../../platform/cryptography.ts";
 import { decodeAnswer } from "../../state/answers.ts";
 import { callBytes } from "../../state/calls.ts";
 import { decodeQuestion } from "../../state/envelope.ts";
-import { recordQuery, type RecordReply } from "../../state/sealed-records.ts";
+import { recordQuery, type RecordReply, seal } from "../../state/sealed-records.ts";
 import { TableMachine } from "../../state/table.ts";
 
 export interface SealOptions {
@@ -52,6 +51,5 @@ function replyFor(
     }));
     return { file: { format: 1, cluster, agents, mechanism, clients: reply.clients } };
   }
-  const { record } = reply;
-  return { file: sign({ ...record, predicate: { ...record.predicate, cluster, group } }, signer).envelope };
+  return { file: seal(reply.record, { cluster, group }, signer) };
 }

@@ -44,6 +44,7 @@ describe("simulated holders", () => {
     expect(failure?.detail).toBeUndefined();
     expect(counts.votes).toBeGreaterThan(5);
     expect(counts.verdicts).toBeGreaterThan(5);
+    expect(counts.certificates).toBeGreaterThan(5);
   });
 
   it("finish with all of them at once", () => {

@@ -55,8 +55,9 @@ export class Holders {
       const client = new SimulatedClient(this.#stage, options.clients.count + at);
       return new HolderProcess(this.#stage, client, (holder) => this.#injectFault(holder));
     });
-    this.votes = new Votes(this.#holders.map(({ name }) => name));
-    this.statements = new Statements(this.#holders.map(({ name }) => name));
+    const names = this.#holders.map(({ name }) => name);
+    this.votes = new Votes(names);
+    this.statements = new Statements(names, this.#stage.agents);
     this.#owingTasks = new Set(wanted.includes("task") ? this.#holders : []);
   }
 

@@ -2,18 +2,14 @@
  * Processes affirm, deny and revoke, and ask for verdicts. Any of them sends its earlier statements again, and ends at any step. The first
  * is a liar: it signs two statements with one number, signs in another's name, and sends statements that are cut off.
  */
-import { sign, type Signed, type SigningKey } from "../../attestation/dsse.ts";
+import { type JsonObject, sign, type Signed } from "../../attestation/dsse.ts";
 import { idOf, type Stand, statementContent } from "../../attestation/verdict.ts";
-import { encodeText } from "../../core/text.ts";
 import type { AttestAnswer, Explanation } from "../../state/statements.ts";
-import { cheapHash, simulatedVerifier } from "../byzantine/simulated-keys.ts";
+import type { SimulatedAgent } from "../agents/agent.ts";
+import { simulatedVerifier } from "../byzantine/simulated-keys.ts";
 import { Violation } from "../violation.ts";
+import { keyOf, verdictOf } from "./certificates.ts";
 import type { HolderProcess, Script } from "./holder-process.ts";
-
-function keyOf(name: string): SigningKey {
-  const publicKey = cheapHash([encodeText(name)]);
-  return { publicKey, sign: (message) => cheapHash([publicKey, message]) };
-}
 
 const about = { subject: { name: "release", sha256: "0".repeat(64) }, says: "clean" };
 
@@ -29,12 +25,16 @@ interface Sent {
 export class Statements {
   /** Number of verdicts that were checked. */
   verdicts = 0;
+  /** Number of certificates that were verified. */
+  certificates = 0;
   readonly names: readonly string[];
+  readonly #agents: readonly SimulatedAgent[];
   readonly #sent = new Map<string, Map<string, Sent>>();
   readonly #byIndex = new Map<number, string>();
   #number = 0;
 
-  constructor(names: readonly string[]) {
+  constructor(names: readonly string[], agents: readonly SimulatedAgent[]) {
+    this.#agents = agents;
     this.names = names;
   }
 
@@ -53,7 +53,31 @@ export class Statements {
     return sent;
   }
 
-  heard({ asOf: { index }, stands, needed }: Explanation): void {
+  /** Compares what each agent would certify now with all other verdicts. */
+  certify(question: JsonObject): void {
+    for (const agent of this.#agents) {
+      const verdict = verdictOf(agent, question, this.certificates === 0 ? this.#forgeries() : []);
+      if (verdict === undefined) continue;
+      if (verdict.isCertified) this.certificates += 1;
+      this.heard(verdict);
+    }
+  }
+
+  /** Each would meet the policy if the verifier missed one thing. */
+  #forgeries(): (readonly Signed[])[][] {
+    const [liar = "", victim = "", third = liar] = this.names;
+    const said = (by: string, number: number, key = by, subject = about.subject) =>
+      sign(statementContent({ ...about, subject, verdict: "affirm", evidence: [] }, by, number), keyOf(key));
+    const own = [said(liar, 1)];
+    return [
+      [own, own],
+      [own, [said(victim, 1, liar)]],
+      [own, [said(victim, 1, victim, { name: "another", sha256: "1".repeat(64) })]],
+      [own, [said(victim, 1)], [said(third, 2), said(third, 1)]],
+    ];
+  }
+
+  heard({ asOf: { index }, stands, needed }: Pick<Explanation, "asOf" | "stands" | "needed">): void {
     const text = JSON.stringify([stands, needed]);
     const earlier = this.#byIndex.get(index) ?? text;
     if (earlier !== text)
@@ -116,6 +140,7 @@ export function* attest(process: HolderProcess, statements: Statements): Script 
   const question = { name: about.says, sha256: about.subject.sha256, policy };
   const [explanation] = yield* process.ask<Explanation>("statements", "look", question);
   statements.heard(explanation);
+  statements.certify({ ...question, subject: about.subject.name });
 }
 
 function* send(process: HolderProcess, sent: Sent): Script {

@@ -61,7 +61,6 @@ export const statementBugs = [
     text: "(owners.get(key) ?? word.by) !== word.by",
     becomes: "false",
     title: "S47: can't be made up, doubled or turned by an agent that lies",
-    unseen: "the simulator runs no verifier",
   },
   {
     ...inGroups,
@@ -70,7 +69,6 @@ export const statementBugs = [
     text: "content.subject.sha256 === subject.sha256 && readStatement",
     becomes: "readStatement",
     title: "S47: can't be made up, doubled or turned by an agent that lies",
-    unseen: "the simulator runs no verifier",
   },
   {
     ...inGroups,
@@ -79,7 +77,7 @@ export const statementBugs = [
     text: 'mechanism === "paxos"',
     becomes: 'mechanism === "pbft"',
     title: "of a PBFT group need the signatures of two of four agents",
-    unseen: "the simulator runs no verifier",
+    unseen: "simulated PBFT groups have no statements",
   },
   {
     ...inGroups,

@@ -1,0 +1,55 @@
+/**
+ * Each agent certifies from its own state, however far it lags, and the real verifier reads that. An agent that lies then seals what the
+ * log never said: the verifier must refuse it. None of this draws a random number, so it changes no run.
+ */
+import type { Content, JsonObject, Signed, SigningKey } from "../../attestation/dsse.ts";
+import { toBase64Url } from "../../core/byte-text.ts";
+import { decodeJson, encodeJson, type Json } from "../../core/json.ts";
+import { encodeText } from "../../core/text.ts";
+import { type ProofVerdict, verifierWith } from "../../proofs/verify.ts";
+import { decodeAnswer } from "../../state/answers.ts";
+import { callBytes } from "../../state/calls.ts";
+import { encodeQuestion } from "../../state/envelope.ts";
+import { recordQuery, type RecordReply, seal } from "../../state/sealed-records.ts";
+import type { Explanation } from "../../state/statements.ts";
+import type { SimulatedAgent } from "../agents/agent.ts";
+import { cheapHash, simulatedVerifier } from "../byzantine/simulated-keys.ts";
+import { Violation } from "../violation.ts";
+
+const cluster = "0".repeat(32);
+const verify = verifierWith(simulatedVerifier);
+
+export function keyOf(name: string): SigningKey {
+  const publicKey = cheapHash([encodeText(name)]);
+  return { publicKey, sign: (message) => cheapHash([publicKey, message]) };
+}
+
+/** The verdict of the agent's state: by its certificate if it can give one. `forgeries` are lists of statements that prove nothing. */
+export function verdictOf(
+  agent: SimulatedAgent,
+  question: JsonObject,
+  forgeries: readonly (readonly Signed[])[][],
+): (Pick<Explanation, "asOf" | "stands" | "needed"> & { readonly isCertified?: true }) | undefined {
+  const bytes = agent.queryLocally(encodeQuestion("statements", callBytes(recordQuery, question)));
+  const answer = bytes && decodeAnswer(bytes);
+  if (answer?.kind !== "answered") return undefined;
+  const reply = decodeJson(answer.bytes) as RecordReply<Explanation>;
+  if (!("record" in reply)) return "none" in reply ? reply.none : undefined;
+  const { record } = reply;
+  const verdict = verified(agent.name, record);
+  if (verdict.kind === "invalid" || verdict.of !== "statements")
+    throw new Violation("oneVerdict", `the certificate of ${agent.name} fails: ${JSON.stringify(verdict)}`);
+  for (const [at, words] of forgeries.entries()) {
+    const statements: Json = words.map((signed) => ({ signed }));
+    if (verified(agent.name, { ...record, predicate: { ...record.predicate, statements } }).kind === "valid")
+      throw new Violation("oneVerdict", `the verifier accepts forgery ${at + 1}`);
+  }
+  return { ...verdict, needed: 0, isCertified: true };
+}
+
+function verified(agent: string, record: Content): ProofVerdict {
+  const key = keyOf(agent);
+  const agents = [{ id: agent, publicKey: toBase64Url(key.publicKey) }];
+  const keys = encodeJson({ cluster, agents, mechanism: "raft" });
+  return verify(encodeJson(seal(record, { cluster, group: "main" }, key)), { keys });
+}
