@@ -28,6 +28,7 @@ import { redisVersion } from "./redis-server.ts";
 import { benchRolling, restartKinds } from "./rolling.ts";
 import { median, table } from "./report.ts";
 import { benchSimulator, simulatedLoads } from "./simulator.ts";
+import { benchPlannerReal, benchPlannerSimulated } from "./planner.ts";
 
 const partsToMeasure = {
   core: "three cores in one thread, without disk and network: commits a second, with Raft and with Multi-Paxos",
@@ -40,6 +41,7 @@ const partsToMeasure = {
   byzantine:
     "writes with PBFT among four and seven agents, beside Raft among three: on --data, and on --memory",
   quorums: "what quorums of other sizes save and cost, in simulated clusters of five agents",
+  planner: "what `quorate plan` predicts for each mechanism, beside the simulator and real agents",
   locks: "locks taken and given back, one for each caller, and then one that all of them want; beside etcd",
   redis:
     "writes, locks and tasks with one agent and with three, beside Redis and BullMQ, where it is installed",
@@ -140,6 +142,15 @@ const measures: Readonly<Record<Part, readonly Measure[]>> = {
     async (_, options) => (existsSync(options.memory) ? byzantine(options.memory, false, options) : ""),
   ],
   quorums: [quorums],
+  planner: [
+    () =>
+      table("The planner beside the simulator", (results["planner, simulated"] = benchPlannerSimulated())),
+    async (folder) =>
+      table(
+        "The planner beside real agents",
+        (results["planner"] = await benchPlannerReal(folder, progress)),
+      ),
+  ],
   locks: [
     async (folder, options) => cluster(folder, "lock", options),
     async (folder, options) => cluster(folder, "handOver", options),

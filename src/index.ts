@@ -144,3 +144,12 @@ export type { ClientRole, Grant } from "./state/grants.ts";
 export { areas, type AreasKind } from "./faces/state-kinds.ts";
 export type { AreaFace, AreaLease, AreaOptions, BusyArea } from "./faces/area-face.ts";
 export type { AreaHolder } from "./state/areas.ts";
+export {
+  plan,
+  type Judgement,
+  type Measured,
+  type Plan,
+  type Rejected,
+  type Risks,
+  type Stakes,
+} from "./planner/index.ts";

@@ -10,6 +10,7 @@ export const layers = /** @type {const} */ ([
   { name: "attestation", pure: true, awaits: false },
   { name: "state", pure: true, awaits: false },
   { name: "proofs", pure: true, awaits: false },
+  { name: "planner", pure: true, awaits: false },
   { name: "journal", pure: true, awaits: false },
   { name: "driver", pure: true, awaits: false },
   { name: "simulator", pure: true, awaits: true },

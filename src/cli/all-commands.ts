@@ -4,6 +4,7 @@ import type { CommandsByTitle } from "./program.ts";
 
 export const allCommands: CommandsByTitle = {
   "Run agents:": {
+    plan: async () => (await import("./plan.ts")).planCommand,
     up: async () => (await import("./up.ts")).upCommand,
     down: async () => (await import("./down.ts")).downCommand,
     setup: async () => (await import("./setup/setup.ts")).setupCommand,

@@ -1,0 +1,134 @@
+/** What gossip, Raft, Multi-Paxos and PBFT would each cost, and why one can't be used. */
+import { limits } from "../core/limits.ts";
+import { byzantineQuorum, majority } from "../core/quorum.ts";
+import { gossipProfiles } from "../gossip/timings.ts";
+import { missesWrite, noQuorum } from "./chances.ts";
+import {
+  type Delays,
+  delaysOf,
+  gossipMessages,
+  gossipSpread,
+  latencyOf,
+  logMessages,
+  logWrite,
+  type Measured,
+  pbftMessages,
+  pbftWrite,
+} from "./latency.ts";
+import type { CheckedStakes, Choice } from "./stakes.ts";
+import { atLeast, figure } from "./words.ts";
+
+export interface Candidate extends Choice {
+  /** How many members have to be up. */
+  readonly needed: number;
+  /** Empty if it can be used. */
+  readonly obstacles: readonly Obstacle[];
+}
+
+export interface Obstacle {
+  readonly kind: "lies" | "members" | "deadline" | "stale";
+  readonly why: string;
+  /** The smallest change of the stakes that removes it. */
+  readonly change: string;
+}
+
+/** The share of the time that we assume a member to be down. */
+const downShare = 0.01;
+
+export function gossip(
+  stakes: CheckedStakes,
+  { roundTripMs }: Measured,
+): Candidate & { readonly spreadMs: number } {
+  const members = Math.max(stakes.agents, stakes.failures + 1);
+  const { p99Ms: spreadMs } = gossipSpread(members, gossipProfiles.lan, roundTripMs / 2);
+  const disagreement = missesWrite(members, 1, 1);
+  const obstacles = lies(stakes);
+  if (spreadMs > (stakes.staleMs ?? Infinity)) {
+    const why = `a value takes up to ${atLeast(spreadMs)} ms to reach all ${members} agents`;
+    obstacles.push({ kind: "stale", why, change: `Allow values that are ${atLeast(spreadMs)} ms old` });
+  }
+  return {
+    mechanism: "gossip",
+    members,
+    needed: 1,
+    p50Ms: 0,
+    p99Ms: 0,
+    spreadMs,
+    messages: gossipMessages(members, gossipProfiles.lan),
+    risks: { disagreement, noQuorum: 0 },
+    cost: disagreement === 0 ? 0 : disagreement * stakes.disagreement,
+    obstacles,
+  };
+}
+
+/**
+ * The logs, fewest members first. `writes`: how many a decision needs, one after the other. Multi-Paxos has more members than Raft, and
+ * still waits for only `failures + 1` of them, so it does not wait for slow ones.
+ */
+export function logs(stakes: CheckedStakes, measured: Measured, writes: number): readonly Candidate[] {
+  const { failures } = stakes;
+  const costed = (shape: Shape): Candidate => costOf(shape, stakes, measured, writes);
+  const ordered = (mechanism: string, members: number): Shape => ({
+    mechanism,
+    members,
+    ...(mechanism === "paxos" && { threshold: failures + 1 }),
+    needed: Math.max(majority(members), members - failures),
+    messages: logMessages(members),
+    write: (delays) => logWrite(members, failures + 1, delays),
+    faultyMax: Math.floor((limits.votersMax - 1) / 2),
+  });
+  const least = 2 * failures + 1;
+  const raft = costed(ordered("raft", least));
+  // Only a deadline is worth more members. Without one, we cost the smallest such group, to say why not.
+  const most = Math.min(limits.votersMax, raft.p99Ms > stakes.deadlineMs ? Infinity : least + 1);
+  const more = Array.from({ length: Math.max(0, most - least) }, (_, at) => least + at + 1);
+  const members = 3 * failures + 1;
+  return [
+    raft,
+    ...(failures === 0 ? [] : more).map((count) => costed(ordered("paxos", count))),
+    costed({
+      mechanism: "pbft",
+      members,
+      needed: byzantineQuorum(members).quorum,
+      messages: pbftMessages(members),
+      write: (delays) => pbftWrite(members, delays),
+      faultyMax: byzantineQuorum(limits.votersMax).faulty,
+    }),
+  ];
+}
+
+interface Shape extends Pick<Candidate, "mechanism" | "members" | "threshold" | "needed" | "messages"> {
+  readonly write: (delays: Delays) => number;
+  /** What the largest group tolerates. */
+  readonly faultyMax: number;
+}
+
+function costOf(
+  { write, faultyMax, ...shape }: Shape,
+  stakes: CheckedStakes,
+  measured: Measured,
+  writes: number,
+): Candidate {
+  const obstacles = shape.mechanism === "pbft" ? [] : lies(stakes);
+  const fits = shape.members <= limits.votersMax;
+  const delays = delaysOf(measured);
+  const { meanMs, p50Ms, p99Ms } = latencyOf(
+    () => (fits ? delays.hop() + write(delays) + delays.hop() : 0),
+    writes,
+  );
+  if (!fits) {
+    const why = `it needs ${shape.members} members, and a group has at most ${limits.votersMax}`;
+    obstacles.push({ kind: "members", why, change: `Allow for ${faultyMax} failures at once` });
+  }
+  if (p99Ms > stakes.deadlineMs) {
+    const why = `it takes up to ${figure(p99Ms)} ms, and the deadline is ${stakes.deadlineMs} ms`;
+    obstacles.push({ kind: "deadline", why, change: `Allow ${atLeast(p99Ms)} ms` });
+  }
+  const risks = { disagreement: 0, noQuorum: noQuorum(shape.members, shape.needed, downShare) };
+  return { ...shape, p50Ms, p99Ms, risks, cost: (stakes.delayPerSecond * meanMs) / 1000, obstacles };
+}
+
+function lies({ faults, failures }: CheckedStakes): Obstacle[] {
+  if (faults === "crash" || failures === 0) return [];
+  return [{ kind: "lies", why: "one member that lies can break it", change: "Trust the members not to lie" }];
+}

@@ -1,0 +1,56 @@
+/** The chances that a plan rests on. Each is exact for its model: `chances.test.ts` counts all cases beside it. */
+
+/** `errorRate`: each voter's share of wrong answers. `together`: the correlation of two voters' errors, from 0 to 1. */
+export interface Voters {
+  readonly voters: number;
+  readonly errorRate: number;
+  readonly together: number;
+}
+
+/** At the ends of their ranges, rates give 0 / 0. */
+const margin = 1e-12;
+
+/**
+ * The logarithm of the chance that exactly 0, 1, … all voters err. This is the beta-binomial distribution, and with `together: 0` the
+ * binomial one. We use logarithms because with hundreds of voters the chances are too small for a number.
+ */
+function logChancesOfErrors({ voters, errorRate, together }: Voters): readonly number[] {
+  const rate = Math.min(Math.max(errorRate, margin), 1 - margin);
+  const alone = Math.max(1 - together, margin);
+  const weight = (share: number, earlier: number): number => Math.log(share * alone + earlier * together);
+  const logs = [0];
+  for (let at = 0; at < voters; at++) logs[0]! += weight(1 - rate, at) - weight(1, at);
+  for (let errors = 0; errors < voters; errors++) {
+    const orders = Math.log((voters - errors) / (errors + 1));
+    logs.push(logs[errors]! + orders + weight(rate, errors) - weight(1 - rate, voters - errors - 1));
+  }
+  return logs;
+}
+
+/** The chance that at least `count` of the voters err. */
+export function atLeastErr(count: number, voters: Voters): number {
+  return logChancesOfErrors(voters)
+    .slice(count)
+    .reduce((sum, log) => sum + Math.exp(log), 0);
+}
+
+/** For 0, 1, … all yeses: how many times more often they come for a good proposal than for a bad one. */
+export function oddsByYeses(voters: Voters): readonly number[] {
+  const logs = logChancesOfErrors(voters);
+  return logs.map((log, yeses) => Math.exp(logs[voters.voters - yeses]! - log));
+}
+
+/** The chance that fewer than `quorum` of the members are up, if each is down for this share of the time, independently. */
+export function noQuorum(members: number, quorum: number, downShare: number): number {
+  return atLeastErr(members - quorum + 1, { voters: members, errorRate: downShare, together: 0 });
+}
+
+/**
+ * The chance that `read` random members have none of a write that has reached `written` of them (Bailis and others, "Probabilistically
+ * Bounded Staleness for Practical Partial Quorums", 2012).
+ */
+export function missesWrite(members: number, written: number, read: number): number {
+  let chance = 1;
+  for (let at = 0; at < read; at++) chance *= Math.max(0, members - written - at) / (members - at);
+  return chance;
+}

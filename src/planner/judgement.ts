@@ -1,0 +1,118 @@
+/**
+ * How many yeses a vote needs. We say yes where that costs less than no: once the yeses are `wrong / missed` times more likely for a good
+ * proposal than for a bad one. Before the vote, we take both for equally likely.
+ */
+import { atLeastErr, oddsByYeses } from "./chances.ts";
+import type { Judgement, Risks } from "./stakes.ts";
+import { figure, percent } from "./words.ts";
+
+export interface Threshold {
+  /** 0: no vote makes a no the better answer. */
+  readonly yeses: number;
+  readonly wrong: number;
+  readonly missed: number;
+  readonly cost: number;
+}
+
+/** Rounding must not decide where the odds just equal the costs. */
+const tolerance = 1 - 1e-9;
+/** More voters buy nothing if they save less than this share of the cost. */
+const savingMin = 0.1;
+const votersTriedMax = 25;
+
+/** Undefined: not even all yeses are enough. */
+export function thresholdFor(judgement: Judgement): Threshold | undefined {
+  const { voters, errorRate } = judgement;
+  if (errorRate >= 0.5) return undefined;
+  const isEnough = oddsByYeses(judgement).map(
+    (odds) => judgement.wrong === 0 || odds * judgement.missed >= judgement.wrong * tolerance,
+  );
+  const yeses = isEnough.lastIndexOf(false) + 1;
+  if (yeses > voters) return undefined;
+  const wrong = atLeastErr(yeses, judgement);
+  const missed = atLeastErr(voters - yeses + 1, judgement);
+  return { yeses, wrong, missed, cost: (wrong * judgement.wrong + missed * judgement.missed) / 2 };
+}
+
+/** Who has a say, and what that costs. */
+export interface Say {
+  readonly members: number;
+  readonly yeses: number;
+  readonly risks: Pick<Risks, "wrong" | "missed">;
+  readonly cost: number;
+  readonly because: readonly string[];
+  readonly changes: readonly string[];
+}
+
+export function voteOf(judgement: Judgement, threshold: Threshold): Say {
+  const { yeses, cost, ...risks } = threshold;
+  return {
+    members: judgement.voters,
+    yeses,
+    risks,
+    cost,
+    because: voteReasons(judgement, threshold),
+    changes: voteChanges(judgement, threshold),
+  };
+}
+
+/** For a fact, which an agent that works gets right. */
+export function checksOf(failures: number): Say {
+  const because = [`Of ${failures + 1} that have checked it, one is right even if ${failures} fail.`];
+  return { members: 2 * failures + 1, yeses: failures + 1, risks: {}, cost: 0, because, changes: [] };
+}
+
+function voteReasons(judgement: Judgement, { yeses, wrong, missed, cost }: Threshold): string[] {
+  const { voters, together } = judgement;
+  const costWith = (count: number): number => thresholdFor({ ...judgement, voters: count })?.cost ?? Infinity;
+  const saving = cost < 1e-9 * judgement.missed ? 0 : 1 - costWith(voters + 2) / cost;
+  return [
+    `A wrong yes costs ${judgement.wrong} and a missed one ${judgement.missed}, so ${yeses} of ${voters} have to say yes.`,
+    `Then ${percent(wrong)} of the bad proposals pass, and ${percent(missed)} of the good ones fail.`,
+    ...(together > 0 && voters > 1
+      ? [
+          `They err together, so the ${voters} are worth ${figure(voters / (1 + (voters - 1) * together))} independent voters.`,
+        ]
+      : []),
+    saving < savingMin
+      ? `More voters buy next to nothing: two more would save ${Math.round(100 * Math.max(0, saving))} % of the cost.`
+      : `Two more voters would save ${Math.round(100 * saving)} % of the cost.`,
+  ];
+}
+
+function voteChanges(judgement: Judgement, { yeses }: Threshold): string[] {
+  const odds = oddsByYeses(judgement);
+  const costAt = (count: number): string => figure(odds[count]! * judgement.missed);
+  const stricter = yeses < judgement.voters ? `${yeses + 1} have to say yes` : "ask a person";
+  return [
+    ...(odds[yeses]! < 1e12 ? [`If a wrong yes costs more than ${costAt(yeses)}: ${stricter}.`] : []),
+    ...(yeses > 1 ? [`If it costs less than ${costAt(yeses - 1)}: ${yeses - 1} would do.`] : []),
+  ];
+}
+
+/** For a judgement without a threshold. */
+export function personReasons(judgement: Judgement): { because: string[]; changes: string[] } {
+  const { voters, errorRate, together, wrong, missed } = judgement;
+  if (errorRate >= 0.5) {
+    const because = [`Voters that err ${percent(errorRate)} of the time are no better than a coin.`];
+    return { because, changes: ["Find voters that are right more often than not."] };
+  }
+  const odds = oddsByYeses(judgement).at(-1)!;
+  const wouldDo = (change: Partial<Judgement>): boolean =>
+    thresholdFor({ ...judgement, ...change }) !== undefined;
+  const more = Array.from({ length: votersTriedMax }, (_, at) => voters + at + 1);
+  const enough = more.find((count) => wouldDo({ voters: count }));
+  return {
+    because: [
+      `Even ${voters} yeses of ${voters} make a good proposal only ${figure(odds)} times as likely as a bad one, and a wrong yes costs ${wrong} against ${missed} for a missed one.`,
+      ...(enough === undefined ? [`More voters buy nothing: ${more.at(-1)} would not do either.`] : []),
+    ],
+    changes: [
+      ...(missed > 0 ? [`If a wrong yes costs less than ${figure(odds * missed)}, a vote will do.`] : []),
+      ...(enough === undefined ? [] : [`With ${enough} such voters, a vote will do.`]),
+      ...(together > 0 && wouldDo({ together: 0 })
+        ? [`With ${voters} voters that err independently, a vote will do.`]
+        : []),
+    ],
+  };
+}

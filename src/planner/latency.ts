@@ -1,0 +1,119 @@
+/**
+ * How long a decision takes, and how many messages. We draw the delays of one decision after the other, from a fixed seed: waiting for
+ * the fastest few of several has no short formula once rounds follow each other. `npm run bench -- planner` checks the results.
+ */
+import { Prng } from "../core/prng.ts";
+import { byzantineQuorum } from "../core/quorum.ts";
+import { type GossipTimings, sendsMax } from "../gossip/timings.ts";
+
+/** Usual times of a message there and back, and of a sync. Without the times that 99 % stay within, we assume a quiet machine. */
+export interface Measured {
+  readonly roundTripMs: number;
+  readonly syncMs: number;
+  readonly roundTripMsP99?: number | undefined;
+  readonly syncMsP99?: number | undefined;
+}
+
+/** Each call gives another time, in milliseconds. */
+export interface Delays {
+  /** A message in one direction. */
+  readonly hop: () => number;
+  readonly sync: () => number;
+  readonly sign: number;
+  readonly verify: number;
+}
+
+export interface Latency {
+  readonly meanMs: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+}
+
+const draws = 4000;
+
+/** 99 % of a normal distribution are below so many standard deviations. */
+const deviationsP99 = 2.326;
+
+/**
+ * Half of each time is fixed and half is exponential, as in the simulator; with a measured tail it is log-normal. Signatures take as long as
+ * Ed25519 does in Node.
+ */
+export function delaysOf({ roundTripMs, syncMs, roundTripMsP99, syncMsP99 }: Measured): Delays {
+  const prng = new Prng(1);
+  const normal = (): number => Math.sqrt(prng.exponential(2)) * Math.cos(2 * Math.PI * prng.unit());
+  const around = (usual: number, p99: number | undefined): (() => number) =>
+    p99 === undefined || usual === 0
+      ? () => usual / 2 + prng.exponential(usual / 2)
+      : () => usual * (p99 / usual) ** (normal() / deviationsP99);
+  const roundTrip = around(roundTripMs, roundTripMsP99);
+  return { hop: () => roundTrip() / 2, sync: around(syncMs, syncMsP99), sign: 0.04, verify: 0.11 };
+}
+
+/** Of `count` such times, one after the other. */
+export function latencyOf(draw: () => number, count = 1): Latency {
+  const drawn = Float64Array.from({ length: draws }, draw);
+  const sorted = drawn
+    .map((_, at) => {
+      let ms = 0;
+      for (let next = 0; next < count; next++) ms += drawn[(at + next) % draws]!;
+      return ms;
+    })
+    .toSorted();
+  const meanMs = sorted.reduce((sum, ms) => sum + ms, 0) / draws;
+  return { meanMs, p50Ms: sorted[draws / 2]!, p99Ms: sorted[draws * 0.99]! };
+}
+
+/** When the first `count` of these times have passed. */
+export function fastest(count: number, times: readonly number[]): number {
+  return count === 0 ? 0 : times.toSorted((a, b) => a - b)[count - 1]!;
+}
+
+/** Raft and Multi-Paxos, at the leader: it syncs while its followers get the entry, sync and answer. */
+export function logWrite(members: number, quorum: number, { hop, sync }: Delays): number {
+  const followers = Array.from({ length: members - 1 }, () => hop() + sync() + hop());
+  return fastest(quorum, [sync(), ...followers]);
+}
+
+/** An append to each follower, its answer, and the news of the commit. */
+export function logMessages(members: number): number {
+  return 3 * (members - 1);
+}
+
+/** PBFT, at the primary: three rounds, and a member syncs before it speaks in one. */
+export function pbftWrite(members: number, { hop, sync, sign, verify }: Delays): number {
+  const { quorum } = byzantineQuorum(members);
+  const checks = (quorum - 1) * verify;
+  const heard = (said: readonly number[], by: number): number =>
+    fastest(
+      quorum,
+      said.map((ms, from) => (from === by ? ms : ms + hop())),
+    ) + checks;
+  const ordered = 2 * sign + sync();
+  const prepares = Array.from({ length: members }, (_, at) =>
+    at === 0 ? ordered : ordered + hop() + 2 * verify + sign + sync(),
+  );
+  const commits = prepares.map((_, at) => heard(prepares, at) + sign + sync());
+  return heard(commits, 0);
+}
+
+/** A pre-prepare to each backup, a prepare from each backup to all others, and a commit from all to all. */
+export function pbftMessages(members: number): number {
+  return 2 * members * (members - 1);
+}
+
+/**
+ * Until all agents have a value. Each that has it tells `gossipFanout` others in each interval, so it spreads as an epidemic does: the
+ * mean is a harmonic sum, and the slow runs are those whose first or last agent waits long.
+ */
+export function gossipSpread(agents: number, timings: GossipTimings, hopMs: number): Latency {
+  const betweenMs = timings.gossipIntervalMs / timings.gossipFanout;
+  let meanMs = hopMs * Math.log2(agents);
+  for (let knowing = 1; knowing < agents; knowing++)
+    meanMs += (betweenMs * (agents - 1)) / (knowing * (agents - knowing));
+  const spreadMs = agents === 1 ? 0 : betweenMs;
+  return { meanMs, p50Ms: meanMs - 0.25 * spreadMs, p99Ms: meanMs + 5.5 * spreadMs };
+}
+
+export function gossipMessages(agents: number, { retransmitFactor }: GossipTimings): number {
+  return agents === 1 ? 0 : agents * sendsMax(retransmitFactor, agents);
+}

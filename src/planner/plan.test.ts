@@ -1,0 +1,127 @@
+/** Goal: plans are the best answer, and what they say would change them does. Method: known profiles, and random stakes. */
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { atLeastErr } from "./chances.ts";
+import { type Plan, plan, type Stakes } from "./index.ts";
+
+const load = { disagreement: 50, delayPerSecond: 0.1 };
+const short = (planned: Plan): string =>
+  planned.kind === "plan"
+    ? [planned.mechanism, planned.members, planned.threshold ?? []].flat().join(" ")
+    : planned.kind;
+const numberIn = (lines: readonly string[], pattern: RegExp): number =>
+  Number(pattern.exec(lines.join("\n"))?.[1]);
+
+describe("a plan", () => {
+  it.each<[Partial<Stakes>, string]>([
+    [{}, "raft 3"],
+    [{ disagreement: Infinity, delayPerSecond: 0 }, "raft 3"],
+    [{ failures: 0 }, "raft 1"],
+    [{ failures: 2 }, "raft 5"],
+    [{ failures: 4 }, "impossible"],
+    [{ faults: "lies" }, "pbft 4"],
+    [{ faults: "lies", disagreement: 0, failures: 2 }, "pbft 7"],
+    [{ faults: "lies", failures: 3 }, "impossible"],
+    [{ disagreement: 1e-5 }, "gossip 3"],
+    [{ disagreement: 1e-5, deadlineMs: 0, agents: 1000 }, "gossip 1000"],
+    [{ disagreement: 1e-5, staleMs: 10 }, "raft 3"],
+    [{ staleMs: 5000 }, "raft 3"],
+    [{ deadlineMs: 5.5 }, "paxos 4 2"],
+    [{ deadlineMs: 1 }, "impossible"],
+    [{ deadlineMs: 1, staleMs: 5000 }, "gossip 3"],
+    [{ deadlineMs: 1, staleMs: 5000, disagreement: Infinity }, "impossible"],
+    [{ proof: true }, "attestation 3 2"],
+  ])("for %o is %s", (stakes, expected) => {
+    expect(short(plan({ ...load, ...stakes }))).toBe(expected);
+  });
+
+  it.each([
+    [0, 3, "2 2 3 3 - -"],
+    [0, 5, "3 3 4 4 5 5"],
+    [0.1, 5, "3 4 4 5 5 -"],
+    [0.3, 5, "3 4 5 - - -"],
+    [0.3, 7, "4 6 7 7 - -"],
+  ])(
+    "for voters that err together by %d, %d of them, needs more yeses as a wrong one costs more, then a person",
+    (together, voters, expected) => {
+      const plans = [1, 3, 10, 30, 100, 1000].map((wrong) =>
+        plan({ ...load, judgement: { wrong, missed: 1, voters, errorRate: 0.2, together } }),
+      );
+      expect(plans.map((each) => (each.kind === "plan" ? each.threshold : "-")).join(" ")).toBe(expected);
+    },
+  );
+
+  it("says when more voters buy nothing, when they are no better than a coin, and when not to vote", () => {
+    const because = (more: object): string =>
+      plan({
+        ...load,
+        judgement: { wrong: 1, missed: 1, voters: 5, errorRate: 0.2, together: 0, ...more },
+      }).because.join(" ");
+    expect(because({ together: 0.3 })).toContain("More voters buy next to nothing");
+    expect(because({})).toContain("Two more voters would save 42 %");
+    expect(because({ errorRate: 0.6, wrong: 2 })).toContain("no better than a coin");
+    expect(because({ missed: 1e6 })).toContain("Don't vote");
+  });
+
+  it("has the threshold of least cost, and no NaN at the ends of the ranges", () => {
+    const share = (most: number) => fc.integer({ min: 0, max: most }).map((percent) => percent / 100);
+    const judgements = fc.record({
+      wrong: fc.nat(100),
+      missed: fc.nat(100),
+      voters: fc.integer({ min: 1, max: 12 }),
+      errorRate: share(100),
+      together: share(100),
+    });
+    fc.assert(
+      fc.property(judgements, (judgement) => {
+        const planned = plan(
+          { disagreement: 1, delayPerSecond: 0, failures: 0, judgement },
+          { roundTripMs: 0, syncMs: 0 },
+        );
+        expect(JSON.stringify(planned)).not.toMatch(/NaN|null|undefined|Infinity/);
+        if (planned.kind !== "plan" || planned.mechanism !== "voting") return;
+        const { wrong, missed, voters } = judgement;
+        for (let yeses = 0; yeses <= voters + 1; yeses++)
+          expect(planned.cost).toBeLessThanOrEqual(
+            (wrong * atLeastErr(yeses, judgement) + missed * atLeastErr(voters + 1 - yeses, judgement)) / 2 +
+              1e-7,
+          );
+      }),
+      { numRuns: 40 },
+    );
+  });
+
+  it("changes where it says that it would", () => {
+    const even = numberIn(plan(load).changes, /less than (\S+): gossip/);
+    expect([0.9, 1.1].map((factor) => short(plan({ ...load, disagreement: even * factor })))).toEqual([
+      "gossip 3",
+      "raft 3",
+    ]);
+    for (const faults of ["crash", "lies"] as const) {
+      const { changes } = plan({ ...load, faults, deadlineMs: 1 });
+      const deadlineMs = numberIn(changes, /^Allow (\S+) ms/);
+      expect(
+        [0.85, 1].map((factor) => plan({ ...load, faults, deadlineMs: deadlineMs * factor }).kind),
+      ).toEqual(["impossible", "plan"]);
+      const failures = numberIn(plan({ ...load, faults, failures: 9 }).changes, /^Allow for (\d)/);
+      expect([1, 0].map((more) => plan({ ...load, faults, failures: failures + more }).kind)).toEqual([
+        "impossible",
+        "plan",
+      ]);
+    }
+  });
+
+  it("names the option that is wrong", () => {
+    for (const [stakes, name] of [
+      [{ delayPerSecond: -1 }, "delayPerSecond"],
+      [{ disagreement: NaN }, "disagreement"],
+      [{ failures: 1.5 }, "failures"],
+      [{ faults: "byzantine" }, "faults"],
+      [{ deadline: 5 }, "deadline"],
+      [{ judgement: {} }, "wrong"],
+    ] as const)
+      expect(() => plan({ ...load, ...stakes } as Stakes)).toThrow(
+        expect.objectContaining({ code: "BAD_OPTION", message: expect.stringContaining(name) as string }),
+      );
+  });
+});

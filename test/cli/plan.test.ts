@@ -1,0 +1,52 @@
+/** `quorate plan` as users type it. */
+import { expect, test } from "vitest";
+import { Workplace } from "./harness.ts";
+
+test("quorate plan measures running agents, and refuses what can't be had or read", async () => {
+  await using place = new Workplace();
+  const stakes = ["plan", "--disagreement", "never", "--delay", "1"];
+  expect(await place.run([...stakes, "--measure"])).toMatchObject({ code: 1, stderr: /quorate up/ });
+  await place.up("--agents", "3");
+  const { mechanism, measured } = await place.json([...stakes, "--measure"]);
+  expect([mechanism, Object.keys(measured as object).length]).toEqual(["raft", 4]);
+  expect(await place.run([...stakes, "--deadline", "0.5ms"])).toMatchObject({
+    code: 1,
+    stdout: /Allow [\d.]+ ms: raft with 3/,
+  });
+  expect(await place.run([...stakes, "--wrong", "1,000"])).toMatchObject({
+    code: 2,
+    stderr: /without commas/,
+  });
+  expect(await place.run(["plan", "--wrong", "3"])).toMatchObject({
+    code: 2,
+    stderr: /--missed and --voters and --error-rate/,
+  });
+  expect(await place.run(["plan"])).toMatchObject({ code: 2, stderr: /no terminal/ });
+}, 60_000);
+
+test.runIf(process.platform === "linux")(
+  "quorate plan asks five questions at a terminal, and again after a wrong answer",
+  async () => {
+    await using place = new Workplace();
+    const asking = place.start(["plan"], {}, [
+      "bash",
+      "-c",
+      'exec script -qefc "$(printf "%q " "$@")" /dev/null',
+      "bash",
+    ]);
+    for (const [question, answer] of [
+      [/1\. /, "much"],
+      [/Give a number[^]*1\. /, "50"],
+      [/2\. What/, "0.1"],
+      [/3\. /, "y"],
+      [/4\. /, ""],
+      [/5\. /, "n"],
+    ] as const) {
+      await asking.shows(question);
+      asking.child.stdin?.write(`${answer}\n`);
+    }
+    expect(await asking.exited).toBe(0);
+    expect(asking.stdout).toContain("Use pbft, 4 members.");
+  },
+  60_000,
+);
