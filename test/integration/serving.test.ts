@@ -1,0 +1,104 @@
+/** `examples/serving` with the `openai` client: as processes with real models, and in this process while its network is cut. */
+import { execFileSync } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
+import OpenAI from "openai";
+import { createConsensus, MemoryNetwork } from "quorate";
+import { expect, test, vi } from "vitest";
+import { sendJson } from "../../examples/serving/forward.mjs";
+import { startServer, state } from "../../examples/serving/server.mjs";
+import { ensureBuilt, root } from "../cli/harness.ts";
+import { environmentOfUser } from "../support/environment.ts";
+
+test.runIf(process.platform === "linux" && process.arch === "x64")(
+  "npm run serving: real models answer, get a second replica, and outlive their agent and the quorum",
+  () => {
+    ensureBuilt();
+    const lines = execFileSync("npm", ["run", "--silent", "serving"], {
+      cwd: root,
+      encoding: "utf8",
+      env: environmentOfUser,
+      timeout: 150_000,
+    });
+    expect(lines).toMatch(/And God said unto .*\n {2}an embedding of 128 numbers/);
+    expect(lines).toMatch(/vote for [2-4] replicas of kjv[^]*kill -9[^]*07\+35=042, by \w, after/);
+    expect(lines.match(/through \w: 07\+35=042/g)).toHaveLength(2);
+  },
+  160_000,
+);
+
+test("while the network is cut every request is answered, no token is loaded twice, and no agent has more than its memory", async () => {
+  const ids = ["a", "b", "c", "d"];
+  const [network, gossipNetwork] = [new MemoryNetwork(), new MemoryNetwork()];
+  const models = ["x", "y", "z"].map((name) => ({ name, bytes: 10 }));
+  const held = new Map(ids.map((id) => [id, new Set<string>()]));
+  const [tokens, faults] = [new Set<unknown>(), [] as string[]];
+  const log = createConsensus("raft", "a", ids.slice(1), { state, network });
+  const fleet = createConsensus("gossip", "a", ids.slice(1), { network: gossipNetwork });
+  const handles = ids.map((id) => ({ id, log: log.peer(id), fleet: fleet.peer(id) }));
+  const servers = await Promise.all(
+    handles.map(async (own) =>
+      startServer({
+        ...own,
+        bytes: 20,
+        port: 0,
+        models,
+        tell: ({ kind, token }) => {
+          if (kind === "loading" && tokens.size === tokens.add(token).size)
+            faults.push(`token ${token} twice`);
+        },
+        load: async ({ name }) => {
+          const memory = held.get(own.id)!;
+          if (memory.has(name) || memory.add(name).size > 2)
+            faults.push(`${own.id} loads ${name} beside ${[...memory].join()}`);
+          await sleep(50);
+          return {
+            answer: async (_request, response) => sendJson(response, 200, { model: name }),
+            unload: async () => void memory.delete(name),
+          };
+        },
+      }),
+    ),
+  );
+  const clients = servers.map(
+    ({ url }) => new OpenAI({ baseURL: `${url}/v1`, apiKey: "unused", maxRetries: 0 }),
+  );
+  const holders = (name: string): string[] => ids.filter((id) => held.get(id)!.has(name));
+  const cut = (some: readonly string[], isCut: boolean): void => {
+    for (const one of some)
+      for (const other of ids) if (!some.includes(other)) network.setConnected(one, other, !isCut);
+  };
+  /** Asks all agents for all models, until `isOver`. */
+  const askUntil = async (isOver: () => boolean) =>
+    vi.waitUntil(async () => {
+      for (const { name } of models)
+        await Promise.all(
+          clients.map(async (client) =>
+            expect((await client.completions.create({ model: name, prompt: "?" })).model).toBe(name),
+          ),
+        );
+      return isOver();
+    }, 30_000);
+  try {
+    await askUntil(() => true);
+    const [first = ""] = holders("x");
+    cut([first], true);
+    await askUntil(() => holders("x").some((id) => id !== first));
+    cut([first], false);
+    await askUntil(() => holders("x").length === 1);
+    cut(["a", "b"], true);
+    let turns = 0;
+    await askUntil(() => ++turns > 20);
+    cut(["a", "b"], false);
+    await askUntil(() => models.every(({ name }) => holders(name).length === 1));
+    await expect(clients[0]!.completions.create({ model: "gpt", prompt: "?" })).rejects.toMatchObject({
+      status: 404,
+      code: "model_not_found",
+    });
+    expect(faults).toEqual([]);
+  } finally {
+    await Promise.all(servers.map(async (server) => server.close()));
+    await Promise.all(
+      [log, fleet, ...handles.flatMap((own) => [own.log, own.fleet])].map(async (handle) => handle.close()),
+    );
+  }
+}, 120_000);
