@@ -1,6 +1,6 @@
 /** `npm run bench`: what is fast here and now, always beside the peer and the probe, in ratios. */
 import { Command, Option } from "commander";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import { counted } from "../src/platform/numbers.ts";
@@ -29,6 +29,8 @@ import { benchRolling, restartKinds } from "./rolling.ts";
 import { median, table } from "./report.ts";
 import { benchSimulator, simulatedLoads } from "./simulator.ts";
 import { benchPlannerReal, benchPlannerSimulated } from "./planner.ts";
+import { benchDatabase } from "./database.ts";
+import { postgresPrograms } from "./postgres.ts";
 
 const partsToMeasure = {
   core: "three cores in one thread, without disk and network: commits a second, with Raft and with Multi-Paxos",
@@ -45,6 +47,7 @@ const partsToMeasure = {
   locks: "locks taken and given back, one for each caller, and then one that all of them want; beside etcd",
   redis:
     "writes, locks and tasks with one agent and with three, beside Redis and BullMQ, where it is installed",
+  database: "a data folder in Postgres and in etcd, beside a disk, pg-boss and advisory locks; takeovers",
   profile: "one lock of one caller with one agent, step by step, in microseconds",
   crowds:
     "waiters for one lease, handles, large values and watches, each at a size and at ten times that size",
@@ -156,6 +159,7 @@ const measures: Readonly<Record<Part, readonly Measure[]>> = {
     async (folder, options) => cluster(folder, "handOver", options),
   ],
   redis: [redis],
+  database: [database],
   profile: [
     async (folder) =>
       table("One lock from call to return: medians in µs", (results["profile"] = await benchOneLock(folder))),
@@ -322,6 +326,20 @@ async function byzantine(folder: string, isDurable: boolean, options: Options): 
     `Writes with PBFT, ${place}, processes on loopback: four agents and seven, beside Raft among three`,
     rows,
   );
+}
+
+async function database(folder: string, options: Options): Promise<string> {
+  if (postgresPrograms() === undefined || etcdVersion() === undefined)
+    return "Postgres or etcd is not installed.";
+  // Postgres runs as another user.
+  chmodSync(folder, 0o755);
+  const { rates, takeovers, idle } = (results["database"] = await benchDatabase(folder, options, progress));
+  progress("");
+  return [
+    table("A data folder in a database", rates),
+    table("Takeovers", takeovers),
+    table("Idle in Postgres, a second", idle),
+  ].join("\n");
 }
 
 async function redis(folder: string, options: Options): Promise<string> {

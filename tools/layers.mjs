@@ -17,6 +17,7 @@ export const layers = /** @type {const} */ ([
   { name: "browser", pure: true, awaits: false },
   { name: "platform", pure: false, awaits: true },
   { name: "files", pure: false, awaits: true },
+  { name: "database", pure: false, awaits: true },
   { name: "net", pure: false, awaits: true },
   { name: "client", pure: false, awaits: true },
   { name: "agent", pure: false, awaits: true },

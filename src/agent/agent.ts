@@ -25,7 +25,7 @@ import type { GroupHub } from "./group-hub.ts";
 import { GroupMemory } from "../files/group-memory.ts";
 import { checkTuning, type GroupOptions, type GroupTuning } from "../driver/group-options.ts";
 import type { MemberIdentity } from "./hosted-cores.ts";
-import { Hosting, type HostingNetwork } from "./hosting.ts";
+import { Hosting, type HostingNetwork, type HostingOptions } from "./hosting.ts";
 import { AgentFleet } from "./gossip/agent-fleet.ts";
 import { FleetLinks } from "./gossip/fleet-links.ts";
 import type { Fleet } from "./gossip/fleet.ts";
@@ -65,6 +65,13 @@ export type SpeaksThrough = (network: HostingNetwork, identity: MemberIdentity) 
 
 export type HttpEntry = (socket: Socket, visitor: Visitor, agent: AgentRuntime) => void;
 
+/** For a data folder that is a copy of one in a database. */
+export interface Storage {
+  disks(folder: DataFolder): Pick<HostingOptions, "disk" | "snapshots" | "journal">;
+  /** Whether certainly no other replica has taken over. */
+  readonly isCurrent: () => boolean;
+}
+
 export interface AgentOptions extends GroupTuning, PlaceOptions {
   readonly id: string;
   /** Made before, by `createDataFolder`. */
@@ -92,6 +99,7 @@ export interface AgentOptions extends GroupTuning, PlaceOptions {
   readonly http?: HttpEntry | undefined;
   /** For members that misbehave in tests and demonstrations: all messages of the groups pass through it. */
   readonly speaksThrough?: SpeaksThrough;
+  readonly storage?: Storage;
   /** Silent by default. */
   readonly logger?: Logger | undefined;
   /** The disk failed, the data folder is gone or another's, or an invariant is broken: the agent has stopped for good, and its process should end. */
@@ -433,6 +441,8 @@ export class AgentRuntime {
       scheduler,
       disk: folder.disk,
       snapshots: folder.snapshots,
+      ...options.storage?.disks(folder),
+      isCurrent: options.storage?.isCurrent,
       syncTimes: folder.disk.syncTimes,
       journalId: folder.identity.journal,
       identity,
@@ -446,7 +456,8 @@ export class AgentRuntime {
         return options.speaksThrough?.(network, identity) ?? network;
       },
       addresses: () => new Map(this.agents.map((agent) => [agent.id, agent.address as Address])),
-      askForKeys: async (agents) => askForKeys(asker, agents),
+      // A group in a database takes no further members.
+      askForKeys: async (agents) => (options.storage === undefined ? askForKeys(asker, agents) : new Map()),
       isWithinReach: (address) => isReachable(address, asker.credentials),
       decided: (group, index, members) => this.#keys.decided(group, index, members),
       repair: (group, out) => this.repair(group, out),

@@ -86,6 +86,8 @@ interface Poll {
 /** What the agent that hosts the group wants to know. */
 export interface HubEvents {
   readonly orders?: OrderOptions;
+  /** False: another replica may have decided more, so we answer no read (D3). */
+  readonly isCurrent?: (() => boolean) | undefined;
   readonly closed?: () => void;
   /** Another leader, or another term of the same one. */
   readonly led?: (leader: string, term: number) => void;
@@ -378,8 +380,9 @@ export class GroupHub implements GroupObserver {
 
   query(question: Uint8Array, at: "linearizable" | "local", done: (answer: QueryAnswer) => void): void {
     const hosted = this.#readable;
-    const { seal } = this.#events;
+    const { seal, isCurrent } = this.#events;
     if (hosted === undefined || this.#closed) this.#refuse(done);
+    else if (isCurrent?.() === false) this.#refuse(done, "notLeader");
     else if (seal === undefined || !isForRecord(question)) hosted.query(question, at, done);
     else
       hosted.query(question, at, (answer) =>
@@ -459,8 +462,11 @@ export class GroupHub implements GroupObserver {
     this.#scheduler.at(at, () => this.#schedulePolls());
   }
 
-  #refuse(done: (result: { readonly kind: "refused"; readonly refusal: Refusal }) => void): Cancel {
-    this.#scheduler.soon(() => done({ kind: "refused", refusal: { kind: "closed" } }));
+  #refuse(
+    done: (result: { readonly kind: "refused"; readonly refusal: Refusal }) => void,
+    kind: "closed" | "notLeader" = "closed",
+  ): Cancel {
+    this.#scheduler.soon(() => done({ kind: "refused", refusal: { kind } }));
     return () => {};
   }
 
@@ -502,6 +508,7 @@ export class GroupHub implements GroupObserver {
   backUp(at: ReadAt, done: (result: BackupResult) => void): Cancel {
     const hosted = at === "local" ? this.#hosted : this.#readable;
     if (hosted === undefined || this.#closed) return this.#refuse(done);
+    if (this.#events.isCurrent?.() === false) return this.#refuse(done, "notLeader");
     return this.#backups.open(hosted, at, done);
   }
 

@@ -66,8 +66,10 @@ export interface HostingOptions extends OrderOptions {
   readonly snapshots: Disk;
   /** 16 bytes that name the journal, so that segments of another one are not taken for its own. */
   readonly journalId: Uint8Array;
-  /** Smaller segments and blocks than `limits` has, for journals in memory. */
+  /** Smaller segments and blocks than `limits` has, for journals in memory or in a database. */
   readonly journal?: { readonly segmentBytes: number; readonly blockBytesMax: number };
+  /** For a data folder in a database: whether certainly no other replica has taken over. */
+  readonly isCurrent?: (() => boolean) | undefined;
   /** The key with which this agent signs: needed for groups of `pbft`, and for certificates. */
   readonly identity?: MemberIdentity;
   /** The public key of another agent, if it is known. */
@@ -181,6 +183,7 @@ export class Hosting {
       members: (members) => this.#noteMembers(group.name, members),
       decided: (index, members) => this.#options.decided?.(group.name, index, members),
       orders: this.#options,
+      isCurrent: this.#options.isCurrent,
       rulesComing: () => this.#options.rulesComing?.(),
       diverged: (index) =>
         this.#log.error(`${group.name}: ${describeDivergence(this.self, index)}. ${afterDivergence}`),

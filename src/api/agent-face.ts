@@ -17,6 +17,7 @@ import {
 import { serveHttp } from "../http/entry.ts";
 import type { Mechanism } from "../faces/types.ts";
 import { GroupHost, type FleetAccess, type Host, type LogAccess } from "./connect.ts";
+import { isDatabaseUrl } from "../database/url.ts";
 
 export { connect, type Host } from "./connect.ts";
 
@@ -128,6 +129,8 @@ export const Agent: AgentStarter = {
   },
   async start(options) {
     const checked = checkAgentOptions(options);
+    if (isDatabaseUrl(checked.dataDir))
+      return (await import("./replica-host.ts")).ReplicaHost.start({ ...checked, http: serveHttp() });
     // Clients don't need it, and it takes longer to load than all the rest.
     const runtime = await import("../agent/agent.ts");
     return new AgentHost(await runtime.AgentRuntime.start({ ...checked, http: serveHttp() }));

@@ -39,6 +39,8 @@ import {
 import type { Log, Mechanism, Mechanisms } from "../faces/types.ts";
 import { Waiters } from "../faces/waiters.ts";
 import type { Signer } from "../platform/cryptography.ts";
+import type { Finder } from "../database/finder.ts";
+import { isDatabaseUrl } from "../database/url.ts";
 
 /** A running agent or a connected client. Both give handles of groups in the same way. */
 export interface Host extends AsyncDisposable {
@@ -140,15 +142,18 @@ export abstract class GroupHost implements Host {
   }
 }
 
-class ClientHost extends GroupHost {
+export class ClientHost extends GroupHost {
   readonly #pool: ClientPool;
   readonly #name: string;
   readonly #signer: Signer | undefined;
+  readonly #endMore: (() => Promise<void>) | undefined;
   /** Made for the first gossip handle, then shared by all of them. */
   #fleet: RemoteFleet | undefined;
 
-  constructor(pool: ClientPool, name: string, signer: Signer | undefined) {
+  /** `endMore`: closes what else belongs to it. */
+  constructor(pool: ClientPool, name: string, signer: Signer | undefined, endMore?: () => Promise<void>) {
     super();
+    this.#endMore = endMore;
     this.#pool = pool;
     this.#name = name;
     this.#signer = signer;
@@ -159,7 +164,7 @@ class ClientHost extends GroupHost {
     return { gateway: this.#fleet, report: () => undefined };
   }
 
-  protected override openLog(group: GroupName): LogAccess {
+  protected override openLog(group: GroupName, _spec: CheckedSpec): LogAccess {
     return {
       gateway: this.#pool.gateway(group),
       proposer: this.#name,
@@ -171,6 +176,7 @@ class ClientHost extends GroupHost {
   protected override async end(): Promise<void> {
     this.#fleet?.close();
     this.#pool.close();
+    await this.#endMore?.();
   }
 }
 
@@ -203,36 +209,58 @@ async function openHost(options: CheckedConnect, ifNone: "wait" | "fail"): Promi
       attempt.whenLate = () => error;
       attempt.again(undefined);
     };
-    try {
-      const pool = poolFor(options, name);
-      let isOpen = false;
+    let [isWanted, close] = [true, (): void => {}];
+    const open = async (): Promise<void> => {
+      const data = options.agents === undefined ? (options.data ?? process.env["QUORATE_DATA"]) : undefined;
+      const finder = isDatabaseUrl(data)
+        ? await (await import("../database/finder.ts")).Finder.open(data)
+        : undefined;
+      close = () => void finder?.close();
+      const pool = poolFor(options, name, finder);
+      const host = new ClientHost(pool, name, options.signingKey, async () => finder?.close());
+      close = () => void host.close();
+      if (!isWanted) return close();
       attempt.whenLate ??= () => silentAgent(pool.targets().join(", "), timeoutMs);
-      pool.open().then(() => {
-        isOpen = true;
-        attempt.succeed(new ClientHost(pool, name, options.signingKey));
-      }, failed);
-      return () => void (isOpen || pool.close());
-    } catch (error) {
-      failed(error as QuorateError);
-      return () => {};
-    }
+      await pool.open();
+      close = () => {};
+      attempt.succeed(host);
+    };
+    open().catch((error: QuorateError) => {
+      close();
+      failed(error);
+    });
+    return () => {
+      isWanted = false;
+      close();
+    };
   }, options);
 }
 
-function poolFor({ agents, data, keys, token, timeoutMs, pin }: CheckedConnect, name: string): ClientPool {
+function poolFor(
+  { agents, data, keys, token, timeoutMs, pin }: CheckedConnect,
+  name: string,
+  finder: Finder | undefined,
+): ClientPool {
   if (agents !== undefined && data !== undefined)
     throw badOption(
       "Both `agents` and `data` are given.",
       "Give addresses, or the folder of agents on this machine.",
     );
+  const common = { token, name, connectTimeoutMs: timeoutMs, pin };
+  if (finder !== undefined) {
+    const others = (): string[] => {
+      finder.refresh();
+      return [finder.address];
+    };
+    const pool = new ClientPool({ ...common, agents: [finder.address], others, credentials: keys });
+    finder.onDiverged = (error) => pool.close(error);
+    return pool;
+  }
   const folder = agents === undefined ? (data ?? findDataFolder()) : undefined;
   return new ClientPool({
     agents: agents ?? runningSocketsIn(folder),
     others: folder === undefined ? undefined : () => agentSocketsIn(folder),
     credentials: keys ?? (folder === undefined ? undefined : credentialsIn(folder)),
-    token,
-    name,
-    connectTimeoutMs: timeoutMs,
-    pin,
+    ...common,
   });
 }

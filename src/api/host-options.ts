@@ -34,6 +34,7 @@ import type { Mechanism } from "../faces/types.ts";
 import { checkToken, tokenOfEnvironment } from "../net/token.ts";
 import { readSigningKey } from "../files/signing-key.ts";
 import type { Signer } from "../platform/cryptography.ts";
+import { isDatabaseUrl } from "../database/url.ts";
 
 /** How to open a group: second argument of `group`. */
 export interface GroupSpec<M extends Mechanism = Mechanism, S = StateKinds> extends QuorumOptions {
@@ -55,7 +56,7 @@ export interface GroupSpec<M extends Mechanism = Mechanism, S = StateKinds> exte
 /** Options of `Agent.start`. */
 export interface AgentOptions extends GroupTuning {
   readonly id: string;
-  /** The agent's data folder, created once by `Agent.init` or `quorate init`. */
+  /** The agent's data folder, created once by `Agent.init` or `quorate init`; or a URL with `postgres://` or `etcd://` (`docs/database.md`). */
   readonly dataDir: string;
   /**
    * Address to listen on, as `host:port`. Default `127.0.0.1:7400`. Port 0 takes any free port, host `0.0.0.0` listens
@@ -113,7 +114,7 @@ export interface ConnectOptions extends Pick<Call, "signal"> {
   /** Agents to connect to: `host:port` addresses or paths of Unix sockets. Default: the agents in `data`. */
   readonly agents?: readonly string[] | undefined;
   /**
-   * The folder of `quorate up`, or one agent's data folder. Default: the one that the environment variable
+   * The folder of `quorate up`, one agent's data folder, or the URL of one in a database. Default: the one that the environment variable
    * `QUORATE_DATA` names, or the nearest `.quorate/`, here or in a parent folder.
    */
   readonly data?: string | undefined;
@@ -156,7 +157,7 @@ const agentLike = '{ id: "a", dataDir: "./data" }';
 
 const checkStart = checker("Agent.start", agentLike, {
   id: agentId,
-  dataDir: checkFolder,
+  dataDir: checkData,
   listen: optional(checkAddress),
   advertise: optional(checkAddress),
   keys: optional(checkKeys),
@@ -205,7 +206,7 @@ export interface CheckedConnect extends CheckedWait {
 
 const checkEachOfConnect = checker("connect", '{ agents: ["127.0.0.1:7400"] }', {
   agents: optional(checkAddresses),
-  data: optional(checkFolder),
+  data: optional(checkData),
   keys: optional(checkKeys),
   token: (token, name) =>
     token === undefined ? tokenOfEnvironment() : token === "" ? undefined : checkToken(token, name),
@@ -285,8 +286,17 @@ export function checkSpec(spec: GroupSpec<Mechanism, unknown>): CheckedSpec | Ch
  * `BAD_OPTION`.
  */
 export function checkFolder(path: unknown, name: string): string {
+  if (isDatabaseUrl(path))
+    throw badOption(
+      `${name} is a URL here, and must be a path.`,
+      "Only Agent.start and connect take a database. The first replica creates the folder there.",
+    );
   if (typeof path === "string" && path !== "" && !path.includes("\0")) return resolve(path);
   throw badOption(`${name} is ${shown(path)}.`, 'Give the path of a folder as text, like "./data".');
+}
+
+function checkData(data: unknown, name: string): string {
+  return isDatabaseUrl(data) ? data : checkFolder(data, name);
 }
 
 function checkKeys(keys: unknown): string {

@@ -10,7 +10,6 @@ import { join } from "node:path";
 import { badOption, shown } from "../core/arguments.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
 import { groupName, type AgentId, type GroupName } from "../core/ids.ts";
-import { limits } from "../core/limits.ts";
 import { beginJournal } from "../journal/begin.ts";
 import { MemoryDisk } from "../journal/memory-disk.ts";
 import { checksum } from "../platform/checksum.ts";
@@ -33,6 +32,7 @@ import { GroupClient } from "../faces/group-client.ts";
 import type { LogHandle } from "../faces/log-face.ts";
 import { makeLogHandle } from "../faces/pbft-face.ts";
 import { sameKinds, type StateKinds } from "../faces/state-kinds.ts";
+import { smallJournal } from "../journal/journal.ts";
 
 export interface InProcessOptions extends GroupTimings, QuorumOptions {
   readonly mechanism: HostedMechanism;
@@ -44,15 +44,12 @@ export interface InProcessOptions extends GroupTimings, QuorumOptions {
   readonly logger?: Logger | undefined;
 }
 
-/** Small segments, since large ones gain nothing in memory and each is filled with zeros when a group starts. */
-const memoryJournal = { segmentBytes: 4 * 1024 * 1024, blockBytesMax: 2 * limits.batchBytesMax } as const;
-
 /**
  * A member takes a snapshot when this much log has accumulated, and at least as much as the size of the last snapshot.
  * An in-memory snapshot is about as large as the state, and frees the log before it. So it never costs more than it
  * frees, and a group needs only a few times the memory of its state, however long it runs.
  */
-const memorySnapshotLogBytes = 2 * memoryJournal.segmentBytes;
+const memorySnapshotLogBytes = 2 * smallJournal.segmentBytes;
 
 /** Options that all members share. A later call may leave them out, but not change them. */
 const sharedOptions = [
@@ -370,7 +367,7 @@ class InProcessGroup {
       beginJournal(disk, journalId, checksum);
       const snapshots = new MemoryDisk({ soon });
       member.memory = {
-        hosting: { disk, snapshots, journalId, journal: memoryJournal, identity: identityOf(member.signer) },
+        hosting: { disk, snapshots, journalId, journal: smallJournal, identity: identityOf(member.signer) },
         snapshotLogBytes: memorySnapshotLogBytes,
         close: () => {},
       };

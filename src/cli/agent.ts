@@ -19,6 +19,7 @@ import { failureFrom, showStack, type ExitCode, exitCodes } from "./failure.ts";
 import { untilInterrupted } from "./interrupts.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
 import { addressFrom, collected, groupDefault, newCommand, wholeNumber } from "./options.ts";
+import type { Logger } from "../platform/logger.ts";
 
 type PassedOn =
   | "keys"
@@ -31,6 +32,7 @@ type PassedOn =
 
 export interface AgentOptions extends Pick<RuntimeOptions, PassedOn> {
   readonly data: string;
+  readonly database?: string;
   readonly listen?: string;
   readonly advertise?: string;
   readonly join?: readonly string[];
@@ -49,7 +51,10 @@ export function agentCommand(context: CommandContext): Command {
   const command = newCommand("agent", "run one agent in the foreground; its log goes to stderr", [
     "quorate agent --data .quorate/agent_1",
   ])
-    .requiredOption("--data <folder>", "its data folder, created by `quorate init` or `quorate up`")
+    .requiredOption(
+      "--data <folder>",
+      "its data folder, created by `quorate init` or `quorate up`; or a database's URL",
+    )
     .option(
       "--listen <host:port>",
       "listen here, not at the address in its cluster.json; 0.0.0.0: everywhere",
@@ -119,38 +124,38 @@ export async function runAgent(options: AgentOptions, context: CommandContext): 
 }
 
 async function runFor(parent: Parent, options: AgentOptions, context: CommandContext): Promise<ExitCode> {
-  const { id, file } = readAgentFolder(options.data);
-  if (options.electionPriority !== undefined) refuseWithPbft("electionPriority", file.mechanism);
-  if (options.leaseReads === true) refuseWithPbft("leaseReads", file.mechanism);
   for (const [flag, value] of Object.entries(engineFlags)) {
     const isChosen = process.execArgv.some((chosen) => chosen.startsWith(flag));
     if (!isChosen) setFlagsFromString(`${flag}${value}`);
   }
-  // Imported here because no other command needs it.
-  const { pino } = await import("pino");
-  const logger = pino(
-    {
-      level: options.logLevel,
-      base: { pid: process.pid, agent: id },
-      timestamp: pino.stdTimeFunctions.isoTime,
-    },
-    // Synchronously, so that the last lines before a crash are not lost.
-    pino.destination({ dest: 2, sync: true }),
-  );
+  const { gossip, ...given } = options;
+  const tuned = {
+    ...given,
+    ...(gossip !== undefined && { gossip: gossip === "off" ? (false as const) : { profile: gossip } }),
+  };
+  if (options.database !== undefined) {
+    const logger = await loggerOf("agent_1", options);
+    await (
+      await import("./database.ts")
+    ).runReplica({ ...tuned, dataDir: options.database, logger }, context);
+    return exitCodes.ok;
+  }
+  const { id, file } = readAgentFolder(options.data);
+  if (options.electionPriority !== undefined) refuseWithPbft("electionPriority", file.mechanism);
+  if (options.leaseReads === true) refuseWithPbft("leaseReads", file.mechanism);
+  const logger = await loggerOf(id, options);
   // Loading a large state takes a while, so log that it has begun.
   logger.info(`agent ${id} loads ${options.data}`);
   await parent.tell({ kind: "reading" });
   let fatal: Error | undefined;
   const ending = new AbortController();
-  const { gossip, ...given } = options;
   const agent = await AgentRuntime.start({
-    ...given,
+    ...tuned,
     id,
     http: serveHttp(),
     dataDir: options.data,
     cluster: file.cluster,
     ...placesOf(options, id, file.agents),
-    ...(gossip !== undefined && { gossip: gossip === "off" ? (false as const) : { profile: gossip } }),
     groups: [mainGroup(file)],
     logger,
     onFatal: (error) => {
@@ -176,6 +181,21 @@ async function runFor(parent: Parent, options: AgentOptions, context: CommandCon
   if (fatal !== undefined) throw fatal;
   logger.info(`agent ${id} has stopped`);
   return exitCodes.ok;
+}
+
+async function loggerOf(id: string, options: AgentOptions): Promise<Logger> {
+  // Imported here because no other command needs it.
+  const { pino } = await import("pino");
+  const logger: Logger = pino(
+    {
+      level: options.logLevel,
+      base: { pid: process.pid, agent: id },
+      timestamp: pino.stdTimeFunctions.isoTime,
+    },
+    // Synchronously, so that the last lines before a crash are not lost.
+    pino.destination({ dest: 2, sync: true }),
+  );
+  return logger;
 }
 
 function mainGroup(file: ClusterFile): GroupOptions {

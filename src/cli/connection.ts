@@ -76,7 +76,7 @@ export async function openLog(options: GroupOptions, context: CommandContext, to
   const reach = reachThrough(to === undefined ? runningPlaces(places) : [placeNamed(to, places)]);
   const call = { timeoutMs: options.timeout, signal: context.interrupts };
   return openThrough(
-    reach,
+    { ...reach, ...(options.database !== undefined && { database: options.database }) },
     {
       pin: options.pin ?? to !== undefined,
       name: options.as,
@@ -106,7 +106,7 @@ export async function connectTo(agents: readonly string[], options: HostOptions)
 }
 
 async function openThrough(
-  reach: Reach,
+  reach: Reach & Pick<GroupOptions, "database">,
   { timeoutMs, signal, ...options }: HostOptions,
   group: string = groupDefault,
 ): Promise<OpenLog> {
@@ -115,6 +115,14 @@ async function openThrough(
   return { log: host.group(group), call, [Symbol.asyncDispose]: async () => host.close() };
 }
 
-export async function connectThrough({ agents, credentials }: Reach, options: HostOptions): Promise<Host> {
-  return connectNow({ agents, keys: credentials?.path, ...options });
+/** With a `database`, the client follows takeovers. */
+export async function connectThrough(
+  { agents, credentials, database }: Reach & Pick<GroupOptions, "database">,
+  options: HostOptions,
+): Promise<Host> {
+  return connectNow({
+    ...(database === undefined ? { agents } : { data: database }),
+    keys: credentials?.path,
+    ...options,
+  });
 }

@@ -7,6 +7,7 @@ import { strangersNotice } from "../client/find-socket.ts";
 import { LiveRegion } from "./terminal/live-region.ts";
 import { type Printers, type CommandIo, printersFor } from "./terminal/printer.ts";
 import { valueFromText } from "./values.ts";
+import { findInDatabase } from "./in-database.ts";
 
 /** What a command gets to run: output, Ctrl-C, and its exit code. */
 export class CommandContext {
@@ -37,6 +38,7 @@ export class CommandContext {
       // Commander passes the arguments, the command's own options, and the command.
       const options = command.optsWithGlobals<{ readonly json?: boolean }>();
       this.json = options.json === true;
+      await findInDatabase(command, options);
       const notice = !this.json && usesNearest(command) ? strangersNotice() : undefined;
       if (notice !== undefined) this.printers.err.line(this.printers.err.paint("dim", notice));
       const values = [...given.slice(0, -2), options];

@@ -29,7 +29,7 @@ export function usesNearest(command: Command): boolean {
 /** For commands that create a cluster or continue with one; `upFolder` reads it. */
 export const upFolderOption: readonly [flags: string, description: string] = [
   "--data <folder>",
-  `folder for the agents' data, created if missing (default: ${nearestFolder}, or a new one here)`,
+  `folder for the agents' data, created if missing; or postgres://… or etcd://… (default: ${nearestFolder}, or a new one here)`,
 ];
 
 export const firstPortOption: readonly [flags: string, description: string, parse: (text: string) => number] =
@@ -38,7 +38,7 @@ export const firstPortOption: readonly [flags: string, description: string, pars
 /** For commands that read data folders or talk to the agents in them. */
 export const dataOption: readonly [flags: string, description: string] = [
   "--data <folder>",
-  `folder of \`quorate up\`, or one agent's data folder (default: ${nearestFolder})`,
+  `folder of \`quorate up\`, one agent's data folder, or a database's URL (default: ${nearestFolder})`,
 ];
 
 export function withMechanism(command: Command): Command {
@@ -74,6 +74,8 @@ export function groupChoice(options: GroupChoice): GroupChoice | undefined {
 
 export interface ConnectionOptions {
   readonly data?: string;
+  /** The URL, if the data folder is in a database. */
+  readonly database?: string;
   readonly agent: readonly string[];
   readonly keys?: string;
   readonly timeout: number;

@@ -16,6 +16,7 @@ import { count } from "../platform/numbers.ts";
 
 interface RecoverOptions {
   readonly data: string;
+  readonly database?: string;
   readonly force?: boolean;
 }
 
@@ -24,7 +25,10 @@ export function recoverCommand(context: CommandContext): Command {
     "quorate recover --data agent_2            # shows what it has; run this on each survivor",
     "quorate recover --data agent_2 --force    # on the survivor with the most recent log",
   ])
-    .requiredOption("--data <folder>", "data folder of a surviving agent, which must be stopped")
+    .requiredOption(
+      "--data <folder>",
+      "data folder of a surviving agent, which must be stopped; or the URL of a database that went back in time",
+    )
     .option("--force", "do it: what only lost members had is gone, and old members must never start again")
     .addHelpText(
       "after",
@@ -34,6 +38,12 @@ agents can't reach. Everything in its log is kept, decided or not. Start it, the
 also the other survivors: quorate init --join, quorate members add.`,
     );
   return context.act(command, async (options: RecoverOptions) => {
+    if (options.database !== undefined)
+      return (await import("./database.ts")).recoverDatabase(
+        options.database,
+        options.force === true,
+        context,
+      );
     if (!isAgentFolder(options.data)) {
       throw usageFailure(`${options.data} is no agent's data folder.`, "Name one, like .quorate/agent_2.");
     }

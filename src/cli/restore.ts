@@ -22,6 +22,7 @@ import { refusal } from "./failure.ts";
 
 interface RestoreOptions extends GroupChoice {
   readonly data?: string;
+  readonly database?: string;
   readonly agents: number;
   readonly port?: number;
   readonly gatesFrom?: string;
@@ -52,6 +53,7 @@ export function restoreCommand(context: CommandContext): Command {
     .option(...gatesFromOption);
   return context.act(withGroupChoice(command), async (file: string, options: RestoreOptions) => {
     refuseWithPbft("restore", options.mechanism);
+    if (options.database !== undefined) return intoDatabase(file, options.database, options, context);
     const folder = upFolder(options.data);
     if (existsSync(folder)) {
       const hint =
@@ -70,6 +72,28 @@ export function restoreCommand(context: CommandContext): Command {
       `  quorate up${dataHint(folder)}`,
     ]);
   });
+}
+
+async function intoDatabase(
+  file: string,
+  url: string,
+  options: RestoreOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { refuseForDatabase, restoreToDatabase } = await import("./database.ts");
+  const { agents, port, gatesFrom } = options;
+  refuseForDatabase({
+    "--agents": agents === 1 ? undefined : agents,
+    "--port": port,
+    "A mechanism": groupChoice(options),
+  });
+  const { report, fill } = await backupToRestore(file, gatesFrom, context);
+  const name = await restoreToDatabase(url, fill);
+  context.result({ data: name, ...factsOf(report) }, [
+    `${file}: ${described(report)}.`,
+    ...missingDecisions(report, gatesFrom),
+    `${name} holds it. Start a replica: quorate up --data URL`,
+  ]);
 }
 
 /** Warns about actions that may run a second time, because the backup is older than their result. */

@@ -31,6 +31,7 @@ import { agentsTable, mechanismLines } from "./cluster/agents-table.ts";
 interface UpOptions extends GroupChoice {
   readonly agents?: number;
   readonly data?: string;
+  readonly database?: string;
   readonly port?: number;
   readonly detach?: true;
   readonly fresh?: boolean;
@@ -56,6 +57,7 @@ export function upCommand(context: CommandContext): Command {
     .option("--fresh", "start a new cluster, and move the existing data aside; asks first")
     .option("--yes", "don't ask");
   return context.act(withGroupChoice(command), async (options: UpOptions) => {
+    if (options.database !== undefined) return upInDatabase(options.database, options, context);
     const folder = upFolder(options.data);
     const { agents, port: firstPort, fresh = false, yes = false, detach = false } = options;
     if (fresh && !yes) await confirmFresh(folder, context);
@@ -72,6 +74,24 @@ export function upCommand(context: CommandContext): Command {
     await using running = await runCluster(context, wanted);
     return await show(running, startedAtMs, context);
   });
+}
+
+async function upInDatabase(url: string, options: UpOptions, context: CommandContext): Promise<void> {
+  const { refuseForDatabase, runReplica } = await import("./database.ts");
+  const { agents, detach, fresh, port = 0 } = options;
+  refuseForDatabase({
+    "--agents": agents,
+    "--detach": detach,
+    "--fresh": fresh,
+    "A mechanism": groupChoice(options),
+  });
+  const tell = (line: string): void => context.printers.err.line(line);
+  const logger = {
+    info: (line: string) => void (line.startsWith("replica") && tell(line)),
+    warn: tell,
+    error: tell,
+  };
+  return runReplica({ dataDir: url, listen: `127.0.0.1:${port}`, logger }, context);
 }
 
 async function show(running: RunningCluster, startedAtMs: number, context: CommandContext): Promise<void> {

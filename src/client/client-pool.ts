@@ -163,11 +163,11 @@ export class ClientPool {
     };
   }
 
-  /** Idempotent. */
-  close(): void {
+  /** Idempotent. `error`: what open calls end with. */
+  close(error?: QuorateError): void {
     if (this.#closed) return;
     this.#closed = true;
-    for (const gateway of this.#gateways) gateway.close();
+    for (const gateway of this.#gateways) gateway.close(error);
     for (const { link } of this.#links.values()) link.close("the client closes");
     this.#links.clear();
   }

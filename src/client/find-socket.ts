@@ -7,13 +7,14 @@ import { allowed, isPresent } from "../files/access.ts";
 import { agentSocketName, findSocketPath, isSocketThere } from "../files/socket-path.ts";
 import { Credentials, credentialsFileName } from "../net/tls/credentials.ts";
 import { projectAt, withParents } from "./project.ts";
+import { isDatabaseUrl } from "../database/url.ts";
 
 export const dataFolderName = ".quorate";
 
 /** The folder that `QUORATE_DATA` names. It may not exist yet. */
 export function folderOfEnvironment(): string | undefined {
   const named = process.env["QUORATE_DATA"] ?? "";
-  return named === "" ? undefined : resolve(named);
+  return named === "" || isDatabaseUrl(named) ? undefined : resolve(named);
 }
 
 /**
@@ -36,7 +37,7 @@ export function newDataFolder(from?: string): string {
 
 /** Says that the agents found belong to another project; undefined if they do not, or if QUORATE_DATA names them. */
 export function strangersNotice(): string | undefined {
-  const folder = folderOfEnvironment() === undefined ? findDataFolder() : undefined;
+  const folder = (process.env["QUORATE_DATA"] ?? "") === "" ? findDataFolder() : undefined;
   if (folder === undefined) return undefined;
   const { root, main } = projectAt("");
   if (withParents(folder).some((above) => above === root || above === main)) return undefined;

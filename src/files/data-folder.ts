@@ -53,19 +53,16 @@ export function createDataFolder(path: string, options: { agent: string; cluster
   try {
     makeFolderDurably(dirname(temporary));
     mkdirSync(temporary, { mode: 0o700 });
-    const { privateKey, publicKey } = generateKeyPairSync("ed25519");
     const cluster = options.cluster ?? newClusterId();
     const identity: Identity = {
       format: firstRulesOf(cluster) > 1 ? formats.withRules : formats.first,
       agent,
       cluster,
       journal: new Uint8Array(randomBytes(16)),
-      publicKey: rawPublicKey(publicKey),
+      publicKey: writeNewKey(temporary),
     };
-    const pem = privateKey.export({ type: "pkcs8", format: "pem" }).toString();
     beginJournalIn(join(temporary, files.journal), identity);
     mkdirSync(join(temporary, files.snapshots), { mode: 0o700 });
-    writeFileDurably(join(temporary, files.key), pem, 0o600);
     writeIdentity(temporary, identity);
     renameSync(temporary, resolve(path));
     syncFolder(dirname(resolve(path)));
@@ -77,6 +74,22 @@ export function createDataFolder(path: string, options: { agent: string; cluster
     const inTheWay = ["ENOTEMPTY", "EEXIST", "ENOTDIR"].includes(code) && existsSync(path);
     throw inTheWay ? exists(path) : unusable(path, error);
   }
+}
+
+/** Returns the public key. */
+function writeNewKey(path: string): Uint8Array {
+  const { privateKey, publicKey } = generateKeyPairSync("ed25519");
+  writeFileDurably(
+    join(path, files.key),
+    privateKey.export({ type: "pkcs8", format: "pem" }).toString(),
+    0o600,
+  );
+  return rawPublicKey(publicKey);
+}
+
+/** Gives a folder a new key. Only for the one member of its groups: others would not know it any more. */
+export function renewKey(path: string): void {
+  writeIdentity(path, { ...readIdentity(path), publicKey: writeNewKey(path) });
 }
 
 /** Creates the journal together with the folder. An agent never starts without the journal that it had. */

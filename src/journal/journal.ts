@@ -38,6 +38,12 @@ export interface JournalOptions {
   readonly onFailure: (error: Error) => void;
 }
 
+/** For journals in memory or in a database, where large segments gain nothing, and each is filled with zeros at a start. */
+export const smallJournal: Required<Pick<JournalOptions, "segmentBytes" | "blockBytesMax">> = {
+  segmentBytes: 4 * 1024 * 1024,
+  blockBytesMax: 2 * limits.batchBytesMax,
+};
+
 /** One group's records as {@link Journal.open} found them. */
 export interface RecoveredRecords {
   /** In order, from the first needed one on. They are read from disk during the iteration, so use them at once. */

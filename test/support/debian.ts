@@ -9,6 +9,9 @@ const run = promisify(execFile);
 const proofs = {
   chromium: ["chromium", "--version"],
   "python3-cryptography": ["/usr/bin/python3", "-c", "import cryptography"],
+  postgresql: ["sh", "-c", "ls /usr/lib/postgresql/*/bin/initdb"],
+  pgbouncer: ["/usr/sbin/pgbouncer", "--version"],
+  "etcd-server": ["etcd", "--version"],
   serf: ["serf", "--version"],
   "prometheus-alertmanager": ["prometheus-alertmanager", "--version"],
   prometheus: ["promtool", "--version"],
@@ -27,9 +30,12 @@ export async function missingPackage(names: readonly (keyof typeof proofs)[]): P
   if (missing.length === 0) return undefined;
   if (process.getuid?.() !== 0 || !(await succeeds("apt-get", "--version")))
     return `${missing.join(" and ")}: not installed, and only root with apt can change that`;
-  // Once installed, it would run for good, and scrape what its own settings say.
-  if (missing.includes("prometheus") && !existsSync("/usr/sbin/policy-rc.d"))
-    return "prometheus: not installed, and only a machine with a policy-rc.d does not start it at once";
+  // Once installed, these would run for good, with settings of their own.
+  const server = missing.find((name) =>
+    ["prometheus", "postgresql", "pgbouncer", "etcd-server"].includes(name),
+  );
+  if (server !== undefined && !existsSync("/usr/sbin/policy-rc.d"))
+    return `${server}: not installed, and only a machine with a policy-rc.d does not start it at once`;
   // Another test may be installing something.
   const apt = async (...args: readonly string[]): Promise<boolean> =>
     succeeds("apt-get", "-o", "DPkg::Lock::Timeout=100", ...args);

@@ -24,6 +24,7 @@ import { stateBugs } from "./bugs/state.mjs";
 import { seenByScenarios } from "./bugs/scenarios.mjs";
 import { swarmBugs } from "./bugs/swarm.mjs";
 import { statementBugs } from "./bugs/statements.mjs";
+import { databaseBugs } from "./bugs/database.mjs";
 
 /**
  * @typedef {object} Mutant
@@ -63,6 +64,7 @@ const bugs = [
   ...accessBugs,
   ...approvalBugs,
   ...statementBugs,
+  ...databaseBugs,
   ...areaBugs,
 ];
 

@@ -1,0 +1,237 @@
+/** A data folder in Postgres and in etcd, beside one on a disk, and beside what people do with Postgres alone. All take turns. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import pg from "pg";
+import PgBoss from "pg-boss";
+import { connect, type Log, type StandardState } from "../dist/index.js";
+import { runClosedLoop } from "./closed-loop.ts";
+import type { Turns } from "./contender.ts";
+import { startEtcd } from "./etcd.ts";
+import { type PostgresServer, startPostgres } from "./postgres.ts";
+import { endProcess } from "./processes.ts";
+import { startQuorate } from "./quorate.ts";
+import { median } from "./report.ts";
+
+type Row = Record<string, string | number>;
+type Calls = Partial<
+  Record<"writes" | "locks" | "tasks", (caller: number, number: number) => Promise<unknown>>
+>;
+
+const program = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
+const text = "x".repeat(254);
+const call = { timeoutMs: 60_000 };
+
+export async function benchDatabase(
+  folder: string,
+  turns: Turns,
+  progress: (line: string) => void,
+): Promise<Record<"rates" | "takeovers" | "idle", Row[]>> {
+  const ends: (() => Promise<unknown>)[] = [];
+  try {
+    const [postgres, etcd, disk] = await Promise.all([
+      startPostgres(folder),
+      startEtcd(folder),
+      startQuorate(folder, { count: 1 }),
+    ]);
+    ends.push(async () => Promise.all([postgres.stop(), etcd.stop(), disk.stop()]));
+    const urls = {
+      Postgres: postgres.url,
+      etcd: `etcd://${etcd.endpoints.map((each) => new URL(each).host).join()}`,
+    };
+    const open = async (options: Parameters<typeof connect>[0]): Promise<Log<StandardState>> => {
+      const host = await connect(options);
+      ends.push(async () => host.close());
+      return host.group();
+    };
+    const replica = async (url: string): Promise<ChildProcess> => {
+      const child = spawn(process.execPath, [program, "agent", "--data", url], {
+        stdio: ["ignore", "pipe", "ignore"],
+      });
+      ends.push(async () => endProcess(child, "SIGTERM"));
+      await once(child.stdout, "data");
+      return child;
+    };
+    await Promise.all(Object.values(urls).map(replica));
+    const inPostgres = await open({ data: urls.Postgres });
+    const idle = await idleLease(inPostgres, postgres);
+    const contenders = {
+      "in Postgres": ours(inPostgres),
+      "in etcd": ours(await open({ data: urls.etcd })),
+      "on a disk": ours(await open({ agents: disk.addresses })),
+      ...(await theirs(postgres, ends)),
+    };
+    const rates = await inTurns(contenders, turns, progress);
+    const takeovers = [];
+    for (const [engine, url] of Object.entries(urls)) {
+      progress(`database: takeovers in ${engine}`);
+      takeovers.push(
+        ...(await takeOver(`${url}?folder=large`, replica, open)).map((row) => ({ engine, ...row })),
+      );
+    }
+    return { rates, takeovers, idle };
+  } finally {
+    for (const end of ends.toReversed()) await end();
+  }
+}
+
+function ours({ state: { map, leases, queues } }: Log<StandardState>): Calls {
+  return {
+    writes: async (caller, number) => map.put(`bench/${caller}/${number % 16}`, text, call),
+    locks: async (caller) => (await leases.acquire(`bench/${caller}`, call)).release(),
+    tasks: async () => {
+      await queues.enqueue("bench", text, call);
+      await (await queues.claim("bench", call))?.acknowledge();
+    },
+  };
+}
+
+/** Each caller has a connection of its own, and statements are prepared. */
+async function theirs(
+  postgres: PostgresServer,
+  ends: (() => Promise<unknown>)[],
+): Promise<Record<string, Calls>> {
+  await postgres.query(
+    "CREATE TABLE kv (key text PRIMARY KEY, value text); CREATE TABLE locks (name int PRIMARY KEY, token bigserial, ends timestamptz)",
+  );
+  const clients: Promise<pg.Client>[] = [];
+  const run = async (
+    caller: number,
+    name: string,
+    statement: string,
+    ...values: unknown[]
+  ): Promise<unknown> =>
+    (await (clients[caller] ??= new pg.Client(postgres.url).connect())).query({
+      name,
+      text: statement,
+      values,
+    });
+  const boss = await new PgBoss({ connectionString: postgres.url, max: 20 }).start();
+  await boss.createQueue("bench");
+  ends.push(async () =>
+    Promise.all([boss.stop({ graceful: false }), ...clients.map(async (client) => (await client).end())]),
+  );
+  return {
+    "a transaction each": {
+      writes: async (caller, number) =>
+        run(
+          caller,
+          "put",
+          "INSERT INTO kv VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = $2",
+          `${caller}/${number % 16}`,
+          text,
+        ),
+      locks: async (caller) => {
+        await run(
+          caller,
+          "take",
+          "INSERT INTO locks (name, ends) VALUES ($1, now() + '10 s') ON CONFLICT DO NOTHING RETURNING token",
+          caller,
+        );
+        await run(caller, "give", "DELETE FROM locks WHERE name = $1", caller);
+      },
+    },
+    "advisory locks, pg-boss": {
+      locks: async (caller) => {
+        await run(caller, "lock", "SELECT pg_advisory_lock($1)", caller);
+        await run(caller, "unlock", "SELECT pg_advisory_unlock($1)", caller);
+      },
+      tasks: async () => {
+        await boss.send("bench", { text });
+        for (const { id } of await boss.fetch("bench")) await boss.complete("bench", id);
+      },
+    },
+  };
+}
+
+async function inTurns(
+  contenders: Record<string, Calls>,
+  { clients, seconds, repeats }: Turns,
+  progress: (line: string) => void,
+): Promise<Row[]> {
+  const rows: Row[] = [];
+  for (const workload of ["writes", "locks", "tasks"] as const) {
+    const able = Object.entries(contenders).flatMap(([name, calls]) =>
+      calls[workload] ? [[name, calls[workload]] as const] : [],
+    );
+    for (const [, each] of able) await runClosedLoop({ callers: 64, seconds, call: each });
+    // Postgres takes 200 connections.
+    for (const callers of clients.filter((count) => count <= 64)) {
+      progress(`database: ${workload}, ${callers} callers`);
+      const rates = new Map(Object.keys(contenders).map((name) => [name, [] as number[]]));
+      for (let repeat = 0; repeat < repeats; repeat++) {
+        for (const [name, each] of able) {
+          const { perSecond, failures } = await runClosedLoop({ callers, seconds, call: each });
+          if (failures > 0) throw new Error(`${name}: ${failures} calls failed`);
+          rates.get(name)!.push(perSecond);
+        }
+      }
+      rows.push({
+        "a second": workload,
+        callers,
+        ...Object.fromEntries([...rates].map(([name, all]) => [name, Math.round(median(all))])),
+      });
+    }
+  }
+  return rows;
+}
+
+/** From the signal to the next acknowledged write. */
+async function takeOver(
+  url: string,
+  replica: (url: string) => Promise<ChildProcess>,
+  open: (options: { data: string }) => Promise<Log<StandardState>>,
+): Promise<Row[]> {
+  let active = await replica(url);
+  const { map } = (await open({ data: url })).state;
+  const rows: Row[] = [];
+  for (const megabytes of [0, 100]) {
+    for (let from = 0; from < megabytes * 1000; from += 500)
+      await Promise.all(
+        Array.from({ length: 500 }, async (_, at) =>
+          map.put(`key/${from + at}`, crypto.randomUUID().repeat(28), call),
+        ),
+      );
+    const row: Row = { "state, MB": megabytes };
+    for (const signal of ["SIGKILL", "SIGTERM"] as const) {
+      const standby = await replica(url);
+      await sleep(1000);
+      const startedAt = performance.now();
+      await endProcess(active, signal);
+      await map.put("after", signal, call);
+      row[`${signal}, s`] = ((performance.now() - startedAt) / 1000).toFixed(1);
+      active = standby;
+    }
+    rows.push(row);
+  }
+  return rows;
+}
+
+async function idleLease({ state }: Log<StandardState>, postgres: PostgresServer): Promise<Row[]> {
+  const seconds = 10;
+  const look = async (): Promise<number[]> => {
+    const [row] = await postgres.query(
+      `SELECT (SELECT number FROM quorate_heads), count(*), sum(octet_length(bytes)), pg_current_wal_lsn() - '0/0' AS wal FROM quorate_parts`,
+    );
+    return Object.values(row!).map(Number);
+  };
+  const measure = async (held: string): Promise<Row> => {
+    const before = await look();
+    await sleep(seconds * 1000);
+    const [heads, parts, bytes, wal] = (await look()).map((count, at) =>
+      ((count - before[at]!) / seconds).toFixed(1),
+    );
+    return {
+      held,
+      "updates of the head": heads!,
+      "new rows": parts!,
+      "their bytes": bytes!,
+      "bytes of WAL": wal!,
+    };
+  };
+  await state.map.put("first", 1, call);
+  const none = await measure("nothing");
+  await using _lease = await state.leases.acquire("idle");
+  return [none, await measure("one lease")];
+}

@@ -1,0 +1,60 @@
+/** The port of a standby. It passes each connection on as bytes, so the active replica does TLS and checks the client itself. */
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import { listenError } from "../files/port-holder.ts";
+import { formatAddress, type HostPort } from "../platform/address.ts";
+
+export class Relay {
+  readonly #server: Server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) =>
+    this.#pass(socket),
+  );
+  readonly #sockets = new Set<Socket>();
+  #target: HostPort | undefined;
+  #epoch = 0;
+
+  /** Resolves to the actual port. Rejects with `ADDRESS_IN_USE`, `DENIED` or `BAD_OPTION`. */
+  async listen(at: HostPort): Promise<number> {
+    await once(this.#server.listen({ ...at, exclusive: true }), "listening").catch(
+      (cause: NodeJS.ErrnoException) => {
+        throw listenError(
+          cause,
+          formatAddress(at),
+          "Stop what listens there, or give this replica another port.",
+        );
+      },
+    );
+    // There may be too many open files, for example. Clients try again.
+    this.#server.on("error", () => {});
+    return (this.#server.address() as AddressInfo).port;
+  }
+
+  /** With a new epoch, it closes the connections so far: their replica may hang. Undefined: no replica is active. */
+  passTo(target: HostPort | undefined, epoch = 0): void {
+    if (epoch !== this.#epoch) for (const socket of this.#sockets) socket.destroy();
+    this.#epoch = epoch;
+    this.#target = target;
+  }
+
+  async close(): Promise<void> {
+    this.passTo(undefined);
+    await new Promise((resolve) => this.#server.close(resolve));
+  }
+
+  #pass(near: Socket): void {
+    if (this.#target === undefined) return void near.destroy();
+    const far = connect({ ...this.#target, noDelay: true, allowHalfOpen: true });
+    for (const [one, other] of [
+      [near, far],
+      [far, near],
+    ] as const) {
+      this.#sockets.add(one);
+      one
+        .on("error", () => other.destroy())
+        .on("close", () => {
+          this.#sockets.delete(one);
+          other.destroySoon();
+        });
+      one.pipe(other);
+    }
+  }
+}

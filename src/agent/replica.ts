@@ -1,0 +1,248 @@
+/**
+ * One of several processes that share a data folder in a database. The active one runs the agent on a local copy. The others watch the
+ * folder's head, pass connections on, and take over when its lease is over.
+ */
+import { hostname } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import { badOption } from "../core/arguments.ts";
+import { QuorateError } from "../core/errors.ts";
+import { agentId } from "../core/ids.ts";
+import type { Engine, Head } from "../database/engine.ts";
+import { LocalCopy, memberId } from "../database/local-copy.ts";
+import { mirroredDisk } from "../database/mirrored-disk.ts";
+import type { StoredFiles } from "../database/stored-files.ts";
+import { openEngine } from "../database/url.ts";
+import { HeadWatch } from "../database/watch.ts";
+import { leaseMs, Writer } from "../database/writer.ts";
+import type { GroupOptions } from "../driver/group-options.ts";
+import { smallJournal } from "../journal/journal.ts";
+import { agentCredentials, type Credentials } from "../net/tls/credentials.ts";
+import { formatAddress, type HostPort, isLoopback, isReachable, parseAddress } from "../platform/address.ts";
+import { type Logger, silentLogger, withoutErrors } from "../platform/logger.ts";
+import { checkPlaces, reachedAt } from "./agent-places.ts";
+import { type AgentOptions, AgentRuntime, type Storage } from "./agent.ts";
+import { Relay } from "./relay.ts";
+
+const lookMs = 150;
+const roomLookMs = 1000;
+/** To read a state blocks the process, so that it can't renew. For that time the lease is longer, by this much for each MB. */
+const readMsPerMegabyte = 40;
+
+/** Makes the group's options, with empty state machines. */
+export type MakeGroup = () => Omit<GroupOptions, "members">;
+
+export class Replica {
+  readonly credentials: Credentials | undefined;
+  /** Where others reach it. */
+  address = "";
+  readonly #options: AgentOptions;
+  readonly #engine: Engine;
+  readonly #logger: Logger;
+  readonly #watch: HeadWatch;
+  readonly #groups: Map<string, MakeGroup>;
+  readonly #closing = new AbortController();
+  #listen: HostPort = { host: "", port: 0 };
+  #relay: Relay | undefined;
+  #agent: AgentRuntime | undefined;
+  #running: Promise<void> = Promise.resolve();
+  /** Ends its time as the active one. */
+  #end: (error?: Error) => void = () => {};
+  /** The last line about its role, which is not logged twice. */
+  #told = "";
+
+  private constructor(options: AgentOptions, engine: Engine, groups: ReadonlyMap<string, MakeGroup>) {
+    this.#options = options;
+    this.#engine = engine;
+    this.#logger = options.logger === undefined ? silentLogger : withoutErrors(options.logger);
+    this.#watch = new HeadWatch(engine);
+    this.#groups = new Map(groups);
+    this.credentials =
+      options.keys === undefined ? undefined : agentCredentials(options.keys, memberId, this.#logger);
+  }
+
+  /** `dataDir` is the URL. Resolves once it is active or stands by. Rejects as the engine and `AgentRuntime.start` do. */
+  static async start(
+    options: AgentOptions,
+    groups: ReadonlyMap<string, MakeGroup> = new Map(),
+  ): Promise<Replica> {
+    if ([...(options.join ?? []), ...(options.peers ?? [])].length > 0 || options.cluster !== undefined)
+      throw badOption("Replicas in a database find each other there.", "Leave out join, peers and cluster.");
+    const replica = new Replica(options, await openEngine(options.dataDir), groups);
+    const places = checkPlaces(
+      agentId(memberId),
+      { listen: options.listen ?? "127.0.0.1:0", advertise: options.advertise },
+      replica.credentials,
+    );
+    replica.#relay = new Relay();
+    replica.#listen = { ...places.listen, port: await replica.#relay.listen(places.listen) };
+    replica.address = reachedAt(places, replica.#listen.port);
+    await new Promise<void>((resolve, reject) => {
+      replica.#running = replica.#run(resolve, reject);
+    });
+    return replica;
+  }
+
+  get isActive(): boolean {
+    return this.#agent !== undefined;
+  }
+
+  /** Hosts a group from now on, whenever this replica is active. Throws as `AgentRuntime.host` does. */
+  host(name: string, make: MakeGroup): void {
+    if (this.#groups.has(name)) return;
+    this.#agent?.host({ ...make(), members: [memberId] });
+    this.#groups.set(name, make);
+  }
+
+  /** Another replica takes over at once. Idempotent. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    this.#end();
+    return this.#running;
+  }
+
+  async #run(started: () => void, refused: (error: Error) => void): Promise<void> {
+    let [isStarted, failure] = [false, undefined as Error | undefined];
+    const ready = (): void => {
+      isStarted = true;
+      started();
+    };
+    const { signal } = this.#closing;
+    while (!signal.aborted && failure === undefined) {
+      // oxlint-disable-next-line no-await-in-loop -- one look after the other
+      await this.#turn(ready).catch((error: Error) => {
+        const passes =
+          error instanceof QuorateError &&
+          (error.code === "DATA_LOCKED" ||
+            (isStarted && ["CANNOT_CONNECT", "DISK_FULL"].includes(error.code)));
+        if (passes) this.#tell("warn", error.message);
+        else failure = error;
+      });
+      // oxlint-disable-next-line no-await-in-loop -- and a pause between them
+      if (failure === undefined) await sleep(lookMs, undefined, { signal }).catch(() => {});
+    }
+    await Promise.all([this.#relay?.close(), this.#engine.close()]);
+    if (failure === undefined) return;
+    if (!isStarted) return refused(failure);
+    this.#logger.error(`replica ${this.#options.id} stops: ${failure.message}`);
+    this.#options.onFatal?.(failure);
+  }
+
+  async #turn(ready: () => void): Promise<void> {
+    if (this.#relay === undefined) {
+      this.#relay = new Relay();
+      await this.#relay.listen(this.#listen);
+    }
+    const head = await this.#watch.look();
+    if (head !== undefined && !this.#watch.isFree) {
+      this.#standBy(head);
+      ready();
+      return;
+    }
+    const writer = await Writer.take(this.#engine, head, { replica: `${this.#options.id} at ${hostname()}` });
+    if (writer === undefined) return;
+    using copy = new LocalCopy();
+    try {
+      this.#relay.passTo(undefined);
+      await this.#serve(writer, copy, ready);
+    } finally {
+      await this.#agent?.close();
+      this.#agent = undefined;
+      await writer.release();
+      this.#watch.remember(writer.head);
+    }
+  }
+
+  #standBy({ epoch, replica, address }: Head): void {
+    const isNew = this.#tell(
+      "info",
+      `stands by: ${replica} has epoch ${epoch}${address === "" ? "" : `, and serves at ${address}`}`,
+    );
+    // Our own address is that of an earlier process.
+    const target =
+      address !== this.address && isReachable(address, this.credentials) ? parseAddress(address) : undefined;
+    this.#relay?.passTo(target, epoch);
+    if (!isNew || address === "" || address === this.address) return;
+    if (target === undefined || (isLoopback(target.host) && !replica.endsWith(` at ${hostname()}`)))
+      this.#logger.warn(
+        `${address} can't be reached from here: replicas on several machines need keys, and an address to listen on`,
+      );
+  }
+
+  /** Resolves when the replica closes, and rejects if it loses the folder. */
+  async #serve(writer: Writer, copy: LocalCopy, ready: () => void): Promise<void> {
+    const ended = new Promise<Error | undefined>((resolve) => (this.#end = resolve));
+    if (writer.head.generation === 0) {
+      copy.create();
+      await copy.store(writer);
+    }
+    const files = await copy.load(writer);
+    if (this.#closing.signal.aborted) return;
+    const megabytes = [...files.byPath.values()].reduce((sum, { end }) => sum + end / 1e6, 0);
+    const readMs = Math.ceil(readMsPerMegabyte * megabytes);
+    await writer.flush({ leaseMs: leaseMs + readMs });
+    using storage = await storageOf(files);
+    await this.#relay?.close();
+    this.#relay = undefined;
+    const { gossip = {} } = this.#options;
+    const agent = await AgentRuntime.start({
+      ...this.#options,
+      id: memberId,
+      dataDir: copy.path,
+      listen: formatAddress(this.#listen),
+      advertise: this.address,
+      // There is nobody to send them to.
+      gossip: gossip && { ...gossip, datagrams: false },
+      storage,
+      onFatal: (error) => this.#end(error.cause instanceof QuorateError ? error.cause : error),
+    });
+    this.#agent = agent;
+    for (const make of this.#groups.values()) agent.host({ ...make(), members: [memberId] });
+    // A program opens its groups right after its start, so at the first takeover they are read later.
+    const isRead = this.#groups.size > 0;
+    await writer.flush({ address: this.address, ...(isRead && { leaseMs }) });
+    const later = setTimeout(() => void writer.flush({ leaseMs }).catch(() => {}), readMs);
+    this.#tell("info", `is active: epoch ${writer.head.epoch} of ${this.#engine.name}, at ${this.address}`);
+    ready();
+    const error = await Promise.race([ended, writer.lost]);
+    clearTimeout(later);
+    if (error !== undefined) throw error;
+  }
+
+  /** False: that was said last. */
+  #tell(level: "info" | "warn", line: string): boolean {
+    if (line === this.#told) return false;
+    this.#told = line;
+    this.#logger[level](`replica ${this.#options.id}${level === "warn" ? ":" : ""} ${line}`);
+    return true;
+  }
+}
+
+/** The journal gets no new segment once the next snapshot would not fit: the group then refuses writes, and can still shrink. */
+async function storageOf(files: StoredFiles): Promise<Storage & Disposable> {
+  const { writer } = files;
+  let limit = Infinity;
+  const look = async (): Promise<void> => {
+    const { writtenBytes } = writer;
+    limit = writtenBytes + (await writer.engine.room().catch(() => limit - writtenBytes));
+  };
+  await look();
+  const timer = setInterval(() => void look(), roomLookMs).unref();
+  const snapshotBytes = (): number =>
+    Math.max(0, ...[...files.byPath].map(([path, { end }]) => (path.startsWith("snapshots/") ? end : 0)));
+  const hasRoom = (more: number): boolean => writer.writtenBytes + snapshotBytes() + more < limit;
+  return {
+    disks: ({ disk, snapshots }) => ({
+      disk: mirroredDisk({
+        local: disk,
+        files,
+        prefix: "journal/",
+        syncTimes: disk.syncTimes,
+        hasRoom: () => hasRoom(3 * smallJournal.segmentBytes),
+      }),
+      snapshots: mirroredDisk({ local: snapshots, files, prefix: "snapshots/", hasRoom: () => hasRoom(0) }),
+      journal: smallJournal,
+    }),
+    isCurrent: () => writer.holds,
+    [Symbol.dispose]: () => clearInterval(timer),
+  };
+}

@@ -1,0 +1,28 @@
+/** Lets commands take the URL of a database where they take a folder. */
+import type { Command } from "commander";
+
+import { isDatabaseUrl } from "../database/url.ts";
+import { usageFailure } from "./failure.ts";
+
+/** These open the database themselves. */
+const hosting = new Set(["up", "agent", "restore", "recover"]);
+
+/** Puts the URL into `database`. A command that talks to agents also gets the active replica as its `agent`. */
+export async function findInDatabase(
+  command: Command,
+  options: { json?: boolean; data?: string; agent?: readonly string[]; database?: string },
+): Promise<void> {
+  const url = options.data ?? process.env["QUORATE_DATA"];
+  if (!isDatabaseUrl(url) || !command.options.some(({ long }) => long === "--data")) return;
+  if (hosting.has(command.name())) return void (options.database = url);
+  if (options.agent === undefined || (command.parent?.name() === "members" && command.name() !== "list"))
+    throw usageFailure(
+      "This command is not for a data folder in a database.",
+      "docs/database.md says what is.",
+    );
+  delete options.data;
+  if (options.agent.length > 0) return;
+  const finder = await (await import("../database/finder.ts")).Finder.open(url);
+  await finder.close();
+  Object.assign(options, { database: url, agent: [finder.address] });
+}

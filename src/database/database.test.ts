@@ -1,0 +1,182 @@
+/** Goal: the rules of SPEC.md. Method: an engine in memory with small limits, whose connection breaks. Real ones are in `test/integration`. */
+import { promisify } from "node:util";
+import fc from "fast-check";
+import { afterEach, describe, expect, it, vi } from "vitest";
+import type { Disk } from "../journal/disk.ts";
+import { nodeFaceClock } from "../platform/face-clock.ts";
+import { runJournalTests } from "../testing/journals.ts";
+import { StoredFiles } from "./stored-files.ts";
+import { DatabasePlace, journalIn, MemoryEngine } from "./test-place.ts";
+import { openEngine } from "./url.ts";
+import { HeadWatch } from "./watch.ts";
+import { leaseMs, Writer } from "./writer.ts";
+
+afterEach(() => void vi.restoreAllMocks());
+
+const part = { file: 1, part: 1, at: 0, length: 1, bytes: Uint8Array.of(7) };
+const take = async (engine: MemoryEngine): Promise<Writer> => (await Writer.take(engine, engine.stored, {}))!;
+
+function contents(disk: Disk): Record<string, string> {
+  const entries = disk.list().map((name) => {
+    const file = disk.open(name, "existing");
+    const bytes = Buffer.alloc(file.byteLength());
+    file.read(0, bytes);
+    file.close();
+    return [name, bytes.toString("base64")] as const;
+  });
+  return Object.fromEntries(entries);
+}
+
+describe("the acceptance tests for disks", () => {
+  runJournalTests(
+    it,
+    journalIn(async () => new MemoryEngine()),
+  );
+});
+
+describe("files", () => {
+  it("D1: are loaded as they were at the last sync, after any writes, renames and removals", async () => {
+    const step = fc.tuple(fc.nat(9), fc.constantFrom("a", "b", "c"), fc.nat(40), fc.nat(40), fc.nat(40));
+    const property = fc.asyncProperty(
+      fc.array(step, { maxLength: 40 }),
+      fc.constantFrom(1, 3000),
+      async (steps, unit) => {
+        const place = new DatabasePlace(new MemoryEngine());
+        await place.crash();
+        for (const [at, [kind, name, offset, filled, zeros]] of [
+          ...steps,
+          [0, "", 0, 0, 0] as const,
+        ].entries()) {
+          const disk = place.open();
+          const isThere = disk.list().includes(name);
+          if (kind === 0) {
+            const before = contents(disk);
+            await promisify(disk.syncDirectory.bind(disk))();
+            await place.crash();
+            expect(contents(place.open())).toEqual(before);
+          } else if (kind === 1 && isThere) disk.remove(name);
+          else if (kind === 2 && isThere) disk.rename(name, `${name}${at}`);
+          else
+            disk
+              .open(name, isThere ? "existing" : "create")
+              .write(
+                offset * unit,
+                new Uint8Array((filled + zeros) * unit + 1).fill(at + 1, 0, filled * unit),
+              );
+        }
+        await place.remove();
+      },
+    );
+    await fc.assert(property, { numRuns: 25 });
+  });
+
+  it("take no more parts if they are written again and again, and none for zeros", async () => {
+    const engine = new MemoryEngine();
+    const files = new StoredFiles(await take(engine));
+    const file = files.create("journal/a");
+    for (const size of [10, 4, 100, 5, 25])
+      for (let at = 0; at < 100; at += size) files.write(file, at, new Uint8Array(size).fill(1, 0, 2));
+    await files.writer.release();
+    expect(engine.rows.slice(1).map(({ bytes }) => bytes.length)).toEqual([2, 2, 2, 2]);
+  });
+
+  it("are not written outside the copy, whatever the database says", async () => {
+    const files = new StoredFiles(await take(new MemoryEngine()));
+    files.create("journal/../../escaped");
+    await files.writer.release();
+    await expect(StoredFiles.load(files.writer, "never-made")).rejects.toMatchObject({
+      code: "DATA_CORRUPT",
+    });
+  });
+});
+
+describe("a writer", () => {
+  it("pitfall 77: D2: that another has replaced stores nothing, and says so", async () => {
+    const engine = new MemoryEngine();
+    const [old, next] = [await take(engine), await take(engine)];
+    old.put(part);
+    await expect(old.flush()).rejects.toMatchObject({ code: "DATA_LOCKED" });
+    expect([engine.rows, old.holds, next.holds]).toEqual([[], false, true]);
+    next.close();
+  });
+
+  it("D3: stops answering before a standby takes over, also if its machine slept", async () => {
+    const clock = { ms: 0, sleptMs: 0 };
+    vi.spyOn(performance, "now").mockImplementation(() => clock.ms);
+    vi.spyOn(nodeFaceClock, "passedMs").mockImplementation(() => clock.ms + clock.sleptMs);
+    const engine = new MemoryEngine();
+    const [taking, watch] = [take(engine), new HeadWatch(engine)];
+    // The answer takes long.
+    clock.ms = 1000;
+    const writer = await taking;
+    await watch.look();
+    const at = (ms: number): boolean[] => [(clock.ms = ms) >= 0 && writer.holds, watch.isFree];
+    expect([at(1001), at(leaseMs), at(999 + leaseMs), at(1000 + leaseMs)]).toEqual([
+      [true, false],
+      [false, false],
+      [false, false],
+      [false, true],
+    ]);
+    await writer.flush();
+    expect(writer.holds).toBe(true);
+    clock.sleptMs = leaseMs;
+    expect(writer.holds).toBe(false);
+    writer.close();
+  });
+
+  it("D3: counts by a shorter lease from when it sends it", async () => {
+    const writer = await take(new MemoryEngine());
+    const releasing = writer.release();
+    expect(writer.holds).toBe(false);
+    await releasing;
+  });
+
+  it("D4: finds out what became of a transaction whose connection broke", async () => {
+    const engine = new MemoryEngine();
+    const writer = await take(engine);
+    for (const fate of ["answerLost", "lost"] as const) {
+      engine.fates.push(fate);
+      writer.put({ ...part, part: writer.head.number });
+      await writer.flush();
+    }
+    expect([engine.stored?.number, engine.rows.length]).toEqual([3, 2]);
+    // Another takes over with the very number that the lost transaction had.
+    engine.fates.push("lost");
+    const [flushing, other] = [writer.flush(), take(engine)];
+    await expect(flushing).rejects.toMatchObject({ code: "DATA_LOCKED" });
+    (await other).close();
+  });
+});
+
+it("D5: a database that went back in time is stopped, also for those that remember nothing", async () => {
+  const engine = new MemoryEngine();
+  const [writer, watch] = [await take(engine), new HeadWatch(engine)];
+  const yesterday = engine.stored;
+  await writer.release();
+  await watch.look();
+  engine.stored = yesterday;
+  await expect(watch.look()).rejects.toMatchObject({ code: "DIVERGED" });
+  await expect(new HeadWatch(engine).look()).rejects.toThrow(
+    "it had transaction 2 of epoch 1, and then 1 of epoch 1",
+  );
+});
+
+it("a URL is named without its secrets, and refused with the cause", async () => {
+  for (const [url, name] of [
+    [" PostgreSQL://ann:p@ss@db:5432/app?sslpassword=secret&folder=b\n", "postgresql://db:5432/app?folder=b"],
+    ["etcd://ann:secret@a:1,b/jobs/", "etcd://a:1,b/jobs/"],
+  ]) {
+    const engine = await openEngine(url!);
+    expect(engine.name).toBe(name);
+    await engine.close();
+  }
+  for (const [url, cause] of [
+    ["mysql://db", "mysql://"],
+    ["postgres://ann:a/b@db/app", "%2F"],
+    ["etcd://a?folder=x/y", "no name"],
+    ["etcd://a?quote=1", "option"],
+  ])
+    await expect(openEngine(url!)).rejects.toSatisfy((error: Error & { hint: string }) =>
+      `${error.message} ${error.hint}`.includes(cause!),
+    );
+});

@@ -1,0 +1,92 @@
+/** A data folder in the system's temporary folder, which stands for the one in the database. */
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { notDone } from "../core/errors.ts";
+import { newClusterId } from "../files/cluster-id.ts";
+import { createDataFolder, renewKey } from "../files/data-folder.ts";
+import { recoveriesFile } from "../files/recoveries.ts";
+import { StoredFiles } from "./stored-files.ts";
+import type { Writer } from "./writer.ts";
+
+/** The one member of all groups in a database, whichever replica is active. */
+export const memberId = "agent_1";
+
+const prefix = "quorate-copy-";
+const own = new Set<string>();
+
+export class LocalCopy implements Disposable {
+  readonly path: string;
+  readonly #parent: string;
+
+  constructor() {
+    removeOrphans();
+    this.#parent = mkdtempSync(join(tmpdir(), `${prefix}${process.pid}-`));
+    own.add(this.#parent);
+    this.path = join(this.#parent, memberId);
+  }
+
+  /** Makes it a new data folder. */
+  create(cluster: Uint8Array = newClusterId()): void {
+    createDataFolder(this.path, { agent: memberId, cluster });
+  }
+
+  /** Makes it a copy of what the database has, with a new key: private keys never go there. */
+  async load(writer: Writer): Promise<StoredFiles> {
+    rmSync(this.path, { recursive: true, force: true });
+    mkdirSync(this.path, { mode: 0o700 });
+    const files = await StoredFiles.load(writer, this.path);
+    if (!files.byPath.has("identity.json"))
+      throw notDone(
+        "DATA_MISSING",
+        `The files of ${writer.engine.name} are gone.`,
+        "Put them back, or remove its head, too: docs/database.md says how.",
+      );
+    renewKey(this.path);
+    return files;
+  }
+
+  /** Makes the database a copy of it. Rejects with `DISK_FULL` if the next snapshot would not fit beside it. */
+  async store(writer: Writer): Promise<void> {
+    const within = (folder: string): string[] =>
+      readdirSync(join(this.path, folder)).map((name) => `${folder}/${name}`);
+    const snapshots = within("snapshots");
+    const needed = 2 * snapshots.reduce((sum, path) => sum + statSync(join(this.path, path)).size, 0);
+    const room = await writer.engine.room();
+    if (needed > room)
+      throw notDone(
+        "DISK_FULL",
+        `The state and its next snapshot need ${needed} bytes, and ${writer.engine.name} has room for ${Math.max(0, Math.floor(room))}.`,
+        "Compact etcd, or raise its quota and say so with ?quota=BYTES.",
+      );
+    const small = ["identity.json", recoveriesFile].filter((path) => existsSync(join(this.path, path)));
+    await StoredFiles.replace(writer, this.path, [...small, ...within("journal"), ...snapshots]);
+  }
+
+  [Symbol.dispose](): void {
+    rmSync(this.#parent, { recursive: true, force: true });
+    own.delete(this.#parent);
+  }
+}
+
+/** Those of processes that were killed. In a container, the next process has the same id. */
+function removeOrphans(): void {
+  for (const name of readdirSync(tmpdir())) {
+    const [path, pid] = [join(tmpdir(), name), Number.parseInt(name.slice(prefix.length), 10)];
+    if (!name.startsWith(prefix) || !(pid > 0) || (pid === process.pid ? own.has(path) : isAlive(pid)))
+      continue;
+    try {
+      rmSync(path, { recursive: true, force: true });
+    } catch {
+      // It is another user's.
+    }
+  }
+}
+
+function isAlive(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== "ESRCH";
+  }
+}

@@ -1,0 +1,186 @@
+/** A data folder in two tables. Each transaction is one statement, and a connection keeps no state, so a pooler in between does no harm. */
+import pg from "pg";
+import { notDone, type QuorateError } from "../core/errors.ts";
+import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
+import type { DatabaseUrl } from "./url.ts";
+
+/** `docs/database.md` has the same text, for those who create the tables themselves. */
+export const schema = `CREATE TABLE IF NOT EXISTS quorate_heads (
+  folder text PRIMARY KEY, epoch bigint NOT NULL, number bigint NOT NULL, writer text NOT NULL, replica text NOT NULL,
+  address text NOT NULL, lease_ms integer NOT NULL, generation integer NOT NULL, stopped text NOT NULL
+) WITH (fillfactor = 10);
+CREATE TABLE IF NOT EXISTS quorate_parts (
+  folder text, file bigint, part bigint, at bigint NOT NULL, length integer NOT NULL, bytes bytea NOT NULL,
+  PRIMARY KEY (folder, file, part)
+);`;
+
+const columns = "epoch, number, writer, replica, address, lease_ms, generation, stopped";
+const values = "$2, $3, $4, $5, $6, $7, $8, $9";
+/** We must not acknowledge what the server has not synced. Stricter settings stay as they are. */
+const returning = `RETURNING CASE current_setting('synchronous_commit') WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END`;
+const undefinedTable = "42P01";
+/** Another replica has just created the tables. */
+const duplicates = new Set(["23505", "42P07", "42710"]);
+const answerMsMax = 5000;
+
+type Parameter = string | number | readonly number[] | Uint8Array;
+
+export class Postgres implements Engine {
+  readonly name: string;
+  readonly limits: Engine["limits"] = { bytes: 4 * 2 ** 20, operations: 10_000 };
+  readonly #folder: string;
+  readonly #pool: pg.Pool;
+
+  constructor({ user, hosts, path, query, folder, name }: DatabaseUrl) {
+    this.name = name;
+    this.#folder = folder;
+    this.#pool = new pg.Pool({
+      connectionString: `postgres://${user === "" ? "" : `${user}@`}${hosts}${path}?${query.toString()}`,
+      fallback_application_name: "quorate",
+      // One for transactions, and one to load files beside them.
+      max: 2,
+      connectionTimeoutMillis: answerMsMax,
+      query_timeout: answerMsMax,
+      allowExitOnIdle: true,
+    });
+    // An idle connection has broken. The pool makes another.
+    this.#pool.on("error", () => {});
+  }
+
+  async head(): Promise<Head | undefined> {
+    const [row] = await this.#query<Record<string, string>>(
+      `SELECT ${columns} FROM quorate_heads WHERE folder = $1`,
+      [this.#folder],
+    );
+    if (row === undefined) return undefined;
+    const {
+      epoch,
+      number,
+      writer = "",
+      replica = "",
+      address = "",
+      lease_ms: leaseMs,
+      generation,
+      stopped = "",
+    } = row;
+    return {
+      epoch: Number(epoch),
+      number: Number(number),
+      writer,
+      replica,
+      address,
+      leaseMs: Number(leaseMs),
+      generation: Number(generation),
+      stopped,
+    };
+  }
+
+  async commit(expected: Head | "none" | "any", { head, puts, deletes }: Transaction): Promise<boolean> {
+    const { epoch, number, writer, replica, address, leaseMs, generation, stopped } = head;
+    const parameters: Parameter[] = [
+      this.#folder,
+      epoch,
+      number,
+      writer,
+      replica,
+      address,
+      leaseMs,
+      generation,
+      stopped,
+    ];
+    const given = (value: Parameter, type: string): string => `$${parameters.push(value)}::${type}`;
+    const lists = (...all: readonly number[][]): string =>
+      `unnest(${all.map((list) => given(list, "bigint[]")).join(", ")})`;
+    const insert = `INSERT INTO quorate_heads (folder, ${columns}) VALUES ($1, ${values}) ON CONFLICT (folder) DO`;
+    const first =
+      typeof expected === "object"
+        ? `UPDATE quorate_heads SET (${columns}) = (${values}) WHERE folder = $1 AND epoch = ${given(expected.epoch, "bigint")} AND number = ${given(expected.number, "bigint")} AND writer = ${given(expected.writer, "text")}`
+        : `${insert} ${expected === "none" ? "NOTHING" : `UPDATE SET (${columns}) = (${values})`}`;
+    const steps = [`head AS (${first} ${returning})`];
+    if (deletes.length > 0) {
+      const ranges = lists(
+        ...(
+          [
+            [0, 0],
+            [0, 1],
+            [1, 0],
+            [1, 1],
+          ] as const
+        ).map(([end, of]) => deletes.map((range) => range[end][of])),
+      );
+      steps.push(`deleted AS (DELETE FROM quorate_parts p USING head, ${ranges} AS d (a, b, y, z)
+        WHERE p.folder = $1 AND (p.file, p.part) >= (a, b) AND (p.file, p.part) <= (y, z))`);
+    }
+    if (puts.length > 0) {
+      // All bytes go as one parameter: in an array they would be sent as hexadecimal text.
+      let end = 1;
+      const sizes = puts.map(({ bytes }) => bytes.length);
+      const rows = lists(
+        ...(["file", "part", "at", "length"] as const).map((field) => puts.map((put) => put[field])),
+        sizes.map((size) => (end += size) - size),
+        sizes,
+      );
+      steps.push(`put AS (INSERT INTO quorate_parts (folder, file, part, at, length, bytes)
+        SELECT $1, file, part, at, length, substr(${given(Buffer.concat(puts.map(({ bytes }) => bytes)), "bytea")}, start::int, size::int)
+        FROM head, ${rows} AS n (file, part, at, length, start, size)
+        ON CONFLICT (folder, file, part) DO UPDATE SET bytes = excluded.bytes)`);
+    }
+    if (expected === "none") await this.#create();
+    return (await this.#query(`WITH ${steps.join(", ")} SELECT 1 FROM head`, parameters)).length > 0;
+  }
+
+  async parts([file, part]: PartKey, count: number): Promise<readonly Part[]> {
+    return this.#query<Part>(
+      `SELECT file::float8, part::float8, at::float8, length, bytes FROM quorate_parts p
+       WHERE folder = $1 AND (p.file, p.part) > ($2, $3) ORDER BY p.file, p.part LIMIT $4`,
+      [this.#folder, file, part, count],
+    );
+  }
+
+  /** Postgres does not tell. */
+  async room(): Promise<number> {
+    return Infinity;
+  }
+
+  async close(): Promise<void> {
+    // It waits for queries, which may hang until their time is over.
+    if (!this.#pool.ending) this.#pool.end().catch(() => {});
+  }
+
+  /** Only if a table is missing: even `IF NOT EXISTS` needs the right to create. */
+  async #create(): Promise<void> {
+    const [found] = await this.#query(
+      "SELECT 1 WHERE to_regclass('quorate_heads') IS NOT NULL AND to_regclass('quorate_parts') IS NOT NULL",
+      [],
+    );
+    if (found !== undefined) return;
+    await this.#pool.query(schema).catch((error: pg.DatabaseError) => {
+      if (!duplicates.has(error.code ?? "")) throw this.#failure(error);
+    });
+  }
+
+  /** Without the tables there are no rows. */
+  async #query<Row extends object>(text: string, parameters: Parameter[]): Promise<Row[]> {
+    try {
+      return (await this.#pool.query<Row>(text, parameters)).rows;
+    } catch (error) {
+      if ((error as pg.DatabaseError).code === undefinedTable) return [];
+      throw this.#failure(error as pg.DatabaseError);
+    }
+  }
+
+  #failure(error: pg.DatabaseError): QuorateError {
+    const { code = "" } = error;
+    const message = `${this.name}: ${error.message || code}.`;
+    if (code === "53100") return notDone("DISK_FULL", message, "Make room on the database's disk.", error);
+    // A login, a database or a right is missing.
+    if (/^(28|3D|3F|42)/.test(code) || /SASL|SSL|certificate/.test(error.message))
+      return notDone(
+        "DENIED",
+        message,
+        "Check the URL and the user's rights: docs/database.md has what Quorate needs.",
+        error,
+      );
+    return notDone("CANNOT_CONNECT", message, "Check that Postgres runs there, and takes writes.", error);
+  }
+}

@@ -1,0 +1,200 @@
+/** The files of a folder as parts in the database: each write is a part, and a part goes once later writes have covered it. */
+import { closeSync, ftruncateSync, mkdirSync, openSync, readFileSync, writeSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { notDone } from "../core/errors.ts";
+import { lastNumber, type Part, type PartKey } from "./engine.ts";
+import type { Writer } from "./writer.ts";
+
+/** So that a page of parts is at most 16 MiB. */
+const partBytesMax = 64 * 1024;
+const pageParts = 256;
+/** The numbers of a generation's files begin at a multiple of this. */
+const filesPerGeneration = 1e10;
+/** Anyone who can write to the database chooses these paths, so we take only what a data folder has. */
+const validPath = /^(?:(?:journal|snapshots)\/\w[\w.@%+-]*|identity\.json|recoveries\.jsonl)$/;
+
+/** The range of a part that no later one has covered, as far as that happened at its ends. */
+interface Extent {
+  readonly part: number;
+  from: number;
+  to: number;
+}
+
+export class StoredFile {
+  readonly number: number;
+  /** The length of the file. */
+  end = 0;
+  #extents: Extent[] = [];
+  #lastPart = 0;
+
+  constructor(number: number) {
+    this.number = number;
+  }
+
+  get nextPart(): number {
+    return this.#lastPart + 1;
+  }
+
+  /** Notes a part. Returns those that it makes obsolete. */
+  add({ part, at, length }: Part): readonly number[] {
+    const end = at + length;
+    const covered: number[] = [];
+    for (const extent of at < this.end ? this.#extents : []) {
+      if (at <= extent.from) extent.from = Math.max(extent.from, end);
+      else if (end >= extent.to) extent.to = Math.min(extent.to, at);
+      if (extent.from >= extent.to) covered.push(extent.part);
+    }
+    if (covered.length > 0) this.#extents = this.#extents.filter(({ from, to }) => from < to);
+    this.#extents.push({ part, from: at, to: end });
+    this.#lastPart = part;
+    this.end = Math.max(this.end, end);
+    return covered;
+  }
+}
+
+export class StoredFiles {
+  readonly writer: Writer;
+  readonly byPath: Map<string, StoredFile> = new Map();
+  #lastFile: number;
+
+  constructor(writer: Writer, generation: number = writer.head.generation) {
+    this.writer = writer;
+    this.#lastFile = generation * filesPerGeneration;
+  }
+
+  /** Writes all files into a local folder. Rejects with `DATA_CORRUPT`, and as the engine does. */
+  static async load(writer: Writer, folder: string): Promise<StoredFiles> {
+    const files = new StoredFiles(writer);
+    const { engine } = writer;
+    const end = files.#lastFile + filesPerGeneration;
+    let open: { readonly file: StoredFile; readonly descriptor: number } | undefined;
+    const finish = (): void => {
+      if (open === undefined) return;
+      ftruncateSync(open.descriptor, open.file.end);
+      closeSync(open.descriptor);
+      open = undefined;
+    };
+    try {
+      for await (const part of partsAfter(writer, [files.#lastFile, 0])) {
+        if (part.file >= end) break;
+        const path = part.part === 0 ? Buffer.from(part.bytes).toString() : undefined;
+        if (
+          path === undefined
+            ? part.file !== open?.file.number
+            : !validPath.test(path) || files.byPath.has(path)
+        )
+          throw notDone(
+            "DATA_CORRUPT",
+            `${engine.name} has a file ${part.file} without a valid name.`,
+            "Restore the database, or a backup of the group.",
+          );
+        if (path !== undefined) {
+          finish();
+          mkdirSync(dirname(join(folder, path)), { recursive: true, mode: 0o700 });
+          open = {
+            file: new StoredFile((files.#lastFile = part.file)),
+            descriptor: openSync(join(folder, path), "w", 0o600),
+          };
+          files.byPath.set(path, open.file);
+        } else if (open !== undefined) {
+          // A new file has zeros already.
+          const zeros = Math.min(part.at + part.length, open.file.end) - part.at - part.bytes.length;
+          writeAll(
+            open.descriptor,
+            zeros > 0 ? Buffer.concat([part.bytes, Buffer.alloc(zeros)]) : part.bytes,
+            part.at,
+          );
+          files.#deleteParts(open.file, open.file.add(part));
+        }
+      }
+    } finally {
+      finish();
+    }
+    return files;
+  }
+
+  /** Stores these files of a local folder in place of all that are there. Until the last transaction, the old ones count. */
+  static async replace(writer: Writer, folder: string, paths: readonly string[]): Promise<void> {
+    const generation = writer.head.generation + 1;
+    const first = generation * filesPerGeneration;
+    const files = new StoredFiles(writer, generation);
+    writer.delete([first, 0], [lastNumber, lastNumber]);
+    for (const path of paths) {
+      files.write(files.create(path), 0, readFileSync(join(folder, path)));
+      // oxlint-disable-next-line no-await-in-loop -- one file at a time is in memory
+      await writer.flush();
+    }
+    await writer.flush({ generation, stopped: "" });
+    writer.delete([0, 0], [first - 1, lastNumber]);
+    await writer.flush();
+  }
+
+  create(path: string): StoredFile {
+    const file = new StoredFile((this.#lastFile += 1));
+    this.#name(file, path);
+    return file;
+  }
+
+  write(file: StoredFile, offset: number, given: Uint8Array): void {
+    let used = given.length;
+    while (used > 0 && given[used - 1] === 0) used -= 1;
+    for (let from = 0; from < given.length;) {
+      const to = Math.max(from, Math.min(from + partBytesMax, used));
+      // The last part stands for the zeros, too.
+      const length = to === used ? given.length - from : to - from;
+      const part = {
+        file: file.number,
+        part: file.nextPart,
+        at: offset + from,
+        length,
+        bytes: Buffer.from(given.subarray(from, to)),
+      };
+      this.writer.put(part);
+      this.#deleteParts(file, file.add(part));
+      from += length;
+    }
+  }
+
+  rename(from: string, to: string): void {
+    const file = this.byPath.get(from)!;
+    this.byPath.delete(from);
+    this.#name(file, to);
+  }
+
+  remove(path: string): void {
+    const { number } = this.byPath.get(path)!;
+    this.byPath.delete(path);
+    this.writer.delete([number, 0], [number, lastNumber]);
+  }
+
+  #name(file: StoredFile, path: string): void {
+    this.byPath.set(path, file);
+    this.writer.put({ file: file.number, part: 0, at: 0, length: 0, bytes: Buffer.from(path) });
+  }
+
+  /** Parts that follow each other go in one operation. */
+  #deleteParts({ number }: StoredFile, parts: readonly number[]): void {
+    for (let [first, at] = [0, 0]; at < parts.length; at++) {
+      if (parts[at + 1] === parts[at]! + 1) continue;
+      this.writer.delete([number, parts[first]!], [number, parts[at]!]);
+      first = at + 1;
+    }
+  }
+}
+
+/** Asks for the next page before it hands out this one. */
+async function* partsAfter({ engine }: Writer, key: PartKey): AsyncGenerator<Part> {
+  for (let next: Promise<readonly Part[]> | undefined = engine.parts(key, pageParts); next !== undefined;) {
+    // oxlint-disable-next-line no-await-in-loop -- a page begins where the last one ended
+    const page: readonly Part[] = await next;
+    const last = page.at(-1);
+    next = last && engine.parts([last.file, last.part], pageParts);
+    next?.catch(() => {});
+    yield* page;
+  }
+}
+
+function writeAll(descriptor: number, bytes: Uint8Array, at: number): void {
+  for (let written = 0; written < bytes.length;)
+    written += writeSync(descriptor, bytes, written, bytes.length - written, at + written);
+}

@@ -1,0 +1,231 @@
+/** The one writer of a folder: sends changes in order, in as many transactions as the engine needs, and keeps its lease (D1 to D4). */
+import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { notDone, type QuorateError } from "../core/errors.ts";
+import { Queue } from "../core/queue.ts";
+import { nodeFaceClock } from "../platform/face-clock.ts";
+import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
+
+/** How long others wait for a writer that has gone silent. */
+export const leaseMs = 1500;
+const renewMs = 400;
+/** The clocks of two replicas may run at different rates. */
+const leaseShare = 0.9;
+/** We go on trying for so long after the lease is over. If nobody has taken over by then, that spares a new load. */
+const graceMs = 1500;
+const retryMs = 50;
+/** For the key and the fields of a part. */
+const partOverheadBytes = 200;
+
+type Amendment = Partial<Pick<Head, "address" | "leaseMs" | "generation" | "stopped">>;
+
+type Change =
+  | { readonly kind: "put"; readonly part: Part }
+  | { readonly kind: "delete"; readonly first: PartKey; readonly last: PartKey }
+  | { readonly kind: "amend"; readonly fields: Amendment }
+  | { readonly kind: "sync"; readonly done: (error?: Error) => void };
+
+export class Writer {
+  readonly engine: Engine;
+  /** Resolves once it writes no more: it was refused, or has lost the database. */
+  readonly lost: Promise<QuorateError>;
+  /** Bytes that it has put. */
+  writtenBytes = 0;
+  readonly #changes = new Queue<Change>();
+  readonly #renewal: NodeJS.Timeout;
+  #head: Head;
+  /** By a clock that counts sleep. */
+  #holdsUntilMs = 0;
+  #isSending = false;
+  #syncsWaiting = 0;
+  #failure: QuorateError | undefined;
+  #tellLost: (error: QuorateError) => void = () => {};
+
+  private constructor(engine: Engine, head: Head) {
+    this.engine = engine;
+    this.#head = head;
+    this.lost = new Promise((resolve) => (this.#tellLost = resolve));
+    this.#renewal = setTimeout(() => this.sync(() => {}), renewMs).unref();
+  }
+
+  /** Takes a folder whose head is still `seen`. Its lease must be over. Undefined: another was quicker. */
+  static async take(
+    engine: Engine,
+    seen: Head | undefined,
+    fields: Partial<Head>,
+  ): Promise<Writer | undefined> {
+    const { epoch = 0, number = 0, generation = 0, stopped = "" } = seen ?? {};
+    const writer = randomBytes(12).toString("hex");
+    const head = {
+      epoch: epoch + 1,
+      number: number + 1,
+      writer,
+      replica: "",
+      address: "",
+      leaseMs,
+      generation,
+      stopped,
+      ...fields,
+    };
+    const taken = new Writer(engine, head);
+    try {
+      taken.#isSending = true;
+      if (await taken.#commit(seen ?? "none", { head, puts: [], deletes: [] })) {
+        void taken.#send();
+        return taken;
+      }
+    } catch (error) {
+      taken.close();
+      throw error;
+    }
+    taken.close();
+    return undefined;
+  }
+
+  /** As of the last transaction that is confirmed. */
+  get head(): Head {
+    return this.#head;
+  }
+
+  /** Whether certainly nobody else has taken over (D3). */
+  get holds(): boolean {
+    return nodeFaceClock.passedMs() < this.#holdsUntilMs;
+  }
+
+  put(part: Part): void {
+    this.writtenBytes += part.bytes.length + partOverheadBytes;
+    this.#changes.push({ kind: "put", part });
+  }
+
+  delete(first: PartKey, last: PartKey): void {
+    this.#changes.push({ kind: "delete", first, last });
+  }
+
+  /** Calls `done` once all changes so far are stored; never synchronously. */
+  sync(done: (error?: Error) => void): void {
+    this.#changes.push({ kind: "sync", done });
+    this.#syncsWaiting += 1;
+    if (this.#failure !== undefined) setImmediate(() => this.#failAll([]));
+    else if (!this.#isSending) void this.#send();
+  }
+
+  /** Stores all changes so far, and then these fields of the head. */
+  async flush(fields: Amendment = {}): Promise<void> {
+    this.#changes.push({ kind: "amend", fields });
+    return new Promise((resolve, reject) => this.sync((error) => (error ? reject(error) : resolve())));
+  }
+
+  /** Stores what is left, and lets another take over at once. Nothing may be answered after this call. Never rejects. */
+  async release(): Promise<void> {
+    await this.flush({ address: "", leaseMs: 0 }).catch(() => {});
+    this.close();
+  }
+
+  /** Sends nothing more. */
+  close(why: QuorateError = notDone("CLOSED", `${this.engine.name} is closed.`, "Open it again.")): void {
+    this.#failure ??= why;
+    this.#holdsUntilMs = 0;
+    clearTimeout(this.#renewal);
+    this.#tellLost(this.#failure);
+  }
+
+  async #send(): Promise<void> {
+    this.#isSending = true;
+    while (this.#syncsWaiting > 0 && this.#failure === undefined) {
+      const { transaction, syncs } = this.#nextTransaction();
+      try {
+        // oxlint-disable-next-line no-await-in-loop -- each transaction names the one before
+        if (!(await this.#commit(this.#head, transaction)))
+          throw notDone(
+            "DATA_LOCKED",
+            `Another replica has taken over ${this.engine.name}.`,
+            "This one stands by.",
+          );
+      } catch (error) {
+        this.close(error as QuorateError);
+        this.#failAll(syncs);
+        return;
+      }
+      for (const done of syncs) done();
+    }
+    this.#isSending = false;
+    if (this.#failure === undefined) this.#renewal.refresh();
+    else this.#failAll([]);
+  }
+
+  #failAll(syncs: ((error?: Error) => void)[]): void {
+    while (this.#changes.count > 0) {
+      const change = this.#changes.take();
+      if (change.kind === "sync") syncs.push(change.done);
+    }
+    for (const done of syncs) done(this.#failure);
+  }
+
+  /** The oldest changes that fit. A later change of a part replaces an earlier one, since engines refuse two in one transaction. */
+  #nextTransaction(): { transaction: Transaction; syncs: (() => void)[] } {
+    const { limits } = this.engine;
+    let head = { ...this.#head, number: this.#head.number + 1 };
+    let [puts, bytes] = [[] as Part[], 0];
+    const [deletes, syncs] = [[] as [PartKey, PartKey][], [] as (() => void)[]];
+    while (this.#changes.count > 0) {
+      const change = this.#changes.peek();
+      bytes += partOverheadBytes + (change.kind === "put" ? change.part.bytes.length : 0);
+      if (bytes > limits.bytes || puts.length + deletes.length >= limits.operations) break;
+      if (change.kind === "put") {
+        const { part } = change;
+        if (deletes.some(([first, last]) => isWithin(part, first, last))) break;
+        if (part.part === 0) puts = puts.filter((put) => put.file !== part.file || put.part !== 0);
+        puts.push(part);
+      } else if (change.kind === "delete") {
+        const { first, last } = change;
+        puts = puts.filter((put) => !isWithin(put, first, last));
+        deletes.push([first, last]);
+      } else if (change.kind === "amend") head = { ...head, ...change.fields };
+      else syncs.push(change.done);
+      this.#changes.take();
+    }
+    this.#syncsWaiting -= syncs.length;
+    return { transaction: { head, puts, deletes }, syncs };
+  }
+
+  /** Repeats the transaction until we know what became of it. A repeat can't take effect twice, since it names the one before (D4). */
+  async #commit(expected: Head | "none", transaction: Transaction): Promise<boolean> {
+    const { head } = transaction;
+    const holdsUntilMs = nodeFaceClock.passedMs() + leaseShare * head.leaseMs;
+    // Others may see a shorter lease before we hear that it is stored.
+    this.#holdsUntilMs = Math.min(this.#holdsUntilMs, holdsUntilMs);
+    let timer: NodeJS.Timeout | undefined;
+    const late = new Promise<never>((_resolve, reject) => {
+      const fail = (): void =>
+        reject(notDone("CANNOT_CONNECT", `${this.engine.name} does not answer.`, "Check the way to it."));
+      timer = setTimeout(() => setImmediate(fail), Math.max(head.leaseMs, leaseMs) + graceMs);
+    });
+    const isDone = await Promise.race([this.#attempt(expected, transaction, "first"), late]).finally(() =>
+      clearTimeout(timer),
+    );
+    if (isDone) this.#head = head;
+    if (isDone && this.#failure === undefined) this.#holdsUntilMs = holdsUntilMs;
+    return isDone;
+  }
+
+  async #attempt(
+    expected: Head | "none",
+    transaction: Transaction,
+    turn: "first" | "again",
+  ): Promise<boolean> {
+    try {
+      if (await this.engine.commit(expected, transaction)) return true;
+      const found = turn === "again" ? await this.engine.head() : undefined;
+      return found?.writer === transaction.head.writer && found.number === transaction.head.number;
+    } catch (error) {
+      if ((error as QuorateError).code !== "CANNOT_CONNECT" || this.#failure !== undefined) throw error;
+      await sleep(retryMs);
+      return this.#attempt(expected, transaction, "again");
+    }
+  }
+}
+
+function isWithin({ file, part }: Part, first: PartKey, last: PartKey): boolean {
+  const from = ([otherFile, otherPart]: PartKey): number => file - otherFile || part - otherPart;
+  return from(first) >= 0 && from(last) <= 0;
+}

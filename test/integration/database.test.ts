@@ -1,0 +1,226 @@
+/** Data folders in real databases: Debian's Postgres, also behind PgBouncer, and three members of etcd. Without them, these tests say why they are left out. */
+import { readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { type EtcdCluster, startEtcd } from "../../bench/etcd.ts";
+import { type PostgresServer, startPostgres } from "../../bench/postgres.ts";
+import { schema } from "../../src/database/postgres.ts";
+import { journalIn } from "../../src/database/test-place.ts";
+import { openEngine } from "../../src/database/url.ts";
+import { Agent, connect, defineMachine, type QuorateError } from "../../src/index.ts";
+import { nodeFaceClock } from "../../src/platform/face-clock.ts";
+import { runJournalTests } from "../../src/testing/journals.ts";
+import { ensureBuilt, root, Workplace } from "../cli/harness.ts";
+import { type Database, soakReplicas } from "../soak/replicas.ts";
+import { missingPackage } from "../support/debian.ts";
+import { silentLogger } from "../../src/platform/logger.ts";
+
+const missing = await missingPackage(["postgresql", "pgbouncer", "etcd-server"]);
+const slow = { timeoutMs: 30_000 };
+let [postgres, etcd, pooler, folders] = [{} as PostgresServer, {} as EtcdCluster, "", 0];
+const etcdAt = (addresses: readonly string[]): string => `etcd://${addresses.join()}`;
+const etcdPorts = (): number[] => etcd.endpoints.map((endpoint) => Number(new URL(endpoint).port));
+const inNewFolder = (url: string): string => `${url}?folder=f${++folders}`;
+const urls = {
+  Postgres: () => inNewFolder(postgres.url),
+  PgBouncer: () => inNewFolder(pooler),
+  etcd: () => inNewFolder(etcdAt(etcdPorts().map((port) => `127.0.0.1:${port}`))),
+};
+
+test.runIf(missing !== undefined)(`the tests of databases are left out: ${missing}`, () =>
+  expect(missing).toBeTypeOf("string"),
+);
+
+describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, () => {
+  beforeAll(async () => {
+    ensureBuilt();
+    [postgres, etcd] = await Promise.all([startPostgres(tmpdir()), startEtcd(tmpdir())]);
+    pooler = await postgres.startPooler();
+  }, 120_000);
+  afterAll(async () => void (await Promise.all([postgres.stop(), etcd.stop()])));
+
+  describe.each(["PgBouncer", "etcd"] as const)("in %s", (engine) => {
+    describe("passes the acceptance tests for disks", () => {
+      runJournalTests(
+        test,
+        journalIn(async () => openEngine(urls[engine]())),
+      );
+    });
+
+    test("is shared by the replicas of a program, whose handles go on through a takeover", async () => {
+      const dataDir = urls[engine]();
+      const counter = defineMachine({
+        version: 1,
+        initial: () => ({ n: 0 }),
+        commands: { add: (state, by: number) => (state.n += by) },
+        queries: {},
+      });
+      const spec = { mechanism: "raft", state: { counter } } as const;
+      const [first, second] = await Promise.all([
+        Agent.start({ id: "a", dataDir }),
+        Agent.start({ id: "b", dataDir }),
+      ]);
+      const groups = [first, second].map((agent) => agent.group("own", spec));
+      expect(
+        (await Promise.all(groups.map(async ({ state }) => state.counter.add(1, slow)))).toSorted(
+          (a, b) => a - b,
+        ),
+      ).toEqual([1, 2]);
+      await using client = await connect({ data: dataDir });
+      await using third = await Agent.start({ id: "c", dataDir });
+      const last = third.group("own", spec);
+      await Promise.all([first.close(), second.close()]);
+      expect([
+        await last.state.counter.add(1, slow),
+        await client.group("own", spec).state.counter.add(1, slow),
+      ]).toEqual([3, 4]);
+      expect(() => third.group("more", { mechanism: "raft", members: ["a", "b"] })).toThrow("has one member");
+    });
+
+    test("is restored from a backup, serves commands, and is backed up again", async () => {
+      await using place = new Workplace();
+      const data = ["--data", urls[engine]()];
+      await place.up();
+      await place.json(["put", "model", "v42"]);
+      await place.json(["backup", "there.snapshot"]);
+      expect(await place.run(["get", "model", ...data])).toMatchObject({
+        code: 1,
+        stderr: /has no data folder yet/,
+      });
+      await place.json(["restore", "there.snapshot", ...data]);
+      expect(await place.run(["restore", "there.snapshot", ...data])).toMatchObject({
+        code: 1,
+        stderr: /has a data folder already/,
+      });
+      await place.start(["up", ...data]).shows(/active at/);
+      await place.json(["put", "more", "1", ...data]);
+      expect(await place.runProcess(["get", "model"], "", { QUORATE_DATA: data[1]! })).toMatchObject({
+        code: 0,
+        stdout: /v42/,
+      });
+      expect(await place.run(["down", ...data])).toMatchObject({
+        code: 2,
+        stderr: /not for a data folder in a database/,
+      });
+      await place.json(["backup", "back.snapshot", ...data]);
+      await place.json(["restore", "back.snapshot", "--data", "back"]);
+      await place.up("--data", "back");
+      expect((await place.run(["get", "more", "--data", "back"])).stdout).toBe("1\n");
+    });
+  });
+
+  test("D3: answers no read once its lease is over, until it has renewed it", async () => {
+    await using agent = await Agent.start({ id: "a", dataDir: urls.Postgres() });
+    const { map } = agent.group().state;
+    await map.put("k", 1, slow);
+    // Each look at the clock finds that the machine has slept.
+    let ms = nodeFaceClock.passedMs();
+    const sleeping = vi.spyOn(nodeFaceClock, "passedMs").mockImplementation(() => (ms += 10_000));
+    await expect(
+      map.get("k", { timeoutMs: 300 }).finally(() => sleeping.mockRestore()),
+    ).rejects.toMatchObject({ outcome: "notDone" });
+    expect((await map.get("k", slow))?.value).toBe(1);
+  });
+
+  test("D6: that is put back from yesterday stops, and goes on with higher versions and tokens once the operator says so", async () => {
+    await using place = new Workplace();
+    const dataDir = urls.Postgres();
+    const errors: Error[] = [];
+    await using agent = await Agent.start({ id: "a", dataDir, onFatal: (error) => errors.push(error) });
+    const { map, leases } = agent.group().state;
+    await map.put("k", "yesterday", slow);
+    const own = `WHERE folder = 'f${folders}'`;
+    await postgres.query(
+      `BEGIN ISOLATION LEVEL REPEATABLE READ; CREATE TABLE heads AS SELECT * FROM quorate_heads ${own}; CREATE TABLE parts AS SELECT * FROM quorate_parts ${own}; COMMIT`,
+    );
+    const [version, { token }] = [await map.put("k", "today", slow), await leases.acquire("lock")];
+    await postgres.query(
+      ["heads", "parts"]
+        .map(
+          (table) =>
+            `DELETE FROM quorate_${table} ${own}; INSERT INTO quorate_${table} SELECT * FROM ${table};`,
+        )
+        .join(" "),
+    );
+    await vi.waitUntil(() => errors.length > 0, 30_000);
+    expect((errors[0] as QuorateError).code).toBe("DIVERGED");
+    await expect(Agent.start({ id: "b", dataDir })).rejects.toThrow("has gone back in time");
+    expect(await place.json(["recover", "--data", dataDir])).toMatchObject({ changed: false });
+    await place.json(["recover", "--data", dataDir, "--force"]);
+    await using next = await Agent.start({ id: "b", dataDir });
+    const { state } = next.group();
+    expect((await state.map.get("k", slow))?.value).toBe("yesterday");
+    expect(await state.map.put("k", "later")).toBeGreaterThan(version);
+    expect((await state.leases.acquire("lock")).token).toBeGreaterThan(token);
+  });
+
+  test("needs no rights but to its two tables, which the page for operators has", async () => {
+    const page = readFileSync(join(root, "docs/database.md"), "utf8");
+    expect(page).toContain(schema);
+    await postgres.query(
+      "CREATE ROLE quorate LOGIN; CREATE SCHEMA own; GRANT USAGE ON SCHEMA own TO quorate; ALTER ROLE quorate SET search_path = own",
+    );
+    const dataDir = postgres.url.replace("postgres@", "quorate:secret@");
+    await expect(Agent.start({ id: "a", dataDir })).rejects.toMatchObject({
+      code: "DENIED",
+      message: /^(?!.*secret).*permission denied/,
+    });
+    await postgres.query(`SET search_path = own; ${/```sql\n([^`]*GRANT[^`]*)/.exec(page)?.[1]}`);
+    await using agent = await Agent.start({ id: "a", dataDir });
+    expect(await agent.group().state.map.put("k", 1, slow)).toBeGreaterThan(0);
+  });
+
+  test("in etcd refuses writes long before the quota is reached, and still answers reads", async () => {
+    const engine = await openEngine(urls.etcd());
+    const used = 0.8 * 2 ** 31 - (await engine.room());
+    await engine.close();
+    let isFull = false;
+    const logger = { ...silentLogger, error: (line: string) => void (isFull ||= line.includes("is full")) };
+    await using agent = await Agent.start({
+      id: "a",
+      dataDir: `${urls.etcd()}&quota=${(used + 25e6) / 0.8}`,
+      logger,
+    });
+    const { map } = agent.group().state;
+    await map.put("0", "first", slow);
+    for (let key = 1; key < 200 && !isFull; key++)
+      await map.put(String(key), "x".repeat(200_000), { timeoutMs: 500 }).catch(() => {});
+    expect(isFull).toBe(true);
+    expect(await map.size(slow)).toBeLessThan(125);
+    expect(await map.get("0", slow)).toBeDefined();
+  });
+
+  // The last kills a member of etcd for good.
+  test.each<[string, () => Database]>([
+    [
+      "Postgres",
+      () => ({
+        ports: [postgres.port],
+        url: ([at]) => `postgres://postgres@${at}/postgres?folder=soak`,
+        hurt: async () => postgres.crash(),
+      }),
+    ],
+    [
+      "etcd",
+      () => ({
+        ports: etcdPorts(),
+        url: (all) => `${etcdAt(all)}/soak`,
+        hurt: async () => etcd.kill(await etcd.leader()),
+      }),
+    ],
+  ])(
+    "D2 D4: in %s keeps one history while replicas are killed, paused and cut off, and the database fails",
+    async (_name, database) => {
+      const seed = Date.now();
+      const { findings, epochs, answers } = await soakReplicas(
+        join(root, "dist/cli/main.js"),
+        database(),
+        seed,
+      );
+      expect({ seed, findings }).toEqual({ seed, findings: [] });
+      expect(epochs).toBeGreaterThan(2);
+      expect(answers).toBeGreaterThan(50);
+    },
+  );
+});

@@ -1,0 +1,56 @@
+/** A data folder in a database: pitfall 77. */
+const inMemory = {
+  pitfall: 77,
+  test: "src/database/database.test.ts",
+  unseen: "simulated agents have disks",
+};
+const writer = { ...inMemory, file: "src/database/writer.ts" };
+const lease = "D3: stops answering before a standby takes over, also if its machine slept";
+
+/** @type {readonly import("../bugs.mjs").PlantedBug[]} */
+export const databaseBugs = [
+  {
+    ...inMemory,
+    bug: "a part is deleted though later writes have covered only its middle",
+    file: "src/database/stored-files.ts",
+    text: "else if (end >= extent.to) extent.to = Math.min(extent.to, at);",
+    becomes: "else if (at < extent.to) extent.to = extent.from;",
+    title: "D1: are loaded as they were at the last sync, after any writes, renames and removals",
+  },
+  {
+    ...writer,
+    bug: "a writer does not compare the head",
+    text: "this.engine.commit(expected, transaction)",
+    becomes: 'this.engine.commit("any", transaction)',
+    title: "pitfall 77: D2: that another has replaced stores nothing, and says so",
+  },
+  {
+    ...writer,
+    bug: "a writer counts its lease from the answer",
+    text: "this.#holdsUntilMs = holdsUntilMs;",
+    becomes: "this.#holdsUntilMs = nodeFaceClock.passedMs() + head.leaseMs;",
+    title: lease,
+  },
+  {
+    ...writer,
+    bug: "a writer's clock leaves out sleep",
+    text: "return nodeFaceClock.passedMs() < this.#holdsUntilMs;",
+    becomes: "return performance.now() < this.#holdsUntilMs;",
+    title: lease,
+  },
+  {
+    ...writer,
+    bug: "another's transaction is taken for the one whose answer was lost",
+    text: "found?.writer === transaction.head.writer && found.number",
+    becomes: "found?.number",
+    title: "D4: finds out what became of a transaction whose connection broke",
+  },
+  {
+    ...inMemory,
+    bug: "an older head of the same writer is believed",
+    file: "src/database/watch.ts",
+    text: " || head.number < known.number",
+    becomes: "",
+    title: "D5: a database that went back in time is stopped, also for those that remember nothing",
+  },
+];
