@@ -160,12 +160,10 @@ async function inTurns(
     for (const callers of clients.filter((count) => count <= 64)) {
       progress(`database: ${workload}, ${callers} callers`);
       const rates = new Map(Object.keys(contenders).map((name) => [name, [] as number[]]));
-      for (let repeat = 0; repeat < repeats; repeat++) {
-        for (const [name, each] of able) {
-          const { perSecond, failures } = await runClosedLoop({ callers, seconds, call: each });
-          if (failures > 0) throw new Error(`${name}: ${failures} calls failed`);
-          rates.get(name)!.push(perSecond);
-        }
+      for (const [name, each] of Array.from({ length: repeats }, () => able).flat()) {
+        const { perSecond, failures } = await runClosedLoop({ callers, seconds, call: each });
+        if (failures > 0) throw new Error(`${name}: ${failures} calls failed`);
+        rates.get(name)!.push(perSecond);
       }
       rows.push({
         "a second": workload,

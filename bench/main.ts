@@ -333,12 +333,16 @@ async function database(folder: string, options: Options): Promise<string> {
     return "Postgres or etcd is not installed.";
   // Postgres runs as another user.
   chmodSync(folder, 0o755);
-  const { rates, takeovers, idle } = (results["database"] = await benchDatabase(folder, options, progress));
+  const {
+    rates,
+    takeovers,
+    idle: unused,
+  } = (results["database"] = await benchDatabase(folder, options, progress));
   progress("");
   return [
     table("A data folder in a database", rates),
     table("Takeovers", takeovers),
-    table("Idle in Postgres, a second", idle),
+    table("Idle in Postgres, a second", unused),
   ].join("\n");
 }
 

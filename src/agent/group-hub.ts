@@ -86,7 +86,7 @@ interface Poll {
 /** What the agent that hosts the group wants to know. */
 export interface HubEvents {
   readonly orders?: OrderOptions;
-  /** False: another replica may have decided more, so we answer no read (D3). */
+  /** False: another replica may have decided more, so we answer no read (E3). */
   readonly isCurrent?: (() => boolean) | undefined;
   readonly closed?: () => void;
   /** Another leader, or another term of the same one. */

@@ -197,6 +197,9 @@ export async function connectNow(options: ConnectOptions): Promise<Host> {
   return openHost(checkConnect(options), "fail");
 }
 
+/** While replicas in a database change over, a longer pause would add to the time without an answer. */
+export const takeoverRetryMs = 150;
+
 const attempts = new Attempts(nodeFaceClock, new Waiters(nodeFaceClock));
 
 /** `ifNone`: what to do while no agent runs. */
@@ -252,7 +255,13 @@ function poolFor(
       finder.refresh();
       return [finder.address];
     };
-    const pool = new ClientPool({ ...common, agents: [finder.address], others, credentials: keys });
+    const pool = new ClientPool({
+      ...common,
+      agents: [finder.address],
+      others,
+      credentials: keys,
+      retryMsMax: takeoverRetryMs,
+    });
     finder.onDiverged = (error) => pool.close(error);
     return pool;
   }

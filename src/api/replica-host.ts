@@ -7,7 +7,7 @@ import { QuorateError } from "../core/errors.ts";
 import type { GroupName } from "../core/ids.ts";
 import { makeMachines } from "../faces/make-machines.ts";
 import { tokenOfEnvironment } from "../net/token.ts";
-import { ClientHost, type LogAccess } from "./connect.ts";
+import { ClientHost, type LogAccess, takeoverRetryMs } from "./connect.ts";
 import type { CheckedSpec } from "./host-options.ts";
 
 export class ReplicaHost extends ClientHost {
@@ -36,6 +36,7 @@ export class ReplicaHost extends ClientHost {
       token: tokenOfEnvironment(),
       name: options.id,
       pin: true,
+      retryMsMax: takeoverRetryMs,
     });
     return new ReplicaHost(options.id, replica, pool);
   }

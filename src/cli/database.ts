@@ -76,7 +76,7 @@ export async function restoreToDatabase(url: string, fill: Fill): Promise<string
   });
 }
 
-/** After the database went back in time: goes on at numbers that the lost future can't have used (D6). */
+/** After the database went back in time: goes on at numbers that the lost future can't have used (E6). */
 export async function recoverDatabase(url: string, force: boolean, context: CommandContext): Promise<void> {
   await withEngine(url, async (engine, head) => {
     if (head === undefined)

@@ -26,6 +26,8 @@ export interface ClientOptions {
   readonly name?: string;
   /** How long `connect` looks for an agent that answers. Default 5,000 ms. */
   readonly connectTimeoutMs?: number;
+  /** The longest pause while no agent answers. Default 1,000 ms. */
+  readonly retryMsMax?: number;
 }
 
 /** A user of a link, or one that waits for it. */
@@ -45,6 +47,7 @@ const silenceMs = 200;
 
 export class ClientPool {
   readonly pin: boolean;
+  readonly retryMsMax: number | undefined;
   readonly #options: ClientOptions;
   readonly #links = new Map<string, Shared>();
   readonly #gateways = new Set<RemoteGateway>();
@@ -67,6 +70,7 @@ export class ClientPool {
     });
     this.#options = { ...options, agents };
     this.pin = options.pin ?? false;
+    this.retryMsMax = options.retryMsMax;
   }
 
   /** Resolves once an agent answered. Rejects with `CANNOT_CONNECT`, `PROTOCOL`, `DENIED` … of the last that did not. */

@@ -65,7 +65,7 @@ export class RemoteGateway extends AskingGateway {
   /** Connections to the leader, one for each order. */
   readonly #elsewhere = new Set<ClientPool>();
   #lastCall = 0;
-  readonly #backOff = new BackOff();
+  readonly #backOff: BackOff;
   /** In use; it has answered. */
   #current: Contact | undefined;
   /** Being tried: the first agent, the next one after a loss, or the leader. */
@@ -85,6 +85,7 @@ export class RemoteGateway extends AskingGateway {
     super();
     this.group = group;
     this.#pool = pool;
+    this.#backOff = new BackOff(undefined, pool.retryMsMax);
     this.#onClose = onClose;
     setImmediate(() => this.#seek());
   }

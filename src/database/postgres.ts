@@ -1,4 +1,4 @@
-/** A data folder in two tables. Each transaction is one statement, and a connection keeps no state, so a pooler in between does no harm. */
+/** A data folder in two tables. Each transaction is one statement, which needs nothing of its connection, so a pooler may stand in between. */
 import pg from "pg";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
@@ -21,6 +21,8 @@ const returning = `RETURNING CASE current_setting('synchronous_commit') WHEN 'of
 const undefinedTable = "42P01";
 /** Another replica has just created the tables. */
 const duplicates = new Set(["23505", "42P07", "42710"]);
+/** A prepared statement is missing, or there twice: a pooler has given us another connection. */
+const ofPoolers = new Set(["26000", "42P05"]);
 const answerMsMax = 5000;
 
 type Parameter = string | number | readonly number[] | Uint8Array;
@@ -30,6 +32,7 @@ export class Postgres implements Engine {
   readonly limits: Engine["limits"] = { bytes: 4 * 2 ** 20, operations: 10_000 };
   readonly #folder: string;
   readonly #pool: pg.Pool;
+  #mayPrepare = true;
 
   constructor({ user, hosts, path, query, folder, name }: DatabaseUrl) {
     this.name = name;
@@ -125,8 +128,11 @@ export class Postgres implements Engine {
         FROM head, ${rows} AS n (file, part, at, length, start, size)
         ON CONFLICT (folder, file, part) DO UPDATE SET bytes = excluded.bytes)`);
     }
+    // To plan the usual statement takes longer than to run it.
+    const name =
+      typeof expected === "object" && deletes.length === 0 && puts.length > 0 ? "quorate_put_1" : undefined;
     if (expected === "none") await this.#create();
-    return (await this.#query(`WITH ${steps.join(", ")} SELECT 1 FROM head`, parameters)).length > 0;
+    return (await this.#query(`WITH ${steps.join(", ")} SELECT 1 FROM head`, parameters, name)).length > 0;
   }
 
   async parts([file, part]: PartKey, count: number): Promise<readonly Part[]> {
@@ -160,11 +166,15 @@ export class Postgres implements Engine {
   }
 
   /** Without the tables there are no rows. */
-  async #query<Row extends object>(text: string, parameters: Parameter[]): Promise<Row[]> {
+  async #query<Row extends object>(text: string, parameters: Parameter[], name?: string): Promise<Row[]> {
     try {
-      return (await this.#pool.query<Row>(text, parameters)).rows;
+      const prepared = this.#mayPrepare && name !== undefined && { name };
+      return (await this.#pool.query<Row>({ text, values: parameters, ...prepared })).rows;
     } catch (error) {
-      if ((error as pg.DatabaseError).code === undefinedTable) return [];
+      const { code = "" } = error as pg.DatabaseError;
+      if (code === undefinedTable) return [];
+      // The writer repeats its transaction.
+      if (ofPoolers.has(code)) this.#mayPrepare = false;
       throw this.#failure(error as pg.DatabaseError);
     }
   }
@@ -174,7 +184,7 @@ export class Postgres implements Engine {
     const message = `${this.name}: ${error.message || code}.`;
     if (code === "53100") return notDone("DISK_FULL", message, "Make room on the database's disk.", error);
     // A login, a database or a right is missing.
-    if (/^(28|3D|3F|42)/.test(code) || /SASL|SSL|certificate/.test(error.message))
+    if ((/^(28|3D|3F|42)/.test(code) && !ofPoolers.has(code)) || /SASL|SSL|certificate/.test(error.message))
       return notDone(
         "DENIED",
         message,

@@ -1,4 +1,4 @@
-/** Reads the head of a folder, and remembers it: for how long it has not changed, and whether the database has gone back in time (D5). */
+/** Reads the head of a folder, and remembers it: for how long it has not changed, and whether the database has gone back in time (E5). */
 import { notDone, type QuorateError } from "../core/errors.ts";
 import type { Engine, Head } from "./engine.ts";
 
@@ -12,7 +12,7 @@ export class HeadWatch {
     this.#engine = engine;
   }
 
-  /** Whether the writer's lease is over, unless it has written since the last look (D3). */
+  /** Whether the writer's lease is over, unless it has written since the last look (E3). */
   get isFree(): boolean {
     return performance.now() - this.#sinceMs >= (this.#known?.leaseMs ?? 0);
   }

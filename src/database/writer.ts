@@ -1,4 +1,4 @@
-/** The one writer of a folder: sends changes in order, in as many transactions as the engine needs, and keeps its lease (D1 to D4). */
+/** The one writer of a folder: sends changes in order, in as many transactions as the engine needs, and keeps its lease (E1 to E4). */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { notDone, type QuorateError } from "../core/errors.ts";
@@ -87,7 +87,7 @@ export class Writer {
     return this.#head;
   }
 
-  /** Whether certainly nobody else has taken over (D3). */
+  /** Whether certainly nobody else has taken over (E3). */
   get holds(): boolean {
     return nodeFaceClock.passedMs() < this.#holdsUntilMs;
   }
@@ -188,7 +188,7 @@ export class Writer {
     return { transaction: { head, puts, deletes }, syncs };
   }
 
-  /** Repeats the transaction until we know what became of it. A repeat can't take effect twice, since it names the one before (D4). */
+  /** Repeats the transaction until we know what became of it. A repeat can't take effect twice, since it names the one before (E4). */
   async #commit(expected: Head | "none", transaction: Transaction): Promise<boolean> {
     const { head } = transaction;
     const holdsUntilMs = nodeFaceClock.passedMs() + leaseShare * head.leaseMs;

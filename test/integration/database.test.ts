@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { type EtcdCluster, startEtcd } from "../../bench/etcd.ts";
 import { type PostgresServer, startPostgres } from "../../bench/postgres.ts";
 import { schema } from "../../src/database/postgres.ts";
-import { journalIn } from "../../src/database/test-place.ts";
+import { journalIn } from "../support/database-place.ts";
 import { openEngine } from "../../src/database/url.ts";
 import { Agent, connect, defineMachine, type QuorateError } from "../../src/index.ts";
 import { nodeFaceClock } from "../../src/platform/face-clock.ts";
@@ -110,7 +110,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     });
   });
 
-  test("D3: answers no read once its lease is over, until it has renewed it", async () => {
+  test("E3: answers no read once its lease is over, until it has renewed it", async () => {
     await using agent = await Agent.start({ id: "a", dataDir: urls.Postgres() });
     const { map } = agent.group().state;
     await map.put("k", 1, slow);
@@ -123,7 +123,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     expect((await map.get("k", slow))?.value).toBe(1);
   });
 
-  test("D6: that is put back from yesterday stops, and goes on with higher versions and tokens once the operator says so", async () => {
+  test("E6: that is put back from yesterday stops, and goes on with higher versions and tokens once the operator says so", async () => {
     await using place = new Workplace();
     const dataDir = urls.Postgres();
     const errors: Error[] = [];
@@ -210,7 +210,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
       }),
     ],
   ])(
-    "D2 D4: in %s keeps one history while replicas are killed, paused and cut off, and the database fails",
+    "E2 E4: in %s keeps one history while replicas are killed, paused and cut off, and the database fails",
     async (_name, database) => {
       const seed = Date.now();
       const { findings, epochs, answers } = await soakReplicas(

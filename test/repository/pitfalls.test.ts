@@ -35,7 +35,7 @@ const tested = new Set([
 describe("docs/pitfalls.md", () => {
   it("has all, each once, in order", () => {
     const there = pitfalls.map(([number]) => Number(number));
-    expect(there).toEqual(Array.from({ length: 76 }, (_, position) => position + 1));
+    expect(there).toEqual(Array.from({ length: 77 }, (_, position) => position + 1));
   });
 
   it("names only invariants that a specification has", () => {

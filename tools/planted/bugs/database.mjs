@@ -1,11 +1,11 @@
 /** A data folder in a database: pitfall 77. */
 const inMemory = {
   pitfall: 77,
-  test: "src/database/database.test.ts",
+  test: "test/database.test.ts",
   unseen: "simulated agents have disks",
 };
 const writer = { ...inMemory, file: "src/database/writer.ts" };
-const lease = "D3: stops answering before a standby takes over, also if its machine slept";
+const lease = "E3: stops answering before a standby takes over, also if its machine slept";
 
 /** @type {readonly import("../bugs.mjs").PlantedBug[]} */
 export const databaseBugs = [
@@ -15,14 +15,14 @@ export const databaseBugs = [
     file: "src/database/stored-files.ts",
     text: "else if (end >= extent.to) extent.to = Math.min(extent.to, at);",
     becomes: "else if (at < extent.to) extent.to = extent.from;",
-    title: "D1: are loaded as they were at the last sync, after any writes, renames and removals",
+    title: "E1: are loaded as they were at the last sync, after any writes, renames and removals",
   },
   {
     ...writer,
     bug: "a writer does not compare the head",
     text: "this.engine.commit(expected, transaction)",
     becomes: 'this.engine.commit("any", transaction)',
-    title: "pitfall 77: D2: that another has replaced stores nothing, and says so",
+    title: "pitfall 77: E2: that another has replaced stores nothing, and says so",
   },
   {
     ...writer,
@@ -43,7 +43,7 @@ export const databaseBugs = [
     bug: "another's transaction is taken for the one whose answer was lost",
     text: "found?.writer === transaction.head.writer && found.number",
     becomes: "found?.number",
-    title: "D4: finds out what became of a transaction whose connection broke",
+    title: "E4: finds out what became of a transaction whose connection broke",
   },
   {
     ...inMemory,
@@ -51,6 +51,6 @@ export const databaseBugs = [
     file: "src/database/watch.ts",
     text: " || head.number < known.number",
     becomes: "",
-    title: "D5: a database that went back in time is stopped, also for those that remember nothing",
+    title: "E5: a database that went back in time is stopped, also for those that remember nothing",
   },
 ];

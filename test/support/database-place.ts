@@ -3,15 +3,15 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { assert } from "../core/assert.ts";
-import { notDone } from "../core/errors.ts";
-import { NodeDisk } from "../files/node-disk.ts";
-import type { Disk } from "../journal/disk.ts";
-import { journalOn, type JournalSubject } from "../testing/journals.ts";
-import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
-import { mirroredDisk } from "./mirrored-disk.ts";
-import { StoredFiles } from "./stored-files.ts";
-import { Writer } from "./writer.ts";
+import { assert } from "../../src/core/assert.ts";
+import { notDone } from "../../src/core/errors.ts";
+import { NodeDisk } from "../../src/files/node-disk.ts";
+import type { Disk } from "../../src/journal/disk.ts";
+import { journalOn, type JournalSubject } from "../../src/testing/journals.ts";
+import type { Engine, Head, Part, PartKey, Transaction } from "../../src/database/engine.ts";
+import { mirroredDisk } from "../../src/database/mirrored-disk.ts";
+import { StoredFiles } from "../../src/database/stored-files.ts";
+import { Writer } from "../../src/database/writer.ts";
 
 const compare = ({ file, part }: Part, key: PartKey): number => file - key[0] || part - key[1];
 

@@ -1,15 +1,16 @@
-/** Goal: the rules of SPEC.md. Method: an engine in memory with small limits, whose connection breaks. Real ones are in `test/integration`. */
+/** Goal: the rules of src/database/SPEC.md. Method: an engine in memory with small limits, whose connection breaks. Real ones are in `test/integration`. */
 import { promisify } from "node:util";
 import fc from "fast-check";
 import { afterEach, describe, expect, it, vi } from "vitest";
-import type { Disk } from "../journal/disk.ts";
-import { nodeFaceClock } from "../platform/face-clock.ts";
-import { runJournalTests } from "../testing/journals.ts";
-import { StoredFiles } from "./stored-files.ts";
-import { DatabasePlace, journalIn, MemoryEngine } from "./test-place.ts";
-import { openEngine } from "./url.ts";
-import { HeadWatch } from "./watch.ts";
-import { leaseMs, Writer } from "./writer.ts";
+import type { Disk } from "../src/journal/disk.ts";
+import { nodeFaceClock } from "../src/platform/face-clock.ts";
+import { runJournalTests } from "../src/testing/journals.ts";
+import { StoredFiles } from "../src/database/stored-files.ts";
+import { DatabasePlace, journalIn, MemoryEngine } from "./support/database-place.ts";
+import { openEngine } from "../src/database/url.ts";
+import { HeadWatch } from "../src/database/watch.ts";
+import { leaseMs, Writer } from "../src/database/writer.ts";
+import { deepStrictEqual } from "node:assert";
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -35,7 +36,7 @@ describe("the acceptance tests for disks", () => {
 });
 
 describe("files", () => {
-  it("D1: are loaded as they were at the last sync, after any writes, renames and removals", async () => {
+  it("E1: are loaded as they were at the last sync, after any writes, renames and removals", async () => {
     const step = fc.tuple(fc.nat(9), fc.constantFrom("a", "b", "c"), fc.nat(40), fc.nat(40), fc.nat(40));
     const property = fc.asyncProperty(
       fc.array(step, { maxLength: 40 }),
@@ -53,7 +54,7 @@ describe("files", () => {
             const before = contents(disk);
             await promisify(disk.syncDirectory.bind(disk))();
             await place.crash();
-            expect(contents(place.open())).toEqual(before);
+            deepStrictEqual(contents(place.open()), before);
           } else if (kind === 1 && isThere) disk.remove(name);
           else if (kind === 2 && isThere) disk.rename(name, `${name}${at}`);
           else
@@ -67,7 +68,7 @@ describe("files", () => {
         await place.remove();
       },
     );
-    await fc.assert(property, { numRuns: 25 });
+    await expect(fc.assert(property, { numRuns: 25 })).resolves.toBeUndefined();
   });
 
   it("take no more parts if they are written again and again, and none for zeros", async () => {
@@ -91,7 +92,7 @@ describe("files", () => {
 });
 
 describe("a writer", () => {
-  it("pitfall 77: D2: that another has replaced stores nothing, and says so", async () => {
+  it("pitfall 77: E2: that another has replaced stores nothing, and says so", async () => {
     const engine = new MemoryEngine();
     const [old, next] = [await take(engine), await take(engine)];
     old.put(part);
@@ -100,7 +101,7 @@ describe("a writer", () => {
     next.close();
   });
 
-  it("D3: stops answering before a standby takes over, also if its machine slept", async () => {
+  it("E3: stops answering before a standby takes over, also if its machine slept", async () => {
     const clock = { ms: 0, sleptMs: 0 };
     vi.spyOn(performance, "now").mockImplementation(() => clock.ms);
     vi.spyOn(nodeFaceClock, "passedMs").mockImplementation(() => clock.ms + clock.sleptMs);
@@ -124,14 +125,14 @@ describe("a writer", () => {
     writer.close();
   });
 
-  it("D3: counts by a shorter lease from when it sends it", async () => {
+  it("E3: counts by a shorter lease from when it sends it", async () => {
     const writer = await take(new MemoryEngine());
     const releasing = writer.release();
     expect(writer.holds).toBe(false);
     await releasing;
   });
 
-  it("D4: finds out what became of a transaction whose connection broke", async () => {
+  it("E4: finds out what became of a transaction whose connection broke", async () => {
     const engine = new MemoryEngine();
     const writer = await take(engine);
     for (const fate of ["answerLost", "lost"] as const) {
@@ -148,7 +149,7 @@ describe("a writer", () => {
   });
 });
 
-it("D5: a database that went back in time is stopped, also for those that remember nothing", async () => {
+it("E5: a database that went back in time is stopped, also for those that remember nothing", async () => {
   const engine = new MemoryEngine();
   const [writer, watch] = [await take(engine), new HeadWatch(engine)];
   const yesterday = engine.stored;
