@@ -51,7 +51,7 @@ const manifest = /** @type {{ exports: Record<string, { default: string } | stri
 const published = Object.values(manifest.exports).flatMap((target) =>
   typeof target === "string" ? [] : [target.default],
 );
-const entryPoints = [...published, "./dist/cli/main.js"].map((path) =>
+const entryPoints = [...published, "./dist/cli/main.js", "./dist/simulator/stories/index.js"].map((path) =>
   path.slice("./dist/".length, -".js".length),
 );
 

@@ -1,5 +1,6 @@
 /** Makes the pictures of the page in `docs/images`, on real agents. Needs Chromium on the PATH. */
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 
 import { connect } from "../src/api/connect.ts";
 import { root, Workplace } from "../test/cli/harness.ts";
@@ -46,3 +47,11 @@ for (const [name, view] of Object.entries(views)) {
   await page.getByText("All is well.").waitFor();
   await page.screenshot({ path: join(root, "docs/images", name), fullPage: !("isMobile" in view) });
 }
+
+const cluster = await browser.newPage({ viewport: { width: 1100, height: 800 }, reducedMotion: "reduce" });
+await cluster.goto(pathToFileURL(join(root, "docs/cluster.html")).href);
+await cluster.getByLabel("Time in milliseconds").fill("1160");
+await cluster.screenshot({
+  path: join(root, "docs/images/cluster.png"),
+  clip: { x: 0, y: 56, width: 1100, height: 550 },
+});

@@ -10,8 +10,8 @@ import { HttpError } from "./problem.ts";
 
 /** Files of libraries, beside the file that Node would load. */
 const libraries: Readonly<Record<string, readonly [name: string, file: string]>> = {
-  "preact.js": ["preact", "preact.mjs"],
-  "htm.js": ["htm", "htm.mjs"],
+  "page/preact.js": ["preact", "preact.mjs"],
+  "page/htm.js": ["htm", "htm.mjs"],
 };
 
 const types: Readonly<Record<string, string>> = {
@@ -31,7 +31,10 @@ const safety = {
   "x-content-type-options": "nosniff",
 };
 
-const pagePath = /^\/(?:page\/([a-z-]+\.(?:js|css|svg)))?(?:\?|$)/;
+/** The simulator's page imports the simulator as it is built for Node. */
+const pagePath =
+  /^\/(|cluster|page\/[a-z-]+\.(?:js|css|svg)|(?:simulator\/stories\/index|chunks\/[\w-]+)\.js)(?:\?|$)/;
+const pages: Readonly<Record<string, string>> = { "": "page/index.html", cluster: "page/cluster.html" };
 const loaded = new Map<string, { readonly plain: Buffer; readonly gzip: Buffer }>();
 
 export function isForPage({ method, url = "" }: IncomingMessage): boolean {
@@ -43,7 +46,8 @@ export async function sendPage(
   { url = "", headers }: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  const name = pagePath.exec(url)?.[1] ?? "index.html";
+  const path = pagePath.exec(url)?.[1] ?? "";
+  const name = pages[path] ?? path;
   const file = loaded.get(name) ?? (await load(name).catch(() => undefined));
   if (file === undefined)
     return refuse(response, new HttpError("NOT_FOUND", `The page has no file ${name}.`, "It begins at /."));
@@ -64,7 +68,7 @@ async function load(name: string): Promise<{ readonly plain: Buffer; readonly gz
   const library = libraries[name];
   const plain = await readFile(
     library === undefined
-      ? new URL(`../page/${name}`, import.meta.url)
+      ? new URL(`../${name}`, import.meta.url)
       : join(dirname(createRequire(import.meta.url).resolve(library[0])), library[1]),
   );
   return { plain, gzip: gzipSync(plain) };

@@ -1,6 +1,7 @@
 /** The page of an agent: puts the sections together, and keeps them up to date. */
 import { needsYou, waitingCount } from "./needs-you.js";
-import { field, html, text, visible } from "./parts.js";
+import { html } from "./html.js";
+import { field, text, visible } from "./parts.js";
 import { render } from "./preact.js";
 import {
   ask,
@@ -59,7 +60,8 @@ function sections(overview) {
     />
     ${missed && html`<p class="warning">There is no gate ${text(missed)}.</p>`}
     ${isUnproven && html`<p class="faint">To approve or vote, sign in with a link from <code>quorate login NAME</code>.</p>`}
-    ${needsYou(overview)} ${whoDoesWhat(overview)} ${theGroup(overview)}`;
+    ${needsYou(overview)} ${whoDoesWhat(overview)} ${theGroup(overview)}
+    <p class="faint"><a href="/cluster">A cluster to break</a> shows how agents agree, in a simulation.</p>`;
 }
 
 function person() {

@@ -1,5 +1,6 @@
 /** Gates: requests for approval, runs in doubt, and the gate that a link opens. */
-import { button, exactly, field, html, span, text, visible } from "./parts.js";
+import { html } from "./html.js";
+import { button, exactly, field, span, text, visible } from "./parts.js";
 import { ownName, post, state } from "./store.js";
 
 /** @typedef {import("../http/overview.ts").ShownGate} Gate */

@@ -1,6 +1,7 @@
 /** The first section: all that waits for a person. */
 import { gateCard } from "./gate-cards.js";
-import { button, field, html, list, span, text } from "./parts.js";
+import { html } from "./html.js";
+import { button, field, list, span, text } from "./parts.js";
 import { post, state } from "./store.js";
 
 /** @typedef {import("./store.js").Overview} Overview */

@@ -1,26 +1,6 @@
 /** Small pieces that all sections use. Preact sets what users wrote as text, never as markup. */
-import htm from "./htm.js";
-import { h } from "./preact.js";
+import { html } from "./html.js";
 import { ask, refresh, set, state } from "./store.js";
-
-const parse = htm.bind(h);
-/** @type {WeakMap<TemplateStringsArray, TemplateStringsArray>} */
-const joined = new WeakMap();
-
-/**
- * Markup in a template. A line break counts as a space, as in HTML: htm would drop it, and the formatter moves them.
- * @param {TemplateStringsArray} strings @param {unknown[]} values
- */
-export function html(strings, ...values) {
-  const lines =
-    joined.get(strings) ??
-    Object.assign(
-      strings.map((each) => each.replaceAll(/\s*\n\s*/g, " ")),
-      { raw: [] },
-    );
-  joined.set(strings, lines);
-  return parse(lines, ...values);
-}
 
 /** Spells out characters that can't be seen, or that reorder their neighbours: they could disguise an amount. @param {string} written */
 export function visible(written) {

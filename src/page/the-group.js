@@ -1,5 +1,6 @@
 /** The third section: who leads, how far behind each member is, and what the doctor finds. */
-import { html, text } from "./parts.js";
+import { html } from "./html.js";
+import { text } from "./parts.js";
 
 /** @param {import("./store.js").Overview} overview */
 export function theGroup({ health }) {

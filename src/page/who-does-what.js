@@ -1,5 +1,6 @@
 /** The second section: areas, locks and tasks, with their holders and those that wait. */
-import { button, html, list, span, text } from "./parts.js";
+import { html } from "./html.js";
+import { button, list, span, text } from "./parts.js";
 import { post, state } from "./store.js";
 
 /** @typedef {import("../http/overview.ts").ActivityRow} Row */

@@ -348,10 +348,7 @@ export class Simulation {
     }
     this.#phase = "over";
     const { trace } = this.#stage;
-    trace?.end({
-      hash: this.#hash.digest(),
-      ...(this.#failure !== undefined && { violated: this.#failure.invariant }),
-    });
+    trace?.end(this.#hash.digest(), this.#failure);
   }
 
   #fail(error: unknown): void {

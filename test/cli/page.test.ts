@@ -3,11 +3,9 @@
  * and keys, on real agents. Every page is watched for errors and for requests to other places.
  */
 import { copyFileSync, readFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import { join } from "node:path";
 import { createHash, X509Certificate } from "node:crypto";
-import type axe from "axe-core";
-import type { Browser, BrowserContext, Page } from "playwright-core";
+import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 
 import { connect } from "../../src/api/connect.ts";
@@ -16,44 +14,12 @@ import { missingPackage } from "../support/debian.ts";
 import { hasOpenssl, OpensslAuthority } from "../support/openssl-authority.ts";
 import { freePort } from "../support/ports.ts";
 import { Workplace } from "./harness.ts";
+import { expectSound, open, press, shows, troubles } from "../support/pages.ts";
 
 const missing = await missingPackage(["chromium"]);
-const axeSource = readFileSync(createRequire(import.meta.url).resolve("axe-core"), "utf8");
 const markup = `<img src=x onerror="document.title='hacked'"><b>'&amp;`;
 
 let browser: Browser;
-const troubles: string[] = [];
-
-async function open(context: BrowserContext, link: string): Promise<Page> {
-  const page = await context.newPage();
-  page.on("pageerror", (error) => troubles.push(error.message));
-  page.on(
-    "console",
-    (message) => /Content Security|Trusted/.test(message.text()) && troubles.push(message.text()),
-  );
-  page.on(
-    "request",
-    (request) => new URL(request.url()).origin !== new URL(link).origin && troubles.push(request.url()),
-  );
-  await page.goto(link);
-  return page;
-}
-
-const shows = async (page: Page, text: string | RegExp): Promise<void> =>
-  page.getByText(text).first().waitFor();
-const press = async (page: Page, name: string): Promise<void> =>
-  page.getByRole("button", { name, exact: true }).click();
-
-/** Nothing that a checker for accessibility minds, no markup of users, and nothing wider than the screen. */
-async function expectSound(page: Page): Promise<void> {
-  await page.evaluate(axeSource);
-  const { violations } = await page.evaluate<axe.AxeResults>("axe.run()");
-  expect(violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`)).toEqual([]);
-  expect(await page.locator("img, b").count()).toBe(0);
-  expect(await page.evaluate("document.documentElement.scrollWidth")).toBeLessThanOrEqual(
-    page.viewportSize()!.width,
-  );
-}
 
 /** Agents with a rule for refunds, and a bot. */
 async function withRule(place: Workplace, agents: number) {

@@ -31,6 +31,7 @@ export interface SimOptions extends WorldOptions {
   readonly log?: string;
   readonly shrink?: string | true;
   readonly replay?: string;
+  readonly page?: boolean;
   readonly worker?: boolean;
 }
 
@@ -38,20 +39,11 @@ export interface SimOptions extends WorldOptions {
 const exclusive = [
   ["seed", "seeds", "minutes", "hours", "soak", "replay"],
   ["storm", "light"],
-  ["trace", "log", "shrink"],
+  ["trace", "log", "shrink", "page"],
+  ["page", "steps"],
 ] as const;
 /** Options that only Raft and Paxos simulations have. */
-const clusterOptions = [
-  "seconds",
-  "steps",
-  "storm",
-  "light",
-  "scenario",
-  "log",
-  "trace",
-  "shrink",
-  "replay",
-] as const;
+const clusterOptions = ["seconds", "steps", "storm", "light", "shrink", "replay"] as const;
 /** Options for a single run, and for many. */
 const singleRunOptions = ["trace", "log", "shrink"] as const;
 const manyRunsOptions = ["first", "workers", "failures"] as const;
@@ -73,10 +65,15 @@ export function checkOptions(options: SimOptions): void {
   const isOne = given("seed") || given("replay");
   const one = singleRunOptions.find(given);
   if (one !== undefined && !isOne) throw usageFailure(`--${one} needs a single run.`, "Add --seed.");
+  if (given("page") && !isOne && Object.keys(options).some((name) => name !== "page" && name !== "json"))
+    throw usageFailure("--page needs a single run, or no other option.", "Add --seed.");
   const many = manyRunsOptions.find(given);
   if (many !== undefined && isOne) throw usageFailure(`--${many} is for many runs.`, "Leave it out.");
-  if (options.mechanism !== "pbft" && options.mechanism !== "gossip") return;
-  const other = clusterOptions.find(given);
+  if (options.mechanism === "pbft" || options.mechanism === "gossip") checkWithoutLog(options);
+}
+
+function checkWithoutLog(options: SimOptions): void {
+  const other = clusterOptions.find((name) => options[name] !== undefined);
   if (other !== undefined) {
     const hint = `Leave it out, or leave out --mechanism ${options.mechanism}.`;
     throw usageFailure(`--${other} is for raft and paxos.`, hint);

@@ -26,6 +26,9 @@ import { isLie, type SimOptions, type WorldOptions } from "./options.ts";
 import { readPlan, replayOf } from "./plan-file.ts";
 import type { SeedResult } from "./reports.ts";
 import { scenarioNamed } from "./scenario-files.ts";
+import { shellQuoted } from "../../core/shell-quoted.ts";
+import type { StoryMechanism } from "../../simulator/scenarios/parser.ts";
+import { playStory } from "../../simulator/stories/play.ts";
 
 /** How a seed is run and reported. */
 export interface SeedRunner<R extends SeedResult = SeedResult> {
@@ -39,11 +42,41 @@ export interface SeedRunner<R extends SeedResult = SeedResult> {
   replay(seed: number): string;
 }
 
-/** `trace`: only for clusters. */
 export function runnerFor(world: SimOptions, trace?: TraceSink): SeedRunner {
   if (world.replay !== undefined) return fileRunner(world.replay, world, trace);
-  if (world.mechanism === "gossip") return fleetRunner(world);
-  return world.mechanism === "pbft" ? byzantineRunner(world) : clusterRunner(world, trace);
+  const scenario = scenarioOf(world);
+  const mechanism = scenario?.mechanism ?? world.mechanism;
+  if (mechanism !== "pbft" && mechanism !== "gossip") return clusterRunner(world, trace);
+  if (scenario !== undefined) return storyRunner(scenario, mechanism, world, trace);
+  return mechanism === "pbft" ? byzantineRunner(world, trace) : fleetRunner(world, trace);
+}
+
+function storyRunner(
+  scenario: Scenario,
+  mechanism: StoryMechanism,
+  world: WorldOptions,
+  trace: TraceSink | undefined,
+): SeedRunner {
+  if ((world.mechanism ?? mechanism) !== mechanism)
+    throw usageFailure(`This scenario is for ${mechanism}.`, "Leave out --mechanism.");
+  const { needsLog } = scenario;
+  if (needsLog !== undefined)
+    throw usageFailure(
+      `${needsLog.file}:${needsLog.line}: this line is for raft and paxos, not for ${mechanism}.`,
+      "docs/simulation.md says which lines all know.",
+    );
+  return {
+    runSeed: betweenTurns((seed) => {
+      const play = playStory(scenario, seed, mechanism, trace);
+      while (play.advance(stepsPerSlice));
+      return play.result();
+    }),
+    aboutLines: () => [scenario.title],
+    countLines: ({ simulatedSeconds, steps }) => [
+      `${count(Math.round(simulatedSeconds))} simulated seconds, ${count(steps)} steps`,
+    ],
+    replay: replayWith({ mechanism, scenario: shellQuoted(scenario.name) }),
+  };
 }
 
 function clusterRunner(world: WorldOptions, trace: TraceSink | undefined): SeedRunner<RunResult> {
@@ -83,8 +116,12 @@ function linesOf({ options }: RunResult, scenario: Scenario | undefined): readon
   return [...(scenario === undefined ? [] : [scenario.title]), ...optionLines(options)];
 }
 
-function byzantineRunner({ agents: members, liars, lies }: WorldOptions): SeedRunner<ByzantineResult> {
+function byzantineRunner(
+  { agents: members, liars, lies }: WorldOptions,
+  trace: TraceSink | undefined,
+): SeedRunner<ByzantineResult> {
   const choices = {
+    trace,
     ...(members !== undefined && { members }),
     ...(liars !== undefined && { liars }),
     ...(lies !== undefined && { lies: lies.filter(isLie) }),
@@ -103,9 +140,9 @@ function byzantineRunner({ agents: members, liars, lies }: WorldOptions): SeedRu
   };
 }
 
-function fleetRunner({ agents }: WorldOptions): SeedRunner<FleetResult> {
+function fleetRunner({ agents }: WorldOptions, trace: TraceSink | undefined): SeedRunner<FleetResult> {
   return {
-    runSeed: betweenTurns((seed) => playFleet({ seed, agents })),
+    runSeed: betweenTurns((seed) => playFleet({ seed, agents, trace })),
     aboutLines: (result) => [counted(result.agents, "agent")],
     countLines: ({ simulatedSeconds, messages, steps, restarts, calmSeconds }) => [
       `${count(Math.round(simulatedSeconds))} simulated seconds, ${count(messages)} messages`,
@@ -134,8 +171,9 @@ export function choicesOf(options: WorldOptions): SimulationChoices {
   const scenario = scenarioOf(options);
   const mechanism = logMechanisms.find((name) => name === options.mechanism);
   if (scenario !== undefined) {
-    const played = drawOptions(1, { scenario, mechanism }).mechanism;
-    if (mechanism === undefined || played === mechanism) return { scenario, mechanism };
+    const played = scenario.mechanism ?? mechanism ?? "raft";
+    if (played === (mechanism ?? played) && played !== "pbft" && played !== "gossip")
+      return { scenario, mechanism };
     throw usageFailure(`This scenario is for ${played}.`, "Leave out --mechanism.");
   }
   const { agents, seconds, storm, light } = options;

@@ -19,9 +19,18 @@ export function ownScenarios(): readonly Scenario[] {
 
 /** A scenario of the package, or a file. */
 export function scenarioNamed(name: string): Scenario {
+  const path = pathOf(name);
+  return read(path, { file: path === name ? name : `${name}${extension}`, name });
+}
+
+export function scenarioText(name: string): string {
+  return readFileSync(pathOf(name), "utf8");
+}
+
+function pathOf(name: string): string {
   const own = join(folder, `${name}${extension}`);
-  if (/^[a-z\d-]+$/.test(name) && existsSync(own)) return read(own, { file: `${name}${extension}`, name });
-  if (existsSync(name)) return read(name, { file: name, name });
+  if (/^[a-z\d-]+$/.test(name) && existsSync(own)) return own;
+  if (existsSync(name)) return name;
   throw usageFailure(`There is no scenario or file ${name}.`, "`quorate sim --scenario` lists them.");
 }
 

@@ -15,6 +15,7 @@ export function simCommand(context: CommandContext): Command {
     "quorate sim --seeds 1000",
     "quorate sim --hours 8 --workers 2 --failures found.jsonl",
     "quorate sim --seed 19 --log -",
+    "quorate sim --seed 19 --page",
     "quorate sim --seed 19 --shrink",
     "quorate sim --scenario hung-disk",
     "quorate sim --mechanism paxos --storm --minutes 5",
@@ -79,6 +80,7 @@ function withOptions(command: Command): Command {
     )
     .optionsGroup("Details of one run:")
     .option("--log <file>", "with --seed: write all events in words, one per line; - for standard output")
+    .option("--page", "show the run in a browser; without --seed, stories to watch and to break")
     .option("--trace <file>", "the same as lines of JSON (docs/simulation.md)")
     .option(
       "--shrink [file]",

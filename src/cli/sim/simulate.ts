@@ -18,6 +18,12 @@ export async function simulate(context: CommandContext, options: SimOptions): Pr
   checkOptions(options);
   const { seed, replay, shrink } = options;
   if (options.scenario === true) return listScenarios(context);
+  if (options.page === true) {
+    // It throws what is wrong with the run.
+    runnerFor(options);
+    await (await import("./page.ts")).showPage(options, context);
+    return exitCodes.ok;
+  }
   if (seed === undefined && replay === undefined) return runManySeeds(context, options);
   if (seed !== undefined && shrink !== undefined) return shrinkOne(context, options, seed);
   return runOne(context, options, seed ?? 0);

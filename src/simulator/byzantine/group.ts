@@ -18,6 +18,7 @@ import { Checker } from "./checker.ts";
 import { asOnWire, Member, wallStart, type GroupMessage, type TakenSnapshot } from "./member.ts";
 import { SimulatedKeys } from "./simulated-keys.ts";
 import { SignatureWatch } from "./signature-watch.ts";
+import { Trace, type TraceSink } from "../tracing/trace.ts";
 
 export interface ByzantineOptions {
   readonly seed: number;
@@ -25,7 +26,8 @@ export interface ByzantineOptions {
   /** The log starts after this index. */
   readonly startsBehind: LogIndex;
   readonly limits: Partial<PbftLimits>;
-  /** Mean delay of a message, in microseconds. */
+  /** A message takes this long, and `delayMicros` more on average. */
+  readonly delayMinMicros: number;
   readonly delayMicros: number;
   /** Probabilities per message. */
   readonly loss: number;
@@ -33,11 +35,19 @@ export interface ByzantineOptions {
   /** Maximum time to apply entries and to take a snapshot, in microseconds. */
   readonly applyMicros: number;
   readonly snapshotMicros: number;
+  /** For slow links. */
+  readonly timeoutFactor: number;
+  /** Of the names of the members. */
+  readonly prefix: string;
+  readonly trace?: TraceSink | undefined;
 }
 
 const usualOptions = {
   startsBehind: 0 as LogIndex,
   limits: {},
+  delayMinMicros: 0,
+  timeoutFactor: 1,
+  prefix: "m",
   delayMicros: 500,
   loss: 0,
   repetition: 0,
@@ -70,6 +80,7 @@ export class ByzantineGroup {
   /** All members, with twins at the end. */
   readonly members: Member[];
   readonly liars: Map<AgentId, Liar> = new Map();
+  readonly trace: Trace | undefined;
   readonly checker: Checker;
   readonly signatures: SignatureWatch;
   /** Directions that are cut, as "from to". */
@@ -94,7 +105,12 @@ export class ByzantineGroup {
     this.options = { ...usualOptions, ...options };
     this.prng = new Prng(options.seed);
     ({ loss: this.loss, repetition: this.repetition } = this.options);
-    this.names = Array.from({ length: options.members }, (_, place) => `m${place + 1}` as AgentId);
+    this.names = Array.from(
+      { length: options.members },
+      (_, place) => `${this.options.prefix}${place + 1}` as AgentId,
+    );
+    this.trace = options.trace && new Trace(this.events, options.trace, this.names);
+    this.trace?.begin("pbft", options.seed, undefined);
     this.keys = new SimulatedKeys(this.names);
     const timeMax = (): number => this.wall + wallErrorMax + (limits.clockDifferenceMsMax + 1) * 1000;
     this.checker = new Checker(this.liars, timeMax);
@@ -104,6 +120,7 @@ export class ByzantineGroup {
   }
 
   optionsOf(id: AgentId, prng: Prng): PbftOptions {
+    const { timeoutFactor } = this.options;
     return {
       self: id,
       cluster: new Uint8Array(16),
@@ -111,8 +128,8 @@ export class ByzantineGroup {
       members: this.keys.members,
       cryptography: this.keys.of(id),
       prng: prng.fork(),
-      patienceMs: [100, 200],
-      statusMs: 30,
+      patienceMs: [100 * timeoutFactor, 200 * timeoutFactor],
+      statusMs: 30 * timeoutFactor,
       startsBehind: this.options.startsBehind,
       limits: this.options.limits,
     };
@@ -143,9 +160,16 @@ export class ByzantineGroup {
 
   /** Proposes new commands in one request. */
   propose(member: Member, count = 1): void {
+    this.proposeNamed(
+      member,
+      Array.from({ length: count }, (_, at) => `command ${this.#nextCommand + at}`),
+    );
+  }
+
+  /** No name may come twice. */
+  proposeNamed(member: Member, names: readonly string[]): void {
     const first = this.#nextCommand;
-    this.#nextCommand += count;
-    const names = Array.from({ length: count }, (_, at) => `command ${first + at}`);
+    this.#nextCommand += names.length;
     for (const name of names) this.checker.proposed(name);
     const isTaken = member.propose(names.map((name, at) => commandOf(name, first + at)));
     if (isTaken) for (const name of names) this.checker.accepted(name, member);
@@ -168,6 +192,7 @@ export class ByzantineGroup {
   }
 
   note(what: string): void {
+    this.trace?.write("fault", undefined, { what });
     this.story.push(`${(this.events.now / 1000).toFixed(1)} ms: ${what}`);
     if (this.story.length > storyLinesMax) this.story.shift();
   }
@@ -176,6 +201,7 @@ export class ByzantineGroup {
   reported(member: Member, event: PbftProtocol["event"]): void {
     if (event.kind === "readable") this.checker.readable(member, event.ticket);
     if (this.liars.has(member.id)) return;
+    if (event.kind === "lied") this.trace?.write("believe", member.id, { of: event.accused, is: "lying" });
     if (event.kind === "lied") this.signatures.accused(member.id, event.accused, event.evidence);
     if (event.kind === "diverged")
       throw new Violation("equalDigests", `${member.id} is told that its state at ${event.index} is wrong`);
@@ -196,6 +222,7 @@ export class ByzantineGroup {
 
   setCut(from: AgentId, to: AgentId, isCut: boolean): void {
     const link = `${from} ${to}`;
+    if (isCut !== this.cuts.has(link)) this.trace?.write(isCut ? "cut" : "mend", from, { to });
     if (isCut) this.cuts.add(link);
     else if (this.cuts.delete(link)) this.#of(to)?.linkUp(from);
   }
@@ -226,6 +253,7 @@ export class ByzantineGroup {
 
   #transmit(from: Member, to: AgentId, message: GroupMessage | undefined): void {
     if (message === undefined) return;
+    this.trace?.passed("send", from.id, to, message);
     if (this.liars.has(from.id)) this.#noteRequests(message);
     if (this.cuts.has(`${from.id} ${to}`) || this.deaf.get(to)?.has(message.kind)) return;
     if (this.prng.chance(this.loss)) return;
@@ -254,7 +282,8 @@ export class ByzantineGroup {
 
   #later(from: Member, to: AgentId, message: GroupMessage | undefined, task: (member: Member) => void): void {
     const factor = this.slow.get(`${from.id} ${to}`) ?? 1;
-    const delay = 1 + this.prng.exponential(this.options.delayMicros) * factor;
+    const delay =
+      1 + (this.options.delayMinMicros + this.prng.exponential(this.options.delayMicros)) * factor;
     this.events.after(delay, () => {
       for (const member of this.members) {
         if (member.id === to && this.isLinked(from, member, message)) task(member);

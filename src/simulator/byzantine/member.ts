@@ -21,11 +21,12 @@ import { pbftCodec } from "../../pbft/codec.ts";
 import type { PbftMessage, PbftPromise, PbftProtocol } from "../../pbft/messages.ts";
 import { PbftCore } from "../../pbft/pbft.ts";
 import { digestOf } from "../../state/hash.ts";
-import { AgentProcess } from "../agents/agent-process.ts";
+import { AgentProcess, type Condition } from "../agents/agent-process.ts";
 import type { Scheduled } from "../world/event-queue.ts";
 import type { ByzantineGroup } from "./group.ts";
 import { cheapHash } from "./simulated-keys.ts";
 import { SimulatedJournal } from "./simulated-journal.ts";
+import { nameOf, type Trace } from "../tracing/trace.ts";
 
 export type GroupMessage = PbftMessage | PbftPromise;
 
@@ -47,6 +48,8 @@ export class Member {
   /** Error of its wall clock, in microseconds. */
   wallError = 0;
   starts = 0;
+  /** No sync ends before this time. */
+  diskHangsUntil = 0;
   readonly #group: ByzantineGroup;
   readonly #prng: Prng;
   readonly #process: AgentProcess;
@@ -66,6 +69,8 @@ export class Member {
   #states = 0;
   #takesSnapshot = false;
   #sentCount = 0;
+  /** Its state in the last line of the trace. */
+  #shown = { role: "", term: 0, commit: 0 };
 
   constructor(id: AgentId, group: ByzantineGroup) {
     this.id = id;
@@ -87,6 +92,14 @@ export class Member {
     return this.#process.condition === "paused";
   }
 
+  get condition(): Condition {
+    return this.#process.condition;
+  }
+
+  get entries(): readonly Uint8Array[] {
+    return this.#entries;
+  }
+
   get applied(): number {
     return this.#entries.length;
   }
@@ -95,6 +108,7 @@ export class Member {
 
   start(): void {
     this.#process.start();
+    this.#group.trace?.write("start", this.id);
     this.starts += 1;
     this.#states += 1;
     this.#takesSnapshot = false;
@@ -114,6 +128,7 @@ export class Member {
 
   /** `surviving`: the share of the unsynced records that survives, from the first on. */
   crash(surviving = 0): void {
+    this.#group.trace?.write("crash", this.id);
     this.#process.end();
     this.#journal.crash(surviving);
     this.#core = undefined;
@@ -130,11 +145,13 @@ export class Member {
 
   /** Suspends the process. Its inputs and timers wait. */
   suspend(): void {
+    this.#group.trace?.write("pause", this.id);
     this.#process.pause();
   }
 
   /** As in a real driver, expired timers come first, so the core notices the suspension. */
   resume(): void {
+    this.#group.trace?.write("resume", this.id);
     this.#process.resume();
     if ((this.#core?.deadline ?? never) <= this.#group.events.now) this.#wake();
   }
@@ -142,7 +159,10 @@ export class Member {
   // ── inputs ──
 
   receive(from: AgentId, message: GroupMessage): void {
-    this.#step((core, now, out) => core.receive(from, message, now, out));
+    this.#step((core, now, out) => {
+      this.#group.trace?.passed("receive", from, this.id, message);
+      core.receive(from, message, now, out);
+    });
   }
 
   linkUp(peer: AgentId): void {
@@ -211,9 +231,18 @@ export class Member {
       this.#group.failed(this, error);
       return;
     }
+    if (this.#group.trace !== undefined) this.#show(core, this.#group.trace);
     this.#carryOut();
     this.#journal.release(core.neededFrom);
     this.#arm(core);
+  }
+
+  /** A view counts as a term, and a batch as an entry. */
+  #show({ role, view: term, executed: commit }: PbftCore, trace: Trace): void {
+    const [before, now] = [this.#shown, { role, term, commit }];
+    if (role !== before.role || term !== before.term) trace.write(nameOf(role), this.id, now);
+    if (commit !== before.commit) trace.write("commit", this.id, now);
+    this.#shown = now;
   }
 
   #wake(): void {
@@ -271,7 +300,8 @@ export class Member {
     const through = this.#journal.last;
     if (this.#isSyncing || this.#journal.durable === through) return;
     this.#isSyncing = true;
-    this.#process.later(this.#group.syncMicros.get(this.id) ?? this.#prng.between(100, 400), () => {
+    const micros = this.#group.syncMicros.get(this.id) ?? this.#prng.between(100, 400);
+    this.#process.later(Math.max(micros, this.diskHangsUntil - this.#group.events.now), () => {
       this.#isSyncing = false;
       this.#journal.synced(through);
       this.#promises?.durable(through as RecordNumber);

@@ -10,6 +10,7 @@ import { selectLiars } from "./liars/select-liars.ts";
 import type { LieName } from "./liars/lies.ts";
 import type { Member } from "./member.ts";
 import { calm, storm } from "./storm.ts";
+import type { TraceSink } from "../tracing/trace.ts";
 
 /** Anything that is not chosen is drawn from the seed. */
 export interface ByzantineChoices {
@@ -20,6 +21,7 @@ export interface ByzantineChoices {
   /** Number of requests and reads before the faults end. */
   readonly steps?: number;
   readonly faults?: "none" | "drawn";
+  readonly trace?: TraceSink | undefined;
 }
 
 /** Counts of a run, which can be added up. */
@@ -58,7 +60,9 @@ const quietAfterMicros = 60_000_000;
 
 export function playByzantine(seed: number, choices: ByzantineChoices = {}): ByzantineResult {
   const group = drawGroup(seed, choices);
-  return playGroup(group, seed, () => storm(group, choices.steps ?? group.prng.between(5, 60)));
+  const result = playGroup(group, seed, () => storm(group, choices.steps ?? group.prng.between(5, 60)));
+  group.trace?.end(result.hash, result.failure);
+  return result;
 }
 
 /** Runs `hardships`, ends the faults and waits for convergence. */
@@ -106,7 +110,7 @@ function resultOf(group: ByzantineGroup, seed: number, calmMicros: number): Byza
 }
 
 /** All requests of correct members must be executed, and all correct members must apply all entries. */
-function converge(group: ByzantineGroup): void {
+export function converge(group: ByzantineGroup): void {
   const { events, checker, correct, prng } = group;
   const end = events.now + calmMicrosMax;
   const reads = correct.map((member) => ({ member, ticket: group.read(member) }));
@@ -170,6 +174,7 @@ function drawGroup(seed: number, choices: ByzantineChoices): ByzantineGroup {
   const group = new ByzantineGroup({
     seed,
     members,
+    trace: choices.trace,
     // A group that replaced an earlier one has a log that starts far beyond its number of entries.
     startsBehind: logIndex(seed % 2 === 1 ? 1_800_000_000_000_000 : 0),
     limits: {

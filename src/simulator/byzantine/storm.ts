@@ -142,6 +142,7 @@ function dropForOthers(group: ByzantineGroup, id: AgentId, prng: Prng): void {
 function cutOff(group: ByzantineGroup, id: AgentId): void {
   group.note(`${id} is gone`);
   group.cuts.clear();
+  group.trace?.write("heal", undefined);
   for (const other of group.names) if (other !== id) group.cut(id, other);
   for (let at = 0; at < group.names.length; at++) {
     group.events.after(at * resigningMicros, () => resignAll(group));

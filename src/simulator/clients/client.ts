@@ -79,6 +79,7 @@ export class SimulatedClient {
   #sequence = 0;
   #read: Read | undefined;
   #agent = 0;
+  #home: number | undefined;
   #values = 0;
   #makesCalls = true;
   /** One more command is still to be proposed. */
@@ -87,7 +88,9 @@ export class SimulatedClient {
   /** Commands that wait for a session. */
   #queued: Request[] = [];
 
-  constructor(stage: Stage, index: number) {
+  /** `home`: it uses this agent only, until the faults end. */
+  constructor(stage: Stage, index: number, home?: number) {
+    this.#home = home;
     this.#stage = stage;
     this.index = index;
     this.name = `client-${index + 1}`;
@@ -143,6 +146,7 @@ export class SimulatedClient {
   /** Proposes one more command, to check that the cluster really works, and then nothing new. */
   askLast(): void {
     this.#makesCalls = false;
+    this.#home = undefined;
     this.#isLastDue = true;
     this.#askLastIfDue();
   }
@@ -261,12 +265,12 @@ export class SimulatedClient {
   // ── sending and retries ──
 
   #currentAgent(): SimulatedAgent {
-    return present(this.#stage.agents[this.#agent], "a client knows the agents");
+    return present(this.#stage.agents[this.#home ?? this.#agent], "a client knows the agents");
   }
 
   #send(commands: readonly Uint8Array[]): void {
     const agent = this.#currentAgent();
-    const onlyAsLeader = this.#prng.chance(0.2);
+    const onlyAsLeader = this.#home === undefined && this.#prng.chance(0.2);
     this.#transmit(() => agent.propose(this, commands, onlyAsLeader));
   }
 

@@ -36,7 +36,7 @@ export class DiskFaults {
 
   hang(agent: SimulatedAgent, micros: number): void {
     this.#stage.faultSchedule.counts.diskHangs += 1;
-    this.#stage.trace?.fault("diskHang", agent.name);
+    this.#stage.trace?.fault("diskHang", agent.name, { micros });
     for (const disk of agent.disks) disk.hang(micros);
   }
 

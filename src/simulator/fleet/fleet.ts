@@ -25,6 +25,7 @@ import {
   type GossipTimings,
 } from "../../gossip/index.ts";
 import { EventQueue, type Scheduled } from "../world/event-queue.ts";
+import { Trace, type TraceSink } from "../tracing/trace.ts";
 
 export interface FleetOptions {
   readonly seed: number;
@@ -42,6 +43,9 @@ export interface FleetOptions {
   readonly streamSilenceMsMax?: number;
   /** Whether all agents know each other at the start. Otherwise they join through the first. Default true. */
   readonly knowEachOther?: boolean;
+  /** Of the names of the agents. Default `agent_`. */
+  readonly prefix?: string;
+  readonly trace?: TraceSink | undefined;
   readonly onEvent?: (agent: FleetAgent, event: GossipEvent, now: Micros) => void;
   readonly onSend?: (agent: FleetAgent, message: GossipMessage, now: Micros) => void;
 }
@@ -51,6 +55,8 @@ export class FleetAgent {
   readonly place: number;
   core: Gossip;
   isUp = true;
+  /** Its messages, and those to it, take so many times as long. */
+  delayFactor = 1;
   /** When its core is woken next, at the latest. */
   wake: Scheduled | undefined;
   /** Until then it does nothing. It handles its inputs afterwards. */
@@ -78,6 +84,8 @@ const wallStart = microsFromMs(1_760_000_000_000);
 
 export class Fleet {
   readonly agents: FleetAgent[] = [];
+  readonly queue: EventQueue = new EventQueue();
+  readonly trace: Trace | undefined;
   readonly random: Prng;
   /** Number of sent datagrams and stream messages, whether or not they arrive. */
   sent = 0;
@@ -88,7 +96,6 @@ export class Fleet {
   readonly #options: FleetOptions;
   readonly #names = new Names();
   readonly #byAddress = new Map<Address, FleetAgent>();
-  readonly #events = new EventQueue();
   /** Messages that wait in a stream because of a cut, by direction. */
   readonly #held = new Map<string, (() => void)[]>();
   readonly #out: Outbox<GossipProtocol> = createOutbox<GossipProtocol>();
@@ -104,6 +111,14 @@ export class Fleet {
     this.latencyMs = options.latencyMs ?? [1, 2];
     this.random = new Prng(options.seed);
     const cards = Array.from({ length: options.count }, (_, place) => this.#cardOf(place));
+    this.trace =
+      options.trace &&
+      new Trace(
+        this.queue,
+        options.trace,
+        cards.map(({ member }) => member),
+      );
+    this.trace?.begin("gossip", options.seed, undefined);
     const known = options.knowEachOther === false ? [] : cards;
     for (const [place, card] of cards.entries()) {
       const agent = new FleetAgent(card.member, place, this.#coreOf(card, known));
@@ -115,23 +130,23 @@ export class Fleet {
 
   /** Milliseconds since the start. */
   get nowMs(): number {
-    return this.#events.now / 1000;
+    return this.queue.now / 1000;
   }
 
   get now(): Now {
-    this.#now.monotonic = (start + this.#events.now) as Micros;
-    this.#now.wall = (wallStart + this.#events.now) as Micros;
+    this.#now.monotonic = (start + this.queue.now) as Micros;
+    this.#now.wall = (wallStart + this.queue.now) as Micros;
     return this.#now;
   }
 
   /** Runs until `untilMs`, in milliseconds since the start, or until `isOver` returns true after an event. */
   run(untilMs: number, isOver: () => boolean = () => false): boolean {
     let isDue = false;
-    this.#events.after(Math.max(0, untilMs * 1000 - this.#events.now), () => {
+    this.queue.after(Math.max(0, untilMs * 1000 - this.queue.now), () => {
       isDue = true;
     });
     while (!isDue) {
-      this.#events.step();
+      this.queue.step();
       if (isOver()) return true;
     }
     return false;
@@ -145,6 +160,7 @@ export class Fleet {
   }
 
   crash(agent: FleetAgent): void {
+    this.trace?.write("crash", agent.id);
     agent.isUp = false;
     this.#cancelWake(agent);
   }
@@ -157,13 +173,22 @@ export class Fleet {
   ): void {
     const card = { ...this.#cardOf(agent.place), ...more };
     agent.core = this.#coreOf(card, [], [seed.core.membership.card.address]);
+    this.trace?.write("start", agent.id);
     agent.isUp = true;
     this.#schedule(agent);
   }
 
   /** Lets the agent hang for this long, unless it already hangs for longer. It then handles all inputs at once. */
   stall(agent: FleetAgent, durationMs: number): void {
+    this.trace?.write("pause", agent.id);
     agent.stalledUntil = this.#later(agent.stalledUntil, durationMs);
+    this.#schedule(agent);
+  }
+
+  /** Ends a stall early. Messages that wait for its end stay where they are. */
+  resume(agent: FleetAgent): void {
+    agent.stalledUntil = 0 as Micros;
+    this.trace?.write("resume", agent.id);
     this.#schedule(agent);
   }
 
@@ -180,18 +205,26 @@ export class Fleet {
   cut(some: readonly FleetAgent[], others: readonly FleetAgent[], ways: "oneWay" | "bothWays"): void {
     for (const one of some) {
       for (const other of others) {
-        this.#cuts.add(`${one.place} ${other.place}`);
-        if (ways === "bothWays") this.#cuts.add(`${other.place} ${one.place}`);
+        this.setCut(one, other, true);
+        if (ways === "bothWays") this.setCut(other, one, true);
       }
     }
   }
 
+  setCut(from: FleetAgent, to: FleetAgent, isCut: boolean): void {
+    const link = `${from.place} ${to.place}`;
+    if (isCut !== this.#cuts.has(link)) this.trace?.write(isCut ? "cut" : "mend", from.id, { to: to.id });
+    if (isCut) this.#cuts.add(link);
+    else this.#cuts.delete(link);
+  }
+
   heal(): void {
+    this.trace?.write("heal", undefined);
     this.#cuts.clear();
   }
 
   #cardOf(place: number): Card {
-    const member = `agent_${place + 1}` as AgentId;
+    const member = `${this.#options.prefix ?? "agent_"}${place + 1}` as AgentId;
     const generation = this.#generation;
     this.#generation += 1;
     const address = `10.0.${place >> 8}.${place & 0xff}:7400` as Address;
@@ -219,10 +252,11 @@ export class Fleet {
     const { now } = this;
     const waitMicros = Math.max(to.stalledUntil, to.overloadedUntil) - now.monotonic;
     if (waitMicros > 0) {
-      this.#events.after(waitMicros, () => this.#deliver(from, to, message));
+      this.queue.after(waitMicros, () => this.#deliver(from, to, message));
       return;
     }
     if (!to.isUp) return;
+    this.trace?.passed("receive", from.id, to.id, message);
     to.core.receive(from.core.membership.card.address, message, now, this.#out);
     this.#carryOut(to);
   }
@@ -237,17 +271,18 @@ export class Fleet {
     const dueAt = this.#dueAt(agent);
     if (agent.wake !== undefined && agent.wake.time <= dueAt) return;
     this.#cancelWake(agent);
-    agent.wake = this.#events.after(Math.max(0, dueAt - this.#events.now), () => this.#wake(agent));
+    agent.wake = this.queue.after(Math.max(0, dueAt - this.queue.now), () => this.#wake(agent));
   }
 
   #cancelWake(agent: FleetAgent): void {
-    if (agent.wake !== undefined) this.#events.cancel(agent.wake);
+    if (agent.wake !== undefined) this.queue.cancel(agent.wake);
     agent.wake = undefined;
   }
 
   #wake(agent: FleetAgent): void {
     agent.wake = undefined;
-    if (this.#dueAt(agent) <= this.#events.now) agent.core.wake(this.now, this.#out);
+    if (agent.stalledUntil + 1 === this.now.monotonic) this.trace?.write("resume", agent.id);
+    if (this.#dueAt(agent) <= this.queue.now) agent.core.wake(this.now, this.#out);
     this.#carryOut(agent);
   }
 
@@ -263,6 +298,7 @@ export class Fleet {
     if (onEvent !== undefined) {
       for (let at = 0; at < out.events.count; at++) onEvent(agent, out.events.at(at), this.#now.monotonic);
     }
+    if (this.trace !== undefined) for (const event of out.events.toArray()) show(this.trace, agent, event);
     out.events.clear();
     this.#schedule(agent);
   }
@@ -275,7 +311,7 @@ export class Fleet {
     if (held !== undefined) held.push(arrive);
     else if (isCut) {
       this.#held.set(link, [arrive]);
-      const givenUpAt = this.#events.now + this.#options.streamSilenceMsMax * 1000;
+      const givenUpAt = this.queue.now + this.#options.streamSilenceMsMax * 1000;
       this.#sendAgain(link, firstWaitMicros, givenUpAt);
     }
     return held !== undefined || isCut;
@@ -283,9 +319,9 @@ export class Fleet {
 
   /** Repeats held data after longer and longer waits, until the link is whole or the stream is given up. */
   #sendAgain(link: string, waitMicros: number, givenUpAt: number): void {
-    this.#events.after(Math.min(waitMicros, givenUpAt - this.#events.now), () => {
+    this.queue.after(Math.min(waitMicros, givenUpAt - this.queue.now), () => {
       const isCut = this.#cuts.has(link);
-      if (isCut && this.#events.now < givenUpAt) {
+      if (isCut && this.queue.now < givenUpAt) {
         this.#sendAgain(link, waitMicros * 2, givenUpAt);
         return;
       }
@@ -301,6 +337,7 @@ export class Fleet {
     const { random, loss, repetition, latencyMs } = this;
     const to = this.#byAddress.get(address);
     if (to === undefined) return;
+    this.trace?.passed("send", from.id, to.id, message);
     const copy = encoded > 0 && random.chance(encoded) ? decoded(message, isDatagram) : message;
     const arrive = (): void => this.#deliver(from, to, copy);
     const mayWait = this.#cuts.size + this.#held.size > 0;
@@ -310,9 +347,19 @@ export class Fleet {
     const heldMicros = Math.max(0, from.overloadedUntil - this.now.monotonic);
     for (let count = 0; count < copies; count++) {
       const delayMs = latencyMs[0] + random.unit() * (latencyMs[1] - latencyMs[0]);
-      this.#events.after(heldMicros + Math.round(delayMs * 1000), arrive);
+      this.queue.after(
+        heldMicros + Math.round(delayMs * 1000) * Math.max(from.delayFactor, to.delayFactor),
+        arrive,
+      );
     }
   }
+}
+
+const beliefs: Readonly<Record<string, string>> = { suspected: "suspect", failed: "dead", left: "gone" };
+
+function show(trace: Trace, { id }: FleetAgent, event: GossipEvent): void {
+  for (const { change, card } of event.kind === "members" ? event.changes : [])
+    trace.write("believe", id, { of: card.member, is: beliefs[change] ?? "alive" });
 }
 
 const noMetadata = new Uint8Array(0);

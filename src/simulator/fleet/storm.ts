@@ -8,6 +8,7 @@ import { Violation } from "../violation.ts";
 import { Fleet, type FleetAgent } from "./fleet.ts";
 import { disagreements, MemberWatch } from "./member-watch.ts";
 import { ValueWatch } from "./value-watch.ts";
+import type { TraceSink } from "../tracing/trace.ts";
 
 /** Anything that is not chosen is drawn from the seed. */
 export interface FleetChoices {
@@ -15,6 +16,7 @@ export interface FleetChoices {
   readonly agents?: number | undefined;
   /** Number of faults. */
   readonly steps?: number | undefined;
+  readonly trace?: TraceSink | undefined;
 }
 
 /** Counts of a run, which can be added up. */
@@ -47,13 +49,16 @@ const quietMs = 15_000;
 
 export function playFleet(choices: FleetChoices): FleetResult {
   const stormy = new StormyFleet(choices);
+  let failure: Failure | undefined;
   try {
     stormy.storm();
     stormy.calm();
-    return stormy.result();
   } catch (error) {
-    return { ...stormy.result(), failure: failureOf(error, stormy.disagreements(), stormy.story) };
+    failure = failureOf(error, stormy.disagreements(), stormy.story);
   }
+  const result = stormy.result();
+  stormy.fleet.trace?.end(result.hash, failure);
+  return { ...result, ...(failure && { failure }) };
 }
 
 class StormyFleet {
@@ -73,7 +78,7 @@ class StormyFleet {
   #restarts = 0;
   #calmMs = 0;
 
-  constructor({ seed, agents, steps }: FleetChoices) {
+  constructor({ seed, agents, steps, trace }: FleetChoices) {
     const random = new Prng(seed);
     const count = agents ?? random.pick([2, 3, 5, 5, 8, 13, 20, 33, 60]);
     const timings = gossipProfiles[random.pick(["local", "lan"] as const)];
@@ -86,6 +91,7 @@ class StormyFleet {
       seed,
       count,
       timings,
+      trace,
       knowEachOther: random.chance(0.8),
       encoded: random.pick([0, 0.01, 1]),
       onEvent: (agent, event, now) => {
@@ -191,6 +197,7 @@ class StormyFleet {
   // ── faults ──
 
   readonly note = (line: string): void => {
+    this.fleet.trace?.write("fault", undefined, { what: line });
     this.story.push(`${(this.fleet.nowMs / 1000).toFixed(3)} s: ${line}`);
   };
 

@@ -1,8 +1,9 @@
 /** The commands of scenarios. docs/simulation.md explains them (a test compares the tables). */
 import type { MemberStep } from "../../core/members.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
-import { formOf, type Entry, type Given } from "./forms.ts";
+import { forAll, formOf, type Entry, type Given } from "./forms.ts";
 import { pass, throughout, within, type ScenarioRun, type Wait } from "./run.ts";
+import type { Actor, StoryRun } from "./story-run.ts";
 
 /** Acts at once. What it returns are the waits that follow, one after the other. */
 export type Command = Entry<(run: ScenarioRun, given: never) => Iterable<Wait> | void>;
@@ -30,35 +31,48 @@ function steps(kind: MemberStep["kind"], agents: readonly SimulatedAgent[]): rea
   return agents.map(({ name }) => ({ kind, id: name }));
 }
 
+function setSlow(run: StoryRun, agent: Actor, isSlow: boolean): void {
+  run.trace?.write("slow", agent.name, { isSlow });
+  run.setSlow(agent, isSlow);
+}
+
 export const commands: readonly Command[] = [
-  command("wait TIME", (_run, { time }) => [pass(time)]),
-  command("expect CONDITIONS", (run, { conditions }) => [
-    within(0, conditions.text, conditions.begin(run, "once")),
-  ]),
-  command("expect CONDITIONS within TIME", (run, { conditions, time }) => [
-    within(time, conditions.text, conditions.begin(run, "once")),
-  ]),
-  command("expect CONDITIONS for TIME", (run, { conditions, time }) => [
-    throughout(time, conditions.text, conditions.begin(run, "throughout")),
-  ]),
+  forAll(command("wait TIME", (_run, { time }) => [pass(time)])),
+  forAll(
+    command("expect CONDITIONS", (run, { conditions }) => [
+      within(0, conditions.text, conditions.begin(run, "once")),
+    ]),
+  ),
+  forAll(
+    command("expect CONDITIONS within TIME", (run, { conditions, time }) => [
+      within(time, conditions.text, conditions.begin(run, "once")),
+    ]),
+  ),
+  forAll(
+    command("expect CONDITIONS for TIME", (run, { conditions, time }) => [
+      throughout(time, conditions.text, conditions.begin(run, "throughout")),
+    ]),
+  ),
 
   // ── processes ──
-  forEach("crash AGENTS", (run, agent) => run.faults.crash(agent, "kill")),
+  forAll(forEach("crash AGENTS", (run, agent) => run.crash(agent))),
   forEach("lose power AGENTS", (run, agent) => run.faults.crash(agent, "powerFailure")),
-  forEach("restart AGENTS", (run, agent) => {
-    run.faults.crash(agent, "kill");
-    run.faults.restart(agent);
-  }),
-  forEach("pause AGENTS", (run, agent) => run.faults.pause(agent, "process")),
+  forAll(
+    forEach("restart AGENTS", (run, agent) => {
+      run.crash(agent);
+      run.restart(agent);
+    }),
+  ),
+  forAll(forEach("pause AGENTS", (run, agent) => run.pause(agent))),
   forEach("pause AGENTS for TIME", (run, agent, { time }) => run.pauseFor(agent, time)),
   forEach("suspend AGENTS", (run, agent) => run.faults.pause(agent, "machine")),
-  forEach("resume AGENTS", (run, agent) => run.faults.resume(agent)),
+  forAll(forEach("resume AGENTS", (run, agent) => run.resume(agent))),
   forEach("set clock AGENTS forward TIME", (_run, { clock }, { time }) => clock.jumpWall(time * 1_000_000)),
   forEach("set clock AGENTS back TIME", (_run, { clock }, { time }) => clock.jumpWall(-time * 1_000_000)),
 
   // ── disks ──
-  forEach("hang disk AGENTS for TIME", (run, agent, { time }) =>
-    run.faults.disks.hang(agent, time * 1_000_000),
+  forAll(
+    forEach("hang disk AGENTS for TIME", (run, agent, { time }) => run.hangDisk(agent, time * 1_000_000)),
   ),
   forEach("fail sync AGENTS", (_run, { disk }) => disk.failNextSync("error")),
   forEach("fill disk AGENTS", (_run, { disks }) => {
@@ -68,19 +82,30 @@ export const commands: readonly Command[] = [
   forEach("corrupt AGENTS journal last", (run, agent) => run.faults.disks.rot(agent)),
 
   // ── links ──
-  command("partition SIDES", ({ faults }, { sides }) => {
-    faults.links.partition((from, to) => sides.some((side) => side.includes(from) && side.includes(to)));
-  }),
-  command("link only LINKS", ({ faults }, { links }) => {
-    faults.links.partition((from, to) => links.some(([one, other]) => one === from && other === to));
-  }),
-  command("cut LINKS", ({ faults }, { links }) => {
-    for (const [from, to] of links) faults.links.setLost(from, to, true);
-  }),
-  command("mend LINKS", ({ faults }, { links }) => {
-    for (const [from, to] of links) faults.links.setLost(from, to, false);
-  }),
-  command("heal", ({ faults }) => faults.links.heal()),
+  forAll(
+    command("partition SIDES", (run, { sides }) => {
+      run.partition((from, to) => sides.some((side) => side.includes(from) && side.includes(to)));
+    }),
+  ),
+  forAll(
+    command("link only LINKS", (run, { links }) => {
+      run.partition((from, to) => links.some(([one, other]) => one === from && other === to));
+    }),
+  ),
+  forAll(
+    command("cut LINKS", (run, { links }) => {
+      for (const [from, to] of links) run.setLost(from, to, true);
+    }),
+  ),
+  forAll(
+    command("mend LINKS", (run, { links }) => {
+      for (const [from, to] of links) run.setLost(from, to, false);
+    }),
+  ),
+  forAll(command("heal", (run) => run.heal())),
+  forAll(forEach("slow down AGENTS", (run, agent) => setSlow(run, agent, true))),
+  forAll(forEach("speed up AGENTS", (run, agent) => setSlow(run, agent, false))),
+  forAll(forEach("let AGENTS lie", (run: StoryRun, agent) => run.lie(agent))),
 
   // ── leaders and members ──
   command("elect AGENT", (run, { agent }) => run.elect(agent)),
@@ -102,6 +127,17 @@ export const commands: readonly Command[] = [
   command("put KEY VALUE without waiting", (run, { key, value }) => void run.put(key, value)),
   command("get KEY", (run, { key }) => run.get(key, () => true)),
   command("get KEY expecting VALUE", (run, { key, value }) => run.get(key, (answer) => answer === value)),
+  forAll(command("connect clients", (run) => void run.connectClients())),
+  forAll(
+    forEach("put KEY VALUE at AGENTS", (run, agent, { key, value = "nothing" }) =>
+      run.putAt(agent, key, value),
+    ),
+  ),
+  forEach("vote yes at AGENTS", (run, agent) => run.connectClients().cast(agent, "yes")),
+  forEach("vote no at AGENTS", (run, agent) => run.connectClients().cast(agent, "no")),
+  forEach("affirm at AGENTS", (run, agent) => run.connectClients().attest(agent, "affirm")),
+  forEach("deny at AGENTS", (run, agent) => run.connectClients().attest(agent, "deny")),
+  forAll(command("say VALUE", (run, { value = "" }) => run.trace?.write("say", undefined, { text: value }))),
 ];
 
 /** These two enclose other lines. */

@@ -1,10 +1,8 @@
 /** The conditions that a scenario can expect. docs/simulation.md explains them (a test compares the tables). */
 import { allMembers, isAtRest, isJoint } from "../../core/members.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
-import { decodeAnswer } from "../../state/answers.ts";
-import { encodeQuestion } from "../../state/envelope.ts";
-import { mapQuestions, mapReplyCodec } from "../../state/map-questions.ts";
 import {
+  forAll,
   formOf,
   type Chosen,
   type Entry,
@@ -13,7 +11,7 @@ import {
   type Reader,
   type Resolve,
 } from "./forms.ts";
-import { valueText, type ScenarioRun, type Wait } from "./run.ts";
+import type { ScenarioRun, Wait } from "./run.ts";
 
 /** Returns a function that checks the condition from now on. */
 export type Condition = Entry<(run: ScenarioRun, given: never, how: Wait["how"]) => () => boolean>;
@@ -47,10 +45,10 @@ const answersExpected = 50;
 const lagSeconds = 0.1;
 
 export const conditions: readonly Condition[] = [
-  state("a leader", (run) => run.leader !== undefined),
-  state("a new leader", (run) => run.roles.isNew(run.leader)),
-  state("no leader", (run) => run.leader === undefined),
-  state("leader AGENT", (run, { agent }) => run.leader === agent),
+  forAll(state("a leader", (run) => run.leader !== undefined)),
+  forAll(state("a new leader", (run) => run.roles.isNew(run.leader))),
+  forAll(state("no leader", (run) => run.leader === undefined)),
+  forAll(state("leader AGENT", (run, { agent }) => run.leader === agent)),
   state("AGENT does not lead", (_run, { agent }) => !agent.leads()),
   unchanged("no election", ({ checker }) => checker.elections),
   condition("clients are served", (run, _given, how) =>
@@ -58,8 +56,12 @@ export const conditions: readonly Condition[] = [
   ),
   unchanged("no client is served", (run) => run.answers),
   condition("AGENTS has/have caught up", (run, { agents }, how) => haveCaughtUp(run, agents, how)),
-  state("AGENTS is/are up", (_run, { agents }) => agents.every(({ condition: now }) => now !== "down")),
-  state("AGENTS is/are down", (_run, { agents }) => agents.every(({ condition: now }) => now === "down")),
+  forAll(
+    state("AGENTS is/are up", (_run, { agents }) => agents.every(({ condition: now }) => now !== "down")),
+  ),
+  forAll(
+    state("AGENTS is/are down", (_run, { agents }) => agents.every(({ condition: now }) => now === "down")),
+  ),
   state("AGENTS sleeps/sleep", (_run, { agents }) =>
     agents.every(({ core }) => core?.hibernation !== undefined),
   ),
@@ -69,8 +71,10 @@ export const conditions: readonly Condition[] = [
   ),
   state("two sets of voters", ({ checker }) => isJoint(checker.members)),
   state("members AGENTS", ({ checker }, { agents }) => areThese(agents, [...allMembers(checker.members)])),
-  state("KEY = VALUE at AGENTS", (_run, { key, value, agents }) =>
-    agents.every((agent) => isHeld(agent, key, value)),
+  forAll(
+    state("KEY = VALUE at AGENTS", (run, { key, value, agents }) =>
+      agents.every((agent) => agent.condition !== "down" && run.valueAt(agent, key)?.value === value),
+    ),
   ),
   condition("a snapshot", (run) => {
     const { arrivals } = run.checker;
@@ -109,15 +113,6 @@ function haveCaughtUp(run: ScenarioRun, agents: readonly SimulatedAgent[], how: 
     const needed = decided[0]?.count ?? 0;
     return agents.every(({ applied }) => applied >= needed);
   };
-}
-
-/** Whether the agent's local state has this value. It may be stale. */
-function isHeld(agent: SimulatedAgent, key: string, value: string | undefined): boolean {
-  const answer = agent.queryLocally(encodeQuestion("map", mapQuestions.get(key)));
-  const found = answer && decodeAnswer(answer);
-  if (found?.kind !== "answered") return false;
-  const reply = mapReplyCodec.decode(found.bytes);
-  return value === (reply.kind === "found" ? valueText(reply.value) : undefined);
 }
 
 function areThese(agents: readonly SimulatedAgent[], names: readonly string[]): boolean {

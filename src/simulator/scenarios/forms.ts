@@ -72,12 +72,18 @@ export interface Form {
 export interface Entry<Act> {
   readonly form: Form;
   readonly act: Act;
+  /** It works with PBFT and gossip, too: it uses nothing but a `StoryRun`. */
+  readonly isForAll?: true;
 }
 
 /** The entry that matches some words, with their values. */
 export interface Chosen<Of> {
   readonly entry: Of;
   readonly given: Resolve<object>;
+}
+
+export function forAll<Of extends Entry<unknown>>(entry: Of): Of {
+  return { ...entry, isForAll: true };
 }
 
 export function formOf(of: string, text: string): Form {
@@ -102,6 +108,8 @@ interface Miss {
 export class Reader {
   /** Number of agents in the scenario. */
   readonly agents: number;
+  /** Whether all that it has chosen works with every mechanism. */
+  isForAll = true;
   readonly #text: string;
   readonly #words: readonly Word[];
   readonly #kinds: KindReaders;
@@ -201,7 +209,9 @@ export class Reader {
   ): Chosen<Of> | undefined {
     for (const entry of entries) {
       const given = this.read(entry.form, end);
-      if (given !== undefined) return { entry, given };
+      if (given === undefined) continue;
+      this.isForAll &&= entry.isForAll === true;
+      return { entry, given };
     }
     return undefined;
   }

@@ -1,7 +1,7 @@
 /** The options of a scenario's world. docs/simulation.md explains them (a test compares the tables). */
 import { logHibernation, type LogLimits } from "../../log/options.ts";
 import type { SimulationOptions } from "../options.ts";
-import { formOf, type Entry, type Given } from "./forms.ts";
+import { forAll, formOf, type Entry, type Given } from "./forms.ts";
 
 /** Returns what it changes in the usual world. */
 export type Option = Entry<(usual: SimulationOptions, given: never) => Partial<SimulationOptions>>;
@@ -29,7 +29,9 @@ function limitOption(text: `${string}: ${"BYTES" | "NUMBER"}`, limit: keyof LogL
   }));
 }
 
-export const agentsOption: Option = option("agents: NUMBER", (_usual, { number }) => ({ agents: number }));
+export const agentsOption: Option = forAll(
+  option("agents: NUMBER", (_usual, { number }) => ({ agents: number })),
+);
 
 export const newcomersOption: Option = option("newcomers: NUMBER", (_usual, { number }) => ({
   joiners: number,
@@ -41,20 +43,36 @@ export const options: readonly Option[] = [
   newcomersOption,
   option("mechanism: raft", () => ({ mechanism: "raft" })),
   option("mechanism: paxos", () => ({ mechanism: "paxos" })),
+  // These two have worlds of their own: see `Scenario.mechanism`.
+  forAll(option("mechanism: pbft", () => ({}))),
+  forAll(option("mechanism: gossip", () => ({}))),
   option("quorums: NUMBERS", (_usual, { numbers: [replicationQuorum = 1, electionQuorum = 1] }) => ({
     quorums: { replicationQuorum, electionQuorum },
   })),
   option("priorities: NUMBERS", (_usual, { numbers }) => ({ priorities: numbers })),
   option("first versions: NUMBER", (_usual, given) => ({ earlierAgents: given.number })),
-  partOption("clients: NUMBER", "clients", ({ number }) => ({ count: number })),
+  forAll(partOption("clients: NUMBER", "clients", ({ number }) => ({ count: number }))),
   partOption("calls every: TIME", "clients", ({ time }) => ({ intervalMillis: time * 1000 })),
   partOption("calls at once: NUMBER", "clients", ({ number }) => ({ inFlightMax: number })),
   partOption("reads: PERCENT", "clients", ({ percent }) => ({ readShare: percent })),
   partOption("keys: NUMBER", "clients", ({ number }) => ({ keys: number })),
   partOption("patience: TIME", "clients", ({ time }) => ({ patienceMillis: time * 1000 })),
-  partOption("loss: PERCENT", "network", ({ percent }) => ({ lossRate: percent })),
-  partOption("repeats: PERCENT", "network", ({ percent }) => ({ repeatRate: percent })),
-  partOption("delay: TIME", "network", ({ time }) => ({ delayMeanMicros: time * 1_000_000, ordered: false })),
+  forAll(partOption("loss: PERCENT", "network", ({ percent }) => ({ lossRate: percent }))),
+  forAll(partOption("repeats: PERCENT", "network", ({ percent }) => ({ repeatRate: percent }))),
+  forAll(
+    partOption("delay: TIME", "network", ({ time }) => ({
+      delayMeanMicros: time * 1_000_000,
+      ordered: false,
+    })),
+  ),
+  forAll(
+    partOption("latency: TIME", "network", ({ time }) => ({
+      delayMinMicros: time * 1_000_000,
+      delayMeanMicros: time * 100_000,
+      repeatRate: 0,
+      ordered: true,
+    })),
+  ),
   option("clock drift: PERCENT", (_usual, { percent }) => ({ clockDriftMillionths: percent * 1_000_000 })),
   option("reads by lease: yes", ({ agents }) => ({ leases: Array.from({ length: agents }, () => true) })),
   option("sleep: yes", ({ log }) => ({ log: { ...log, hibernation: logHibernation } })),

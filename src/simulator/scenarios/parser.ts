@@ -10,6 +10,9 @@ import { agentsOption, newcomersOption, options, type Option } from "./options.t
 import type { ScenarioRun, Script, Wait } from "./run.ts";
 import { ScenarioError, wordsOf, type Place, type Word } from "./words.ts";
 
+const mechanisms = ["raft", "paxos", "pbft", "gossip"] as const;
+export type StoryMechanism = (typeof mechanisms)[number];
+
 export interface Scenario {
   /** Its name on the command line. */
   readonly name: string;
@@ -18,12 +21,19 @@ export interface Scenario {
   /** Changes the default options, which have three agents, a healthy network and busy clients. */
   readonly world: (usual: SimulationOptions) => SimulationOptions;
   readonly script: Script;
+  /** The one that it names, if any. */
+  readonly mechanism?: StoryMechanism | undefined;
+  /** Its first line that only Raft and Multi-Paxos know. */
+  readonly needsLog?: Place | undefined;
+  readonly linesBeforeCommands?: number;
 }
 
 interface Line {
   readonly place: Place;
   readonly text: string;
   readonly words: readonly Word[];
+  /** Set when it is read. */
+  isForAll?: boolean;
 }
 
 interface Setting {
@@ -66,6 +76,13 @@ export function parseScenario(
     title: sentence,
     world: worldOf(head),
     script: readBody(lines.slice(head.length), agents),
+    mechanism: mechanisms.find((each) =>
+      head
+        .findLast(({ option }) => option.form.text.startsWith("mechanism"))
+        ?.option.form.text.endsWith(each),
+    ),
+    needsLog: lines.find(({ isForAll }) => isForAll === false)?.place,
+    linesBeforeCommands: head.at(-1)?.place.line ?? first + 1,
   };
 }
 
@@ -79,6 +96,7 @@ function readOption(line: Line): Setting {
   const { place } = line;
   const reader = new Reader(line, 0, allKinds);
   const { entry, given } = reader.choose(options, "last") ?? reader.fail(place);
+  line.isForAll = reader.isForAll;
   return { place, option: entry, given: given(noAgents) };
 }
 
@@ -139,16 +157,18 @@ function repeated(steps: readonly Script[], times: number): Script {
 function readCommand(line: Line, reader: Reader): Script {
   if (isOption(line)) throw new ScenarioError(line.place, 1, "options must come before the first command");
   const chosen = reader.choose(commands, "last") ?? reader.fail(line.place);
-  return (run) => playLine(run, line.place, chosen);
+  line.isForAll = reader.isForAll;
+  return (run) => playLine(run, line, chosen);
 }
 
 /** Runs a line. Adds its place to the messages of failed expectations. */
 function* playLine(
   run: ScenarioRun,
-  { file, line }: Place,
+  { place: { file, line }, text }: Line,
   { entry, given }: Chosen<Command>,
 ): Generator<Wait, void, undefined> {
   const where = ` (${file}:${line})`;
+  run.trace?.write("line", undefined, { text: text.trim() });
   run.roles.begin();
   try {
     const now = given(run.roles);

@@ -3,7 +3,6 @@
  * calls, comes from the seed, so a run can be replayed. All invariants are checked as in other runs, with convergence at the end.
  */
 import type { MemberStep } from "../../core/members.ts";
-import { decodeText } from "../../core/text.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
 import { SimulatedClient } from "../clients/client.ts";
 import type { ClusterChecker } from "../watches/cluster-checker.ts";
@@ -12,6 +11,9 @@ import { leaderOf } from "../faults/fault-schedule.ts";
 import type { Stage } from "../stage.ts";
 import { Violation } from "../violation.ts";
 import { AgentRoles } from "./agent-roles.ts";
+import { LocalClients, valueAt, valueText } from "./local-clients.ts";
+import { type HeldValue, slowFactor, type StoryRun } from "./story-run.ts";
+import type { Trace } from "../tracing/trace.ts";
 
 /** Acts on the cluster, and yields what it waits for. */
 export type Script = (run: ScenarioRun) => Generator<Wait, void, undefined>;
@@ -44,7 +46,8 @@ const checkMicros = 1000;
 /** After this many checks an unfinished request is repeated. */
 const checksPerRequest = 100;
 
-export class ScenarioRun {
+export class ScenarioRun implements StoryRun {
+  readonly trace: Trace | undefined;
   readonly checker: ClusterChecker;
   readonly faults: Faults;
   readonly roles: AgentRoles;
@@ -53,10 +56,13 @@ export class ScenarioRun {
   /** The client for `put` and `get` commands. It makes no calls by itself. */
   #client: SimulatedClient | undefined;
 
+  #local: LocalClients | undefined;
+
   /** `clients`: those of the run. The scenario may add its own. */
   constructor(stage: Stage, faults: Faults, clients: SimulatedClient[]) {
     this.#stage = stage;
     this.#clients = clients;
+    this.trace = stage.trace;
     this.checker = stage.checker;
     this.faults = faults;
     this.roles = new AgentRoles(stage.agents, () => this.leader);
@@ -83,6 +89,58 @@ export class ScenarioRun {
       this.#client.start("onErrands");
     }
     return this.#client;
+  }
+
+  crash(agent: SimulatedAgent): void {
+    this.faults.crash(agent, "kill");
+  }
+
+  restart(agent: SimulatedAgent): void {
+    this.faults.restart(agent);
+  }
+
+  pause(agent: SimulatedAgent): void {
+    this.faults.pause(agent, "process");
+  }
+
+  resume(agent: SimulatedAgent): void {
+    this.faults.resume(agent);
+  }
+
+  hangDisk(agent: SimulatedAgent, micros: number): void {
+    this.faults.disks.hang(agent, micros);
+  }
+
+  setSlow({ index }: SimulatedAgent, isSlow: boolean): void {
+    this.#stage.network.delayFactors.set(index, isSlow ? slowFactor : 1);
+  }
+
+  partition(linked: (from: SimulatedAgent, to: SimulatedAgent) => boolean): void {
+    this.faults.links.partition(linked);
+  }
+
+  setLost(from: SimulatedAgent, to: SimulatedAgent, isLost: boolean): void {
+    this.faults.links.setLost(from, to, isLost);
+  }
+
+  heal(): void {
+    this.faults.links.heal();
+  }
+
+  lie(): void {
+    throw new Violation("expectation", "only a member of a pbft group can lie");
+  }
+
+  connectClients(): LocalClients {
+    return (this.#local ??= new LocalClients(this.#stage, this.#clients));
+  }
+
+  putAt(agent: SimulatedAgent, key: string, value: string): void {
+    this.connectClients().put(agent, key, value);
+  }
+
+  valueAt(agent: SimulatedAgent, key: string): HeldValue | undefined {
+    return valueAt(agent, key);
   }
 
   pauseFor(agent: SimulatedAgent, seconds: number): void {
@@ -148,15 +206,10 @@ export class ScenarioRun {
   }
 }
 
-/** The text of a value in the map, which is JSON. */
-export function valueText(value: Uint8Array | undefined): string | undefined {
-  return value && String(JSON.parse(decodeText(value)));
-}
-
 /** Runs a scenario, then calls `done`, unless an expectation is not met. */
 export function runScript(
   script: Generator<Wait, void, undefined>,
-  { events, fail }: Stage,
+  { events, fail }: Pick<Stage, "events" | "fail">,
   done: () => void,
 ): void {
   const next = (): void => {

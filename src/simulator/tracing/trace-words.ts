@@ -14,7 +14,7 @@ const nameWidth = 8;
 /** Events of agents. All other events are faults. */
 const sentences: Readonly<Record<string, (line: TraceLine) => string>> = {
   begin: ({ seed, members }) => `seed ${text(seed)}, with ${text(members)}`,
-  start: (line) => `starts: ${state(line)}`,
+  start: (line) => (line["vote"] === undefined ? "starts" : `starts: ${state(line)}`),
   becomeFollower: ({ term }) => `follows in term ${text(term)}`,
   becomeCandidate: ({ term }) => `stands for election in term ${text(term)}`,
   becomeLeader: ({ term }) => `leads in term ${text(term)}`,
@@ -29,13 +29,23 @@ const sentences: Readonly<Record<string, (line: TraceLine) => string>> = {
   restore: ({ index }) => `restores a snapshot at ${text(index)}`,
   send: ({ message }) => `→ ${text((message as Facts)["to"])}: ${messageText(message as Facts)}`,
   receive: ({ message }) => `← ${text((message as Facts)["from"])}: ${messageText(message as Facts)}`,
+  line: ({ text: words }) => `story: ${text(words)}`,
+  say: ({ text: words }) => text(words),
+  ask: ({ key, value }) => `is asked by its client: ${text(key)} ${text(value)}`,
+  told: ({ key, value }) => `has answered its client: ${text(key)} ${text(value)}`,
+  value: ({ key, value = "nothing" }) => `has ${text(key)} = ${text(value)}`,
+  believe: ({ of, is }) => `takes ${text(of)} for ${text(is)}`,
   end: ({ violated }) => (violated === undefined ? "the end" : `the end: ${text(violated)} is violated`),
 };
 
 export function traceInWords(line: TraceLine): string {
-  const { time, name, agent = "" } = line;
-  const sentence = sentences[name]?.(line) ?? faultText(line);
-  return `${(time / 1_000_000).toFixed(6).padStart(12)} s  ${agent.padEnd(nameWidth)} ${sentence}`;
+  const { time, agent = "" } = line;
+  return `${(time / 1_000_000).toFixed(6).padStart(12)} s  ${agent.padEnd(nameWidth)} ${traceSentence(line)}`;
+}
+
+/** Without its time and agent. */
+export function traceSentence(line: TraceLine): string {
+  return sentences[line.name]?.(line) ?? faultText(line);
 }
 
 /** Whether the line is a fault or another intervention from outside. */

@@ -5,6 +5,7 @@
 import type { EventQueue } from "../world/event-queue.ts";
 import { messageFacts, type SimulatedMessage } from "./message-facts.ts";
 import type { SimulatedCore } from "../agents/parts.ts";
+import type { Failure } from "./failure-report.ts";
 
 export const traceVersion = 1;
 
@@ -26,7 +27,7 @@ export class Trace {
 
   /** The first line describes the run. */
   begin(mechanism: string, seed: number, scenario: string | undefined): void {
-    this.#write("begin", undefined, {
+    this.write("begin", undefined, {
       version: traceVersion,
       mechanism,
       seed,
@@ -37,23 +38,23 @@ export class Trace {
 
   /** A fault or the end of one. */
   fault(name: string, agent: string | undefined, facts: Readonly<Record<string, unknown>> = {}): void {
-    this.#write(name, agent, facts);
+    this.write(name, agent, facts);
   }
 
   /** An agent has started a core from its journal. */
   started(agent: string, core: SimulatedCore): void {
     const now = factsOf(core);
     this.#shown.set(agent, now);
-    this.#write("start", agent, now);
+    this.write("start", agent, now);
   }
 
   sent(from: string, to: string, message: SimulatedMessage, core: SimulatedCore): void {
-    this.#write("send", from, { ...factsOf(core), message: { from, to, ...messageFacts(message) } });
+    this.write("send", from, { ...factsOf(core), message: { from, to, ...messageFacts(message) } });
   }
 
   /** Call this before the core handles the message, so the line has the state before. */
   received(from: string, to: string, message: SimulatedMessage, core: SimulatedCore): void {
-    this.#write("receive", to, { ...factsOf(core), message: { from, to, ...messageFacts(message) } });
+    this.write("receive", to, { ...factsOf(core), message: { from, to, ...messageFacts(message) } });
   }
 
   /** Call this after each input of a core. Writes a line for each change. */
@@ -61,28 +62,39 @@ export class Trace {
     const shown = this.#shown.get(agent);
     if (shown === undefined) return;
     const now = factsOf(core);
-    if (now.role !== shown.role || now.term !== shown.term) this.#write(nameOf(now.role), agent, now);
-    else if (now.vote !== shown.vote) this.#write("vote", agent, now);
-    if (now.last > shown.last) this.#write(now.role === "leader" ? "replicate" : "append", agent, now);
-    if (now.last < shown.last) this.#write("truncate", agent, now);
-    if (now.commit !== shown.commit) this.#write("commit", agent, now);
+    if (now.role !== shown.role || now.term !== shown.term) this.write(nameOf(now.role), agent, now);
+    else if (now.vote !== shown.vote) this.write("vote", agent, now);
+    if (now.last > shown.last) this.write(now.role === "leader" ? "replicate" : "append", agent, now);
+    if (now.last < shown.last) this.write("truncate", agent, now);
+    if (now.commit !== shown.commit) this.write("commit", agent, now);
     this.#shown.set(agent, now);
   }
 
+  /** For PBFT and gossip, of whose messages we show the fields that are numbers or names. */
+  passed(name: "send" | "receive", from: string, to: string, message: object): void {
+    const facts = Object.entries(message).filter(
+      ([, value]) => typeof value !== "object" && value !== undefined,
+    );
+    this.write(name, name === "send" ? from : to, { message: { ...Object.fromEntries(facts), from, to } });
+  }
+
   applied(agent: string, index: number, term: number, session: number, sequence: number): void {
-    this.#write("apply", agent, { index, term, session, sequence });
+    this.write("apply", agent, { index, term, session, sequence });
   }
 
   /** An agent has restored a snapshot, at a start or from a peer. */
   restored(agent: string, index: number): void {
-    this.#write("restore", agent, { index });
+    this.write("restore", agent, { index });
   }
 
-  end(facts: Readonly<Record<string, unknown>>): void {
-    this.#write("end", undefined, facts);
+  end(hash: string, failure: Failure | undefined): void {
+    this.write("end", undefined, {
+      hash,
+      ...(failure && { violated: failure.invariant, detail: failure.detail }),
+    });
   }
 
-  #write(name: string, agent: string | undefined, facts: Readonly<Record<string, unknown>>): void {
+  write(name: string, agent: string | undefined, facts: Readonly<Record<string, unknown>> = {}): void {
     this.#sink(
       JSON.stringify({ time: this.#events.now, name, ...(agent !== undefined && { agent }), ...facts }),
     );
@@ -104,6 +116,6 @@ function factsOf(core: SimulatedCore) {
   };
 }
 
-function nameOf(role: string): string {
+export function nameOf(role: string): string {
   return `become${role.charAt(0).toUpperCase()}${role.slice(1)}`;
 }

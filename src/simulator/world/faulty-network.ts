@@ -46,6 +46,8 @@ interface FaultyNetworkOptions {
 
 export class FaultyNetwork {
   readonly counts: NetworkCounts = { sent: 0, delivered: 0, lost: 0, repeated: 0 };
+  /** By agent: its messages, and those to it, take so many times as long. */
+  readonly delayFactors: Map<number, number> = new Map();
   readonly #o: FaultyNetworkOptions;
   /** Whether a direction is cut, by `from * agents + to`. */
   readonly #cut: boolean[];
@@ -93,6 +95,7 @@ export class FaultyNetwork {
   /** Ends loss, repetition, clogs and long delays. Cut directions stay cut. */
   calm(): void {
     this.#faults = false;
+    this.delayFactors.clear();
     for (const link of this.#clogged.keys())
       this.unclog(Math.floor(link / this.#o.agents), link % this.#o.agents);
   }
@@ -136,6 +139,8 @@ export class FaultyNetwork {
   #schedule(from: number, to: number, channel: number, parcel: Parcel | undefined, lateMicros = 0): void {
     const { delayMinMicros, spikeRate, spikeMicros, ordered } = this.#o.network;
     let delay = Math.ceil(delayMinMicros + this.#delay());
+    const factors = this.delayFactors;
+    if (factors.size > 0) delay *= Math.max(factors.get(from) ?? 1, factors.get(to) ?? 1);
     if (this.#faults && spikeRate > 0 && this.#o.prng.chance(spikeRate)) delay += spikeMicros;
     if (ordered) {
       const link = (from * this.#o.agents + to) * channels + channel;

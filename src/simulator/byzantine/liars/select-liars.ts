@@ -32,12 +32,18 @@ export function selectLiars(
         : "lies";
     if (kind === "forgets") loseDisks(group, id);
     else if (kind === "twin") addTwin(group, id);
-    else if (kind === "silent") lie(group, id, collusion, ["keepsSilent"]);
-    else lie(group, id, collusion, names ?? prng.shuffled(worstLies).slice(0, prng.between(1, 4)));
+    else if (kind === "silent") makeLiar(group, id, collusion, ["keepsSilent"]);
+    else makeLiar(group, id, collusion, names ?? prng.shuffled(worstLies).slice(0, prng.between(1, 4)));
   }
 }
 
-function lie(group: ByzantineGroup, id: AgentId, collusion: Collusion, names: readonly LieName[]): void {
+export function makeLiar(
+  group: ByzantineGroup,
+  id: AgentId,
+  collusion: Collusion,
+  names: readonly LieName[],
+): void {
+  group.trace?.write("lie", id);
   const tools = new LiarTools(group, id, collusion);
   group.liars.set(id, {
     lie: inTurn(tools, names, (name) => group.note(`${id} ${name}`)),

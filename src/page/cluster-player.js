@@ -1,0 +1,140 @@
+/** What the page plays, and at which moment it stands. The link holds all that decides the run. */
+import { Screening } from "../simulator/stories/index.js";
+import { stories } from "./cluster-stories.js";
+
+/** @typedef {import("../simulator/stories/index.js").Screenplay} Screenplay */
+
+export const mechanisms = /** @type {const} */ ({
+  raft: "Raft",
+  paxos: "Multi-Paxos",
+  pbft: "PBFT",
+  gossip: "Gossip",
+});
+/** We play ahead, to know when the messages on their way arrive. */
+const aheadMicros = 500_000;
+/** So that one frame stays short. */
+const stepsPerFrame = 3000;
+/** A longer story is played on as the viewer gets there. */
+const storyMicrosMax = 20_000_000;
+
+export const player = {
+  /** @type {readonly Screening[]} */
+  screenings: [],
+  link: new URLSearchParams(),
+  /** In simulated microseconds. */
+  time: 0,
+  speed: 0.1,
+  span: 1_000_000,
+  isPlaying: false,
+  /** A run with an end is played to it before it is shown. */
+  isLoading: false,
+  chosen: "",
+  problem: "",
+};
+
+/** The story or seed of the address, from its beginning. */
+export function open() {
+  const link = new URLSearchParams(location.hash.slice(1));
+  const name = link.get("story") ?? (location.hash.length < 2 ? "majority" : undefined);
+  const known = Object.entries(stories).find(([each]) => each === name)?.[1];
+  if (known !== undefined) {
+    link.delete("story");
+    link.set("mechanism", known.mechanism);
+    link.set("text", known.story);
+  }
+  if (!load(link)) return;
+  const isWhole = link.has("ends") || !link.has("text");
+  const isCalm = matchMedia("(prefers-reduced-motion: reduce)").matches;
+  Object.assign(player, {
+    time: 0,
+    isLoading: isWhole,
+    isPlaying: !isWhole && !isCalm,
+    span: isWhole ? 300_000 : 1_000_000,
+  });
+}
+
+/** Plays another link, and stays at this moment. @param {Record<string, string>} changes */
+export function change(changes) {
+  const link = new URLSearchParams({ ...Object.fromEntries(player.link), ...changes });
+  if (load(link)) history.pushState(null, "", `#${link.toString()}`);
+}
+
+/** Adds a line to the story at this moment. @param {string} command */
+export function act(command) {
+  const text = player.screenings[0]?.storyWith(player.time, command);
+  if (text === undefined) return;
+  change({ text });
+  // The line begins within a millisecond.
+  Object.assign(player, { time: player.time + 2000, isPlaying: true });
+}
+
+/** @param {number} time */
+export function goTo(time) {
+  const ends = player.screenings.map(({ end }) => end?.time ?? Infinity);
+  player.time = Math.round(Math.max(0, Math.min(time, Math.max(...ends))));
+  if (player.time < Math.round(time)) player.isPlaying = false;
+}
+
+/** Goes on by so much real time. Returns whether there is something new to show. @param {number} ms */
+export function advance(ms) {
+  const { screenings, isLoading, isPlaying } = player;
+  const behind = screenings.filter(
+    (each) => !each.playTo(isLoading ? Infinity : player.time + aheadMicros, stepsPerFrame),
+  );
+  if (isLoading) Object.assign(player, { time: screenings[0]?.time, isLoading: behind.length > 0 });
+  else if (isPlaying && behind.length === 0) goTo(player.time + 1000 * ms * player.speed);
+  return isLoading || isPlaying || behind.length > 0;
+}
+
+/** False: the link is wrong, and `problem` says why. @param {URLSearchParams} link */
+function load(link) {
+  try {
+    if (link.has("story")) throw new Error(`There is no story ${link.get("story")}.`);
+    const names = Object.keys(mechanisms).filter((name) =>
+      [name, "all"].includes(link.get("mechanism") ?? "raft"),
+    );
+    if (names.length === 0) throw new Error(`There is no mechanism ${link.get("mechanism")}.`);
+    const screenings = names.map((mechanism) => new Screening(screenplayOf(link, mechanism)));
+    for (const each of screenings) {
+      while (!link.has("ends") && link.has("text") && each.toldAt === undefined && each.time < storyMicrosMax)
+        each.playTo(each.time + 100_000);
+      each.playTo(Math.min(player.time, storyMicrosMax));
+    }
+    const agents = [...(screenings[0]?.film.agents.keys() ?? [])];
+    Object.assign(player, {
+      link,
+      screenings,
+      problem: "",
+      chosen: agents.includes(player.chosen) ? player.chosen : agents[0],
+    });
+    return true;
+  } catch (error) {
+    player.problem = error instanceof Error ? error.message : String(error);
+    return false;
+  }
+}
+
+/** @param {URLSearchParams} link @param {string} mechanism */
+function screenplayOf(link, mechanism) {
+  const number = (/** @type {string} */ name, /** @type {number} */ most) => {
+    const value = link.has(name) ? Number(link.get(name)) : undefined;
+    if (
+      value === undefined ||
+      (value >= 0 && value <= most && (name === "seconds" || Number.isInteger(value)))
+    )
+      return value;
+    throw new Error(`${name} has to be a whole number from 0 to ${most}.`);
+  };
+  return /** @type {Screenplay} */ ({
+    mechanism,
+    seed: number("seed", Number.MAX_SAFE_INTEGER) ?? 1,
+    story: link.get("text") ?? undefined,
+    ends: link.has("ends"),
+    plan: link.get("plan") ?? undefined,
+    agents: number("agents", mechanism === "gossip" ? 100 : 7),
+    seconds: number("seconds", 3600),
+    profile: link.get("profile") ?? undefined,
+    liars: number("liars", 7),
+    lies: link.get("lies")?.split(","),
+  });
+}

@@ -1,0 +1,118 @@
+/** One client at each agent, which never goes to another: for stories that show both sides of a partition. */
+import { sign } from "../../attestation/dsse.ts";
+import { statementContent } from "../../attestation/verdict.ts";
+import { decodeJson, type Json } from "../../core/json.ts";
+import { decodeText } from "../../core/text.ts";
+import { decodeAnswer } from "../../state/answers.ts";
+import { callBytes } from "../../state/calls.ts";
+import { encodeQuestion } from "../../state/envelope.ts";
+import { mapQuestions, mapReplyCodec } from "../../state/map-questions.ts";
+import type { MotionState } from "../../state/motions.ts";
+import type { Explanation } from "../../state/statements.ts";
+import type { SimulatedAgent } from "../agents/agent.ts";
+import { SimulatedClient } from "../clients/client.ts";
+import { keyOf } from "../holders/certificates.ts";
+import type { Stage } from "../stage.ts";
+import { type HeldValue, ShownValues } from "./story-run.ts";
+
+const about = { subject: { name: "release", sha256: "0".repeat(64) }, says: "clean" };
+
+export class LocalClients {
+  readonly #clients: readonly SimulatedClient[];
+  readonly #shown: ShownValues<SimulatedAgent>;
+  #statements = 0;
+
+  /** `all`: the clients of the run, to which these are added. */
+  constructor(stage: Stage, all: SimulatedClient[]) {
+    this.#clients = stage.agents.map(({ index }) => new SimulatedClient(stage, all.length + index, index));
+    this.#shown = new ShownValues(stage.events, stage.trace, stage.agents);
+    all.push(...this.#clients);
+    for (const client of this.#clients) client.start("onErrands");
+  }
+
+  put(agent: SimulatedAgent, key: string, value: string): void {
+    const settled = this.#shown.asked(agent, key, value, (each) => valueAt(each, key));
+    this.#clients[agent.index]!.run({ input: { kind: "put", key, value: JSON.stringify(value) }, settled });
+  }
+
+  /** In a vote of all these clients, by majority. */
+  cast(agent: SimulatedAgent, choice: "yes" | "no"): void {
+    const [name, count] = ["vote", this.#clients.length];
+    const voters = this.#clients.map((client) => [client.name, 1]);
+    const told = this.#shown.asked(agent, name, choice, (each) => {
+      const motion = reply<MotionState | null>(each, "motions", callBytes("get", { name }));
+      if (!motion) return undefined;
+      const { outcome, missing } = motion;
+      return {
+        value:
+          outcome === undefined
+            ? `${count - missing.length} sealed`
+            : outcome.kind === "chosen"
+              ? outcome.choice
+              : "undecided",
+        index: each.applied,
+      };
+    });
+    this.#call(agent, "motions", "open", {
+      name,
+      question: "Go?",
+      choices: ["yes", "no"],
+      rule: "majority",
+      voters,
+      quorum: (count >> 1) + 1,
+      vetoes: [],
+      sealed: true,
+      closesInMs: 600_000,
+    });
+    this.#call(agent, "motions", "cast", { name, ballot: { choice } }, told);
+  }
+
+  /** A statement on a release, which a majority of these clients has to affirm. */
+  attest(agent: SimulatedAgent, verdict: "affirm" | "deny"): void {
+    const names = this.#clients.map(({ name }) => name);
+    const [by, atLeast] = [names[agent.index]!, (names.length >> 1) + 1];
+    const question = callBytes("explain", {
+      name: about.says,
+      sha256: about.subject.sha256,
+      policy: { atLeast, of: names },
+    });
+    const told = this.#shown.asked(agent, "release", verdict, (each) => {
+      const { needed = atLeast } = reply<Explanation>(each, "statements", question) ?? {};
+      return { value: needed === 0 ? "certified" : `${atLeast - needed} of ${atLeast}`, index: each.applied };
+    });
+    const signed = sign(
+      statementContent({ ...about, verdict, evidence: [] }, by, ++this.#statements),
+      keyOf(by),
+    );
+    this.#call(agent, "statements", "attest", { name: about.says, signed }, told);
+  }
+
+  #call(agent: SimulatedAgent, machine: string, call: string, argument: Json, settled?: () => void): void {
+    this.#clients[agent.index]!.run({
+      input: { kind: "machine", machine, command: callBytes(call, argument) },
+      settled,
+    });
+  }
+}
+
+export function valueAt(agent: SimulatedAgent, key: string): HeldValue | undefined {
+  const bytes = answerOf(agent, "map", mapQuestions.get(key));
+  const found = bytes && mapReplyCodec.decode(bytes);
+  return found?.kind === "found" ? { value: valueText(found.value)!, index: found.version } : undefined;
+}
+
+/** The text of a value in the map, which is JSON. */
+export function valueText(value: Uint8Array | undefined): string | undefined {
+  return value && String(JSON.parse(decodeText(value)));
+}
+
+function reply<Reply>(agent: SimulatedAgent, machine: string, question: Uint8Array): Reply | undefined {
+  const bytes = answerOf(agent, machine, question);
+  return bytes && (decodeJson(bytes) as Reply);
+}
+
+function answerOf(agent: SimulatedAgent, machine: string, question: Uint8Array): Uint8Array | undefined {
+  const bytes = agent.queryLocally(encodeQuestion(machine, question));
+  const answer = bytes && decodeAnswer(bytes);
+  return answer?.kind === "answered" ? answer.bytes : undefined;
+}

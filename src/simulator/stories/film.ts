@@ -1,0 +1,194 @@
+/** A trace, sorted for looking at any moment of it: each agent's state, the links, and the messages on their way. */
+import type { TraceLine } from "../tracing/trace-words.ts";
+import { firstPosition } from "../../core/search.ts";
+
+/** An agent from `time` on. Facts that its mechanism lacks are absent. */
+export interface AgentView {
+  readonly time: number;
+  readonly name: string;
+  readonly condition: "running" | "paused" | "down";
+  readonly role?: string;
+  readonly term?: number;
+  readonly vote?: string | null;
+  readonly last?: number;
+  readonly commit?: number;
+  readonly isSlow?: boolean;
+  readonly isLiar?: boolean;
+  readonly diskHangsUntil?: number;
+  /** Of the key that changed last. */
+  readonly value?: string | undefined;
+  readonly index?: number | undefined;
+  /** What its client waits for. */
+  readonly asked: readonly string[];
+  /** The agents that it suspects, takes for dead, or has caught lying. */
+  readonly doubts: Readonly<Record<string, string>>;
+}
+
+export interface Flight {
+  readonly time: number;
+  readonly from: string;
+  readonly to: string;
+  readonly kind: string;
+  /** Undefined: it is lost, or still on its way at the end. */
+  arrives: number | undefined;
+}
+
+/** From then on, these directions are cut, as `from>to`. */
+interface Links {
+  readonly time: number;
+  readonly cut: ReadonlySet<string>;
+}
+
+/** Of a long run we keep the last so many messages, at least half of them. All other lines stay. */
+const flightsMax = 100_000;
+
+type Change = (line: TraceLine, before: AgentView) => Partial<AgentView>;
+
+const changes: Readonly<Record<string, Change>> = {
+  start: () => ({ condition: "running", doubts: {} }),
+  crash: () => ({ condition: "down" }),
+  diskFailure: () => ({ condition: "down" }),
+  worsen: ({ fate }) => (fate === "down" ? { condition: "down" } : {}),
+  pause: () => ({ condition: "paused" }),
+  resume: () => ({ condition: "running" }),
+  slow: ({ isSlow }) => ({ isSlow: isSlow === true }),
+  lie: () => ({ isLiar: true }),
+  diskHang: ({ time, micros }) => ({ diskHangsUntil: time + Number(micros) }),
+  value: ({ value, index }) => ({ value: value as string | undefined, index: index as number | undefined }),
+  ask: ({ value }, { asked }) => ({ asked: [...asked, String(value)] }),
+  told: ({ value }, { asked }) => ({ asked: asked.toSpliced(asked.indexOf(String(value)), 1) }),
+  believe: ({ of, is }, { doubts }) => ({
+    doubts: Object.fromEntries(
+      Object.entries({ ...doubts, [String(of)]: String(is) }).filter(([, what]) => what !== "alive"),
+    ),
+  }),
+};
+
+export class Film {
+  /** All lines, in order. */
+  lines: TraceLine[] = [];
+  flights: Flight[] = [];
+  /** By name, in order of time. */
+  readonly agents: Map<string, AgentView[]> = new Map();
+  readonly #links: Links[] = [{ time: 0, cut: new Set() }];
+  /** The last message of each content that has not arrived. */
+  readonly #open = new Map<string, Flight>();
+
+  /** A `TraceSink`. */
+  readonly add = (text: string): void => {
+    const line = JSON.parse(text) as TraceLine;
+    this.lines.push(line);
+    if (line.name === "begin") for (const name of line["members"] as string[]) this.#viewsOf(name);
+    if (line.name === "send" || line.name === "receive") this.#addMessage(line);
+    else {
+      this.#addLinks(line);
+      if (line.agent !== undefined) this.#addView(line, this.#viewsOf(line.agent));
+    }
+  };
+
+  agentsAt(time: number): readonly AgentView[] {
+    return [...this.agents.values()].map((views) => views[Math.max(0, countUpTo(views, time) - 1)]!);
+  }
+
+  cutAt(time: number): ReadonlySet<string> {
+    return this.#links[Math.max(0, countUpTo(this.#links, time) - 1)]!.cut;
+  }
+
+  /** Those that were sent between two moments. */
+  flightsIn(from: number, to: number): readonly Flight[] {
+    return this.flights.slice(countUpTo(this.flights, from), countUpTo(this.flights, to));
+  }
+
+  /** The lines behind one moment, up to another. */
+  between(from: number, to: number): readonly TraceLine[] {
+    return this.lines.slice(countUpTo(this.lines, from), countUpTo(this.lines, to));
+  }
+
+  /** Up to `count` lines that fit, the last at or before this moment. */
+  before(time: number, count: number, fits: (line: TraceLine) => boolean): readonly TraceLine[] {
+    const found: TraceLine[] = [];
+    for (let at = countUpTo(this.lines, time) - 1; at >= 0 && found.length < count; at--)
+      if (fits(this.lines[at]!)) found.unshift(this.lines[at]!);
+    return found;
+  }
+
+  after(time: number, fits: (line: TraceLine) => boolean): TraceLine | undefined {
+    for (let at = countUpTo(this.lines, time); at < this.lines.length; at++)
+      if (fits(this.lines[at]!)) return this.lines[at];
+    return undefined;
+  }
+
+  /**
+   * For how long, up to this moment, running agents had different values that no log puts into an order. An agent that only lags in a log
+   * does not count: it answers no read until it has caught up.
+   */
+  twoMindsMicros(until: number): number {
+    const moments = [...this.agents.values()]
+      .flatMap((views) => views.map(({ time }) => time))
+      .filter((time) => time < until);
+    const sorted = [...new Set(moments)].toSorted((a, b) => a - b);
+    return sorted.reduce((sum, time, at) => {
+      const held = this.agentsAt(time).filter(
+        ({ condition, isLiar }) => condition === "running" && isLiar !== true,
+      );
+      const differ = held.some((one) =>
+        held.some((other) => one.value !== other.value && one.index === other.index),
+      );
+      return differ ? sum + (sorted[at + 1] ?? until) - time : sum;
+    }, 0);
+  }
+
+  #viewsOf(name: string): AgentView[] {
+    const views = this.agents.get(name) ?? [{ time: 0, name, condition: "running", asked: [], doubts: {} }];
+    this.agents.set(name, views);
+    return views;
+  }
+
+  #addView(line: TraceLine, views: AgentView[]): void {
+    const { time, role, term, vote, last, commit } = line;
+    const change = changes[line.name];
+    if (change === undefined && role === undefined) return;
+    const before = views.at(-1)!;
+    const facts = role === undefined ? {} : ({ role, term, vote, last, commit } as Partial<AgentView>);
+    views.push({ ...before, ...facts, ...change?.(line, before), time });
+  }
+
+  #addLinks({ time, name, agent, to, cut, well }: TraceLine): void {
+    const before = [...this.#links.at(-1)!.cut];
+    const link = `${agent}>${String(to)}`;
+    const isWell = (each: string): boolean =>
+      each.split(">").every((end) => (well as string[]).includes(end));
+    const after: Readonly<Record<string, (() => readonly string[]) | undefined>> = {
+      partition: () => cut as string[],
+      heal: () => [],
+      cut: () => [...before, link],
+      mend: () => before.filter((each) => each !== link),
+      faultsEnd: () => before.filter((each) => !isWell(each)),
+    };
+    if (after[name] !== undefined) this.#links.push({ time, cut: new Set(after[name]()) });
+  }
+
+  #addMessage({ time, name, message }: TraceLine): void {
+    const key = JSON.stringify(message);
+    if (name === "receive") {
+      const flight = this.#open.get(key);
+      if (flight !== undefined) flight.arrives = time;
+      this.#open.delete(key);
+      return;
+    }
+    const { from, to, kind } = message as Flight;
+    const flight = { time, from, to, kind, arrives: undefined };
+    this.flights.push(flight);
+    this.#open.set(key, flight);
+    if (this.flights.length < flightsMax) return;
+    this.flights = this.flights.slice(flightsMax / 2);
+    const since = this.flights[0]!.time;
+    this.lines = this.lines.filter((line) => line.time >= since || line["message"] === undefined);
+    for (const [each, open] of this.#open) if (open.time < since) this.#open.delete(each);
+  }
+}
+
+/** How many of these are at or before that moment. */
+function countUpTo(sorted: readonly { readonly time: number }[], time: number): number {
+  return firstPosition(0, sorted.length, (at) => sorted[at]!.time > time);
+}

@@ -1,0 +1,74 @@
+/** Goal: what the page shows is what happened, and a click changes nothing before its moment. Method: the page's own stories, in Node. */
+import { describe, expect, test } from "vitest";
+
+import type { StoryMechanism } from "../scenarios/parser.ts";
+import { Screening } from "./screening.ts";
+
+const { stories } = (await import(new URL("../../page/cluster-stories.js", import.meta.url).href)) as {
+  stories: Record<string, { mechanism: StoryMechanism | "all"; story: string }>;
+};
+const mechanisms = ["raft", "paxos", "pbft", "gossip"] as const;
+const sideBySide = stories["all"]!.story;
+
+function played(story: string, mechanism: StoryMechanism, micros: number, seed = 1): Screening {
+  const screening = new Screening({ seed, mechanism, story, ends: micros === Infinity });
+  screening.playTo(micros);
+  return screening;
+}
+
+const valuesAt = ({ film }: Screening, time: number): unknown[] =>
+  film.agentsAt(time).map(({ value }) => value);
+
+describe("the stories of the page", () => {
+  test.each(Object.entries(stories))(
+    "%s comes true, also with another seed",
+    (_name, { mechanism, story }) => {
+      for (const each of mechanism === "all" ? mechanisms : [mechanism])
+        for (const seed of [1, 2])
+          expect(played(story, each, Infinity, seed).end).not.toHaveProperty("violated");
+    },
+  );
+
+  test.each([
+    ["voting", "yes"],
+    ["attestation", "certified"],
+  ])("%s ends with %s at all agents", (name, value) => {
+    expect(new Set(valuesAt(played(stories[name]!.story, "raft", 2e6), 2e6))).toEqual(new Set([value]));
+  });
+
+  test.each(mechanisms)("%s, split in halves, waits or is of two minds, and then agrees", (mechanism) => {
+    const screening = played(sideBySide, mechanism, 4e6);
+    const isGossip = mechanism === "gossip";
+    expect(valuesAt(screening, 1.9e6)).toEqual(
+      isGossip ? ["green", "green", "blue", "blue"] : ["red", "red", "red", "red"],
+    );
+    expect(screening.film.agentsAt(1.9e6)[0]!.asked).toEqual(isGossip ? [] : ["green"]);
+    expect([1.9e6, 2e6].map((time) => screening.film.cutAt(time).size)).toEqual([8, 0]);
+    expect(screening.film.twoMindsMicros(4e6) > 900_000).toBe(isGossip);
+    expect(screening.film.twoMindsMicros(4e6) === 0).toBe(!isGossip);
+    expect(new Set(valuesAt(screening, 4e6)).size).toBe(1);
+  });
+});
+
+describe.each(mechanisms)("a line that is added to a story with %s", (mechanism) => {
+  test.each([
+    ["crash a2", { condition: "down" }],
+    ["pause a2", { condition: "paused" }],
+    ["slow down a2", { isSlow: true }],
+    ["put colour green at a2", { asked: ["green"] }],
+  ])("%s leaves the past as it was, and acts at its moment", (command, after) => {
+    const [first, time] = [played(sideBySide, mechanism, 1e6), 800_000];
+    const second = played(first.storyWith(time, command), mechanism, 1e6);
+    const past = ({ film }: Screening): unknown =>
+      film.between(-1, time - 1).filter(({ name }) => name !== "line");
+    expect(past(second)).toEqual(past(first));
+    expect(second.film.agentsAt(time - 1)[1]).not.toMatchObject(after);
+    expect(second.film.agentsAt(time + 2000)[1]).toMatchObject(after);
+  });
+});
+
+test("a line that only Raft and Paxos know is refused for the others, with its place", () => {
+  expect(() => played("title: x\nwait 1s\nelect a1", "pbft", 0)).toThrow(
+    /story:3.*for raft and paxos, not for pbft/,
+  );
+});

@@ -1,0 +1,41 @@
+/** What tests do with a page in Chromium. */
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import type axe from "axe-core";
+import type { BrowserContext, Page } from "playwright-core";
+import { expect } from "vitest";
+
+const axeSource = readFileSync(createRequire(import.meta.url).resolve("axe-core"), "utf8");
+/** Errors of all pages, and their requests to other places. */
+export const troubles: string[] = [];
+
+export async function open(context: BrowserContext, link: string): Promise<Page> {
+  const page = await context.newPage();
+  page.on("pageerror", (error) => troubles.push(error.message));
+  page.on(
+    "console",
+    (message) => /Content Security|Trusted/.test(message.text()) && troubles.push(message.text()),
+  );
+  page.on(
+    "request",
+    (request) => new URL(request.url()).origin !== new URL(link).origin && troubles.push(request.url()),
+  );
+  await page.goto(link);
+  return page;
+}
+
+export const shows = async (page: Page, text: string | RegExp): Promise<void> =>
+  page.getByText(text).first().waitFor();
+export const press = async (page: Page, name: string): Promise<void> =>
+  page.getByRole("button", { name, exact: true }).click();
+
+/** Nothing that a checker for accessibility minds, no markup of users, and nothing wider than the screen. */
+export async function expectSound(page: Page): Promise<void> {
+  await page.evaluate(axeSource);
+  const { violations } = await page.evaluate<axe.AxeResults>("axe.run()");
+  expect(violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`)).toEqual([]);
+  expect(await page.locator("img, b").count()).toBe(0);
+  expect(await page.evaluate("document.documentElement.scrollWidth")).toBeLessThanOrEqual(
+    page.viewportSize()!.width,
+  );
+}
