@@ -27,17 +27,19 @@ process.chdir(root);
 const stamp = "dist/.built";
 if (!process.argv.includes("--clean") && isUpToDate()) process.exit(0);
 
-const [{ transformSync }, { build }, { parseSync, Visitor }] = await Promise.all([
+const [{ transformSync }, { build }, { parseSync, Visitor }, { bundledDeclarations }] = await Promise.all([
   import("esbuild"),
   import("rolldown"),
   import("rolldown/utils"),
+  import("./bundle-declarations.mjs"),
 ]).catch(() => {
   // `npm install ../quorate` in another project runs `prepare` here, and installs nothing here.
   console.error(`Run \`npm ci\` in ${root} first: its build needs the packages that this installs.`);
   process.exit(1);
 });
 
-if (process.argv.includes("--clean")) rmSync("dist", { recursive: true, force: true });
+if (process.argv.includes("--clean"))
+  for (const folder of ["dist", ".cache/types"]) rmSync(folder, { recursive: true, force: true });
 
 const compiler = "node_modules/typescript/bin/tsc";
 const projects = ["tsconfig.pure.json", "tsconfig.node.json"];
@@ -51,9 +53,8 @@ const manifest = /** @type {{ exports: Record<string, { default: string } | stri
 const published = Object.values(manifest.exports).flatMap((target) =>
   typeof target === "string" ? [] : [target.default],
 );
-const entryPoints = [...published, "./dist/cli/main.js", "./dist/simulator/stories/index.js"].map((path) =>
-  path.slice("./dist/".length, -".js".length),
-);
+const nameOf = (/** @type {string} */ path) => path.slice("./dist/".length, -".js".length);
+const entryPoints = [...published.map(nameOf), "cli/main", "simulator/stories/index"];
 
 /** These are built into files of their own: the commands that are not those of clients, and the SDK of MCP. */
 const builtApart = new Map([
@@ -98,6 +99,7 @@ const outputFiles = [
     strict: true,
   })),
   ...(await bundled(["mcp/sdk"], smallValidator, {})),
+  ...(await bundledDeclarations(published.map(nameOf))),
 ];
 const licences = `/* This file holds code of others.
 ${["@modelcontextprotocol/server", "zod"]
@@ -124,28 +126,9 @@ for (const { path, text } of outputFiles)
   replace(path, Buffer.from(path.endsWith("sdk.js") ? text + licences : text));
 for (const name of readdirSync("dist", { recursive: true, encoding: "utf8" })) {
   const path = join("dist", name);
-  if (/\.c?js(\.map)?$/.test(name) && !made.has(path)) rmSync(path, { force: true });
+  if (/\.(c?js|map|d\.ts|npmignore)$/.test(name) && !made.has(path)) rmSync(path, { force: true });
 }
 for (const program of ["main.js", "quorate.cjs"]) chmodSync(join("dist/cli", program), 0o755);
-
-// Programs can only import what the package exports, so it has only the declarations that those entry points reach.
-const reached = declarations(/(?:from|import)\s*\(?"(\.[^"]+)"/g);
-// Only what is exported keeps its comments, and not the protocols' inner parts, which are used with their sources at hand. LIMITS.md has
-// those of the limits. That saves 5 %.
-const innerParts =
-  /^dist.(?:driver|gossip|journal|log|pbft|core.limits|simulator.(?:agents|byzantine|clients|faults|fleet|holders|watches|world))\b/;
-/** Handles show these types without exporting each. */
-const handles = /^dist.faces.(?:.*-faces?|held-.*|options|types|decision|history|shared-.*)\.d\.ts$/;
-const exported = declarations(/export (?:type )?(?:\*|\{[^}]*\}) from "(\.[^"]+)"/g);
-for (const path of reached) {
-  if ((exported.has(path) && !innerParts.test(path)) || handles.test(path)) continue;
-  const text = readFileSync(path, "utf8");
-  replace(path, Buffer.from(text.replaceAll(/^[ \t]*\/\*\*(?:(?!\*\/)[^])*\*\/\n|^ +/gm, "")));
-}
-const unreached = readdirSync("dist", { recursive: true, encoding: "utf8" }).filter(
-  (name) => name.endsWith(".d.ts") && !reached.has(join("dist", name)),
-);
-replace("dist/.npmignore", Buffer.from(unreached.map((name) => `/${name}\n`).join("")));
 
 if (status === 0) {
   writeFileSync(stamp, "");
@@ -158,7 +141,7 @@ function isUpToDate() {
   const sources = readdirSync("src", { recursive: true, encoding: "utf8" }).map((name) => join("src", name));
   const settings = readdirSync(".").filter((name) => /^(package|tsconfig).*\.json$/.test(name));
   const builtAt = statSync(stamp).mtimeMs;
-  return ["src", "tools/build.mjs", ...settings, ...sources].every(
+  return ["src", "tools/build.mjs", "tools/bundle-declarations.mjs", ...settings, ...sources].every(
     (path) => path.endsWith(".test.ts") || statSync(path).mtimeMs < builtAt,
   );
 }
@@ -170,17 +153,6 @@ function replace(path, contents) {
   const temporary = `${path}.${process.pid}`;
   writeFileSync(temporary, contents);
   renameSync(temporary, path);
-}
-
-/** The declarations of the entry points, and all that they lead to by this kind of link. @param {RegExp} link */
-function declarations(link) {
-  const paths = new Set(published.map((path) => join(path.replace(/\.js$/, ".d.ts"))));
-  for (const path of paths) {
-    for (const [, target = ""] of readFileSync(path, "utf8").matchAll(link)) {
-      paths.add(join(dirname(path), target.replace(/\.ts$/, ".d.ts")));
-    }
-  }
-  return paths;
 }
 
 /**
