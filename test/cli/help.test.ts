@@ -112,8 +112,8 @@ describe("help", () => {
         --stdin              read the value from stdin
         --text               always a text, also if it reads as a number or as JSON
         --request-id <id>    a retry with the same id is applied once and gets the first answer
-        --data <folder>      folder of \`quorate up\`, or one agent's data folder (default: QUORATE_DATA, or
-                             the nearest .quorate)
+        --data <folder>      folder of \`quorate up\`, one agent's data folder, or a database's URL
+                             (default: QUORATE_DATA, or the nearest .quorate)
         --agent <host:port>  talk to this agent instead; repeat it to name fallbacks (default: those of
                              --data)
         --keys <file>        your keys, needed for agents on other machines; see \`quorate keys\` (default:
