@@ -159,7 +159,7 @@ export function drawErrors({ voters, errorRate, together }: Judgement, prng: Prn
 
 /** Ballots on good and bad proposals, counted as motions are. */
 export function simulatedVotes(judgement: Judgement, count: number): Compared {
-  const { yeses, wrong, missed } = thresholdFor(judgement)!;
+  const { yeses, wrong, missed } = thresholdFor({ ...judgement, liars: 0 })!;
   const names = Array.from({ length: judgement.voters }, (_, at) => `v${at}`);
   const electorate = {
     weights: new Map(names.map((name) => [name, 1])),

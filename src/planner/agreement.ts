@@ -118,7 +118,12 @@ function costOf(
   );
   if (!fits) {
     const why = `it needs ${shape.members} members, and a group has at most ${limits.votersMax}`;
-    obstacles.push({ kind: "members", why, change: `Allow for ${faultyMax} failures at once` });
+    const smaller = logs({ ...stakes, failures: faultyMax }, measured, writes).find(
+      ({ mechanism }) => mechanism === shape.mechanism,
+    );
+    const late =
+      smaller !== undefined && smaller.p99Ms > stakes.deadlineMs ? `, and ${atLeast(smaller.p99Ms)} ms` : "";
+    obstacles.push({ kind: "members", why, change: `Allow for ${faultyMax} failures at once${late}` });
   }
   if (p99Ms > stakes.deadlineMs) {
     const why = `it takes up to ${figure(p99Ms)} ms, and the deadline is ${stakes.deadlineMs} ms`;

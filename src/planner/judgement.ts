@@ -6,6 +6,9 @@ import { atLeastErr, oddsByYeses } from "./chances.ts";
 import type { Judgement, Risks } from "./stakes.ts";
 import { figure, percent } from "./words.ts";
 
+/** Liars among the voters say yes to bad proposals, and no to good ones. */
+export type Jury = Judgement & { readonly liars: number };
+
 export interface Threshold {
   /** 0: no vote makes a no the better answer. */
   readonly yeses: number;
@@ -20,17 +23,28 @@ const tolerance = 1 - 1e-9;
 const savingMin = 0.1;
 const votersTriedMax = 25;
 
+/** By the number of yeses, up to that of the honest voters. Each liar's yes may be among them. */
+function oddsOf({ liars, ...judgement }: Jury): readonly number[] {
+  const voters = Math.max(0, judgement.voters - liars);
+  return [...Array.from({ length: liars }, () => 0), ...oddsByYeses({ ...judgement, voters })].slice(
+    0,
+    voters + 1,
+  );
+}
+
 /** Undefined: not even all yeses are enough. */
-export function thresholdFor(judgement: Judgement): Threshold | undefined {
-  const { voters, errorRate } = judgement;
+export function thresholdFor(judgement: Jury): Threshold | undefined {
+  const { errorRate, liars } = judgement;
+  const voters = judgement.voters - liars;
   if (errorRate >= 0.5) return undefined;
-  const isEnough = oddsByYeses(judgement).map(
+  const isEnough = oddsOf(judgement).map(
     (odds) => judgement.wrong === 0 || odds * judgement.missed >= judgement.wrong * tolerance,
   );
   const yeses = isEnough.lastIndexOf(false) + 1;
   if (yeses > voters) return undefined;
-  const wrong = atLeastErr(yeses, judgement);
-  const missed = atLeastErr(voters - yeses + 1, judgement);
+  if (yeses <= liars) return { yeses: 0, wrong: 1, missed: 0, cost: judgement.wrong / 2 };
+  const wrong = atLeastErr(yeses - liars, { ...judgement, voters });
+  const missed = atLeastErr(voters - yeses + 1, { ...judgement, voters });
   return { yeses, wrong, missed, cost: (wrong * judgement.wrong + missed * judgement.missed) / 2 };
 }
 
@@ -44,7 +58,7 @@ export interface Say {
   readonly changes: readonly string[];
 }
 
-export function voteOf(judgement: Judgement, threshold: Threshold): Say {
+export function voteOf(judgement: Jury, threshold: Threshold): Say {
   const { yeses, cost, ...risks } = threshold;
   return {
     members: judgement.voters,
@@ -58,17 +72,17 @@ export function voteOf(judgement: Judgement, threshold: Threshold): Say {
 
 /** For a fact, which an agent that works gets right. */
 export function checksOf(failures: number): Say {
-  const because = [`Of ${failures + 1} that have checked it, one is right even if ${failures} fail.`];
+  const because = [`Of ${failures + 1} that have checked it, at least one has not failed.`];
   return { members: 2 * failures + 1, yeses: failures + 1, risks: {}, cost: 0, because, changes: [] };
 }
 
-function voteReasons(judgement: Judgement, { yeses, wrong, missed, cost }: Threshold): string[] {
-  const { voters, together } = judgement;
+function voteReasons(judgement: Jury, { yeses, wrong, missed, cost }: Threshold): string[] {
+  const { voters, together, liars } = judgement;
   const costWith = (count: number): number => thresholdFor({ ...judgement, voters: count })?.cost ?? Infinity;
   const saving = cost < 1e-9 * judgement.missed ? 0 : 1 - costWith(voters + 2) / cost;
   return [
     `A wrong yes costs ${judgement.wrong} and a missed one ${judgement.missed}, so ${yeses} of ${voters} have to say yes.`,
-    `Then ${percent(wrong)} of the bad proposals pass, and ${percent(missed)} of the good ones fail.`,
+    `Then ${percent(wrong)} of the bad proposals pass, and ${percent(missed)} of the good ones fail${liars > 0 ? `, with ${liars} of the voters lying` : ""}.`,
     ...(together > 0 && voters > 1
       ? [
           `They err together, so the ${voters} are worth ${figure(voters / (1 + (voters - 1) * together))} independent voters.`,
@@ -80,35 +94,39 @@ function voteReasons(judgement: Judgement, { yeses, wrong, missed, cost }: Thres
   ];
 }
 
-function voteChanges(judgement: Judgement, { yeses }: Threshold): string[] {
-  const odds = oddsByYeses(judgement);
+function voteChanges(judgement: Jury, { yeses }: Threshold): string[] {
+  const odds = oddsOf(judgement);
   const costAt = (count: number): string => figure(odds[count]! * judgement.missed);
-  const stricter = yeses < judgement.voters ? `${yeses + 1} have to say yes` : "ask a person";
+  const stricter = yeses < odds.length - 1 ? `${yeses + 1} have to say yes` : "ask a person";
   return [
     ...(odds[yeses]! < 1e12 ? [`If a wrong yes costs more than ${costAt(yeses)}: ${stricter}.`] : []),
-    ...(yeses > 1 ? [`If it costs less than ${costAt(yeses - 1)}: ${yeses - 1} would do.`] : []),
+    ...(yeses > judgement.liars + 1
+      ? [`If it costs less than ${costAt(yeses - 1)}: ${yeses - 1} would do.`]
+      : []),
   ];
 }
 
 /** For a judgement without a threshold. */
-export function personReasons(judgement: Judgement): { because: string[]; changes: string[] } {
-  const { voters, errorRate, together, wrong, missed } = judgement;
+export function personReasons(judgement: Jury): { because: string[]; changes: string[] } {
+  const { voters, errorRate, together, wrong, missed, liars } = judgement;
   if (errorRate >= 0.5) {
     const because = [`Voters that err ${percent(errorRate)} of the time are no better than a coin.`];
     return { because, changes: ["Find voters that are right more often than not."] };
   }
-  const odds = oddsByYeses(judgement).at(-1)!;
+  const odds = oddsOf(judgement).at(-1)!;
   const wouldDo = (change: Partial<Judgement>): boolean =>
     thresholdFor({ ...judgement, ...change }) !== undefined;
   const more = Array.from({ length: votersTriedMax }, (_, at) => voters + at + 1);
   const enough = more.find((count) => wouldDo({ voters: count }));
   return {
     because: [
-      `Even ${voters} yeses of ${voters} make a good proposal only ${figure(odds)} times as likely as a bad one, and a wrong yes costs ${wrong} against ${missed} for a missed one.`,
+      `Even ${liars > 0 ? `the yeses of all but ${liars} that may lie` : `${voters} yeses of ${voters}`} make a good proposal only ${figure(odds)} times as likely as a bad one, and a wrong yes costs ${wrong} against ${missed} for a missed one.`,
       ...(enough === undefined ? [`More voters buy nothing: ${more.at(-1)} would not do either.`] : []),
     ],
     changes: [
-      ...(missed > 0 ? [`If a wrong yes costs less than ${figure(odds * missed)}, a vote will do.`] : []),
+      ...(missed > 0 && voters > 2 * liars
+        ? [`If a wrong yes costs less than ${figure(odds * missed)}, a vote will do.`]
+        : []),
       ...(enough === undefined ? [] : [`With ${enough} such voters, a vote will do.`]),
       ...(together > 0 && wouldDo({ together: 0 })
         ? [`With ${voters} voters that err independently, a vote will do.`]

@@ -125,3 +125,29 @@ describe("a plan", () => {
       );
   });
 });
+
+describe("voters that may lie", () => {
+  const voteOf = (wrong: number, missed: number, voters: number) =>
+    plan({
+      disagreement: 1,
+      delayPerSecond: 0,
+      faults: "lies",
+      judgement: { wrong, missed, voters, errorRate: 0.1, together: 0 },
+    });
+
+  it("never pass a proposal alone, and count in the risks", () => {
+    // One of the two honest voters errs in 19 % of the cases.
+    const risks = { wrong: expect.closeTo(0.19) as number, missed: expect.closeTo(0.19) as number };
+    expect(voteOf(10, 10, 3)).toMatchObject({ mechanism: "voting", threshold: 2, risks });
+    expect(voteOf(1, 10, 3)).toMatchObject({ mechanism: "voting", threshold: 2 });
+    expect(voteOf(10, 10, 2).kind).toBe("askAPerson");
+    expect(voteOf(10, 10, 1).kind).toBe("askAPerson");
+  });
+});
+
+it("a refusal for too many failures also names the time that fewer need", () => {
+  const stakes = { disagreement: 50, delayPerSecond: 0.1, faults: "lies", deadlineMs: 5 } as const;
+  const [, failures, ms] =
+    /for (\d) failures at once, and (\S+) ms/.exec(plan({ ...stakes, failures: 3 }).changes.join()) ?? [];
+  expect(plan({ ...stakes, failures: Number(failures), deadlineMs: Number(ms) }).kind).toBe("plan");
+});

@@ -40,7 +40,8 @@ function planAgreement(stakes: CheckedStakes, measured: Measured): Plan {
     return impossible(all, rejected, mayGossip ? [old] : []);
   }
   const stale = loose.risks.disagreement;
-  const breakEven = log !== undefined && isUsable(loose) && stale > 0 ? figure(log.cost / stale) : undefined;
+  const breakEven =
+    log !== undefined && isUsable(loose) && stale > 0 && log.cost > 0 ? figure(log.cost / stale) : undefined;
   const because =
     chosen === loose
       ? [
@@ -65,7 +66,11 @@ function planAgreement(stakes: CheckedStakes, measured: Measured): Plan {
 
 /** Votes and statements are rows of a log. One write opens or ends the matter. The answers take two more: the first is synced alone, and the others together. */
 function planOpinions(stakes: CheckedStakes, measured: Measured): Plan {
-  const { judgement, failures, proof } = stakes;
+  const { failures, proof } = stakes;
+  const judgement = stakes.judgement && {
+    ...stakes.judgement,
+    liars: stakes.faults === "lies" ? failures : 0,
+  };
   const threshold = judgement && thresholdFor(judgement);
   if (judgement !== undefined && threshold === undefined) {
     const rejected = ["voting", "attestation"].map((mechanism) => ({
@@ -79,6 +84,10 @@ function planOpinions(stakes: CheckedStakes, measured: Measured): Plan {
     const why = "a missed yes costs so much that the answer is yes, whatever the voters say";
     return {
       ...plain,
+      ...(plain.kind === "plan" && {
+        cost: plain.cost + threshold.cost,
+        risks: { ...plain.risks, wrong: 1, missed: 0 },
+      }),
       because: [`Don't vote: ${why}.`, ...plain.because],
       rejected: [
         { mechanism: "voting", why },
@@ -157,7 +166,7 @@ function logChanges(
   const other = faults === "lies" ? all[0]! : all.at(-1)!;
   const answer = other.obstacles.find(({ kind }) => kind !== "lies")?.why;
   return [
-    `If members ${faults === "lies" ? "only crash" : "may lie"}: ${other.mechanism} with ${other.members}${answer === undefined ? "" : `, but ${answer}`}.`,
+    `If members ${faults === "lies" ? "only crash" : "may lie"}: a ${other.mechanism} group of ${other.members}${answer === undefined ? "" : `, but ${answer}`}.`,
     ...(chosen.p99Ms > 0
       ? [`With a deadline below ${atLeast(chosen.p99Ms)} ms, this plan would not do.`]
       : []),
@@ -185,7 +194,7 @@ function rejections(candidates: readonly Candidate[], chosen: Candidate | undefi
       return {
         mechanism,
         cost,
-        why: `it takes ${members} members and three rounds, against lies that you don't expect`,
+        why: `it takes ${members > 1 ? `${members} members and ` : ""}three rounds, against lies that you don't expect`,
       };
     });
 }
@@ -202,9 +211,9 @@ function impossible(all: readonly Candidate[], rejected: readonly Rejected[], mo
     only("lies")[0],
   ];
   const changes = [...new Set(nearest.filter((each) => each !== undefined))].map(
-    ({ mechanism, members, obstacles }) => {
+    ({ mechanism, members, needed, obstacles }) => {
       const { kind, change } = obstacles[0]!;
-      return `${change}: ${mechanism}${kind === "members" ? "" : ` with ${members}`}.`;
+      return `${change}: ${mechanism}${kind === "members" ? "" : ` with ${members}`}${mechanism === "paxos" ? `, of which ${needed} have to be up` : ""}.`;
     },
   );
   return {

@@ -168,7 +168,7 @@ function amount(name: string, value: unknown, most: number = Number.MAX_SAFE_INT
   if (typeof value === "number" && value >= 0 && value <= most) return value;
   throw badOption(
     `${name} is ${shown(value)}.`,
-    `Give a number from 0${most === Infinity ? "" : ` to ${most}`}.`,
+    `Give a number from 0${most === Infinity ? ", or Infinity" : ` to ${most}`}.`,
   );
 }
 
