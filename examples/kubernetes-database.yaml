@@ -30,20 +30,9 @@ spec:
       containers:
         - name: replica
           image: registry.example.com/quorate:0.1.0
-          args:
-            [
-              agent,
-              --data,
-              $(URL),
-              --keys,
-              /keys/agent_1.pem,
-              --listen,
-              "0.0.0.0:7400",
-              --advertise,
-              "$(POD_IP):7400",
-            ]
+          args: [agent, --keys, /keys/agent_1.pem, --listen, "0.0.0.0:7400", --advertise, "$(POD_IP):7400"]
           env:
-            - name: URL
+            - name: QUORATE_DATA
               valueFrom:
                 secretKeyRef: { name: quorate, key: url }
             - name: POD_IP

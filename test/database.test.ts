@@ -7,7 +7,7 @@ import { nodeFaceClock } from "../src/platform/face-clock.ts";
 import { runJournalTests } from "../src/testing/journals.ts";
 import { StoredFiles } from "../src/database/stored-files.ts";
 import { DatabasePlace, journalIn, MemoryEngine } from "./support/database-place.ts";
-import { openEngine } from "../src/database/url.ts";
+import { isDatabaseUrl, openEngine } from "../src/database/url.ts";
 import { HeadWatch } from "../src/database/watch.ts";
 import { leaseMs, Writer } from "../src/database/writer.ts";
 import { deepStrictEqual } from "node:assert";
@@ -165,19 +165,33 @@ it("E5: a database that went back in time is stopped, also for those that rememb
 it("a URL is named without its secrets, and refused with the cause", async () => {
   for (const [url, name] of [
     [" PostgreSQL://ann:p@ss@db:5432/app?sslpassword=secret&folder=b\n", "postgresql://db:5432/app?folder=b"],
-    ["etcd://ann:secret@a:1,b/jobs/", "etcd://a:1,b/jobs/"],
+    ["etcd://ann:secret@a:1,b/jobs/", "etcd://a:1,b/jobs"],
+    ['"postgres://ann:a#b@db/app/?Folder=b"', "postgres://db/app?folder=b"],
+    ["jdbc:postgresql://db/app?password=secret", "postgresql://db/app"],
   ]) {
+    expect(isDatabaseUrl(url)).toBe(true);
     const engine = await openEngine(url!);
     expect(engine.name).toBe(name);
     await engine.close();
   }
   for (const [url, cause] of [
     ["mysql://db", "mysql://"],
-    ["postgres://ann:a/b@db/app", "%2F"],
+    ["postgres://ann:a/secret@db/app", "%2F"],
+    ["postgres://ann:a@b/secret@db/app", "%2F"],
+    ["postgres://ann:a@b?secret@db/app", "%2F"],
+    ["postgres://db/app&password=secret", "?option"],
+    ["postgres:/ann:secret@db", "postgres://"],
+    ["host=db password=secret", "postgres://"],
+    ["postgres://a,b/app", "one host"],
+    ["postgres://db/app?foldr=b", "mean folder"],
+    ["etcds://a?cacert=/nowhere", "ENOENT"],
     ["etcd://a?folder=x/y", "no name"],
     ["etcd://a?quote=1", "option"],
   ])
-    await expect(openEngine(url!)).rejects.toSatisfy((error: Error & { hint: string }) =>
-      `${error.message} ${error.hint}`.includes(cause!),
+    await expect(openEngine(url!)).rejects.toSatisfy(
+      (error: Error & { hint: string }) =>
+        isDatabaseUrl(url) &&
+        `${error.message} ${error.hint}`.includes(cause!) &&
+        !error.message.includes("secret"),
     );
 });

@@ -113,7 +113,7 @@ export class Replica {
         const passes =
           error instanceof QuorateError &&
           (error.code === "DATA_LOCKED" ||
-            (isStarted && ["CANNOT_CONNECT", "DISK_FULL"].includes(error.code)));
+            (isStarted && ["CANNOT_CONNECT", "DENIED", "DISK_FULL"].includes(error.code)));
         if (passes) this.#tell("warn", error.message);
         else failure = error;
       });
@@ -133,12 +133,21 @@ export class Replica {
       await this.#relay.listen(this.#listen);
     }
     const head = await this.#watch.look();
+    const hasKeys = this.credentials !== undefined;
+    if (head?.hasKeys === true && !hasKeys)
+      throw badOption(
+        `${this.#engine.name} is served with keys, and this replica has none.`,
+        "Give it those of agent_1: see docs/database.md.",
+      );
     if (head !== undefined && !this.#watch.isFree) {
       this.#standBy(head);
       ready();
       return;
     }
-    const writer = await Writer.take(this.#engine, head, { replica: `${this.#options.id} at ${hostname()}` });
+    const writer = await Writer.take(this.#engine, head, {
+      replica: `${this.#options.id} at ${hostname()}`,
+      hasKeys,
+    });
     if (writer === undefined) return;
     using copy = new LocalCopy();
     try {
@@ -155,7 +164,9 @@ export class Replica {
   #standBy({ epoch, replica, address }: Head): void {
     const isNew = this.#tell(
       "info",
-      `stands by: ${replica} has epoch ${epoch}${address === "" ? "" : `, and serves at ${address}`}`,
+      address === this.address
+        ? `waits until the lease of epoch ${epoch} is over`
+        : `stands by: ${replica} has epoch ${epoch}${address === "" ? "" : `, and serves at ${address}`}`,
     );
     // Our own address is that of an earlier process.
     const target =

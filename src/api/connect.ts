@@ -206,17 +206,21 @@ const attempts = new Attempts(nodeFaceClock, new Waiters(nodeFaceClock));
 async function openHost(options: CheckedConnect, ifNone: "wait" | "fail"): Promise<Host> {
   const { name = `client-${nodeFaceClock.unique()}`, timeoutMs } = options;
   return attempts.attempt((attempt: Attempt<Host>) => {
+    let finder: Finder | undefined;
     const failed = (error: QuorateError): void => {
       const isNone = error.code === "CANNOT_CONNECT" || error.code === "DATA_MISSING";
-      if (ifNone === "fail" || !isNone) return attempt.fail(error);
+      // In a database, another replica may be about to take over.
+      if ((ifNone === "fail" && finder === undefined) || !isNone) return attempt.fail(error);
       attempt.whenLate = () => error;
       attempt.again(undefined);
     };
     let [isWanted, close] = [true, (): void => {}];
     const open = async (): Promise<void> => {
       const data = options.agents === undefined ? (options.data ?? process.env["QUORATE_DATA"]) : undefined;
-      const finder = isDatabaseUrl(data)
-        ? await (await import("../database/finder.ts")).Finder.open(data)
+      finder = isDatabaseUrl(data)
+        ? await (
+            await import("../database/finder.ts")
+          ).Finder.open(data, 0.9 * (attempt.deadlineMs - nodeFaceClock.nowMs()))
         : undefined;
       close = () => void finder?.close();
       const pool = poolFor(options, name, finder);
@@ -224,7 +228,7 @@ async function openHost(options: CheckedConnect, ifNone: "wait" | "fail"): Promi
       close = () => void host.close();
       if (!isWanted) return close();
       attempt.whenLate ??= () => silentAgent(pool.targets().join(", "), timeoutMs);
-      await pool.open();
+      await (finder?.unlessMoved(pool.open()) ?? pool.open());
       close = () => {};
       attempt.succeed(host);
     };

@@ -20,6 +20,7 @@ import { untilInterrupted } from "./interrupts.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
 import { addressFrom, collected, groupDefault, newCommand, wholeNumber } from "./options.ts";
 import type { Logger } from "../platform/logger.ts";
+import { withDatabaseDefault } from "./in-database.ts";
 
 type PassedOn =
   | "keys"
@@ -104,7 +105,9 @@ export function agentCommand(context: CommandContext): Command {
         .choices(["error", "warn", "info"])
         .default("info"),
     );
-  return context.act(command, async (options: AgentOptions) => runAgent(options, context));
+  return context.act(withDatabaseDefault(command), async (options: AgentOptions) =>
+    runAgent(options, context),
+  );
 }
 
 /** Runs an agent until it is told to stop. */

@@ -18,6 +18,7 @@ import type { CommandContext } from "./context.ts";
 import { refusal, usageFailure } from "./failure.ts";
 import { untilInterrupted } from "./interrupts.ts";
 import { groupDefault } from "./options.ts";
+import { wholeHead } from "../database/watch.ts";
 
 /** Throws for the first of these options that is given. */
 export function refuseForDatabase(flags: Readonly<Record<string, unknown>>): void {
@@ -109,7 +110,7 @@ async function withEngine<T>(
 ): Promise<T> {
   const engine = await openEngine(url);
   try {
-    return await use(engine, await engine.head());
+    return await use(engine, await wholeHead(engine));
   } finally {
     await engine.close();
   }

@@ -10,7 +10,7 @@ const hosting = new Set(["up", "agent", "restore", "recover"]);
 /** Puts the URL into `database`. A command that talks to agents also gets the active replica as its `agent`. */
 export async function findInDatabase(
   command: Command,
-  options: { json?: boolean; data?: string; agent?: readonly string[]; database?: string },
+  options: { json?: boolean; data?: string; agent?: readonly string[]; database?: string; timeout?: number },
 ): Promise<void> {
   const url = options.data ?? process.env["QUORATE_DATA"];
   if (!isDatabaseUrl(url) || !command.options.some(({ long }) => long === "--data")) return;
@@ -18,11 +18,17 @@ export async function findInDatabase(
   if (options.agent === undefined || (command.parent?.name() === "members" && command.name() !== "list"))
     throw usageFailure(
       "This command is not for a data folder in a database.",
-      "docs/database.md says what is.",
+      "It needs a folder on a disk: see docs/database.md.",
     );
   delete options.data;
   if (options.agent.length > 0) return;
-  const finder = await (await import("../database/finder.ts")).Finder.open(url);
+  const finder = await (await import("../database/finder.ts")).Finder.open(url, options.timeout ?? 0);
   await finder.close();
   Object.assign(options, { database: url, agent: [finder.address] });
+}
+
+/** A required `--data` may be left out where QUORATE_DATA names a database: its password should not show in the list of processes. */
+export function withDatabaseDefault(command: Command): Command {
+  const url = process.env["QUORATE_DATA"];
+  return isDatabaseUrl(url) ? command.setOptionValue("data", url) : command;
 }

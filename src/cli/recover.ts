@@ -13,6 +13,7 @@ import { credentialsFor } from "./places.ts";
 import { remotePlace } from "../client/diagnosis/agent-place.ts";
 import { type AgentView, answerMsMax, queryAgent } from "../client/diagnosis/query-agents.ts";
 import { count } from "../platform/numbers.ts";
+import { withDatabaseDefault } from "./in-database.ts";
 
 interface RecoverOptions {
   readonly data: string;
@@ -37,7 +38,7 @@ Without --force nothing is changed. With it, the agent becomes the only voter of
 agents can't reach. Everything in its log is kept, decided or not. Start it, then let other agents join with empty folders,
 also the other survivors: quorate init --join, quorate members add.`,
     );
-  return context.act(command, async (options: RecoverOptions) => {
+  return context.act(withDatabaseDefault(command), async (options: RecoverOptions) => {
     if (options.database !== undefined)
       return (await import("./database.ts")).recoverDatabase(
         options.database,

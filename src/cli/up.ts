@@ -83,7 +83,7 @@ async function upInDatabase(url: string, options: UpOptions, context: CommandCon
     "--agents": agents,
     "--detach": detach,
     "--fresh": fresh,
-    "A mechanism": groupChoice(options),
+    "A mechanism other than Raft": options.mechanism === "raft" ? undefined : groupChoice(options),
   });
   const tell = (line: string): void => context.printers.err.line(line);
   const logger = {

@@ -18,6 +18,8 @@ export interface Head {
   readonly generation: number;
   /** Why no replica may use the folder; empty if they may. */
   readonly stopped: string;
+  /** The writer has keys, so all later ones need them, too. */
+  readonly hasKeys: boolean;
 }
 
 export type PartKey = readonly [file: number, part: number];

@@ -67,7 +67,7 @@ export class Etcd implements Engine {
             password: decodeURIComponent(password),
           }));
     const files = Object.entries(tlsOptions).flatMap(([key, option]) =>
-      query.getAll(key).map((path) => [option, reading(`The file ${path}`, () => readFileSync(path))]),
+      query.getAll(key).map((path) => [option, readKeyFile(path)]),
     );
     this.#transport = protocol === "https" ? https : http;
     this.#agent = new this.#transport.Agent({
@@ -157,7 +157,7 @@ export class Etcd implements Engine {
   }
 
   async #call<Answer>(path: string, body: object, timeoutMs: number = this.#answerMs): Promise<Answer> {
-    const turn = this.#turn;
+    const [turn, hadToken] = [this.#turn, this.#token !== undefined];
     try {
       if (this.#login !== undefined)
         this.#token ??= (
@@ -168,6 +168,8 @@ export class Etcd implements Engine {
       return answer;
     } catch (error) {
       if (error instanceof QuorateError) throw error;
+      if (hadToken && /auth token|revision of auth/.test(thrownMessage(error)))
+        return this.#call(path, body, timeoutMs);
       if (turn === this.#turn) this.#turn += 1;
       if ((error as Error).name === "AbortError")
         this.#answerMs = Math.min(answerMs.most, 1.5 * this.#answerMs);
@@ -178,7 +180,9 @@ export class Etcd implements Engine {
       throw notDone(
         "CANNOT_CONNECT",
         `${this.name}: ${why}.`,
-        "Check that etcd runs there, and has a leader.",
+        /SSL|TLS|certificate/i.test(why ?? "")
+          ? "Check cacert, cert and key in the URL, and whether it needs etcd:// or etcds://."
+          : "Check that etcd runs there, and has a leader.",
         error,
       );
     }
@@ -196,14 +200,16 @@ export class Etcd implements Engine {
     });
     const text = (await buffer(response)).toString();
     if (response.statusCode === 200) return JSON.parse(text) as Answer;
-    const why = /"message": ?"([^"]*)/.exec(text)?.[1] ?? `status ${response.statusCode}`;
+    const why =
+      /"message": ?"([^"]*)/.exec(text)?.[1] ??
+      `status ${response.statusCode} ${text.slice(0, 200).replaceAll(/\p{C}/gu, " ")}`.trim();
     if (why.includes("database space exceeded"))
       throw notDone(
         "DISK_FULL",
         `${this.name}: ${why}.`,
         "Compact and defragment etcd, and disarm its alarm.",
       );
-    if (/permission denied|authentication|user name|too large|too many operations/.test(why))
+    if (/permission denied|authentication|user name|CommonName|too large|too many operations/.test(why))
       throw notDone(
         "DENIED",
         `${this.name}: ${why}.`,
@@ -212,5 +218,16 @@ export class Etcd implements Engine {
     // A token ends after a while.
     this.#token = undefined;
     throw new Error(why);
+  }
+}
+
+function readKeyFile(path: string): Buffer {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    throw badOption(
+      `Cannot read a file that the URL names: ${thrownMessage(error)}.`,
+      "Check cacert, cert and key.",
+    );
   }
 }

@@ -1,4 +1,5 @@
 /** For clients: where the active replica of a folder serves. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import type { Engine } from "./engine.ts";
 import { openEngine } from "./url.ts";
@@ -6,6 +7,7 @@ import { HeadWatch } from "./watch.ts";
 
 /** We also look while all is well, so that we notice if the database goes back in time. */
 const lookMs = 5000;
+const takeoverLookMs = 150;
 
 export class Finder {
   /** Of the last replica that was active. */
@@ -22,13 +24,17 @@ export class Finder {
     this.#watch = new HeadWatch(engine);
   }
 
-  /** Rejects with `DATA_MISSING`, `CANNOT_CONNECT`, `DIVERGED`, `DENIED` or `BAD_OPTION`. */
-  static async open(url: string): Promise<Finder> {
+  /** Waits for a takeover, up to `waitMs`. Rejects with `DATA_MISSING`, `CANNOT_CONNECT`, `DIVERGED`, `DENIED` or `BAD_OPTION`. */
+  static async open(url: string, waitMs: number): Promise<Finder> {
+    const endsAtMs = performance.now() + waitMs;
     const finder = new Finder(await openEngine(url));
     const { name } = finder.#engine;
     const hint = "Start one with `quorate up --data URL`, or with `Agent.start`.";
     try {
-      const head = await finder.#watch.look();
+      let head = await finder.#watch.look();
+      while (head?.address === "" && performance.now() < endsAtMs)
+        // oxlint-disable-next-line no-await-in-loop -- one look after the other
+        head = await sleep(takeoverLookMs).then(async () => finder.#watch.look());
       if (head === undefined) throw notDone("DATA_MISSING", `${name} has no data folder yet.`, hint);
       if (head.address === "") throw notDone("CANNOT_CONNECT", `No replica of ${name} is active.`, hint);
       finder.address = head.address;
@@ -37,6 +43,20 @@ export class Finder {
       await finder.close();
       throw error;
     }
+  }
+
+  /** Settles as `attempt` does, or rejects with `CANNOT_CONNECT` once another replica is active: a suspended one would keep us waiting. */
+  async unlessMoved<T>(attempt: Promise<T>): Promise<T> {
+    const { address } = this;
+    let timer: NodeJS.Timeout | undefined;
+    const moved = new Promise<never>((_resolve, reject) => {
+      timer = setInterval(() => {
+        this.refresh();
+        if (this.address !== address)
+          reject(notDone("CANNOT_CONNECT", `${address} is no longer active.`, "Try again."));
+      }, takeoverLookMs).unref();
+    });
+    return Promise.race([attempt, moved]).finally(() => clearInterval(timer));
   }
 
   /** Looks again, unless it is looking. */

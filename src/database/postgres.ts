@@ -3,19 +3,21 @@ import pg from "pg";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
 import type { DatabaseUrl } from "./url.ts";
+import { badOption } from "../core/arguments.ts";
 
 /** `docs/database.md` has the same text, for those who create the tables themselves. */
 export const schema = `CREATE TABLE IF NOT EXISTS quorate_heads (
   folder text PRIMARY KEY, epoch bigint NOT NULL, number bigint NOT NULL, writer text NOT NULL, replica text NOT NULL,
-  address text NOT NULL, lease_ms integer NOT NULL, generation integer NOT NULL, stopped text NOT NULL
+  address text NOT NULL, lease_ms integer NOT NULL, generation integer NOT NULL, stopped text NOT NULL,
+  has_keys boolean NOT NULL
 ) WITH (fillfactor = 10);
 CREATE TABLE IF NOT EXISTS quorate_parts (
   folder text, file bigint, part bigint, at bigint NOT NULL, length integer NOT NULL, bytes bytea NOT NULL,
   PRIMARY KEY (folder, file, part)
 );`;
 
-const columns = "epoch, number, writer, replica, address, lease_ms, generation, stopped";
-const values = "$2, $3, $4, $5, $6, $7, $8, $9";
+const columns = "epoch, number, writer, replica, address, lease_ms, generation, stopped, has_keys";
+const values = "$2, $3, $4, $5, $6, $7, $8, $9, $10";
 /** We must not acknowledge what the server has not synced. Stricter settings stay as they are. */
 const returning = `RETURNING CASE current_setting('synchronous_commit') WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END`;
 const undefinedTable = "42P01";
@@ -25,7 +27,7 @@ const duplicates = new Set(["23505", "42P07", "42710"]);
 const ofPoolers = new Set(["26000", "42P05"]);
 const answerMsMax = 5000;
 
-type Parameter = string | number | readonly number[] | Uint8Array;
+type Parameter = boolean | string | number | readonly number[] | Uint8Array;
 
 export class Postgres implements Engine {
   readonly name: string;
@@ -34,11 +36,19 @@ export class Postgres implements Engine {
   readonly #pool: pg.Pool;
   #mayPrepare = true;
 
+  /** Throws `BAD_OPTION`. */
   constructor({ user, hosts, path, query, folder, name }: DatabaseUrl) {
     this.name = name;
     this.#folder = folder;
+    if (hosts.includes(",") || (hosts !== "" && !URL.canParse(`postgres://${hosts}`)))
+      throw badOption(
+        "The database's URL has a wrong host or port.",
+        "Name one host, the primary, as in db.example.com:5432.",
+      );
+    // So `sslmode` means what it does for psql.
+    if (!query.has("uselibpqcompat")) query.set("uselibpqcompat", "true");
     this.#pool = new pg.Pool({
-      connectionString: `postgres://${user === "" ? "" : `${user}@`}${hosts}${path}?${query.toString()}`,
+      connectionString: `postgres://${user === "" ? "" : `${user.replaceAll("#", "%23")}@`}${hosts}${path}?${query.toString()}`,
       fallback_application_name: "quorate",
       // One for transactions, and one to load files beside them.
       max: 2,
@@ -75,6 +85,7 @@ export class Postgres implements Engine {
       leaseMs: Number(leaseMs),
       generation: Number(generation),
       stopped,
+      hasKeys: Boolean(row["has_keys"]),
     };
   }
 
@@ -90,6 +101,7 @@ export class Postgres implements Engine {
       leaseMs,
       generation,
       stopped,
+      head.hasKeys,
     ];
     const given = (value: Parameter, type: string): string => `$${parameters.push(value)}::${type}`;
     const lists = (...all: readonly number[][]): string =>
@@ -131,7 +143,7 @@ export class Postgres implements Engine {
     // To plan the usual statement takes longer than to run it.
     const name =
       typeof expected === "object" && deletes.length === 0 && puts.length > 0 ? "quorate_put_1" : undefined;
-    if (expected === "none") await this.#create();
+    if (typeof expected !== "object") await this.#create();
     return (await this.#query(`WITH ${steps.join(", ")} SELECT 1 FROM head`, parameters, name)).length > 0;
   }
 
@@ -181,7 +193,7 @@ export class Postgres implements Engine {
 
   #failure(error: pg.DatabaseError): QuorateError {
     const { code = "" } = error;
-    const message = `${this.name}: ${error.message || code}.`;
+    const message = `${this.name}: ${error.message.replace(/^SASL.*must be a.* string$/, "it wants a password") || code}.`;
     if (code === "53100") return notDone("DISK_FULL", message, "Make room on the database's disk.", error);
     // A login, a database or a right is missing.
     if ((/^(28|3D|3F|42)/.test(code) && !ofPoolers.has(code)) || /SASL|SSL|certificate/.test(error.message))

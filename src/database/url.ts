@@ -16,21 +16,23 @@ export interface DatabaseUrl {
   readonly name: string;
 }
 
-/** Any scheme counts, so that `mysql://…` is refused, and does not become a folder. */
+/** Whatever looks like a database counts, also `mysql://…` and `host=… port=…`: as a folder, it would give each machine locks of its own. */
 export function isDatabaseUrl(data: unknown): data is `${string}://${string}` {
-  return typeof data === "string" && /^\s*[a-z][a-z\d+]+:\/\//i.test(data);
+  return (
+    typeof data === "string" &&
+    /^\s*["']?(?:(?:jdbc:)?[a-z][a-z\d+]+:\/\/|(?:postgres(?:ql)?|etcds?):\/|(?:host|dbname|user)=\S+ +\w+=)/i.test(
+      data,
+    )
+  );
 }
 
 /** Does no I/O but to load the engine's code. Rejects with `BAD_OPTION`. */
 export async function openEngine(text: string): Promise<Engine> {
-  // Not by `URL`, which takes no list of hosts.
-  const [, given = "", user = "", hosts = "", path = "", search] =
-    /^([^:]+):\/\/(?:([^/?]*)@)?([^/?]*)([^?]*)(.*)$/s.exec(text.trim()) ?? [];
-  const [scheme, query] = [given.toLowerCase(), new URLSearchParams(search)];
-  if (`${path}${search}`.includes("@") && hosts.includes(":") && user === "")
-    throw badOption("The password in the database's URL has a / or a ? in it.", "Write them as %2F and %3F.");
-  const folder =
-    query.get("folder") ?? ((scheme.startsWith("etcd") && path.replaceAll(/^\/|\/$/g, "")) || "main");
+  const { scheme, user, hosts, path, query } = partsOf(text);
+  const mistyped = [...query.keys()].find((key) => /^fo?ld/i.test(key) && key !== "folder");
+  if (mistyped !== undefined)
+    throw badOption(`The database's URL has the option ${shown(mistyped)}.`, "Did you mean folder?");
+  const folder = query.get("folder") ?? ((scheme.startsWith("etcd") && path.slice(1)) || "main");
   const isNamed = query.has("folder");
   query.delete("folder");
   if (!/^[\w.-]{1,64}$/.test(folder))
@@ -47,4 +49,33 @@ export async function openEngine(text: string): Promise<Engine> {
     `A data folder can't be in ${scheme}://.`,
     "Give the path of a folder, or a URL with postgres://, etcd:// or etcds://.",
   );
+}
+
+function partsOf(text: string): Omit<DatabaseUrl, "folder" | "name"> {
+  const bare = text
+    .trim()
+    .replace(/^(["'])(.*)\1$/s, "$2")
+    .replace(/^jdbc:/i, "");
+  // Not by `URL`, which takes no list of hosts.
+  const [, given = "", user = "", hosts = "", path = "", search = ""] =
+    /^([\w+]+):\/\/(?:([^/?]*)@)?([^/?]*)([^?]*?)\/?(\?.*)?$/s.exec(bare) ?? [];
+  const scheme = given.toLowerCase();
+  const query = new URLSearchParams(
+    [...new URLSearchParams(search)].map(([key, value]): [string, string] => [
+      /^folder$/i.test(key) ? "folder" : key,
+      value,
+    ]),
+  );
+  // We don't show the URL, since a part of its password may be anywhere.
+  if (
+    scheme === "" ||
+    /[@&#=]/.test(hosts + path) ||
+    [...query.keys()].some((key) => key.includes("@")) ||
+    (search.includes("@") && user === "" && /:\D/.test(hosts))
+  )
+    throw badOption(
+      "The database's URL can't be read.",
+      "Write postgres://user:password@host:5432/database?option=value. In a password, write / ? @ as %2F %3F %40.",
+    );
+  return { scheme, user, hosts, path, query };
 }

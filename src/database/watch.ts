@@ -26,13 +26,13 @@ export class HeadWatch {
   /** One at a time. Rejects with `DIVERGED`, and as the engine does. */
   async look(): Promise<Head | undefined> {
     const known = this.#known;
-    const head = await this.#engine.head();
+    const head = await (known === undefined ? wholeHead(this.#engine) : this.#engine.head());
     if (head !== undefined && head.stopped !== "") throw wentBack(this.#engine, head.stopped);
     if (known !== undefined && !follows(head, known)) {
       const stopped = `it had transaction ${known.number} of epoch ${known.epoch}, and then ${head === undefined ? "none" : `${head.number} of epoch ${head.epoch}`}`;
       // So those stop, too, that remember nothing. A client may lack the right to write.
       const marked = {
-        ...(head ?? { ...known, generation: 0 }),
+        ...(head ?? { ...known, generation: (await hasParts(this.#engine)) ? known.generation : 0 }),
         leaseMs: known.leaseMs,
         writer: "",
         address: "",
@@ -44,6 +44,24 @@ export class HeadWatch {
     if (head !== undefined) this.remember(head);
     return head;
   }
+}
+
+/** Rejects with `DATA_CORRUPT` if there are files without a head, since a new folder would replace them. */
+export async function wholeHead(engine: Engine): Promise<Head | undefined> {
+  const first = await engine.head();
+  if (first !== undefined || !(await hasParts(engine))) return first;
+  // Another replica may have just created both.
+  const head = await engine.head();
+  if (head !== undefined) return head;
+  throw notDone(
+    "DATA_CORRUPT",
+    `${engine.name} has files, but no head.`,
+    "Put both back from the same moment, or remove both: see docs/database.md.",
+  );
+}
+
+async function hasParts(engine: Engine): Promise<boolean> {
+  return (await engine.parts([0, 0], 1)).length > 0;
 }
 
 function follows(head: Head | undefined, known: Head): boolean {

@@ -39,6 +39,8 @@ export class Writer {
   #isSending = false;
   #syncsWaiting = 0;
   #failure: QuorateError | undefined;
+  /** Of the transaction that is being repeated. */
+  #lastError: QuorateError | undefined;
   #tellLost: (error: QuorateError) => void = () => {};
 
   private constructor(engine: Engine, head: Head) {
@@ -65,6 +67,7 @@ export class Writer {
       leaseMs,
       generation,
       stopped,
+      hasKeys: false,
       ...fields,
     };
     const taken = new Writer(engine, head);
@@ -195,9 +198,13 @@ export class Writer {
     // Others may see a shorter lease before we hear that it is stored.
     this.#holdsUntilMs = Math.min(this.#holdsUntilMs, holdsUntilMs);
     let timer: NodeJS.Timeout | undefined;
+    this.#lastError = undefined;
     const late = new Promise<never>((_resolve, reject) => {
       const fail = (): void =>
-        reject(notDone("CANNOT_CONNECT", `${this.engine.name} does not answer.`, "Check the way to it."));
+        reject(
+          this.#lastError ??
+            notDone("CANNOT_CONNECT", `${this.engine.name} does not answer.`, "Check the way to it."),
+        );
       timer = setTimeout(() => setImmediate(fail), Math.max(head.leaseMs, leaseMs) + graceMs);
     });
     const isDone = await Promise.race([this.#attempt(expected, transaction, "first"), late]).finally(() =>
@@ -219,6 +226,7 @@ export class Writer {
       return found?.writer === transaction.head.writer && found.number === transaction.head.number;
     } catch (error) {
       if ((error as QuorateError).code !== "CANNOT_CONNECT" || this.#failure !== undefined) throw error;
+      this.#lastError = error as QuorateError;
       await sleep(retryMs);
       return this.#attempt(expected, transaction, "again");
     }

@@ -15,6 +15,8 @@ import { ensureBuilt, root, Workplace } from "../cli/harness.ts";
 import { type Database, soakReplicas } from "../soak/replicas.ts";
 import { missingPackage } from "../support/debian.ts";
 import { silentLogger } from "../../src/platform/logger.ts";
+import pg from "pg";
+import { makeMissingKeys } from "../../src/cli/keys/key-folder.ts";
 
 const missing = await missingPackage(["postgresql", "pgbouncer", "etcd-server"]);
 const slow = { timeoutMs: 30_000 };
@@ -153,6 +155,72 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     expect((await state.map.get("k", slow))?.value).toBe("yesterday");
     expect(await state.map.put("k", "later")).toBeGreaterThan(version);
     expect((await state.leases.acquire("lock")).token).toBeGreaterThan(token);
+  });
+
+  test("is not replaced by an empty one if its head or its tables are gone", async () => {
+    await postgres.query("CREATE DATABASE gone");
+    const dataDir = postgres.url.replace(/postgres$/, "gone");
+    const sql = async (text: string): Promise<void> => {
+      const client = new pg.Client(dataDir);
+      await client.connect();
+      try {
+        await client.query(text);
+      } finally {
+        await client.end();
+      }
+    };
+    await (await Agent.start({ id: "a", dataDir })).close();
+    await sql("DELETE FROM quorate_heads");
+    await expect(Agent.start({ id: "a", dataDir })).rejects.toThrow("has files, but no head");
+    await sql("DELETE FROM quorate_parts");
+    const errors: Error[] = [];
+    await using _ = await Agent.start({ id: "a", dataDir, onFatal: (error) => errors.push(error) });
+    await sql("DROP TABLE quorate_heads, quorate_parts");
+    await vi.waitUntil(() => errors.length > 0, 30_000);
+    await expect(Agent.start({ id: "b", dataDir })).rejects.toThrow("has gone back in time");
+    await sql("ALTER DATABASE gone SET default_transaction_read_only = on");
+    await expect(Agent.start({ id: "c", dataDir: `${dataDir}?folder=other` })).rejects.toThrow("read-only");
+  });
+
+  test.each(["SIGKILL", "SIGSTOP"] as const)(
+    "has a new command wait for the takeover after %s",
+    async (signal) => {
+      await using place = new Workplace();
+      const environment = { QUORATE_DATA: `"${urls.Postgres()}"` };
+      const first = place.start(["up", "--json"], environment);
+      const pid = Number((await first.shows(/"pid": ?(\d+)/))[1]);
+      await place.start(["agent", "--listen", "127.0.0.1:0"], environment).shows(/standing by/);
+      process.kill(pid, signal);
+      expect(await place.runProcess(["put", "k", "1", "--timeout", "30s"], "", environment)).toMatchObject({
+        code: 0,
+      });
+      await first.end("SIGKILL");
+    },
+  );
+
+  test("that was served with keys is not served without", async () => {
+    await using place = new Workplace();
+    await makeMissingKeys(place.folder, ["agent_1"]);
+    const dataDir = urls.etcd();
+    await (await Agent.start({ id: "a", dataDir, keys: join(place.folder, "agent_1.pem") })).close();
+    await expect(Agent.start({ id: "b", dataDir })).rejects.toThrow("is served with keys");
+  });
+
+  test("outlasts a login that is refused for a while", async () => {
+    await postgres.query("CREATE ROLE rotated SUPERUSER LOGIN");
+    const warnings: string[] = [];
+    const logger = { ...silentLogger, warn: (line: string) => void warnings.push(line) };
+    await using agent = await Agent.start({
+      id: "a",
+      dataDir: urls.Postgres().replace("postgres@", "rotated@"),
+      logger,
+    });
+    const { map } = agent.group().state;
+    await postgres.query("ALTER ROLE rotated NOLOGIN");
+    await postgres.query("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'rotated'");
+    await vi.waitUntil(() => warnings.some((line) => line.includes("not permitted to log in")), 30_000);
+    await postgres.query("ALTER ROLE rotated LOGIN");
+    expect(await map.put("k", 1, slow)).toBeGreaterThan(0);
   });
 
   test("needs no rights but to its two tables, which the page for operators has", async () => {

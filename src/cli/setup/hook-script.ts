@@ -29,6 +29,10 @@ ask() {
   exit 0
 }
 
+case $QUORATE_DATA in *://*)
+  echo '{"systemMessage":"Quorate did not check this: hooks need an agent with a data folder on this machine, and QUORATE_DATA names a database."}'
+  exit 0 ;;
+esac
 why=
 [ -n "$QUORATE_DATA" ] && ask "$(cd "$QUORATE_DATA" 2>/dev/null && pwd)"
 folder=$(pwd -P)
