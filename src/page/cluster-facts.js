@@ -12,8 +12,8 @@ export const seconds = (/** @type {number} */ micros, digits = 3) => `${(micros 
 export const isChange = (line) =>
   line.agent !== undefined && line["message"] === undefined && line.name !== "apply";
 
-/** @param {Film} film @param {number} time @param {string} chosen */
-export function agentTable(film, time, chosen) {
+/** @param {Film} film @param {number} time @param {string} chosen @param {(name: string) => void} choose */
+export function agentTable(film, time, chosen, choose) {
   const rows = film.agentsAt(time).map((agent) => {
     const { name, term, vote, last, commit, doubts } = agent;
     const facts = Object.entries({
@@ -29,7 +29,9 @@ export function agentTable(film, time, chosen) {
     ];
     const [change] = film.before(time, 1, (line) => line.agent === name && isChange(line));
     return html`<tr>
-      <th scope="row">${name}</th>
+      <th scope="row">
+        <button aria-pressed=${name === chosen} onClick=${() => choose(name)}>${name}</button>
+      </th>
       <td>${state.join(", ")}</td>
       <td>${change && `${seconds(change.time)}: ${traceSentence(change)}${causeOf(film, change)}`}</td>
     </tr>`;
@@ -94,8 +96,12 @@ export function score(film, time) {
   </ul>`;
 }
 
-/** @param {TraceLine} end @param {() => void} show */
-export function ending({ time, violated, detail, hash }, show) {
+/** @param {TraceLine} end @param {boolean} isWhole @param {() => void} show */
+export function ending({ time, violated, detail, hash }, isWhole, show) {
+  if (violated === "expectation" && !isWhole)
+    return html`<p class="banner">
+      The story does not fit this mechanism or seed, and ends at ${seconds(time)}: ${detail}
+    </p>`;
   if (typeof violated !== "string")
     return html`<p>Nothing is wrong after ${seconds(time)}. Hash <code id="hash">${hash}</code>.</p>`;
   return html`<div class="banner" role="alert">

@@ -17,13 +17,18 @@ const stepsPerFrame = 3000;
 /** A longer story is played on as the viewer gets there. */
 const storyMicrosMax = 20_000_000;
 
+const usualSpeed = 0.1;
+const microsPerWord = 330_000;
+/** The captions of a story are no longer true once a person has changed it. */
+const ownCaption = 'say "This is your story now. Each button adds a line to it."';
+
 export const player = {
   /** @type {readonly Screening[]} */
   screenings: [],
   link: new URLSearchParams(),
   /** In simulated microseconds. */
   time: 0,
-  speed: 0.1,
+  speed: usualSpeed,
   span: 1_000_000,
   isPlaying: false,
   /** A run with an end is played to it before it is shown. */
@@ -63,7 +68,7 @@ export function change(changes) {
 export function act(command) {
   const text = player.screenings[0]?.storyWith(player.time, command);
   if (text === undefined) return;
-  change({ text });
+  change({ text: text.includes(ownCaption) ? text : `${text}\n${ownCaption}` });
   // The line begins within a millisecond.
   Object.assign(player, { time: player.time + 2000, isPlaying: true });
 }
@@ -81,10 +86,26 @@ export function advance(ms) {
   const behind = screenings.filter(
     (each) => !each.playTo(isLoading ? Infinity : player.time + aheadMicros, stepsPerFrame),
   );
+  // What is violated names its agent first.
+  const [accused] =
+    /\b(?:agent-|[a-z])\d+\b/.exec(JSON.stringify(screenings[0]?.end?.["detail"] ?? "")) ?? [];
+  if (isLoading && accused !== undefined && screenings[0]?.film.agents.has(accused)) player.chosen = accused;
   if (isLoading) Object.assign(player, { time: screenings[0]?.time, isLoading: behind.length > 0 });
-  else if (isPlaying && behind.length === 0) goTo(player.time + 1000 * ms * player.speed);
+  else if (isPlaying && behind.length === 0) goTo(player.time + 1000 * ms * speedToRead());
   return isLoading || isPlaying || behind.length > 0;
 }
+
+/** The chosen speed. At the usual one we slow down where a caption would go by too fast. */
+function speedToRead() {
+  const { screenings, time, speed } = player;
+  const film = screenings[0]?.film;
+  const [said, next] = [film?.before(time, 1, isCaption)[0], film?.after(time, isCaption)];
+  if (speed !== usualSpeed || said === undefined || next === undefined) return speed;
+  return Math.min(speed, (next.time - said.time) / (String(said["text"]).split(" ").length * microsPerWord));
+}
+
+/** @param {import("../simulator/stories/index.js").TraceLine} line */
+export const isCaption = ({ name }) => name === "say";
 
 /** False: the link is wrong, and `problem` says why. @param {URLSearchParams} link */
 function load(link) {

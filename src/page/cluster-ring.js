@@ -55,7 +55,7 @@ export function ring({ film, time, label, chosen, choose }) {
     });
   return html`<svg class="ring" viewBox="0 0 ${size} ${size}" role="group" aria-label=${label}>
     <g aria-hidden="true">${links}${messages.filter(Boolean)}</g>
-    ${agents.map((agent) => node(agent, { time, radius, place: at(agent.name), isChosen: agent.name === chosen, choose }))}
+    ${agents.map((agent) => node(agent, { time, radius, place: at(agent.name), isChosen: agent.name === chosen, isCaught: agents.some(({ doubts }) => doubts[agent.name] === "lying"), choose }))}
   </svg>`;
 }
 
@@ -85,19 +85,19 @@ function message([x, y], kind) {
     : html`<circle class=${purpose} cx=${x} cy=${y} r=${purpose === "data" ? 7 : 3} />`;
 }
 
-/** @param {AgentView} agent @param {{ time: number, radius: number, place: Point, isChosen: boolean, choose: (name: string) => void }} how */
-function node(agent, { time, radius, place, isChosen, choose }) {
+/** @param {AgentView} agent @param {{ time: number, radius: number, place: Point, isChosen: boolean, isCaught: boolean, choose: (name: string) => void }} how */
+function node(agent, { time, radius, place, isChosen, isCaught, choose }) {
   const { name, condition, role, value = "", asked } = agent;
   const onKey = (/** @type {KeyboardEvent} */ event) => {
     if (event.key !== "Enter" && event.key !== " ") return;
     event.preventDefault();
     choose(name);
   };
-  const labels = labelsOf(agent, time).join(", ");
+  const labels = [...labelsOf(agent, time), ...(isCaught ? ["caught"] : [])].join(", ");
   const words = html`<text y="-8">${name}</text>
     <text y="14" class="value ${/^(red|green|blue)$/.test(value) ? value : ""}">${value}</text>
     <text y=${radius + 19} class="small">${labels}</text>
-    <text y=${-radius - 10} class="small">${asked.length > 0 && `asked for ${asked.join(", ")} …`}</text>`;
+    <text y=${-radius - 10} class="small">${asked.length > 0 && `waits: ${asked.join(", ")} …`}</text>`;
   return html`<g
     class="agent ${condition} ${condition === "running" ? role : ""}"
     transform="translate(${place.join()})"

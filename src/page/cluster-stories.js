@@ -94,11 +94,11 @@ export const stories = {
       put colour red at a1
       expect colour = red at all within 2s
       wait 350ms
-      say "The leader lies: it gives a4 another batch under the same number. Three of four have to sign the same one."
+      say "The leader lies: it gives a4 another proposal under the same number. Three of four have to sign the same one."
       let a1 lie
       put colour blue at a2
       wait 400ms
-      say "So only one version can be decided. And two versions with the leader's signature are proof of its lie."
+      say "So only one version can be decided. The others compare, and hold both versions with its signature: proof for an operator. It may lead on, since it can't split them."
       expect colour = blue at {a2,a3,a4} within 10s
       wait 300ms`,
     ),

@@ -1,6 +1,6 @@
 /** A cluster to break: the production cores in the simulator, in this page. */
 import { agentTable, ending, isChange, score, seconds } from "./cluster-facts.js";
-import { act, advance, change, goTo, mechanisms, open, player } from "./cluster-player.js";
+import { act, advance, change, goTo, isCaption, mechanisms, open, player } from "./cluster-player.js";
 import { ring } from "./cluster-ring.js";
 import { stories } from "./cluster-stories.js";
 import { drawTimeline, heightFor, pointed } from "./cluster-timeline.js";
@@ -41,7 +41,7 @@ function page() {
         >${name}</a
       >`,
   );
-  const said = first?.film.before(time, 1, ({ name }) => name === "say")[0]?.["text"];
+  const said = first?.film.before(time, 1, isCaption)[0]?.["text"];
   return html`<header>
       <h1>A cluster to break</h1>
       <span class="faint">Quorate's own code, in a simulated world</span>
@@ -50,7 +50,7 @@ function page() {
     <main>
       <div role="alert">${problem && html`<p class="banner">${problem}</p>`}</div>
       ${!isWhole && html`<p class="caption" aria-live="polite">${said}</p>`}
-      ${screenings.map(({ end }) => end && ending(end, () => showEnd(end.time)))}
+      ${screenings.map(({ end }) => end && ending(end, isWhole, () => showEnd(end.time)))}
       ${player.isLoading && html`<p role="status">Playing the run to its end: ${seconds(time, 1)} …</p>`}
       ${first && [stage(first, isWhole), controls(first), !isWhole && actions(first), more(first, isWhole)]}
     </main>`;
@@ -155,7 +155,7 @@ function actions({ film, mechanism }) {
     ...(mechanism === "pbft" && screenings.length === 1
       ? [["Let it lie", !isLiar && `let ${name} lie`]]
       : []),
-    ...["red", "green", "blue"].map((colour) => [`Ask for ${colour}`, `put colour ${colour} at ${name}`]),
+    ...requests().map(([label, line]) => [label, `${line} at ${name}`]),
   ];
   const buttons = lines.map(
     ([label, line]) =>
@@ -164,6 +164,22 @@ function actions({ film, mechanism }) {
   return html`<div class="row" role="group" aria-label="Break it">
     ${select("Agent", Object.fromEntries([...film.agents.keys()].map((each) => [each, each])), name, choose)}${buttons}
   </div>`;
+}
+
+/** What a client can ask for in this story. */
+function requests() {
+  const text = player.link.get("text") ?? "";
+  if (/^title: Voting|^vote /m.test(text))
+    return [
+      ["Vote yes", "vote yes"],
+      ["Vote no", "vote no"],
+    ];
+  if (/^title: Attestation|^(affirm|deny) /m.test(text))
+    return [
+      ["Affirm", "affirm"],
+      ["Deny", "deny"],
+    ];
+  return ["red", "green", "blue"].map((colour) => [`Ask for ${colour}`, `put colour ${colour}`]);
 }
 
 /** @param {Screening} first @param {boolean} isWhole */
@@ -182,6 +198,7 @@ function more({ film }, isWhole) {
     event.preventDefault();
     change(/** @type {Record<string, string>} */ (Object.fromEntries(new FormData(event.currentTarget))));
     if (player.problem === "") open();
+    scrollTo(0, 0);
   };
   const story = () =>
     html`<form key=${link.toString()} onSubmit=${then(submit)}>
@@ -202,7 +219,7 @@ function more({ film }, isWhole) {
       </div>
     </form>`;
   return [
-    section("facts", "Each agent at this moment, and why", () => agentTable(film, time, chosen)),
+    section("facts", "Each agent at this moment, and why", () => agentTable(film, time, chosen, choose)),
     section("story", "Story and seed", story),
   ];
 }

@@ -51,6 +51,19 @@ describe.skipIf(missing !== undefined)("a cluster to break", { timeout: 120_000 
     expect(await page.locator("#hash").innerText()).toBe(await hashInNode(place, line.split(" ")));
   });
 
+  test.each(["pbft", "gossip"])("so has a scenario with %s", async (mechanism) => {
+    await using place = new Workplace();
+    const story = join(place.folder, "story.txt");
+    writeFileSync(
+      story,
+      "title: x\r\nagents: 4\r\nput k v at a1\r\ncrash a2\r\nexpect k = v at a3 within 9s\r\n",
+    );
+    const args = ["--seed", "1", "--scenario", story, "--mechanism", mechanism];
+    expect(await (await pageOf(place, args)).locator("#hash").innerText()).toBe(
+      await hashInNode(place, args),
+    );
+  });
+
   test("docs/cluster.html has it, too; if not, npm run pictures renews it", async () => {
     await using place = new Workplace();
     const page = await calm(`${file}#seed=7`);
@@ -93,7 +106,7 @@ describe.skipIf(missing !== undefined)("a cluster to break", { timeout: 120_000 
     await page.getByRole("button", { name: "a2 red down" }).waitFor();
     await press(page, "Pause");
     expect(new URLSearchParams(new URL(page.url()).hash.slice(1)).get("text")).toMatch(
-      /\nwait \d+ms\ncrash a2$/,
+      /\nwait \d+ms\ncrash a2\nsay .*$/,
     );
     const seen = async (each: Page): Promise<string> => {
       await goTo(each, 1000);

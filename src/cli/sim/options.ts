@@ -41,6 +41,7 @@ const exclusive = [
   ["storm", "light"],
   ["trace", "log", "shrink", "page"],
   ["page", "steps"],
+  ["page", "seeds", "minutes", "hours", "soak"],
 ] as const;
 /** Options that only Raft and Paxos simulations have. */
 const clusterOptions = ["seconds", "steps", "storm", "light", "shrink", "replay"] as const;
@@ -62,17 +63,17 @@ export function checkOptions(options: SimOptions): void {
     if (names.filter(given).length > 1)
       throw usageFailure(`${listed(names)} exclude each other.`, "Give one of them.");
   }
-  const isOne = given("seed") || given("replay");
+  const isOne = given("seed") || given("replay") || given("page");
   const one = singleRunOptions.find(given);
   if (one !== undefined && !isOne) throw usageFailure(`--${one} needs a single run.`, "Add --seed.");
-  if (given("page") && !isOne && Object.keys(options).some((name) => name !== "page" && name !== "json"))
-    throw usageFailure("--page needs a single run, or no other option.", "Add --seed.");
   const many = manyRunsOptions.find(given);
   if (many !== undefined && isOne) throw usageFailure(`--${many} is for many runs.`, "Leave it out.");
   if (options.mechanism === "pbft" || options.mechanism === "gossip") checkWithoutLog(options);
 }
 
 function checkWithoutLog(options: SimOptions): void {
+  if (options.page === true && (options.agents ?? 0) > 100)
+    throw usageFailure("The page shows up to 100 agents.", "Give fewer.");
   const other = clusterOptions.find((name) => options[name] !== undefined);
   if (other !== undefined) {
     const hint = `Leave it out, or leave out --mechanism ${options.mechanism}.`;

@@ -129,7 +129,8 @@ function byzantineRunner(
   return {
     runSeed: betweenTurns((seed) => playByzantine(seed, choices)),
     aboutLines: ({ members: size, liars: those }) => {
-      const lying = those.length === 0 ? "none does" : `${those.join(" and ")} do`;
+      const lying =
+        those.length === 0 ? "none does" : `${those.join(" and ")} ${those.length === 1 ? "does" : "do"}`;
       return [`${counted(size, "member")}, of which ${byzantineQuorum(size).faulty} may lie; ${lying}`];
     },
     countLines: ({ simulatedSeconds, steps, entries, views, messages, liars: those, restarts }) => [
@@ -181,12 +182,21 @@ export function choicesOf(options: WorldOptions): SimulationChoices {
   return { mechanism, agents, seconds, profile: storm === true ? "storm" : mild };
 }
 
-function scenarioOf({ scenario: name, agents, seconds, storm, light }: WorldOptions): Scenario | undefined {
+function scenarioOf({
+  scenario: name,
+  agents,
+  seconds,
+  storm,
+  light,
+  liars,
+  lies,
+}: WorldOptions): Scenario | undefined {
   if (typeof name !== "string") return undefined;
-  if ([agents, seconds, storm, light].every((choice) => choice === undefined)) return scenarioNamed(name);
+  if ([agents, seconds, storm, light, liars, lies].every((choice) => choice === undefined))
+    return scenarioNamed(name);
   throw usageFailure(
     "A scenario defines its own agents and faults.",
-    "Leave out --agents, --seconds, --storm and --light.",
+    "Leave out --agents, --seconds, --storm, --light, --liars and --lies.",
   );
 }
 

@@ -54,9 +54,9 @@ class SmallPlay implements Play {
     trace: TraceSink | undefined,
   ) {
     this.#seed = seed;
-    // Its hash is that of its trace.
+    // Its hash is that of its trace, without the last line, which tells it.
     this.#run = new Run(drawOptions(seed, { scenario }), (line) => {
-      this.#hash.addAll(line);
+      if (this.#phase !== "over") this.#hash.addAll(line);
       trace?.(line);
     });
     const fail = (error: Error): never => {

@@ -484,7 +484,7 @@ export class ClusterChecker {
       const holders = this.#names.filter((_, at) => holds(at));
       throw new Violation(
         "commitDurability",
-        `${this.#name(agent)} commits entry ${index} of term ${term}, which the disks of ${holders.join(", ")} hold, by ${votersText(members)}`,
+        `${this.#name(agent)} commits entry ${index} of term ${term}, which only the disks of ${holders.join(", ")} hold; the voters are ${votersText(members)}`,
       );
     }
     this.#configurations.push(...pushed.configurationsBetween(this.committed + 1, index));
