@@ -25,6 +25,7 @@ import { benchSideBySide, type Kind } from "./side-by-side.ts";
 import { benchQuorums } from "./quorums.ts";
 import { benchRedis, redisWorkloads } from "./redis.ts";
 import { redisVersion } from "./redis-server.ts";
+import { benchRestart } from "./restart.ts";
 import { benchRolling, restartKinds } from "./rolling.ts";
 import { median, table } from "./report.ts";
 import { benchSimulator, simulatedLoads } from "./simulator.ts";
@@ -53,6 +54,7 @@ const partsToMeasure = {
     "waiters for one lease, handles, large values and watches, each at a size and at ten times that size",
   http: "writes and reads by HTTP, beside etcd's JSON gateway; needs etcd and wrk",
   coding: "an MCP tool call, the start of `quorate mcp`, and hooks, each beside the least that it could take",
+  restart: "the start of `quorate get` beside Node's own, and of an agent with a million keys",
   failover: "kill -9 of the leader, --kills times: median and worst time to the next acknowledged write",
   rolling: "agents restarted in turn under load, --rounds times: the longest wait of a client for each",
   idle: "what --groups groups cost that nobody uses, on four agents",
@@ -172,6 +174,10 @@ const measures: Readonly<Record<Part, readonly Measure[]>> = {
         "Tools and hooks of coding agents: medians in ms",
         (results["coding"] = await benchCoding(folder)),
       ),
+  ],
+  restart: [
+    async (folder, options) =>
+      table("Starts: medians", (results["restart"] = await benchRestart(folder, options, progress))),
   ],
   failover: [failover],
   rolling: [rolling],

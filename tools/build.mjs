@@ -66,9 +66,25 @@ const builtApart = new Map([
 const ownCodeOnly = {
   name: "own-code-only",
   resolveId(id, importer) {
-    const isPackage = importer !== undefined && /^[\w@]/.test(id) && !id.startsWith("@oxc-project/runtime");
-    return isPackage || builtApart.has(id) ? { id: builtApart.get(id) ?? id, external: "absolute" } : null;
+    return isPackage(id, importer) || builtApart.has(id)
+      ? { id: builtApart.get(id) ?? id, external: "absolute" }
+      : null;
   },
+};
+
+/**
+ * In one file, Rolldown loads all packages at the start, also those of commands that don't run: `pg` alone takes 75 ms. So each gets a
+ * module around it, which is loaded with the first that imports it.
+ * @type {import("rolldown").Plugin}
+ */
+const packagesOnDemand = {
+  name: "packages-on-demand",
+  resolveId: (id, importer) =>
+    isPackage(id, importer) && !importer?.startsWith("\0") ? `\0package:${id}.cjs` : null,
+  load: (id) =>
+    id.startsWith("\0package:")
+      ? `module.exports = require("${id.slice("\0package:".length, -".cjs".length)}");`
+      : null,
 };
 
 /** The SDK's default validator is a third of it, and no tool of ours needs one. @type {import("rolldown").Plugin} */
@@ -92,7 +108,7 @@ const outputFiles = [
     chunkFileNames: chunkName,
     minify: keepingNames,
   })),
-  ...(await bundled(["cli/quorate"], ownCodeOnly, {
+  ...(await bundled(["cli/quorate"], [packagesOnDemand, ownCodeOnly], {
     format: "cjs",
     entryFileNames: "[name].cjs",
     codeSplitting: false,
@@ -135,6 +151,11 @@ if (status === 0) {
   utimesSync(stamp, startedAt, startedAt);
 }
 
+/** @param {string} id @param {string | undefined} importer */
+function isPackage(id, importer) {
+  return importer !== undefined && /^[\w@]/.test(id) && !id.startsWith("@oxc-project/runtime");
+}
+
 /** Folders count, too: their time changes when a file is removed or renamed. */
 function isUpToDate() {
   if (![stamp, "dist/cli/quorate.cjs", "dist/index.js"].every((path) => existsSync(path))) return false;
@@ -157,7 +178,7 @@ function replace(path, contents) {
 
 /**
  * Bundles and minifies these files of `src`.
- * @param {readonly string[]} names @param {import("rolldown").Plugin} plugin @param {import("rolldown").OutputOptions} options
+ * @param {readonly string[]} names @param {import("rolldown").RolldownPluginOption} plugin @param {import("rolldown").OutputOptions} options
  */
 async function bundled(names, plugin, options) {
   const { output } = await build({

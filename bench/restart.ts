@@ -1,0 +1,57 @@
+/** What people feel: a command's start, and the restart of an agent with a large state. */
+import { execFileSync } from "node:child_process";
+import { fileURLToPath } from "node:url";
+
+import { connect } from "../dist/index.js";
+import type { Turns } from "./contender.ts";
+import { readProcessCost } from "./processes.ts";
+import { startQuorate } from "./quorate.ts";
+import { median } from "./report.ts";
+
+const command = fileURLToPath(new URL("../dist/cli/quorate.cjs", import.meta.url));
+const [keys, callers] = [1_000_000, 500];
+const value = "x".repeat(218);
+const patient = { timeoutMs: 120_000 };
+
+export async function benchRestart(
+  folder: string,
+  { repeats }: Turns,
+  progress: (line: string) => void,
+): Promise<Record<string, string | number>[]> {
+  const cluster = await startQuorate(folder, { count: 1 });
+  try {
+    await using host = await connect({ agents: cluster.addresses });
+    const { map } = host.group().state;
+    progress("restart: writing a million keys");
+    let next = 0;
+    const fill = async (): Promise<void> => {
+      while (next < keys) await map.put(`key/${next++}`, value, patient);
+    };
+    await Promise.all(Array.from({ length: callers }, fill));
+    const cpu: number[] = [];
+    for (let repeat = 0; repeat < repeats; repeat++) {
+      progress(`restart: ${repeat + 1}/${repeats}`);
+      await cluster.end(0);
+      cluster.restart(0);
+      await map.get(`key/${keys - 1}`, patient);
+      cpu.push(1000 * (readProcessCost(cluster.pids[0]!)?.cpuSeconds ?? Number.NaN));
+    }
+    const turns = Array.from({ length: 21 }, () => ({
+      node: msOf(["-e", ""]),
+      get: msOf([command, "get", "key/1", "--agent", cluster.addresses[0]!]),
+    }));
+    return [
+      { what: "Node's own start", ms: Math.round(median(turns.map(({ node }) => node))) },
+      { what: "quorate get", ms: Math.round(median(turns.map(({ get }) => get))) },
+      { what: "CPU until an agent with a million keys answers", ms: Math.round(median(cpu)) },
+    ];
+  } finally {
+    await cluster.stop();
+  }
+}
+
+function msOf(args: readonly string[]): number {
+  const startedMs = performance.now();
+  execFileSync(process.execPath, args);
+  return performance.now() - startedMs;
+}
