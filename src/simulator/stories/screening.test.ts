@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 
 import type { StoryMechanism } from "../scenarios/parser.ts";
 import { Screening } from "./screening.ts";
+import { seedsTo } from "../../../test/support/seeds.ts";
 
 const { stories } = (await import(new URL("../../page/cluster-stories.js", import.meta.url).href)) as {
   stories: Record<string, { mechanism: StoryMechanism | "all"; story: string }>;
@@ -20,14 +21,11 @@ const valuesAt = ({ film }: Screening, time: number): unknown[] =>
   film.agentsAt(time).map(({ value }) => value);
 
 describe("the stories of the page", () => {
-  test.each(Object.entries(stories))(
-    "%s comes true, also with another seed",
-    (_name, { mechanism, story }) => {
-      for (const each of mechanism === "all" ? mechanisms : [mechanism])
-        for (const seed of [1, 2])
-          expect(played(story, each, Infinity, seed).end).not.toHaveProperty("violated");
-    },
-  );
+  test.each(Object.entries(stories))("%s comes true", (_name, { mechanism, story }) => {
+    for (const each of mechanism === "all" ? mechanisms : [mechanism])
+      for (const seed of seedsTo(3))
+        expect(played(story, each, Infinity, seed).end).not.toHaveProperty("violated");
+  });
 
   test.each([
     ["voting", "yes"],
