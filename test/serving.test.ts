@@ -82,6 +82,19 @@ test("one vote adds replicas, three in a row take one away, and a round counts o
   expect(settle("a", "b", "c")).toBe("xxyz");
 });
 
+test("a spare copy gives way to a model without one, but only if that makes enough room", () => {
+  const { state, settle, vote } = fleet();
+  settle("a", "b");
+  vote("x", 2);
+  vote("y", 2);
+  const full = settle("a", "b");
+  expect(full).toHaveLength(4);
+  commands.define(state, { name: "large", bytes: 20 });
+  expect(settle("a", "b")).toBe(full);
+  commands.define(state, { name: "w", bytes: 10 });
+  expect(settle("a", "b")).toBe("wxyz");
+});
+
 test("the page of the exercise names every command of the placement", () => {
   const page = readFileSync(new URL("../docs/serving.md", import.meta.url), "utf8");
   expect(

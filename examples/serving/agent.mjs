@@ -16,6 +16,7 @@ const { values } = parseArgs({
     cluster: { type: "string" },
     members: { type: "string" },
     listen: { type: "string", default: "127.0.0.1:0" },
+    advertise: { type: "string" },
     join: { type: "string", multiple: true, default: [] },
     port: { type: "string", default: "0" },
     bytes: { type: "string", default: "4000000" },
@@ -39,6 +40,7 @@ const agent = await Agent.start({
   id,
   dataDir,
   listen,
+  advertise: values.advertise,
   join: values.join,
   onFatal: (error) => {
     throw error;

@@ -30,8 +30,8 @@ export async function startFleet(ids, tell, flags = []) {
     // llama.cpp writes much here, so we show it only if the agent fails.
     let errors = "";
     child.stderr?.on("data", (text) => (errors = (errors + String(text)).slice(-4000)));
-    const ended = once(child, "close").then(([code]) => {
-      if (code) throw new Error(`Agent ${id} has failed:\n${errors}`);
+    const ended = once(child, "close").then(([code, signal]) => {
+      if (code || (signal && !child.killed)) throw new Error(`Agent ${id} has failed:\n${errors}`);
     });
     return new Promise((resolve, reject) => {
       ended.catch((/** @type {Error} */ error) => {

@@ -4,6 +4,9 @@ import https from "node:https";
 
 /** @typedef {import("node:http").ServerResponse} Response */
 
+/** A server that sends nothing for so long has failed. A large model may think for a minute before its first byte. */
+const silenceMsMax = 120_000;
+
 const agents = {
   "http:": new http.Agent({ keepAlive: true, timeout: 4000 }),
   "https:": new https.Agent({ keepAlive: true, timeout: 4000 }),
@@ -22,6 +25,7 @@ export async function forward(url, bytes, headers, response, signal) {
     headers: { ...headers, "content-type": "application/json", "content-length": bytes.length },
   });
   const stop = () => void request.destroy();
+  request.setTimeout(silenceMsMax, stop);
   signal?.addEventListener("abort", stop);
   response.once("close", stop);
   return new Promise((resolve) => {
@@ -58,8 +62,14 @@ export async function forward(url, bytes, headers, response, signal) {
   });
 }
 
+/** A server that takes none of our memory needs no placement: every agent calls it. @param {import("./server.mjs").ModelFile} model */
+export function isShared({ url, bytes }) {
+  return url !== undefined && bytes === 0;
+}
+
 /** A model that another server has loaded. @param {import("./server.mjs").ModelFile} model @returns {import("./loader.mjs").Backend} */
 export function upstream({ name, url = "", keyVariable }) {
+  if (keyVariable !== undefined && !process.env[keyVariable]) throw new Error(`${keyVariable} is not set`);
   const headers = keyVariable === undefined ? {} : { authorization: `Bearer ${process.env[keyVariable]}` };
   return {
     async answer({ path, bytes }, response) {

@@ -1,6 +1,7 @@
 // The OpenAI API. Every agent takes every request, and answers it or passes it on.
+import { unescape } from "node:querystring";
 import { setTimeout as sleep } from "node:timers/promises";
-import { forward, Refusal, sendJson } from "./forward.mjs";
+import { forward, isShared, Refusal, sendJson, upstream } from "./forward.mjs";
 
 const paths = new Set(["/v1/chat/completions", "/v1/completions", "/v1/embeddings"]);
 const bodyBytesMax = 4 * 2 ** 20;
@@ -24,8 +25,11 @@ export async function answer(parts, request, response) {
       throw new Refusal(404, "unknown_url", `There is no ${request.method} ${path}.`);
     const bytes = await readBody(request);
     const body = parsed(bytes);
-    const { name } = modelNamed(parts, body["model"]);
-    if (request.headers[forwarded] === undefined) await route(parts, name, { path, bytes, body }, response);
+    const model = modelNamed(parts, body["model"]);
+    const { name } = model;
+    if (isShared(model)) await upstream(model).answer({ path, bytes, body }, response);
+    else if (request.headers[forwarded] === undefined)
+      await route(parts, name, { path, bytes, body }, response);
     else if (!(await serve(parts, name, { path, bytes, body }, response)))
       throw new Refusal(421, "not_here", `${parts.id} does not serve ${name}.`);
   } catch (error) {
@@ -47,7 +51,7 @@ function look(parts, path) {
   });
   if (path === "/v1/models") return { object: "list", data: parts.models.map(entry) };
   if (path.startsWith("/v1/models/"))
-    return entry(modelNamed(parts, decodeURIComponent(path.slice("/v1/models/".length))));
+    return entry(modelNamed(parts, unescape(path.slice("/v1/models/".length))));
   if (path === "/placement") return { ...parts.loader.state, isCurrent: parts.loader.hasLease };
   throw new Refusal(404, "unknown_url", `There is no GET ${path}.`);
 }
@@ -56,6 +60,7 @@ function look(parts, path) {
 function modelNamed({ models }, name) {
   const model = models.find((each) => each.name === name);
   if (model !== undefined) return model;
+  if (typeof name !== "string") throw new Refusal(400, "invalid_value", "The request names no model.");
   throw new Refusal(
     404,
     "model_not_found",
@@ -94,8 +99,8 @@ async function serve({ id, loader }, model, request, response) {
   if (copy?.isServing !== true) return false;
   response.setHeader("x-served-by", id);
   const answering = copy.backend.answer(request, response);
-  copy.requests.add(answering);
-  await answering.finally(() => copy.requests.delete(answering));
+  copy.requests.set(response, answering);
+  await answering.finally(() => copy.requests.delete(response));
   return true;
 }
 

@@ -11,7 +11,13 @@ const server = createServer((asked, response) => void asked.resume().on("end", (
 await once(server.listen(0, "127.0.0.1"), "listening");
 const direct = `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`;
 const folder = mkdtempSync(join(tmpdir(), "quorate-latency-"));
-writeFileSync(join(folder, "models.json"), JSON.stringify([{ name: "quick", url: `${direct}/v1` }]));
+writeFileSync(
+  join(folder, "models.json"),
+  JSON.stringify([
+    { name: "shared", url: `${direct}/v1` },
+    { name: "placed", url: `${direct}/v1`, bytes: 1 },
+  ]),
+);
 let holder = "";
 const agents = await startFleet(["a", "b", "c", "d"], ({ agent }) => void (holder ||= agent), [
   "--models",
@@ -19,9 +25,9 @@ const agents = await startFleet(["a", "b", "c", "d"], ({ agent }) => void (holde
 ]);
 rmSync(folder, { recursive: true });
 
-const body = JSON.stringify({ model: "quick", messages: [{ role: "user", content: "x".repeat(200) }] });
-/** @param {string | undefined} url */
-async function time(url) {
+/** @param {string | undefined} url @param {string} model */
+async function time(url, model) {
+  const body = JSON.stringify({ model, messages: [{ role: "user", content: "x".repeat(200) }] });
   const startedAt = performance.now();
   const sent = request(`${url}/v1/chat/completions`, {
     method: "POST",
@@ -35,14 +41,15 @@ async function time(url) {
   return performance.now() - startedAt;
 }
 
-await time(agents[0]?.url);
+await time(agents[0]?.url, "placed");
+const other = agents.find(({ id }) => id !== holder)?.url;
 const ways = [
-  { name: "directly", url: direct },
-  { name: "through the agent that has the model", url: agents.find(({ id }) => id === holder)?.url },
-  { name: "through another agent, and that one", url: agents.find(({ id }) => id !== holder)?.url },
+  { name: "directly", url: direct, model: "shared" },
+  { name: "through one agent", url: other, model: "shared" },
+  { name: "through two agents", url: other, model: "placed" },
 ].map((way) => ({ ...way, times: new Float64Array(count) }));
 for (let turn = -warmUp; turn < count; turn++)
-  for (const { url, times } of ways) times[Math.max(0, turn)] = await time(url);
+  for (const { url, model, times } of ways) times[Math.max(0, turn)] = await time(url, model);
 const figures = ways.map(({ times }) =>
   [0.5, 0.99].map((share) => times.toSorted()[Math.floor(share * count)] ?? 0),
 );
@@ -50,6 +57,6 @@ for (const [at, { name }] of ways.entries()) {
   const [p50, p99] = (figures[at] ?? []).map((ms, which) =>
     at === 0 ? ms.toFixed(2) : `+${(ms - (figures[0]?.[which] ?? 0)).toFixed(2)}`,
   );
-  console.log(`${name.padEnd(38)} p50 ${p50} ms, p99 ${p99} ms`);
+  console.log(`${name.padEnd(20)} p50 ${p50} ms, p99 ${p99} ms`);
 }
 process.exit();

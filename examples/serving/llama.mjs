@@ -1,5 +1,7 @@
 // A GGUF model in this process, by llama.cpp, with answers in the form of the OpenAI API.
+import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
+import { promisify } from "node:util";
 import { Refusal, sendJson } from "./forward.mjs";
 
 const contextTokens = 512;
@@ -8,7 +10,7 @@ const waitingMax = 256;
 
 /**
  * What we use of `@fugood/llama.node`.
- * @typedef {{ text: string, tokens_evaluated: number, tokens_predicted: number, context_full: boolean, stopped_limited?: boolean }} Completion
+ * @typedef {{ text: string, tokens_evaluated: number, tokens_predicted: number, context_full: boolean, stopped_limited?: boolean, stopped_words?: boolean, timings: { prompt_n: number } }} Completion
  * @typedef {object} Llama
  * @property {(options: object, onToken?: (token: { token: string }) => void) => Promise<Completion>} completion
  * @property {(text: string) => Promise<{ embedding: Float32Array }>} embedding
@@ -32,11 +34,28 @@ export async function loadLibrary(name = "@fugood/llama.node") {
   return library;
 }
 
+/** The library ends its process if a load fails, so another process tries first. @param {string} file */
+async function tryLoad(file) {
+  const script = `const [, url, model] = process.argv;
+    await (await (await import(url)).loadLibrary()).loadModel({ model, n_ctx: ${contextTokens}, n_threads: 1 });
+    process.exit();`;
+  await promisify(execFile)(process.execPath, [
+    "--input-type=module",
+    "-e",
+    script,
+    import.meta.url,
+    file,
+  ]).catch(() => {
+    throw new Error(`llama.cpp cannot load ${file}`);
+  });
+}
+
 /** @param {ModelFile} model @returns {Promise<import("./loader.mjs").Backend>} */
 export async function loadLlama(model) {
   const embedding = model.embeds === true && { embedding: true, pooling_type: "mean" };
   const open = async () =>
     (await loadLibrary()).loadModel({ model: model.file, n_ctx: contextTokens, n_threads: 1, ...embedding });
+  await tryLoad(model.file ?? "");
   let llama = await open();
   let [last, waiting] = [Promise.resolve(), 0];
 
@@ -75,9 +94,9 @@ async function complete(llama, model, { path, body }, response) {
   const isStream = body["stream"] === true;
   const messages = isChat
     ? messagesOf(body["messages"])
-    : [{ role: "user", content: textOf("prompt", body["prompt"]) }];
+    : [{ role: "user", content: textOf("prompt", onlyOf(body["prompt"])) }];
   const prompt = messages.map(({ content }) => content).join("\n");
-  await countTokens(llama, prompt);
+  await countTokens(llama, textOf("The prompt", prompt));
   const options = { ...(isChat && model.isPlain !== true ? { messages } : { prompt }), ...samplingOf(body) };
   const kind = isStream ? "chat.completion.chunk" : "chat.completion";
   const head = {
@@ -110,12 +129,15 @@ async function complete(llama, model, { path, body }, response) {
       send({ choices: choices(token, null) });
     })
     .finally(() => response.off("close", stop));
-  const { text, tokens_evaluated: read, tokens_predicted: written } = result;
+  const { text, tokens_evaluated: evaluated, tokens_predicted: predicted, timings } = result;
+  // The library counts the output as evaluated, too, and leaves out its first token unless it had the prompt in its cache.
+  const [read, written] = [
+    evaluated - predicted,
+    Math.min(options.n_predict, predicted + (timings.prompt_n > 1 ? 1 : 0)),
+  ];
   const usage = { prompt_tokens: read, completion_tokens: written, total_tokens: read + written };
-  const reason =
-    result.context_full || result.stopped_limited === true || written >= options.n_predict
-      ? "length"
-      : "stop";
+  const isCut = result.context_full || result.stopped_limited === true;
+  const reason = isCut && result.stopped_words !== true ? "length" : "stop";
   if (!isStream) return sendJson(response, 200, { ...head, choices: choices(text, reason), usage });
   send({ choices: choices(text.slice(streamed.length), reason) });
   if (fieldsOf(body["stream_options"])["include_usage"] === true) send({ choices: [], usage });
@@ -126,7 +148,11 @@ async function complete(llama, model, { path, body }, response) {
 async function embed(llama, model, { body }, response) {
   const data = [];
   let tokens = 0;
-  for (const input of [body["input"]].flat()) {
+  const inputs = [body["input"]].flat();
+  if (inputs.length === 0 || body["dimensions"] !== undefined)
+    throw invalid("Give at least one input, and no dimensions.");
+  for (const input of inputs) {
+    if (response.destroyed) return;
     const text = textOf("input", input);
     tokens += await countTokens(llama, text);
     const vector = Float32Array.from((await llama.embedding(text)).embedding);
@@ -151,21 +177,29 @@ async function countTokens(llama, text) {
 
 /** @param {Record<string, unknown>} body */
 function samplingOf(body) {
-  /** @type {(name: string, usual: number, least?: number) => number} */
-  const number = (name, usual, least = 0) => {
+  /** @type {(name: string, usual: number, least: number, most: number) => number} */
+  const number = (name, usual, least, most) => {
     const value = body[name] ?? usual;
-    if (typeof value === "number" && value >= least) return value;
-    throw invalid(`${name} is not a number from ${least}.`);
+    if (typeof value === "number" && value >= least && value <= most) return value;
+    throw invalid(`${name} is not a number from ${least} to ${most}.`);
   };
-  if ((body["n"] ?? 1) !== 1 || body["tools"] !== undefined)
-    throw invalid("This model gives one choice, and calls no tools.");
+  const unsupported = Object.entries({
+    n: (body["n"] ?? 1) !== 1,
+    tools: [body["tools"] ?? []].flat().length > 0,
+    response_format: (fieldsOf(body["response_format"])["type"] ?? "text") !== "text",
+    logprobs: Boolean(body["logprobs"]),
+    echo: body["echo"] === true,
+  }).find(([, isAsked]) => isAsked);
+  if (unsupported !== undefined) throw invalid(`This model does not support ${unsupported[0]}.`);
+  const most = Number.MAX_SAFE_INTEGER;
+  const tokens = number("max_completion_tokens", number("max_tokens", 64, 1, most), 1, most);
   return {
-    n_predict: Math.min(number("max_completion_tokens", number("max_tokens", 64, 1), 1), contextTokens),
-    temperature: number("temperature", 1),
+    n_predict: Math.min(Math.floor(tokens), contextTokens),
+    temperature: number("temperature", 1, 0, 2),
     // The library still draws at a temperature of 0.
     ...(body["temperature"] === 0 && { top_k: 1 }),
-    top_p: number("top_p", 1),
-    seed: number("seed", -1, -1),
+    top_p: number("top_p", 1, 0, 1),
+    seed: number("seed", -1, -most, most) | 0,
     stop: [body["stop"] ?? []].flat().map((text) => textOf("stop", text)),
   };
 }
@@ -176,9 +210,9 @@ function messagesOf(messages) {
   return messages.map((message) => {
     const { role, content } = fieldsOf(message);
     const text = Array.isArray(content)
-      ? content.map((part) => textOf("a part", fieldsOf(part)["text"])).join("")
+      ? content.map((part) => textOf("A part of a message", fieldsOf(part)["text"])).join("")
       : content;
-    return { role: textOf("role", role), content: textOf("content", text) };
+    return { role: textOf("role", role), content: (text ?? "") === "" ? "" : textOf("content", text) };
   });
 }
 
@@ -186,6 +220,11 @@ function messagesOf(messages) {
 function textOf(name, value) {
   if (typeof value === "string" && value !== "") return value;
   throw invalid(`${name} is not a text, or is empty.`);
+}
+
+/** A list of one stands for its item. @param {unknown} value @returns {unknown} */
+function onlyOf(value) {
+  return Array.isArray(value) && value.length === 1 ? value[0] : value;
 }
 
 /** @param {unknown} value @returns {Record<string, unknown>} */

@@ -1,5 +1,6 @@
 // Loads and unloads this agent's models as the placement says.
 import { randomUUID } from "node:crypto";
+import { isShared } from "./forward.mjs";
 import { leaseMs } from "./placement.mjs";
 
 /**
@@ -7,8 +8,11 @@ import { leaseMs } from "./placement.mjs";
  * @typedef {import("./server.mjs").Parts} Parts
  * @typedef {{ path: string, bytes: Buffer, body: Record<string, unknown> }} Request
  * @typedef {{ answer(request: Request, response: import("node:http").ServerResponse): Promise<void>, unload(): Promise<void> }} Backend
- * @typedef {{ token: number, backend: Backend, isServing: boolean, requests: Set<Promise<void>> }} Loaded
+ * @typedef {{ token: number, backend: Backend, isServing: boolean, requests: Map<import("node:http").ServerResponse, Promise<void>> }} Loaded
  */
+
+/** While an agent unloads, it loads nothing. So requests that hang must not keep it from that for long. */
+const drainMs = 5000;
 
 export class Loader {
   /** By model. @type {Map<string, Loaded>} */
@@ -34,7 +38,9 @@ export class Loader {
     const { placement } = log.state;
     if (this.state === undefined)
       await Promise.all(
-        models.map(async (model) => placement.define({ name: model.name, bytes: model.bytes }, call)),
+        models
+          .filter((model) => !isShared(model))
+          .map(async (model) => placement.define({ name: model.name, bytes: model.bytes }, call)),
       );
     const askedAtMs = performance.now();
     this.state = await placement.renew({ life: this.#life, bytes }, call);
@@ -69,7 +75,7 @@ export class Loader {
       const model = models.find((each) => each.name === name);
       if (model === undefined) throw new Error("it is not in this agent's list of models");
       tell({ kind: "loading", model: name, token });
-      this.loaded.set(name, { token, backend: await load(model), isServing: true, requests: new Set() });
+      this.loaded.set(name, { token, backend: await load(model), isServing: true, requests: new Map() });
       tell({ kind: "loaded", model: name, token });
       return true;
     } catch (error) {
@@ -83,7 +89,11 @@ export class Loader {
     const copy = this.loaded.get(name);
     if (copy === undefined) return;
     copy.isServing = false;
-    await Promise.allSettled(copy.requests);
+    const timer = setTimeout(() => {
+      for (const response of copy.requests.keys()) response.destroy();
+    }, drainMs);
+    await Promise.allSettled(copy.requests.values());
+    clearTimeout(timer);
     await copy.backend.unload();
     this.loaded.delete(name);
     this.#parts.tell({ kind: "unloaded", model: name, token: copy.token });

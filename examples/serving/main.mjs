@@ -3,7 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import OpenAI from "openai";
 import { startFleet } from "./fleet.mjs";
 
-process.once("SIGINT", () => process.exit(130));
+for (const [name, number] of Object.entries({ SIGHUP: 1, SIGINT: 2, SIGTERM: 15 }))
+  process.once(name, () => process.exit(128 + number));
 const step = (/** @type {string} */ text) => console.log(`\n▸ ${text}`);
 /** @type {Map<string, Set<string>>} */
 const copies = new Map();

@@ -104,17 +104,22 @@ function place(state, { name, bytes, replicas }) {
   const [roomiest] = open.toSorted((a, b) => freeBytes(state, b) - freeBytes(state, a));
   if (roomiest !== undefined && freeBytes(state, roomiest) >= bytes)
     state.copies.push({ model: name, agent: roomiest.id, bytes, token: ++state.token, state: "loading" });
-  else if (copies.length === 0) makeRoom(state, open);
+  else if (copies.length === 0) makeRoom(state, open, bytes);
 }
 
-/** A model without a copy comes before another's second one. @param {State} state @param {Server[]} open */
-function makeRoom(state, open) {
+/** A model without a copy comes before another's second one. @param {State} state @param {Server[]} open @param {number} bytes */
+function makeRoom(state, open, bytes) {
   if (state.copies.some((copy) => copy.state === "leaving")) return;
   const loaded = state.copies.filter((copy) => copy.state === "loaded");
-  const spare = loaded.findLast(
-    (copy) =>
-      open.some(({ id }) => id === copy.agent) &&
-      loaded.filter(({ model }) => model === copy.model).length > 1,
+  const spares = loaded.filter((copy) => loaded.filter(({ model }) => model === copy.model).length > 1);
+  // Only where that makes enough room: otherwise the next vote would bring the copy back, for ever.
+  const roomAt = (/** @type {Server} */ agent) =>
+    spares.reduce(
+      (room, copy) => (copy.agent === agent.id ? room + copy.bytes : room),
+      freeBytes(state, agent),
+    );
+  const spare = spares.findLast((copy) =>
+    open.some((agent) => agent.id === copy.agent && roomAt(agent) >= bytes),
   );
   if (spare === undefined) return;
   spare.state = "leaving";

@@ -3,6 +3,8 @@
 
 /** One replica should have about so many requests under way. */
 const requestsPerReplica = 4;
+/** We vote for fewer only if they would have at most this many each. Without that gap, a steady load near the limit would flap. */
+const requestsPerReplicaLeft = 2.5;
 /** The weight of each new sample in the moving average. */
 const newShare = 0.2;
 
@@ -32,7 +34,11 @@ export class Scaling {
     await Promise.all(
       models.map(async ({ name, round, replicas }) => {
         const motion = `replicas:${name}:${round}`;
-        const needed = Math.ceil((this.#demand.get(name) ?? 0) / requestsPerReplica);
+        const neededAt = (/** @type {number} */ each) => Math.ceil((this.#demand.get(name) ?? 0) / each);
+        const needed = Math.max(
+          neededAt(requestsPerReplica),
+          Math.min(replicas, neededAt(requestsPerReplicaLeft)),
+        );
         const number = Math.max(1, Math.min(needed, voters.length));
         if (!waiting.some((each) => each.name === motion)) {
           if (number === replicas) return;

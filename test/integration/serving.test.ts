@@ -1,5 +1,9 @@
 /** `examples/serving` with the `openai` client: as processes with real models, and in this process while its network is cut. */
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import OpenAI from "openai";
 import { createConsensus, MemoryNetwork } from "quorate";
@@ -8,10 +12,11 @@ import { sendJson } from "../../examples/serving/forward.mjs";
 import { startServer, state } from "../../examples/serving/server.mjs";
 import { ensureBuilt, root } from "../cli/harness.ts";
 import { environmentOfUser } from "../support/environment.ts";
+import { loadLlama } from "../../examples/serving/llama.mjs";
 
 test.runIf(process.platform === "linux" && process.arch === "x64")(
   "npm run serving: real models answer, get a second replica, and outlive their agent and the quorum",
-  () => {
+  async () => {
     ensureBuilt();
     const lines = execFileSync("npm", ["run", "--silent", "serving"], {
       cwd: root,
@@ -22,9 +27,73 @@ test.runIf(process.platform === "linux" && process.arch === "x64")(
     expect(lines).toMatch(/And God said unto .*\n {2}an embedding of 128 numbers/);
     expect(lines).toMatch(/vote for [2-4] replicas of kjv[^]*kill -9[^]*07\+35=042, by \w, after/);
     expect(lines.match(/through \w: 07\+35=042/g)).toHaveLength(2);
+    // The library would end the process.
+    await expect(loadLlama({ name: "x", bytes: 1, file: join(root, "README.md") })).rejects.toThrow(
+      "cannot load",
+    );
   },
   160_000,
 );
+
+test("passes a request on to another server, also without a quorum", async () => {
+  const other = createServer((request, response) => sendJson(response, 200, { model: request.url }));
+  await once(other.listen(0, "127.0.0.1"), "listening");
+  const network = new MemoryNetwork();
+  await using log = createConsensus("raft", "a", ["b"], { state, network });
+  await using fleet = createConsensus("gossip", "a", [], { network: new MemoryNetwork() });
+  network.setConnected("a", "b", false);
+  const models = [
+    { name: "x", bytes: 0, url: `http://127.0.0.1:${(other.address() as AddressInfo).port}/v1/` },
+  ];
+  const server = await startServer({
+    id: "a",
+    log,
+    fleet,
+    bytes: 1,
+    port: 0,
+    models,
+    tell: () => {},
+    load: loadLlama,
+  });
+  const client = new OpenAI({ baseURL: `${server.url}/v1`, apiKey: "unused", maxRetries: 0 });
+  try {
+    expect((await client.completions.create({ model: "x", prompt: "?" })).model).toBe("/v1/completions");
+    other.close().closeAllConnections();
+    await expect(client.completions.create({ model: "x", prompt: "?" })).rejects.toMatchObject({
+      status: 502,
+    });
+  } finally {
+    other.close();
+    await server.close();
+  }
+});
+
+test("a request that hangs does not keep an agent from unloading", async () => {
+  await using log = createConsensus("raft", "a", [], { state, network: new MemoryNetwork() });
+  await using fleet = createConsensus("gossip", "a", [], { network: new MemoryNetwork() });
+  let [isAsked, isUnloaded] = [false, false];
+  const server = await startServer({
+    id: "a",
+    log,
+    fleet,
+    bytes: 1,
+    port: 0,
+    models: [{ name: "x", bytes: 1 }],
+    tell: () => {},
+    load: async () => ({
+      answer: async (_request, response) => {
+        isAsked = true;
+        await once(response, "close");
+      },
+      unload: async () => void (isUnloaded = true),
+    }),
+  });
+  const client = new OpenAI({ baseURL: `${server.url}/v1`, apiKey: "unused", maxRetries: 0 });
+  const asking = client.completions.create({ model: "x", prompt: "?" }).catch(String);
+  await vi.waitUntil(() => isAsked, 30_000);
+  await server.close();
+  expect([isUnloaded, await asking]).toEqual([true, expect.stringContaining("Connection error")]);
+}, 60_000);
 
 test("while the network is cut every request is answered, no token is loaded twice, and no agent has more than its memory", async () => {
   const ids = ["a", "b", "c", "d"];
