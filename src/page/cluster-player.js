@@ -48,7 +48,7 @@ export function open() {
     link.set("text", known.story);
   }
   if (!load(link)) return;
-  const isWhole = link.has("ends") || !link.has("text");
+  const isWhole = hasEnd(link);
   const isCalm = matchMedia("(prefers-reduced-motion: reduce)").matches;
   Object.assign(player, {
     time: 0,
@@ -56,6 +56,11 @@ export function open() {
     isPlaying: !isWhole && !isCalm,
     span: isWhole ? 300_000 : 1_000_000,
   });
+}
+
+/** A seed or scenario as `quorate sim` plays it, and not a story that goes on. @param {URLSearchParams} link */
+export function hasEnd(link) {
+  return link.has("ends") || !link.has("text");
 }
 
 /** Plays another link, and stays at this moment. @param {Record<string, string>} changes */
@@ -117,7 +122,7 @@ function load(link) {
     if (names.length === 0) throw new Error(`There is no mechanism ${link.get("mechanism")}.`);
     const screenings = names.map((mechanism) => new Screening(screenplayOf(link, mechanism)));
     for (const each of screenings) {
-      while (!link.has("ends") && link.has("text") && each.toldAt === undefined && each.time < storyMicrosMax)
+      while (!hasEnd(link) && each.toldAt === undefined && each.time < storyMicrosMax)
         each.playTo(each.time + 100_000);
       each.playTo(Math.min(player.time, storyMicrosMax));
     }

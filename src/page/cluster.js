@@ -1,6 +1,6 @@
 /** A cluster to break: the production cores in the simulator, in this page. */
 import { agentTable, ending, isChange, score, seconds } from "./cluster-facts.js";
-import { act, advance, change, goTo, isCaption, mechanisms, open, player } from "./cluster-player.js";
+import { act, advance, change, goTo, hasEnd, isCaption, mechanisms, open, player } from "./cluster-player.js";
 import { ring } from "./cluster-ring.js";
 import { stories } from "./cluster-stories.js";
 import { drawTimeline, heightFor, pointed } from "./cluster-timeline.js";
@@ -34,7 +34,7 @@ const showEnd = then(stopAt);
 function page() {
   const { screenings, link, problem, time } = player;
   const [first] = screenings;
-  const isWhole = link.has("ends") || !link.has("text");
+  const isWhole = hasEnd(link);
   const tabs = Object.entries(stories).map(
     ([key, { name, story }]) =>
       html`<a href="#story=${key}" aria-current=${story === link.get("text") ? "page" : undefined}

@@ -286,7 +286,7 @@ export class Simulation {
     this.#phase = "converging";
     this.#healthy = this.#faults.end();
     this.#idleUntil = 0;
-    trace?.fault("faultsEnd", undefined, { well: this.#healthy.map((agent) => agent.name) });
+    trace?.write("faultsEnd", undefined, { well: this.#healthy.map((agent) => agent.name) });
     for (const client of this.#clients) client.askLast();
     this.#holders.end();
     const latest = events.now + options.convergeSeconds * 1_000_000;

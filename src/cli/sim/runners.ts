@@ -46,19 +46,17 @@ export function runnerFor(world: SimOptions, trace?: TraceSink): SeedRunner {
   if (world.replay !== undefined) return fileRunner(world.replay, world, trace);
   const scenario = scenarioOf(world);
   const mechanism = scenario?.mechanism ?? world.mechanism;
-  if (mechanism !== "pbft" && mechanism !== "gossip") return clusterRunner(world, trace);
-  if (scenario !== undefined) return storyRunner(scenario, mechanism, world, trace);
+  if (mechanism !== "pbft" && mechanism !== "gossip")
+    return clusterRunner(choicesOf(world, scenario), world, trace);
+  if (scenario !== undefined) return storyRunner(scenario, mechanism, trace);
   return mechanism === "pbft" ? byzantineRunner(world, trace) : fleetRunner(world, trace);
 }
 
 function storyRunner(
   scenario: Scenario,
   mechanism: StoryMechanism,
-  world: WorldOptions,
   trace: TraceSink | undefined,
 ): SeedRunner {
-  if ((world.mechanism ?? mechanism) !== mechanism)
-    throw usageFailure(`This scenario is for ${mechanism}.`, "Leave out --mechanism.");
   const { needsLog } = scenario;
   if (needsLog !== undefined)
     throw usageFailure(
@@ -79,8 +77,11 @@ function storyRunner(
   };
 }
 
-function clusterRunner(world: WorldOptions, trace: TraceSink | undefined): SeedRunner<RunResult> {
-  const choices = choicesOf(world);
+function clusterRunner(
+  choices: SimulationChoices,
+  world: WorldOptions,
+  trace: TraceSink | undefined,
+): SeedRunner<RunResult> {
   const { scenario } = choices;
   const extras = { scenario, stepsMax: world.steps, trace };
   return {
@@ -168,36 +169,35 @@ function replayWith(flags: Readonly<Record<string, string | number | undefined>>
 }
 
 /** The part of the options that a seed does not decide. */
-export function choicesOf(options: WorldOptions): SimulationChoices {
-  const scenario = scenarioOf(options);
+export function choicesOf(
+  options: WorldOptions,
+  scenario: Scenario | undefined = scenarioOf(options),
+): SimulationChoices {
   const mechanism = logMechanisms.find((name) => name === options.mechanism);
-  if (scenario !== undefined) {
-    const played = scenario.mechanism ?? mechanism ?? "raft";
-    if (played === (mechanism ?? played) && played !== "pbft" && played !== "gossip")
-      return { scenario, mechanism };
-    throw usageFailure(`This scenario is for ${played}.`, "Leave out --mechanism.");
-  }
+  if (scenario?.mechanism === "pbft" || scenario?.mechanism === "gossip")
+    throw otherMechanism(scenario.mechanism);
+  if (scenario !== undefined) return { scenario, mechanism };
   const { agents, seconds, storm, light } = options;
   const mild = light === true ? "light" : "swarm";
   return { mechanism, agents, seconds, profile: storm === true ? "storm" : mild };
 }
 
-function scenarioOf({
-  scenario: name,
-  agents,
-  seconds,
-  storm,
-  light,
-  liars,
-  lies,
-}: WorldOptions): Scenario | undefined {
+function scenarioOf(world: WorldOptions): Scenario | undefined {
+  const { scenario: name, mechanism, agents, seconds, storm, light, liars, lies } = world;
   if (typeof name !== "string") return undefined;
-  if ([agents, seconds, storm, light, liars, lies].every((choice) => choice === undefined))
-    return scenarioNamed(name);
-  throw usageFailure(
-    "A scenario defines its own agents and faults.",
-    "Leave out --agents, --seconds, --storm, --light, --liars and --lies.",
-  );
+  if ([agents, seconds, storm, light, liars, lies].some((choice) => choice !== undefined))
+    throw usageFailure(
+      "A scenario defines its own agents and faults.",
+      "Leave out --agents, --seconds, --storm, --light, --liars and --lies.",
+    );
+  const scenario = scenarioNamed(name);
+  const own = scenario.mechanism;
+  if (own !== undefined && mechanism !== undefined && own !== mechanism) throw otherMechanism(own);
+  return scenario;
+}
+
+function otherMechanism(own: StoryMechanism): Error {
+  return usageFailure(`This scenario is for ${own}.`, "Leave out --mechanism.");
 }
 
 const stepsPerSlice = 20_000;

@@ -42,6 +42,8 @@ import { damageJournal, damageSnapshot, rotJournal, type Damage } from "../fault
 import type { SimulatedMessage } from "../tracing/message-facts.ts";
 import { Violation } from "../violation.ts";
 import { inputNumbers, watchCore, watchRecords, type CoreInput } from "./watched.ts";
+import { decodeAnswer } from "../../state/answers.ts";
+import { encodeQuestion } from "../../state/envelope.ts";
 
 const segmentBytes = 64 * 1024;
 const blockBytesMax = 32 * 1024;
@@ -136,9 +138,11 @@ export class SimulatedAgent {
     return this.#group?.digest();
   }
 
-  /** Queries its own state, which may be stale. Undefined: it is down. */
-  queryLocally(question: Uint8Array): Uint8Array | undefined {
-    return this.#group === undefined ? undefined : this.#applied?.query(question);
+  /** The reply of a machine in its own state, which may be stale. Undefined: it is down, or the machine gives none. */
+  queryLocally(machine: string, question: Uint8Array): Uint8Array | undefined {
+    const bytes = this.#group && this.#applied?.query(encodeQuestion(machine, question));
+    const answer = bytes && decodeAnswer(bytes);
+    return answer?.kind === "answered" ? answer.bytes : undefined;
   }
 
   /** For log readers and watchers of a state machine. Undefined: it does not answer. */

@@ -70,12 +70,12 @@ export class Repairs {
     if (this.#repairs.get(agent) !== repair || agent.condition !== "running") return;
     const { trace, faultSchedule } = this.#stage;
     if (repair.kind === "removed") {
-      trace?.fault("beginAnew", agent.name);
+      trace?.write("beginAnew", agent.name);
       agent.beginAnew(seen);
       this.#setGoal(agent, "voter");
       return;
     }
-    trace?.fault("repaired", agent.name);
+    trace?.write("repaired", agent.name);
     // Other damage may have been added since the agent began anew.
     if (agent.damage === "found") agent.damage = "none";
     faultSchedule.counts.repairs += 1;

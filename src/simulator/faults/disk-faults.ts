@@ -36,7 +36,7 @@ export class DiskFaults {
 
   hang(agent: SimulatedAgent, micros: number): void {
     this.#stage.faultSchedule.counts.diskHangs += 1;
-    this.#stage.trace?.fault("diskHang", agent.name, { micros });
+    this.#stage.trace?.write("diskHang", agent.name, { micros });
     for (const disk of agent.disks) disk.hang(micros);
   }
 
@@ -57,7 +57,7 @@ export class DiskFaults {
   #slowDown(agent: SimulatedAgent): void {
     const times = this.#stage.faultSchedule.prng.pick([10, 30, 100]);
     this.#stage.faultSchedule.counts.slowDisks += 1;
-    this.#stage.trace?.fault("diskSlow", agent.name, { times });
+    this.#stage.trace?.write("diskSlow", agent.name, { times });
     for (const disk of agent.disks) disk.slowDown(times);
     this.#stage.faultSchedule.after(this.#stage.options.diskFaults.slowness.lastsSeconds, () => {
       for (const disk of agent.disks) disk.slowDown(1);
@@ -67,11 +67,11 @@ export class DiskFaults {
   #fill(agent: SimulatedAgent): void {
     const room = this.#stage.faultSchedule.prng.pick([0, 1000, 70_000]);
     this.#stage.faultSchedule.counts.fullDisks += 1;
-    this.#stage.trace?.fault("diskFull", agent.name, { room });
+    this.#stage.trace?.write("diskFull", agent.name, { room });
     for (const disk of agent.disks) disk.setCapacity(disk.usedBytes + room);
     this.#stage.faultSchedule.after(this.#stage.options.diskFaults.full.lastsSeconds, () => {
       if (this.#stage.faultSchedule.isOver) return;
-      this.#stage.trace?.fault("diskRoom", agent.name);
+      this.#stage.trace?.write("diskRoom", agent.name);
       for (const disk of agent.disks) disk.setCapacity(Number.POSITIVE_INFINITY);
     });
   }
@@ -86,7 +86,7 @@ export class DiskFaults {
 
   /** Damages the journal. From its next start on the agent takes no part, until its group removes it and it begins anew. */
   rot(agent: SimulatedAgent): void {
-    this.#stage.trace?.fault("damage", agent.name, { what: "journal", damage: "rot" });
+    this.#stage.trace?.write("damage", agent.name, { what: "journal", damage: "rot" });
     agent.rot();
   }
 
@@ -107,7 +107,7 @@ export class DiskFaults {
     const damage = agent.injectDamage(what, prng, prng.chance(0.5) ? "now" : "later");
     if (damage === undefined) return;
     this.#stage.faultSchedule.counts.damages += 1;
-    this.#stage.trace?.fault("damage", agent.name, { what, damage });
+    this.#stage.trace?.write("damage", agent.name, { what, damage });
     this.#stage.faultSchedule.after(this.#stage.options.diskFaults.damage.lastsSeconds, () => {
       if (agent.damage === "hidden" && agent.condition !== "down")
         this.#faults.crashFor(agent, "powerFailure");

@@ -120,13 +120,13 @@ export class Faults {
   ended(agent: SimulatedAgent, why: StopReason): void {
     const { diskFaults } = this.#stage.options;
     if (why === "damageFound") {
-      this.#stage.trace?.fault("damageFound", agent.name);
+      this.#stage.trace?.write("damageFound", agent.name);
       if (diskFaults.damage.repaired) this.#repairs.begin(agent);
       else agent.crash("kill");
       return;
     }
     this.#schedule.counts.diskFailures += 1;
-    this.#stage.trace?.fault("diskFailure", agent.name);
+    this.#stage.trace?.write("diskFailure", agent.name);
     if (this.disks.areByChance) this.#restartLater(agent, lastsOr(diskFaults.failures, 0.5));
   }
 
@@ -162,7 +162,7 @@ export class Faults {
    */
   #worsen(agent: SimulatedAgent): void {
     const fate = this.#schedule.prng.pick(["down", "deaf", "mute", "cutOff", "asItIs"] as const);
-    this.#stage.trace?.fault("worsen", agent.name, { fate });
+    this.#stage.trace?.write("worsen", agent.name, { fate });
     if (fate === "down" && agent.condition !== "down") agent.crash("powerFailure");
     for (const other of this.#agents) {
       this.links.cut(other, agent, fate === "deaf" || fate === "cutOff");
@@ -176,7 +176,7 @@ export class Faults {
   crash(agent: SimulatedAgent, how: "kill" | "powerFailure"): void {
     if (how === "kill" && agent.condition === "down") return;
     this.#schedule.counts.crashes += 1;
-    this.#stage.trace?.fault("crash", agent.name, { how });
+    this.#stage.trace?.write("crash", agent.name, { how });
     agent.crash(how);
     this.links.notifyOthers(agent, false);
   }
@@ -189,13 +189,13 @@ export class Faults {
   pause(agent: SimulatedAgent, what: "process" | "machine"): void {
     if (agent.condition !== "running") return;
     this.#schedule.counts.pauses += 1;
-    this.#stage.trace?.fault("pause", agent.name, { what });
+    this.#stage.trace?.write("pause", agent.name, { what });
     agent.pause(what);
   }
 
   resume(agent: SimulatedAgent): void {
     if (agent.condition !== "paused") return;
-    this.#stage.trace?.fault("resume", agent.name);
+    this.#stage.trace?.write("resume", agent.name);
     agent.resume();
   }
 
@@ -237,13 +237,13 @@ export class Faults {
 
   #campaign(agent: SimulatedAgent | undefined): void {
     if (agent === undefined) return;
-    this.#stage.trace?.fault("campaign", agent.name);
+    this.#stage.trace?.write("campaign", agent.name);
     agent.campaign();
   }
 
   #takeSnapshot(agent: SimulatedAgent | undefined): void {
     if (agent === undefined) return;
-    this.#stage.trace?.fault("takeSnapshot", agent.name);
+    this.#stage.trace?.write("takeSnapshot", agent.name);
     agent.takeSnapshot();
   }
 
@@ -253,7 +253,7 @@ export class Faults {
     const leader = leaderOf(this.#agents);
     const to = prng.chance(0.5) ? prng.pick(this.#agents).name : undefined;
     if (leader === undefined) return;
-    this.#stage.trace?.fault("transfer", leader.name, { to });
+    this.#stage.trace?.write("transfer", leader.name, { to });
     leader.transferLeadership(to);
   }
 
@@ -275,7 +275,7 @@ export class Faults {
       this.#asked.delete(asked);
       if (isAccepted) this.#schedule.counts.memberChanges += 1;
     });
-    this.#stage.trace?.fault("memberChange", agent.name, { steps });
+    this.#stage.trace?.write("memberChange", agent.name, { steps });
   }
 
   /** While disks are damaged, damaged agents may only be removed and others only added, so that agents without their log stay a minority. */

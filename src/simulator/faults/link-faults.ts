@@ -44,11 +44,11 @@ export class LinkFaults {
         this.cut(from, to, !whole);
       }
     }
-    this.#stage.trace?.fault("partition", undefined, { cut, ...facts });
+    this.#stage.trace?.write("partition", undefined, { cut, ...facts });
   }
 
   heal(): void {
-    this.#stage.trace?.fault("heal", undefined);
+    this.#stage.trace?.write("heal", undefined);
     for (const from of this.#agents) for (const to of this.#agents) this.cut(from, to, false);
   }
 
@@ -60,7 +60,7 @@ export class LinkFaults {
 
   /** Whether messages from one agent to another are lost. Neither agent gets a link event. */
   setLost(from: SimulatedAgent, to: SimulatedAgent, lost: boolean): void {
-    this.#stage.trace?.fault(lost ? "cut" : "mend", from.name, { to: to.name });
+    this.#stage.trace?.write(lost ? "cut" : "mend", from.name, { to: to.name });
     this.#stage.network.setCut(from.index, to.index, lost);
   }
 
@@ -159,10 +159,10 @@ export class LinkFaults {
       .map((agent) => (what === "in" ? ([agent, one] as const) : ([one, agent] as const)));
     this.#stage.faultSchedule.counts.clogs += 1;
     const named = links.map(([from, to]) => `${from.name}>${to.name}`);
-    this.#stage.trace?.fault("clog", undefined, { links: named });
+    this.#stage.trace?.write("clog", undefined, { links: named });
     for (const [from, to] of links) this.#stage.network.clog(from.index, to.index);
     this.#stage.faultSchedule.after(this.#stage.options.links.clogs.lastsSeconds, () => {
-      this.#stage.trace?.fault("unclog", undefined, { links: named });
+      this.#stage.trace?.write("unclog", undefined, { links: named });
       for (const [from, to] of links) this.#stage.network.unclog(from.index, to.index);
     });
   }

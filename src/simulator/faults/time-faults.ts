@@ -28,14 +28,14 @@ export class TimeFaults {
   #jumpWall(): void {
     const agent = this.#stage.faultSchedule.anyone();
     const micros = this.#stage.faultSchedule.prng.between(-wallJumpMicros, wallJumpMicros);
-    this.#stage.trace?.fault("wallJump", agent.name, { micros });
+    this.#stage.trace?.write("wallJump", agent.name, { micros });
     agent.clock.jumpWall(micros);
   }
 
   stallLoop(agent: SimulatedAgent): void {
     const micros = this.#micros(lastsOr(this.#stage.options.loopStalls, 0.2));
     this.#stage.faultSchedule.counts.loopStalls += 1;
-    this.#stage.trace?.fault("loopStall", agent.name, { micros });
+    this.#stage.trace?.write("loopStall", agent.name, { micros });
     agent.stall(micros);
   }
 
@@ -50,7 +50,7 @@ export class TimeFaults {
 
   #note(what: string, agent: SimulatedAgent, micros: number): SimulatedAgent {
     this.#stage.faultSchedule.counts.clockFaults += 1;
-    this.#stage.trace?.fault(what, agent.name, { micros });
+    this.#stage.trace?.write(what, agent.name, { micros });
     return agent;
   }
 

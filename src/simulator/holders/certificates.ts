@@ -2,20 +2,23 @@
  * Each agent certifies from its own state, however far it lags, and the real verifier reads that. An agent that lies then seals what the
  * log never said: the verifier must refuse it. None of this draws a random number, so it changes no run.
  */
-import type { Content, JsonObject, Signed, SigningKey } from "../../attestation/dsse.ts";
+import type { Content, JsonObject, Signed, SigningKey, Subject } from "../../attestation/dsse.ts";
 import { toBase64Url } from "../../core/byte-text.ts";
 import { decodeJson, encodeJson, type Json } from "../../core/json.ts";
 import { encodeText } from "../../core/text.ts";
 import { type ProofVerdict, verifierWith } from "../../proofs/verify.ts";
-import { decodeAnswer } from "../../state/answers.ts";
 import { callBytes } from "../../state/calls.ts";
-import { encodeQuestion } from "../../state/envelope.ts";
 import { recordQuery, type RecordReply, seal } from "../../state/sealed-records.ts";
 import type { Explanation } from "../../state/statements.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
 import { cheapHash, simulatedVerifier } from "../byzantine/simulated-keys.ts";
 import { Violation } from "../violation.ts";
 
+/** What all statements in a simulation say. */
+export const about: { readonly subject: Subject; readonly says: string } = {
+  subject: { name: "release", sha256: "0".repeat(64) },
+  says: "clean",
+};
 const cluster = "0".repeat(32);
 const verify = verifierWith(simulatedVerifier);
 
@@ -30,10 +33,9 @@ export function verdictOf(
   question: JsonObject,
   forgeries: readonly (readonly Signed[])[][],
 ): (Pick<Explanation, "asOf" | "stands" | "needed"> & { readonly isCertified?: true }) | undefined {
-  const bytes = agent.queryLocally(encodeQuestion("statements", callBytes(recordQuery, question)));
-  const answer = bytes && decodeAnswer(bytes);
-  if (answer?.kind !== "answered") return undefined;
-  const reply = decodeJson(answer.bytes) as RecordReply<Explanation>;
+  const bytes = agent.queryLocally("statements", callBytes(recordQuery, question));
+  if (bytes === undefined) return undefined;
+  const reply = decodeJson(bytes) as RecordReply<Explanation>;
   if (!("record" in reply)) return "none" in reply ? reply.none : undefined;
   const { record } = reply;
   const verdict = verified(agent.name, record);

@@ -8,10 +8,8 @@ import type { AttestAnswer, Explanation } from "../../state/statements.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
 import { simulatedVerifier } from "../byzantine/simulated-keys.ts";
 import { Violation } from "../violation.ts";
-import { keyOf, verdictOf } from "./certificates.ts";
+import { about, keyOf, verdictOf } from "./certificates.ts";
 import type { HolderProcess, Script } from "./holder-process.ts";
-
-const about = { subject: { name: "release", sha256: "0".repeat(64) }, says: "clean" };
 
 interface Sent {
   readonly signed: Signed;

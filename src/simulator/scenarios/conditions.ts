@@ -73,7 +73,9 @@ export const conditions: readonly Condition[] = [
   state("members AGENTS", ({ checker }, { agents }) => areThese(agents, [...allMembers(checker.members)])),
   forAll(
     state("KEY = VALUE at AGENTS", (run, { key, value, agents }) =>
-      agents.every((agent) => agent.condition !== "down" && run.valueAt(agent, key)?.value === value),
+      agents
+        .map((agent) => run.valueAt(agent, key))
+        .every((held) => held !== undefined && held.value === value),
     ),
   ),
   condition("a snapshot", (run) => {

@@ -3,19 +3,16 @@ import { sign } from "../../attestation/dsse.ts";
 import { statementContent } from "../../attestation/verdict.ts";
 import { decodeJson, type Json } from "../../core/json.ts";
 import { decodeText } from "../../core/text.ts";
-import { decodeAnswer } from "../../state/answers.ts";
 import { callBytes } from "../../state/calls.ts";
-import { encodeQuestion } from "../../state/envelope.ts";
 import { mapQuestions, mapReplyCodec } from "../../state/map-questions.ts";
 import type { MotionState } from "../../state/motions.ts";
 import type { Explanation } from "../../state/statements.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
 import { SimulatedClient } from "../clients/client.ts";
-import { keyOf } from "../holders/certificates.ts";
+import { about, keyOf } from "../holders/certificates.ts";
 import type { Stage } from "../stage.ts";
 import { type HeldValue, ShownValues } from "./story-run.ts";
-
-const about = { subject: { name: "release", sha256: "0".repeat(64) }, says: "clean" };
+import { majority } from "../../core/quorum.ts";
 
 export class LocalClients {
   readonly #clients: readonly SimulatedClient[];
@@ -59,7 +56,7 @@ export class LocalClients {
       choices: ["yes", "no"],
       rule: "majority",
       voters,
-      quorum: (count >> 1) + 1,
+      quorum: majority(count),
       vetoes: [],
       sealed: true,
       closesInMs: 600_000,
@@ -70,7 +67,7 @@ export class LocalClients {
   /** A statement on a release, which a majority of these clients has to affirm. */
   attest(agent: SimulatedAgent, verdict: "affirm" | "deny"): void {
     const names = this.#clients.map(({ name }) => name);
-    const [by, atLeast] = [names[agent.index]!, (names.length >> 1) + 1];
+    const [by, atLeast] = [names[agent.index]!, majority(names.length)];
     const question = callBytes("explain", {
       name: about.says,
       sha256: about.subject.sha256,
@@ -96,9 +93,12 @@ export class LocalClients {
 }
 
 export function valueAt(agent: SimulatedAgent, key: string): HeldValue | undefined {
-  const bytes = answerOf(agent, "map", mapQuestions.get(key));
+  const bytes = agent.queryLocally("map", mapQuestions.get(key));
   const found = bytes && mapReplyCodec.decode(bytes);
-  return found?.kind === "found" ? { value: valueText(found.value)!, index: found.version } : undefined;
+  return (
+    found &&
+    (found.kind === "found" ? { value: valueText(found.value), index: found.version } : { value: undefined })
+  );
 }
 
 /** The text of a value in the map, which is JSON. */
@@ -107,12 +107,6 @@ export function valueText(value: Uint8Array | undefined): string | undefined {
 }
 
 function reply<Reply>(agent: SimulatedAgent, machine: string, question: Uint8Array): Reply | undefined {
-  const bytes = answerOf(agent, machine, question);
+  const bytes = agent.queryLocally(machine, question);
   return bytes && (decodeJson(bytes) as Reply);
-}
-
-function answerOf(agent: SimulatedAgent, machine: string, question: Uint8Array): Uint8Array | undefined {
-  const bytes = agent.queryLocally(encodeQuestion(machine, question));
-  const answer = bytes && decodeAnswer(bytes);
-  return answer?.kind === "answered" ? answer.bytes : undefined;
 }

@@ -9,9 +9,9 @@ export interface Actor {
   readonly condition: "running" | "paused" | "down";
 }
 
-/** `index`: the entry that it is from, if there is a log. */
+/** Without a `value`, the key is absent. `index`: the entry that it is from, if there is a log. */
 export interface HeldValue {
-  readonly value: string;
+  readonly value: string | undefined;
   readonly index?: number;
 }
 
@@ -36,7 +36,7 @@ export interface StoryRun {
   connectClients(): void;
   /** By a client that stays with this agent. */
   putAt(agent: Actor, key: string, value: string): void;
-  /** From the agent's own state, which may be stale. */
+  /** From the agent's own state, which may be stale. Undefined: it gives no answer. */
   valueAt(agent: Actor, key: string): HeldValue | undefined;
 }
 

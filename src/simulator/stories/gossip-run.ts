@@ -82,8 +82,9 @@ export class GossipRun extends SmallRun {
   }
 
   valueAt(agent: Actor, key: string): HeldValue | undefined {
+    if (agent.condition === "down") return undefined;
     const { value } = this.#agent(agent).core.values.read(lastKind, keyOf(lastKind, "", key));
-    return typeof value === "string" ? { value } : undefined;
+    return { value: typeof value === "string" ? value : undefined };
   }
 
   converge(): void {

@@ -89,9 +89,10 @@ export class PbftRun extends SmallRun {
   }
 
   valueAt(agent: Actor, key: string): HeldValue | undefined {
+    if (agent.condition === "down") return undefined;
     const puts = this.#putsOf(agent);
     const at = puts.findLastIndex((put) => put?.[0] === key);
-    return at < 0 ? undefined : { value: puts[at]![1]!, index: at + 1 };
+    return at < 0 ? { value: undefined } : { value: puts[at]![1]!, index: at + 1 };
   }
 
   converge(): void {

@@ -29,7 +29,6 @@ const forever = "wait 1000h";
 
 export class Screening {
   readonly film: Film = new Film();
-  readonly screenplay: Screenplay;
   readonly mechanism: StoryMechanism;
   /** The last line of the trace, once the run is over. */
   end: TraceLine | undefined;
@@ -47,7 +46,6 @@ export class Screening {
         ? undefined
         : parseScenario(ends === true ? story : `${story}\n${forever}`, { name: "story", file: "story" });
     const mechanism = scenario?.mechanism ?? screenplay.mechanism;
-    this.screenplay = screenplay;
     this.mechanism = mechanism;
     this.#head = story?.split(/\r?\n/).slice(0, scenario?.linesBeforeCommands) ?? [];
     const trace = (text: string): void => {

@@ -36,11 +36,6 @@ export class Trace {
     });
   }
 
-  /** A fault or the end of one. */
-  fault(name: string, agent: string | undefined, facts: Readonly<Record<string, unknown>> = {}): void {
-    this.write(name, agent, facts);
-  }
-
   /** An agent has started a core from its journal. */
   started(agent: string, core: SimulatedCore): void {
     const now = factsOf(core);
@@ -94,6 +89,7 @@ export class Trace {
     });
   }
 
+  /** Any other line: a fault, the end of one, or a step of a story. */
   write(name: string, agent: string | undefined, facts: Readonly<Record<string, unknown>> = {}): void {
     this.#sink(
       JSON.stringify({ time: this.#events.now, name, ...(agent !== undefined && { agent }), ...facts }),
