@@ -81,7 +81,7 @@ describe("files", () => {
     expect(engine.rows.slice(1).map(({ bytes }) => bytes.length)).toEqual([2, 2, 2, 2]);
   });
 
-  it("are not written outside the copy, whatever the database says", async () => {
+  it("are not written outside the copy, even if the database names such a path", async () => {
     const files = new StoredFiles(await take(new MemoryEngine()));
     files.create("journal/../../escaped");
     await files.writer.release();

@@ -8,8 +8,9 @@ import { createDataFolder, renewKey } from "../files/data-folder.ts";
 import { recoveriesFile } from "../files/recoveries.ts";
 import { StoredFiles } from "./stored-files.ts";
 import type { Writer } from "./writer.ts";
+import { processExists } from "../platform/process-exists.ts";
 
-/** The one member of all groups in a database, whichever replica is active. */
+/** The one member of all groups in a database. All replicas take this name. */
 export const memberId = "agent_1";
 
 const prefix = "quorate-copy-";
@@ -73,20 +74,12 @@ export class LocalCopy implements Disposable {
 function removeOrphans(): void {
   for (const name of readdirSync(tmpdir())) {
     const [path, pid] = [join(tmpdir(), name), Number.parseInt(name.slice(prefix.length), 10)];
-    if (!name.startsWith(prefix) || !(pid > 0) || (pid === process.pid ? own.has(path) : isAlive(pid)))
+    if (!name.startsWith(prefix) || !(pid > 0) || (pid === process.pid ? own.has(path) : processExists(pid)))
       continue;
     try {
       rmSync(path, { recursive: true, force: true });
     } catch {
       // It is another user's.
     }
-  }
-}
-
-function isAlive(pid: number): boolean {
-  try {
-    return process.kill(pid, 0);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code !== "ESRCH";
   }
 }

@@ -1,9 +1,10 @@
 /** The files of a folder as parts in the database: each write is a part, and a part goes once later writes have covered it. */
-import { closeSync, ftruncateSync, mkdirSync, openSync, readFileSync, writeSync } from "node:fs";
+import { closeSync, ftruncateSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { notDone } from "../core/errors.ts";
 import { lastNumber, type Part, type PartKey } from "./engine.ts";
 import type { Writer } from "./writer.ts";
+import { writeAll } from "../files/durable-file.ts";
 
 /** So that a page of parts is at most 16 MiB. */
 const partBytesMax = 64 * 1024;
@@ -192,9 +193,4 @@ async function* partsAfter({ engine }: Writer, key: PartKey): AsyncGenerator<Par
     next?.catch(() => {});
     yield* page;
   }
-}
-
-function writeAll(descriptor: number, bytes: Uint8Array, at: number): void {
-  for (let written = 0; written < bytes.length;)
-    written += writeSync(descriptor, bytes, written, bytes.length - written, at + written);
 }

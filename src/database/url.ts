@@ -16,7 +16,7 @@ export interface DatabaseUrl {
   readonly name: string;
 }
 
-/** Whatever looks like a database counts, also `mysql://…` and `host=… port=…`: as a folder, it would give each machine locks of its own. */
+/** We also count `mysql://…` and `host=… port=…`: as a folder, it would give each machine locks of its own. */
 export function isDatabaseUrl(data: unknown): data is `${string}://${string}` {
   return (
     typeof data === "string" &&

@@ -1,5 +1,14 @@
 /** Writes small files atomically: after a power failure they are either complete or absent. */
-import { closeSync, fdatasyncSync, fsyncSync, mkdirSync, openSync, renameSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  fdatasyncSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  renameSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
 import { dirname, resolve } from "node:path";
 
 /** Writes a temporary file, syncs it, renames it, and syncs the folder. */
@@ -37,5 +46,12 @@ export function syncFolder(path: string): void {
     fsyncSync(folder);
   } finally {
     closeSync(folder);
+  }
+}
+
+/** A disk that becomes full accepts a part of the bytes, and fails only at the next call. */
+export function writeAll(descriptor: number, bytes: Uint8Array, offset: number): void {
+  for (let written = 0; written < bytes.length;) {
+    written += writeSync(descriptor, bytes, written, bytes.length - written, offset + written);
   }
 }

@@ -17,12 +17,12 @@ import {
   readdirSync,
   renameSync,
   unlinkSync,
-  writeSync,
 } from "node:fs";
 import { join } from "node:path";
 import { assert } from "../core/assert.ts";
 import { DiskError, type Disk, type DiskFile } from "../journal/disk.ts";
 import { SyncTimes } from "./sync-times.ts";
+import { writeAll } from "./durable-file.ts";
 
 const hasFolderSync = process.platform !== "win32";
 /** On Windows an open file can't be deleted. */
@@ -182,12 +182,7 @@ class NodeDiskFile implements DiskFile {
 
   write(offset: number, bytes: Uint8Array): void {
     this.#disk.mayWrite();
-    attempt(() => {
-      // A disk that becomes full accepts a part of the bytes, and fails only at the next call.
-      for (let written = 0; written < bytes.length;) {
-        written += writeSync(this.#descriptor, bytes, written, bytes.length - written, offset + written);
-      }
-    });
+    attempt(() => writeAll(this.#descriptor, bytes, offset));
     this.#byteLength = Math.max(this.#byteLength, offset + bytes.length);
   }
 

@@ -13,6 +13,7 @@ import { McpServer, serveStdio } from "./sdk.ts";
 import { type Open, Session } from "./session.ts";
 import type { Tool } from "./tool.ts";
 import { workTools } from "./work-tools.ts";
+import { processExists } from "../platform/process-exists.ts";
 
 export interface McpOptions {
   readonly open: Open;
@@ -184,7 +185,8 @@ function hostGone(signal: AbortSignal): Promise<void> {
       resolve();
     };
     const looking = setInterval(
-      () => (isRunning(parent) && process.ppid === parent ? undefined : end()),
+      // On Windows a process keeps the id of a parent that has ended.
+      () => (processExists(parent) && process.ppid === parent ? undefined : end()),
       parentLookMs,
     );
     process.stdin.once("end", end).once("close", end);
@@ -192,13 +194,4 @@ function hostGone(signal: AbortSignal): Promise<void> {
     process.stdout.on("error", end);
     signal.addEventListener("abort", end);
   });
-}
-
-/** On Windows a process keeps the id of a parent that has ended. */
-function isRunning(pid: number): boolean {
-  try {
-    return process.kill(pid, 0);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code !== "ESRCH";
-  }
 }

@@ -81,7 +81,7 @@ function planOpinions(stakes: CheckedStakes, measured: Measured): Plan {
   }
   if (threshold?.yeses === 0) {
     const plain = plan({ ...stakes, judgement: undefined }, measured);
-    const why = "a missed yes costs so much that the answer is yes, whatever the voters say";
+    const why = "a missed yes costs so much that the answer is yes even if all voters say no";
     return {
       ...plain,
       ...(plain.kind === "plan" && {

@@ -2,22 +2,20 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { Browser, Page } from "playwright-core";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import type { Page } from "playwright-core";
+import { describe, expect, test } from "vitest";
 
-import { phone, startChromium } from "../support/chromium.ts";
+import { phone } from "../support/chromium.ts";
 import { missingPackage } from "../support/debian.ts";
-import { expectSound, open, press, shows, troubles } from "../support/pages.ts";
+import { expectSound, newContext, open, press, shows, withBrowser } from "../support/pages.ts";
 import { root, Workplace } from "./harness.ts";
 
 const missing = await missingPackage(["chromium"]);
 const file = pathToFileURL(join(root, "docs/cluster.html")).href;
 
-let browser: Browser;
-
 /** It stands still until it is told to play. */
 const calm = async (link: string, options: object = {}): Promise<Page> =>
-  open(await browser.newContext({ reducedMotion: "reduce", ...options }), link);
+  open(await newContext({ reducedMotion: "reduce", ...options }), link);
 const goTo = async (page: Page, ms: number): Promise<void> =>
   page.getByLabel("Time in milliseconds").fill(String(ms));
 
@@ -30,14 +28,7 @@ async function pageOf(place: Workplace, args: readonly string[]): Promise<Page> 
 }
 
 describe.skipIf(missing !== undefined)("a cluster to break", { timeout: 120_000 }, () => {
-  beforeAll(async () => {
-    browser = await startChromium();
-  }, 60_000);
-  afterAll(async () => browser.close());
-  afterEach(async () => {
-    await Promise.all(browser.contexts().map(async (context) => context.close()));
-    expect(troubles.splice(0)).toEqual([]);
-  });
+  withBrowser();
 
   test.each([
     "--seed 7",
@@ -88,7 +79,7 @@ describe.skipIf(missing !== undefined)("a cluster to break", { timeout: 120_000 
   test("comes from every agent in less than 400 KB", async () => {
     await using place = new Workplace();
     await place.up("--agents", "1");
-    const context = await browser.newContext();
+    const context = await newContext();
     const sizes: Promise<{ responseBodySize: number }>[] = [];
     context.on("requestfinished", (request) => sizes.push(request.sizes()));
     const page = await open(context, `${String((await place.json(["status", "--url"]))["url"])}/cluster`);

@@ -5,8 +5,8 @@
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createHash, X509Certificate } from "node:crypto";
-import type { Browser, Page } from "playwright-core";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import type { Page } from "playwright-core";
+import { describe, expect, test } from "vitest";
 
 import { connect } from "../../src/api/connect.ts";
 import { phone, startChromium } from "../support/chromium.ts";
@@ -14,12 +14,10 @@ import { missingPackage } from "../support/debian.ts";
 import { hasOpenssl, OpensslAuthority } from "../support/openssl-authority.ts";
 import { freePort } from "../support/ports.ts";
 import { Workplace } from "./harness.ts";
-import { expectSound, open, press, shows, troubles } from "../support/pages.ts";
+import { expectSound, newContext, open, press, shows, withBrowser } from "../support/pages.ts";
 
 const missing = await missingPackage(["chromium"]);
 const markup = `<img src=x onerror="document.title='hacked'"><b>'&amp;`;
-
-let browser: Browser;
 
 /** Agents with a rule for refunds, and a bot. */
 async function withRule(place: Workplace, agents: number) {
@@ -35,21 +33,14 @@ async function withRule(place: Workplace, agents: number) {
 }
 
 async function signedIn(link: string, options: object = phone): Promise<Page> {
-  const page = await open(await browser.newContext(options), link);
+  const page = await open(await newContext(options), link);
   await press(page, "Sign in");
   await shows(page, "You are signed in");
   return page;
 }
 
 describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
-  beforeAll(async () => {
-    browser = await startChromium();
-  }, 60_000);
-  afterAll(async () => browser.close());
-  afterEach(async () => {
-    await Promise.all(browser.contexts().map(async (context) => context.close()));
-    expect(troubles.splice(0)).toEqual([]);
-  });
+  withBrowser();
 
   test("signs a phone in once, and takes approvals and refusals of exactly what it shows", async () => {
     await using place = new Workplace();
@@ -64,7 +55,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
         { whenAsked: "wait" },
       );
     const link = await linkFor("ann");
-    const preview = await open(await browser.newContext(), link);
+    const preview = await open(await newContext(), link);
     const page = await signedIn(link);
     await press(preview, "Sign in");
     await shows(preview, "This link was used already");
@@ -212,7 +203,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
       bot.group().state.gates.once(`job:${at}`, { order: `#${at}#` }, () => {}, options);
     for (let from = 0; from < 3000; from += 100)
       await Promise.all(Array.from({ length: 100 }, async (_, at) => ask(from + at)));
-    const page = await open(await browser.newContext(), url);
+    const page = await open(await newContext(), url);
     await shows(page, "50 of 3,000.");
     const sizes = await page.evaluate<number[]>(
       `performance.getEntries().filter((entry) => !entry.name.includes("/v1/")).map((entry) => entry.transferSize ?? 0)`,

@@ -2,12 +2,31 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import type axe from "axe-core";
-import type { BrowserContext, Page } from "playwright-core";
-import { expect } from "vitest";
+import type { Browser, BrowserContext, BrowserContextOptions, Page } from "playwright-core";
+import { afterAll, afterEach, beforeAll, expect } from "vitest";
+
+import { startChromium } from "./chromium.ts";
 
 const axeSource = readFileSync(createRequire(import.meta.url).resolve("axe-core"), "utf8");
 /** Errors of all pages, and their requests to other places. */
-export const troubles: string[] = [];
+const troubles: string[] = [];
+let browser: Browser;
+
+/** Runs Chromium for the tests of a `describe`. Each fails if one of its pages has had trouble. */
+export function withBrowser(): void {
+  beforeAll(async () => {
+    browser = await startChromium();
+  }, 60_000);
+  afterAll(async () => browser.close());
+  afterEach(async () => {
+    await Promise.all(browser.contexts().map(async (context) => context.close()));
+    expect(troubles.splice(0)).toEqual([]);
+  });
+}
+
+export async function newContext(options: BrowserContextOptions = {}): Promise<BrowserContext> {
+  return browser.newContext(options);
+}
 
 export async function open(context: BrowserContext, link: string): Promise<Page> {
   const page = await context.newPage();

@@ -166,9 +166,9 @@ export const diskBugs = [
   {
     pitfall: 25,
     bug: "what a real disk did not take of a write is never written",
-    file: "src/files/node-disk.ts",
-    text: "written += writeSync(this.#descriptor, bytes, written, bytes.length - written, offset + written);",
-    becomes: "writeSync(this.#descriptor, bytes, 0, bytes.length, offset);\n        break;",
+    file: "src/files/durable-file.ts",
+    text: "written += writeSync(descriptor, bytes, written, bytes.length - written, offset + written);",
+    becomes: "writeSync(descriptor, bytes, 0, bytes.length, offset);\n        break;",
     unseen: "simulated agents have simulated files",
     test: "src/files/node-disk-crash.test.ts",
     title: realFiles,
