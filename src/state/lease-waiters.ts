@@ -57,12 +57,12 @@ export function firstInLine(table: Table, name: string, { now }: TableClock): re
 
 /** Refreshes a waiter. */
 export function storeWaiter(table: Table, name: string, waiter: Waiter): void {
-  table.set(waiterKey(name, waiter.turn), waiter);
+  table.setLazily(waiterKey(name, waiter.turn), waiter);
 }
 
 export function withWaiter(table: Table, name: string, lease: Lease, waiter: Waiter): Lease {
   storeWaiter(table, name, waiter);
-  table.set(claimKey(name, waiter.claim), { turn: waiter.turn });
+  table.setLazily(claimKey(name, waiter.claim), { turn: waiter.turn });
   return { ...lease, waiting: lease.waiting + 1 };
 }
 

@@ -252,8 +252,8 @@ function expireSome(table: Table, context: TableContext): void {
     if (isOver) store(table, name, expireAndGrant(table, name, value, context));
   }
   const last = rows.length < checkedAtOnce ? start : rows[rows.length - 1]!.key;
-  if (hasPauses && last === start) table.set(seenKey, { key: last, at: context.now } satisfies Seen);
-  else if (last !== seen) table.set(seenKey, { key: last } satisfies Seen);
+  if (hasPauses && last === start) table.setLazily(seenKey, { key: last, at: context.now } satisfies Seen);
+  else if (last !== seen) table.setLazily(seenKey, { key: last } satisfies Seen);
 }
 
 function grant(
@@ -277,7 +277,7 @@ function notify(table: Table, name: string, kind: LeaseNews["kind"], holding: Ho
 
 function store(table: Table, name: string, lease: Lease): void {
   if (isFree(lease)) table.delete(leaseKey(name));
-  else table.set(leaseKey(name), lease);
+  else table.setLazily(leaseKey(name), lease);
 }
 
 function isFree({ holdings, waiting }: Lease): boolean {

@@ -146,12 +146,11 @@ export class Records {
 
   /** Deletes the record, after passing it to `use`. Returns false if there was none. Throws like {@link get}. */
   delete(key: Uint8Array, index: number, use: (record: Uint8Array) => void = () => {}): boolean {
-    const text = decodeText(key);
-    const slot = this.#index.find(key, 0, key.length);
+    const slot = this.#slotOf(key, 0, key.length);
     if (slot < 0) return false;
     use(recordAt(this.#pages, slot).record);
     this.#index.delete(slot, key, 0, key.length);
-    this.#sorted.delete(text);
+    this.#sorted.delete(decodeText(key));
     this.#free.push(slot);
     const { slabs } = this.#ownPage(slot);
     this.#release(slot);
@@ -164,6 +163,11 @@ export class Records {
   /** Records from `key` on, in key order. Don't change anything while reading. */
   from(key: string): Iterable<Keyed & VersionedRecord> {
     return recordsAt(this.#pages, this.#sorted.itemsFrom(key));
+  }
+
+  /** The first key from `key` on. Cheaper than `from`. */
+  keyFrom(key: string): string | undefined {
+    return this.#sorted.firstFrom(key)?.key;
   }
 
   /** All records as they are now, in key order, to be read once. Takes time in proportion to the pages. */
@@ -207,11 +211,16 @@ export class Records {
   }
 
   #find(bytes: Uint8Array, from: number, to: number): VersionedRecord | undefined {
+    const slot = this.#slotOf(bytes, from, to);
+    return slot < 0 ? undefined : recordAt(this.#pages, slot);
+  }
+
+  /** -1 if there is none. */
+  #slotOf(bytes: Uint8Array, from: number, to: number): number {
     const slot = this.#index.find(bytes, from, to);
-    if (slot >= 0) return recordAt(this.#pages, slot);
     // Stored keys are text; others have to be checked.
-    requireText(bytes, from, to);
-    return undefined;
+    if (slot < 0) requireText(bytes, from, to);
+    return slot;
   }
 
   #isKeyOf(slot: number, bytes: Uint8Array, from: number, to: number): boolean {
@@ -260,11 +269,11 @@ export class Records {
   /** Moves records out of sparse slabs while too much memory is wasted. */
   #compactSlabs(): void {
     for (let slab = this.#slabs.takeSparse(); slab !== undefined; slab = this.#slabs.takeSparse()) {
-      for (const slot of slab.slots) if (this.#slabOf(slot) === slab) this.#move(slot, slab);
+      for (const slot of slab.slots) if (this.#slabAt(slot) === slab) this.#move(slot, slab);
     }
   }
 
-  #slabOf(slot: number): Slab | undefined {
+  #slabAt(slot: number): Slab | undefined {
     return this.#pages[slot >> pageBits]!.slabs[slot & slotMask];
   }
 

@@ -47,6 +47,13 @@ export class SortedMap<V extends Keyed> {
     if (items.length < leafItemsMin) this.#join(at);
   }
 
+  firstFrom(from: string): V | undefined {
+    const at = this.#leafOf(from);
+    if (at < 0) return undefined;
+    const { items } = this.#leaves[at]!;
+    return items[positionOf(items, from)] ?? this.#leaves[at + 1]?.items[0];
+  }
+
   /** Items from `from` on, in order. Don't change the map while reading. */
   *itemsFrom(from: string): Generator<V, void, undefined> {
     let at = this.#leafOf(from);

@@ -14,10 +14,12 @@ import {
   type Steps,
 } from "../core/index.ts";
 import { callCodec, type CallMachine, functionNamed, type MachineCall, resultCodec } from "./calls.ts";
+import type { ChangeHistory } from "./change-history.ts";
 import { Fields } from "./fields.ts";
 import { type Json, jsonAt } from "../core/json.ts";
 import { type HashKey, fixedHashKey } from "./keyed-hash.ts";
 import { keyEnd } from "./map-record.ts";
+import { Memtable } from "./memtable.ts";
 import { readRecords, Records } from "./records.ts";
 import type { VerifierOf } from "../core/cryptography.ts";
 
@@ -84,47 +86,93 @@ interface Head extends TableClock {
 }
 
 const draftBytes = 4096;
+/** Enough for the rows of a few hundred callers. More would make each search and each flush longer. */
+const memtableRowsMax = 1024;
 const headKey = "";
 const newHead: Head = { now: 0, time: 0, token: 0 };
 
 export class Table {
-  readonly records: Records;
   /** Index of the command that changes the rows. */
   index = 0;
 
   readonly verifierOf: VerifierOf;
+  /** Each row is in one of these two. Nothing may depend on which, because agents flush at different times (S51). */
+  readonly #records: Records;
+  readonly #memtable = new Memtable();
 
   constructor(records: Records, verifierOf: VerifierOf) {
-    this.records = records;
+    this.#records = records;
     this.verifierOf = verifierOf;
   }
 
   /** Number of all rows, plus one for the head. */
   get size(): number {
-    return this.records.size;
+    return this.#records.size + this.#memtable.size;
   }
 
+  get history(): ChangeHistory {
+    return this.#records.history;
+  }
+
+  /** Don't change what this returns. */
   get<T>(key: string): T | undefined {
-    const found = this.records.get(keyBytes(key));
+    const fresh = this.#memtable.find(key);
+    if (fresh !== undefined) return fresh.value as T;
+    const found = this.#records.get(keyBytes(key));
     return found === undefined ? undefined : parsed<T>(found.record);
   }
 
   set(key: string, value: object): void {
-    this.records.set(recordOf(key, value), this.index);
+    this.#records.set(recordOf(key, value), this.index);
+    this.#memtable.delete(key);
+  }
+
+  /**
+   * Like `set`, for a small row that may soon change again: we keep the object, and encode it later. So it must be what
+   * JSON would give back (no undefined property, nothing that users shape), and nobody may change it afterwards.
+   */
+  setLazily(key: string, value: object): void {
+    const { index: version } = this;
+    const fresh = this.#memtable.find(key);
+    if (fresh === undefined) {
+      if (this.#memtable.size >= memtableRowsMax) this.flush();
+      this.#records.delete(keyBytes(key), version);
+      this.#memtable.add({ key, value, version });
+    } else {
+      fresh.value = value;
+      fresh.version = version;
+    }
+    this.#records.changedAt = version;
   }
 
   delete(key: string): void {
-    this.records.delete(keyBytes(key), this.index);
+    if (this.#memtable.delete(key)) this.#records.changedAt = this.index;
+    else this.#records.delete(keyBytes(key), this.index);
+  }
+
+  /** Encodes the rows that `setLazily` has kept, and returns the records of all rows. */
+  flush(): Records {
+    const records = this.#records;
+    const { changedAt } = records;
+    for (const { key, value, version } of this.#memtable.takeAll())
+      records.set(recordOf(key, value), version);
+    records.changedAt = changedAt;
+    return records;
   }
 
   /** The first `count` rows with this key prefix, after the key `after` if it is given. */
   rows<T>(prefix: string, count: number, after: string = prefix): readonly Row<T>[] {
+    const start = after === prefix ? prefix : `${after}\0`;
     const rows: Row<T>[] = [];
-    for (const { key, record } of this.records.from(after)) {
-      if (rows.length === count || !key.startsWith(prefix)) break;
-      if (key !== after || after === prefix) rows.push({ key, value: parsed<T>(record) });
+    for (const { key, value } of this.#memtable.from(start, count))
+      if (key.startsWith(prefix)) rows.push({ key, value: value as T });
+    const freshCount = rows.length;
+    if (!this.#records.keyFrom(start)?.startsWith(prefix)) return rows;
+    for (const { key, record } of this.#records.from(start)) {
+      if (rows.length === freshCount + count || !key.startsWith(prefix)) break;
+      rows.push({ key, value: parsed<T>(record) });
     }
-    return rows;
+    return freshCount === 0 ? rows : rows.toSorted((a, b) => (a.key < b.key ? -1 : 1)).slice(0, count);
   }
 
   /** One page of the rows with this prefix, for a machine's `list`. `after`: where the previous page ended. */
@@ -132,7 +180,7 @@ export class Table {
     const after = prefix + (fields.value("after") === undefined ? "" : fields.name("after"));
     const rows: Row<T>[] = [];
     let byteLength = 0;
-    for (const { key, record } of this.records.from(after)) {
+    for (const { key, record } of this.flush().from(after)) {
       if (!key.startsWith(prefix)) break;
       if (key === after) continue;
       byteLength += record.length;
@@ -146,7 +194,7 @@ export class Table {
 
   /** Notifies the watchers of `topic` or of a prefix of it. */
   notify(topic: string, news: object): void {
-    this.records.history.push("written", this.index, recordOf(topic, news));
+    this.history.push("written", this.index, recordOf(topic, news));
   }
 }
 
@@ -157,6 +205,7 @@ export class TableMachine implements CallMachine {
   readonly questions: Codec<MachineCall> = callCodec;
   readonly replies: Codec<Json | undefined> = resultCodec;
   readonly #parts: TableMachineParts;
+  readonly #hashKey: HashKey;
   #table: Table;
   #head: Head = newHead;
   /** Index of the last command that was not rejected. */
@@ -173,6 +222,7 @@ export class TableMachine implements CallMachine {
     this.version = parts.version;
     this.#version = parts.version;
     this.#parts = parts;
+    this.#hashKey = hashKey;
     this.#table = new Table(new Records(hashKey), verifierOf);
   }
 
@@ -241,16 +291,15 @@ export class TableMachine implements CallMachine {
 
   changes(filter: Uint8Array, from: number, changesMax: number): Changes {
     decodeText(filter);
-    return this.#table.records.history.read(filter, from, changesMax);
+    return this.#table.history.read(filter, from, changesMax);
   }
 
   snapshot(): Iterable<Uint8Array> {
-    this.#writeHead();
-    return this.#table.records.snapshot();
+    return this.#records().snapshot();
   }
 
   *restoring(pieces: Iterable<Uint8Array>): Steps<RestoredState> {
-    const records = yield* readRecords(pieces, this.#table.records.hashKey);
+    const records = yield* readRecords(pieces, this.#hashKey);
     const install = (): void => {
       this.#table = new Table(records, this.#table.verifierOf);
       this.#headIndex = records.changedAt;
@@ -261,14 +310,18 @@ export class TableMachine implements CallMachine {
   }
 
   moveTo(index: number): void {
-    this.#writeHead();
-    this.#table.records.moveTo(index);
+    this.#records().moveTo(index);
     this.#headIndex = index;
   }
 
   digest(): Uint8Array {
+    return this.#records().digest();
+  }
+
+  /** The whole state. */
+  #records(): Records {
     this.#writeHead();
-    return this.#table.records.digest();
+    return this.#table.flush();
   }
 
   /** Writes the head as a row. Done only for digests and snapshots, because every command changes it. */

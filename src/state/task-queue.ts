@@ -160,14 +160,13 @@ export class TaskQueue {
     const task = firstOf(this.#table, this.#name, "ready");
     if (task === undefined) return undefined;
     const { proposer, time } = this.#context;
-    const claimed = {
-      ...task,
-      ...(this.#isSecond && { held: [proposer, time, time] as const }),
+    const claimed = withFields(task, {
       state: "claimed" as const,
       attempts: task.attempts + 1,
       dueAt: this.#context.now + ttlMs,
       token: this.#context.nextToken(),
-    };
+      ...(this.#isSecond && { held: [proposer, time, time] as const }),
+    });
     this.#change(task, claimed);
     return claimed;
   }
@@ -269,7 +268,11 @@ export class TaskQueue {
     const waiting = this.#waiting.slice(-limits.queueWaitersMax);
     const isEmpty = waiting.length === 0 && Object.values(this.#counts).every((count) => count === 0);
     if (isEmpty) this.#table.delete(queueKey(this.#name));
-    else this.#table.set(queueKey(this.#name), { counts: this.#counts, waiting } satisfies QueueRow);
+    else
+      this.#table.setLazily(queueKey(this.#name), {
+        counts: { ...this.#counts },
+        waiting,
+      } satisfies QueueRow);
   }
 
   /** Returns false if it was not waiting. */
@@ -319,7 +322,8 @@ export class TaskQueue {
   #lineUp(before: Task | undefined, task: Omit<Task, "state">): void {
     const { id, key, waitsFor = 0 } = task;
     const isBehind = key !== "" && firstOfKey(this.#table, this.#name, key) !== undefined;
-    if (key !== "" && waitsFor === 0) this.#table.set(keyedKey(this.#name, task), { id } satisfies Reference);
+    if (key !== "" && waitsFor === 0)
+      this.#table.setLazily(keyedKey(this.#name, task), { id } satisfies Reference);
     if (isBehind || waitsFor > 0) this.#change(before, { ...task, state: "blocked" });
     else this.#makeAvailable(before, task);
   }
@@ -330,7 +334,7 @@ export class TaskQueue {
     const isOld = this.#isSecond && offered.readyAt === undefined;
     const task = isOld ? { ...offered, ...this.#readyIn(Math.max(0, offered.dueAt - now)) } : offered;
     const isDelayed = task.readyAt === undefined ? task.dueAt > now : task.readyAt > time;
-    this.#change(before, { ...task, state: isDelayed ? "delayed" : "ready" });
+    this.#change(before, withFields(task, { state: isDelayed ? "delayed" : "ready" } as const));
   }
 
   #unblockNext(task: Task): void {
@@ -349,15 +353,27 @@ export class TaskQueue {
     }
     if (after === undefined) return;
     this.#counts[after.state] += 1;
-    this.#table.set(taskKey(this.#name, after.id), after);
+    this.#table.setLazily(taskKey(this.#name, after.id), after);
     if (this.#isOrdered(after))
-      this.#table.set(orderedKey(this.#name, after), { id: after.id } satisfies Reference);
+      this.#table.setLazily(orderedKey(this.#name, after), { id: after.id } satisfies Reference);
   }
 
   /** Version 1 has no order of blocked tasks. */
   #isOrdered({ state }: Task): boolean {
     return state !== "blocked" || this.#isSecond;
   }
+}
+
+/**
+ * Like `{ ...row, ...fields }`. In Node 20, a spread that is followed by a new field takes 2 µs, and gives each result a hidden class of
+ * its own, which slows all code that reads it.
+ */
+function withFields<Row extends object, More extends object>(
+  row: Row,
+  fields: More,
+): Omit<Row, keyof More> & More {
+  // oxlint-disable-next-line prefer-object-spread -- see above
+  return Object.assign({}, row, fields);
 }
 
 interface Delay {

@@ -177,4 +177,23 @@ export const stateBugs = [
     test: "src/state/moved.test.ts",
     title: "pitfall 73: S32: keeps its versions, but no history from before that index",
   },
+  ...[
+    {
+      bug: "a row that is encoded late gets the index of that time",
+      text: "records.set(recordOf(key, value), version);",
+      becomes: "records.set(recordOf(key, value), Math.max(version, this.index));",
+    },
+    {
+      bug: "a row is both encoded and kept as an object",
+      text: "      this.#records.delete(keyBytes(key), version);\n",
+      becomes: "",
+    },
+  ].map((change) => ({
+    pitfall: 72,
+    file: "src/state/table.ts",
+    unseen: "simulated members take their digests at the same entries",
+    test: "src/state/memtable.test.ts",
+    title: "pitfall 72: S51: give the same answers and state, whenever they are encoded",
+    ...change,
+  })),
 ];

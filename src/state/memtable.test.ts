@@ -1,0 +1,83 @@
+/**
+ * Goal: nobody can tell which rows of leases and queues are encoded yet. Method: two machines get the same random commands.
+ * One is digested or restored after each, so it reads all rows from their bytes; the other never.
+ */
+import { describe, expect, it } from "vitest";
+import { seedsTo } from "../../test/support/seeds.ts";
+import type { Json } from "../core/json.ts";
+import { Prng } from "../core/prng.ts";
+import { leaseParts } from "./leases.ts";
+import { queueParts } from "./queues.ts";
+import type { TableMachineParts } from "./table.ts";
+import { TestTable } from "./test-table.ts";
+
+type Named = { readonly id?: number; readonly token?: number };
+
+/** Arguments that fit every command of both machines. `earlier`: answers that name a task or a token. */
+function drawArgument(prng: Prng, earlier: readonly Named[], names: number): Json {
+  const of = <T>(choices: readonly T[]): T => choices[Math.floor(prng.unit() * choices.length)]!;
+  const { id = 1, token = 1 } = of(earlier.slice(-6));
+  const [claim, name] = [of(["a", "b", "c", "ä"]), `name ${Math.floor(prng.unit() * names)}`];
+  const times = { ttlMs: of([50, 900, 90_000]), waitMs: of([0, 400, 90_000]), delayMs: of([0, 0, 300]) };
+  const task = { value: of<Json>([1, "x", { b: [], a: null }]), key: of(["", "", "k"]), attemptsMax: 2 };
+  const ends = { reason: of(["", '"\ud800']), workerEnds: of([true, false]) };
+  return {
+    name,
+    claim,
+    worker: claim,
+    places: 2,
+    id,
+    token,
+    after: of([[], [id]]),
+    ...times,
+    ...task,
+    ...ends,
+  };
+}
+
+/** Returns the digest in the end. */
+function compare(
+  parts: TableMachineParts,
+  version: number,
+  seed: number,
+  names: number,
+  steps: number,
+): string {
+  const prng = new Prng(seed);
+  const [encoded, lazy] = [new TestTable(parts, version), new TestTable(parts, version)];
+  const commands = [...Object.keys(parts.commands), "acquire", "claim", "claim"].filter(
+    (name) => name in parts.commands,
+  );
+  const earlier: Named[] = [{}];
+  for (let step = 0; step < steps; step++) {
+    const command = commands[Math.floor(prng.unit() * commands.length)]!;
+    const argument = drawArgument(prng, earlier, names);
+    const [expected, answer] = [encoded, lazy].map((table) => {
+      table.timeMs += step % 40;
+      try {
+        return table.call<Named | null>("ann", command, argument);
+      } catch (error) {
+        return String(error);
+      }
+    });
+    expect(JSON.stringify(answer), `seed ${seed}, step ${step}`).toBe(JSON.stringify(expected));
+    if (typeof answer === "object" && (answer?.id ?? answer?.token) !== undefined) earlier.push(answer!);
+    if (step % 50 === 0) encoded.restore();
+    else encoded.digest();
+  }
+  expect(lazy.digest(), `seed ${seed}`).toBe(encoded.digest());
+  return lazy.digest();
+}
+
+describe.each([
+  { of: "leases", parts: leaseParts, digest: "476b181f65ff06726759407e0a400e3d" },
+  { of: "queues", parts: queueParts, digest: "14dc169c9ae1288a2088d4369d7177eb" },
+])("the rows of $of", ({ parts, digest }) => {
+  it("pitfall 72: S51: give the same answers and state, whenever they are encoded", () => {
+    for (const seed of seedsTo(16)) compare(parts, 1 + (seed % 2), seed, 2, 300);
+  });
+
+  it("S51: have the bytes that earlier programs gave them, also if the memtable overflows", () => {
+    expect(compare(parts, 2, 1, 3000, 4000)).toBe(digest);
+  });
+});

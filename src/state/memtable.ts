@@ -1,0 +1,57 @@
+/**
+ * The rows of a table that changed last, as objects, sorted by key. Most rows of leases and queues live for milliseconds.
+ * If they are deleted from here, nobody has encoded, hashed or parsed them.
+ */
+import { firstPosition } from "../core/search.ts";
+
+export interface FreshRow {
+  readonly key: string;
+  value: object;
+  /** Index of the command that wrote it. */
+  version: number;
+}
+
+export class Memtable {
+  /** Few, so an array will do. */
+  #rows: FreshRow[] = [];
+
+  get size(): number {
+    return this.#rows.length;
+  }
+
+  find(key: string): FreshRow | undefined {
+    const row = this.#rows[this.#positionOf(key)];
+    return row?.key === key ? row : undefined;
+  }
+
+  /** The key must be new. */
+  add(row: FreshRow): void {
+    this.#rows.splice(this.#positionOf(row.key), 0, row);
+  }
+
+  /** Returns false if there was no such row. */
+  delete(key: string): boolean {
+    const position = this.#positionOf(key);
+    if (this.#rows[position]?.key !== key) return false;
+    this.#rows.splice(position, 1);
+    return true;
+  }
+
+  /** Up to `count` rows from `key` on. */
+  from(key: string, count: number): readonly FreshRow[] {
+    const position = this.#positionOf(key);
+    return this.#rows.slice(position, position + count);
+  }
+
+  /** Removes and returns all rows. */
+  takeAll(): readonly FreshRow[] {
+    const rows = this.#rows;
+    this.#rows = [];
+    return rows;
+  }
+
+  #positionOf(key: string): number {
+    const rows = this.#rows;
+    return firstPosition(0, rows.length, (at) => rows[at]!.key >= key);
+  }
+}
