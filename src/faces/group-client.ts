@@ -40,16 +40,18 @@ export class GroupClient {
   readonly questions: Questions;
   readonly lastSeen: LastSeen = new LastSeen();
   readonly hasOwnKey: boolean;
+  /** All of its `newRequestId`s begin with this. */
+  readonly requestPrefix: string;
   /** Of the last statement or ballot that it has signed. */
   lastNumber = 0;
   #signer: Signer | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #stopListening: () => void;
   readonly #onClose: () => void;
-  readonly #requestPrefix: string;
   /** No `Set`, because each lock adds and cancels three: see `NumberTable`. */
   readonly #closingTasks = new NumberTable<() => Promise<unknown>>();
   #closingTaskCount = 0;
+  #closing: AbortController | undefined;
   #requestCount = 0;
   #closed: QuorateError | undefined;
 
@@ -63,7 +65,7 @@ export class GroupClient {
     const { gateway, clock, waiters, lastSeen, proposer } = this;
     this.session = new SessionClient({ gateway, clock, waiters, lastSeen, proposer });
     this.questions = new Questions(gateway, clock, waiters, lastSeen);
-    this.#requestPrefix = clock.unique();
+    this.requestPrefix = clock.unique();
     this.#onClose = options.onClose ?? (() => {});
     this.#stopListening = gateway.listen(listenerFor(this.weak, this.session, this.#listeners));
   }
@@ -77,9 +79,14 @@ export class GroupClient {
     return this.#closed;
   }
 
+  /** Aborts when the client begins to close gracefully. */
+  get closing(): AbortSignal {
+    return (this.#closing ??= new AbortController()).signal;
+  }
+
   newRequestId(): string {
     this.#requestCount += 1;
-    return `${this.#requestPrefix}.${this.#requestCount.toString(36)}`;
+    return `${this.requestPrefix}.${this.#requestCount.toString(36)}`;
   }
 
   /** Calls back after each change of the status. Returns a function that ends this. */
@@ -115,6 +122,7 @@ export class GroupClient {
   /** Releases what this client holds (leases, tasks, gates), for at most `closingMsMax`, then closes. */
   async closeGracefully(): Promise<void> {
     const tasks = this.#closingTasks.toArray();
+    this.#closing?.abort();
     if (tasks.length > 0) await this.#waitOrTimeOut(Promise.all(tasks.map(async (task) => task())));
     this.close();
   }

@@ -27,7 +27,7 @@ import {
   type ReadCall,
 } from "./options.ts";
 import { TableClient } from "./table-client.ts";
-import { clockTickMs } from "./keep-alive.ts";
+import { LeaseLine } from "./lease-line.ts";
 
 /**
  * Options of `acquire` and `tryAcquire`. There is no `requestId`: two calls with the same id would both hold the lease.
@@ -105,8 +105,9 @@ type Waiting = Omit<BusyLease, "kind"> & {
 
 export function leaseFace(client: GroupClient, machine: string): LeaseFace {
   const table = new TableClient(client, machine, { of: "lease", endOf });
+  const lines = new Map<string, LeaseLine>();
   return {
-    acquire: async (name, options) => new Acquisition(table, name, options).wait(),
+    acquire: async (name, options) => new Acquisition(table, name, options).wait(lines),
     tryAcquire: async (name, options) => new Acquisition(table, name, options).try(),
     get: async (name, call) => (await table.get(name, checkRead(call))) as LeaseState,
     list: async (call) => table.list(checkRead(call)),
@@ -129,28 +130,38 @@ class Acquisition {
 
   /** Throws `BAD_OPTION`. */
   constructor(table: TableClient, name: string, options: LeaseOptions | undefined) {
-    const { places, ...checked } = checkLeaseOptions(options);
+    const checked = checkLeaseOptions(options);
     this.#table = table;
     this.#claim = new Claim(table, name, checked);
-    this.#places = places;
+    this.#places = checked.places;
     this.#waitMs = Math.min(waitMsMax, Math.max(waitMsMin, checked.ttlMs));
   }
 
-  async wait(): Promise<Lease> {
-    this.#claim.answerTimeoutMs = silenceMsMax;
+  /** `lines`: those of this client, by the lease's name. */
+  async wait(lines: Map<string, LeaseLine>): Promise<Lease> {
+    const claim = this.#claim;
+    claim.answerTimeoutMs = silenceMsMax;
     let busy: Waiting | undefined;
+    let line: LeaseLine | undefined;
     const wait = async (): Promise<Lease> => {
       for (;;) {
         const reply = await this.#ask(this.#waitMs);
         if (reply.kind === "held") return reply.lease;
-        const lease = reply.kind === "waiting" ? await this.#waitForNews((busy = reply)) : undefined;
+        if (reply.kind !== "waiting") continue;
+        busy = reply;
+        line = lines.get(claim.name) ?? new LeaseLine(this.#table, claim.name);
+        lines.set(claim.name, line);
+        const lease = await this.#waitIn(line, reply);
         if (lease !== undefined) return lease;
       }
     };
     try {
-      return await this.#claim.releaseUnlessAnswered(wait);
+      return await claim.releaseUnlessAnswered(wait);
     } catch (error) {
-      throw busy !== undefined && this.#claim.leftMs === 0 ? stillBusy(this.#claim.name, busy) : error;
+      throw busy !== undefined && claim.leftMs === 0 ? stillBusy(claim.name, busy) : error;
+    } finally {
+      line?.leave(claim);
+      if (line?.isEmpty === true) lines.delete(claim.name);
     }
   }
 
@@ -179,7 +190,7 @@ class Acquisition {
         case "busy":
           return answer;
         case "waiting":
-          return { ...answer, index, askedAtMs };
+          return { index, askedAtMs, ...answer };
         case "crowded":
           throw unansweredError("OVERLOADED", "notDone");
         case "otherPlaces":
@@ -198,15 +209,12 @@ class Acquisition {
    * news that the lease is granted is enough: we then hold it for `waitMs`, the time for which the group keeps our
    * place.
    */
-  async #waitForNews({ remainingMs, index, askedAtMs }: Waiting): Promise<Lease | undefined> {
+  async #waitIn(line: LeaseLine, waiting: Waiting): Promise<Lease | undefined> {
     const claim = this.#claim;
     const waitMs = this.#waitMs;
-    const timeoutMs = Math.min(waitMs / 3, clockTickMs, remainingMs + 1, claim.leftMs);
-    if (timeoutMs <= 0) return undefined;
-    const topic = leaseTopic(claim.name, claim.id);
-    const wait = { timeoutMs, signal: claim.signal };
-    const news = (await this.#table.waitForNews(topic, index, wait)) as LeaseNews | null | undefined;
-    if (news?.kind !== "held") return undefined;
+    const news = await line.wait(claim, waiting, waitMs / 3);
+    if (news === undefined) return undefined;
+    const { index, askedAtMs } = waiting;
     const { token, place } = news;
     const lease = new HeldLease(claim, this.#places, { token, place, index, askedAtMs, firstTtlMs: waitMs });
     return lease.isOver ? undefined : lease;

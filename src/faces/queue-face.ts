@@ -205,7 +205,8 @@ async function enqueue(
   value: Json,
   options: EnqueueOptions | undefined,
 ): Promise<number> {
-  const { after, key, delayMs, attemptsMax, ...call } = checkEnqueue(options);
+  const call = checkEnqueue(options);
+  const { after, key, delayMs, attemptsMax } = call;
   const details = { value: checkedJson(value), key, delayMs, attemptsMax };
   try {
     // Without `after`, the command must stay as it was: a request id from an earlier release stands for its bytes.
@@ -239,8 +240,6 @@ class TaskClaim<V extends Json> {
   };
   readonly #deadlineMs: number;
   readonly #signal: AbortSignal | undefined;
-  /** Aborts with the caller's signal, and when the client closes. */
-  readonly #over = new AbortController();
 
   /** Throws `BAD_OPTION`. */
   constructor(table: Table, queue: string, options: ClaimOptions | undefined) {
@@ -259,25 +258,28 @@ class TaskClaim<V extends Json> {
 
   async wait(): Promise<HeldTask<V> | undefined> {
     const signal = this.#signal;
-    const over = this.#over;
-    const listener = { aborted: (): void => over.abort() };
-    if (signal?.aborted === true) over.abort();
+    const { client } = this.#table;
+    // A new signal costs as much as the rest of a claim, so we make one only to join the caller's with the client's.
+    const both = signal && new AbortController();
+    const over = both?.signal ?? client.closing;
+    const listener = { aborted: (): void => both?.abort() };
+    if (signal?.aborted === true) both?.abort();
     else listenToAbort(signal, listener);
-    const waiting = this.#wait(over.signal);
+    const waiting = this.#wait(over);
     // Unless the caller gets a task, leave the queue, so that no task is handed to a worker that is gone.
     const left = waiting.then(
       async (task) => task ?? this.#leave(),
       async (error: unknown) => this.#leave(error),
     );
-    const cancelTask = this.#table.client.beforeClosing(async () => {
-      over.abort();
+    const cancelTask = client.beforeClosing(async () => {
+      both?.abort();
       await left;
     });
     void left.then(cancelTask);
     try {
       return await waiting;
     } catch (error) {
-      const isClosing = over.signal.aborted && signal?.aborted !== true;
+      const isClosing = over.aborted && signal?.aborted !== true;
       throw isClosing ? closedError("notDone") : error;
     } finally {
       stopListeningToAbort(signal, listener);

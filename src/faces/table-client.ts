@@ -1,7 +1,7 @@
 /**
  * Commands, queries and watches of the state machines for leases, gates and queues, which keep their state in tables.
  */
-import { emptyBytes } from "../core/bytes.ts";
+import { type ByteWriter, emptyBytes } from "../core/bytes.ts";
 import { QuorateError } from "../core/errors.ts";
 import type { MachineChange } from "../core/machine.ts";
 import {
@@ -13,6 +13,7 @@ import {
   encodeQuestion,
   type Json,
 } from "../state/index.ts";
+import { callCodec, type MachineCall } from "../state/calls.ts";
 import type { Cancel } from "../net/gateway.ts";
 import { asNotDone } from "./call.ts";
 import type { GroupClient } from "./group-client.ts";
@@ -24,13 +25,20 @@ import {
   type CheckedWait,
   type WatchOptions,
 } from "./options.ts";
-import { writeBytes, type Command } from "./pending-command.ts";
+import type { Command } from "./pending-command.ts";
+import { compactedError } from "./stream.ts";
 import type { Attempt } from "./attempts.ts";
 
 /** A command's answer, and the log index at which it was applied. */
 export interface Answered<T> {
   readonly answer: T;
   readonly index: number;
+}
+
+export interface Told<News> {
+  readonly topic: string;
+  readonly index: number;
+  readonly news: News;
 }
 
 export type Details = Readonly<Record<string, Json>>;
@@ -48,7 +56,7 @@ export class TableClient<Row extends object = object> {
   readonly client: GroupClient;
   readonly rows: Rows<Row>;
   readonly #machine: string;
-  readonly #command: Command<Answered<unknown>, Uint8Array>;
+  readonly #command: Command<Answered<unknown>, MachineCall>;
 
   constructor(client: GroupClient, machine: string, rows: Rows<Row>) {
     this.client = client;
@@ -57,7 +65,7 @@ export class TableClient<Row extends object = object> {
     const decode = (bytes: Uint8Array, index: number): Answered<unknown> => {
       return { answer: decodeResult(bytes), index };
     };
-    this.#command = { machine, write: writeBytes, decode };
+    this.#command = { machine, write: writeCall, decode };
   }
 
   /** Throws `BAD_OPTION`. */
@@ -72,7 +80,7 @@ export class TableClient<Row extends object = object> {
   }
 
   command<T>(name: string, argument: Json, call: CheckedCall): Promise<Answered<T>> {
-    const answered = this.client.session.run(this.#command, callBytes(name, argument), call);
+    const answered = this.client.session.run(this.#command, { name, argument }, call);
     return answered as Promise<Answered<T>>;
   }
 
@@ -135,8 +143,8 @@ export class TableClient<Row extends object = object> {
 
   /** Streams the news of all topics that begin with `topic`. */
   news<News>(topic: string, options: WatchOptions): AsyncIterable<News & { readonly index: number }> {
-    const read = ({ index, bytes }: MachineChange): News & { readonly index: number } => {
-      return { ...(newsOf({ index, bytes }) as News), index };
+    const read = (change: MachineChange): News & { readonly index: number } => {
+      return { ...toldIn<News>(change).news, index: change.index };
     };
     const watch = {
       machine: this.#machine,
@@ -147,34 +155,62 @@ export class TableClient<Row extends object = object> {
   }
 
   /**
-   * Waits for news of `topic` after log index `after`, and resolves to the newest: null if the history is gone,
-   * undefined if none came in time. Rejects only with `ABORTED`, `CLOSED` and `DENIED`.
+   * Waits for news of `topic` after log index `after`, until the history is gone or the time is over. Rejects only with
+   * `ABORTED`, `CLOSED` and `DENIED`.
    */
-  async waitForNews(topic: string, after: number, wait: CheckedWait): Promise<Json | undefined> {
+  async waitForNews(topic: string, after: number, wait: CheckedWait): Promise<void> {
+    try {
+      await this.client.questions.attempt(
+        this.#looking(topic, after, (_, attempt) => attempt.succeed()),
+        wait,
+      );
+    } catch (error) {
+      if (!(error instanceof QuorateError) || endsTheWait(error)) throw error;
+    }
+  }
+
+  /** Passes on the news of all topics that begin with `topic`, after log index `after`, until it is cancelled or has failed. */
+  follow<News>(
+    topic: string,
+    after: number,
+    heard: (all: readonly Told<News>[]) => void,
+    failed: (error: QuorateError) => void,
+  ): Cancel {
+    let running: Attempt<void> | undefined;
+    let isCancelled = false;
+    const look = this.#looking(topic, after, (changes, attempt) => {
+      heard(changes.map((change) => toldIn<News>(change)));
+      // In a later turn: most callers cancel once they have their news.
+      this.client.clock.idle(() => attempt.start());
+    });
+    const forEver = { timeoutMs: Number.POSITIVE_INFINITY, signal: undefined };
+    this.client.questions
+      .attempt<void>((attempt) => look((running = attempt)), forEver)
+      .catch((error: unknown) => isCancelled || failed(error as QuorateError));
+    return () => {
+      isCancelled = true;
+      running?.succeed();
+    };
+  }
+
+  /** Asks until there is news. When the attempt is started again, it goes on from there. */
+  #looking(
+    topic: string,
+    after: number,
+    found: (changes: readonly MachineChange[], attempt: Attempt<void>) => void,
+  ): (attempt: Attempt<void>) => Cancel {
     const filter = encodeQuestion(this.#machine, encodeMapFilter(topic));
     let from = after + 1;
-    const look = (attempt: Attempt<Json>): Cancel => {
-      return this.client.gateway.changes(filter, from, (result) => {
-        const newest = result.kind === "changes" ? result.changes.at(-1) : undefined;
-        if (newest !== undefined) {
-          attempt.succeed(newsOf(newest));
-        } else if (result.kind === "changes") {
+    return (attempt) =>
+      this.client.gateway.changes(filter, from, (result) => {
+        if (result.kind === "lost") attempt.lost(result);
+        else if (result.kind === "compacted") attempt.fail(compactedError(from, result.earliest));
+        else {
           from = result.through + 1;
-          attempt.start();
-        } else if (result.kind === "lost") {
-          attempt.lost(result);
-        } else {
-          attempt.succeed(null);
+          if (result.changes.length > 0) found(result.changes, attempt);
+          else attempt.start();
         }
       });
-    };
-    try {
-      return await this.client.questions.attempt(look, wait);
-    } catch (error) {
-      if (error instanceof QuorateError && !["ABORTED", "CLOSED", "DENIED"].includes(error.code))
-        return undefined;
-      throw error;
-    }
   }
 
   /** Runs a query as it is. */
@@ -188,6 +224,16 @@ export class TableClient<Row extends object = object> {
   }
 }
 
-function newsOf({ bytes }: MachineChange): Json {
-  return decodeJson(decodeMapChange(bytes).value ?? emptyBytes);
+/** Whether a caller that waits for news must hear of this error. After any other, it asks again. */
+export function endsTheWait({ code }: QuorateError): boolean {
+  return code === "ABORTED" || code === "CLOSED" || code === "DENIED";
+}
+
+function toldIn<News>({ index, bytes }: MachineChange): Told<News> {
+  const { key, value = emptyBytes } = decodeMapChange(bytes);
+  return { topic: key, index, news: decodeJson(value) as News };
+}
+
+function writeCall(writer: ByteWriter, call: MachineCall): void {
+  callCodec.write(call, writer);
 }
