@@ -1,85 +1,50 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { recut } from "../../test/support/state-log.ts";
-import { AssertionError, concatBytes, equalBytes, limits, MalformedError } from "../core/index.ts";
+import {
+  AssertionError,
+  concatBytes,
+  encodeText,
+  equalBytes,
+  limits,
+  MalformedError,
+} from "../core/index.ts";
 import { FrameReader, frameHead, inPieces } from "./pieces.ts";
 import { type Slab, Slabs } from "./slabs.ts";
-import { SortedMap } from "./sorted-map.ts";
+import { compareKeys, KeyOrder } from "./key-order.ts";
 
-interface Item {
-  readonly key: string;
-  readonly version: number;
-}
-
-type Step = { readonly kind: "set" | "delete"; readonly key: string } | { readonly kind: "freeze" };
-
-const key = fc.oneof(
-  fc.integer({ min: 0, max: 40 }).map(String),
-  fc.string({ unit: "binary", maxLength: 2 }),
-);
-const steps: fc.Arbitrary<Step[]> = fc.array(
-  fc.oneof(
-    { weight: 6, arbitrary: fc.record({ kind: fc.constant("set"), key }) },
-    { weight: 3, arbitrary: fc.record({ kind: fc.constant("delete"), key }) },
-    { weight: 1, arbitrary: fc.record({ kind: fc.constant("freeze") }) },
-  ),
-  { maxLength: 120 },
-);
-
-const inOrder = (model: ReadonlyMap<string, Item>): Item[] =>
-  [...model.values()].toSorted((a, b) => (a.key < b.key ? -1 : 1));
-
-describe("a sorted map", () => {
-  const create = (): SortedMap<Item> => new SortedMap<Item>();
-
-  it("S10: behaves like a sorted Map, and frozen views do not change", () => {
-    fc.assert(
-      fc.property(steps, key, (list, from) => {
-        const map = create();
-        const model = new Map<string, Item>();
-        const frozen: { view: Iterable<Item>; expected: Item[] }[] = [];
-        list.forEach((step, version) => {
-          if (step.kind === "freeze") {
-            frozen.push({ view: map.freeze(), expected: inOrder(model) });
-            return;
-          }
-          const item = { key: step.key, version };
-          if (model.has(step.key)) {
-            map.delete(step.key);
-            model.delete(step.key);
-          }
-          if (step.kind === "set") {
-            map.add(item);
-            model.set(step.key, item);
-          }
-          map.checkInvariants();
-        });
-        expect([...map.itemsFrom("")]).toEqual(inOrder(model));
-        expect([...map.itemsFrom(from)]).toEqual(inOrder(model).filter((item) => item.key >= from));
-        for (const { view, expected } of frozen) expect([...view]).toEqual(expected);
-      }),
-      { numRuns: 150 },
-    );
+describe("the order of keys", () => {
+  it("is that of JavaScript's strings, although it compares their UTF-8", () => {
+    const edges = ["\0", "a", "\u007F", "\u0080", "\u07FF", "\u0800", "\uD7FF", "\uE000", "\uEFFF", "\uFFFF"];
+    const characters = [...edges, "\u{10000}", "\u{10FFFF}"];
+    const texts = ["", ...characters, ...characters.flatMap((one) => characters.map((other) => one + other))];
+    const byBytes = texts.toReversed().toSorted((one, other) => {
+      const [a, b] = [encodeText(one), encodeText(other)];
+      return compareKeys(a, 0, a.length, b, 0, b.length);
+    });
+    expect(byBytes).toEqual(texts.toSorted());
   });
 
   it.each([
     ["rising", (at: number) => at],
-    ["falling", (at: number) => 5000 - at],
+    ["falling", (at: number) => 4999 - at],
     ["mixed", (at: number) => (at * 7919) % 5000],
-  ])("grows to thousands of keys and shrinks to none, keys %s", (_order, place) => {
-    const map = create();
-    const keys = Array.from({ length: 5000 }, (_, at) => String(place(at)).padStart(5, "0"));
-    for (const [version, name] of keys.entries()) map.add({ key: name, version });
-    map.checkInvariants();
-    expect([...map.itemsFrom("")].map((item) => item.key)).toEqual(keys.toSorted());
-    const view = map.freeze();
-    for (const [at, name] of keys.entries()) {
-      map.delete(name);
-      if (at % 500 === 0) map.checkInvariants();
+  ])("S10: grows to thousands of keys and shrinks to none, keys %s", (_order, place) => {
+    const keys = Array.from({ length: 5000 }, (_, slot) => encodeText(String(slot).padStart(5, "0")));
+    const order = new KeyOrder((slot, bytes, from, to) => compareKeys(keys[slot]!, 0, 5, bytes, from, to));
+    const slots = keys.map((_, at) => place(at));
+    for (const slot of slots) order.add(slot, keys[slot]!, 0, 5);
+    order.checkInvariants();
+    expect([...order.slotsFrom(keys[700]!)]).toEqual([...keys.keys()].slice(700));
+    const behind = keys.map((key) => order.firstFrom(Uint8Array.of(...key, 0)));
+    expect(behind).toEqual([...[...keys.keys()].slice(1), undefined]);
+    const view = order.freeze();
+    for (const [at, slot] of slots.entries()) {
+      order.delete(slot, keys[slot]!);
+      if (at % 500 === 0) order.checkInvariants();
     }
-    map.checkInvariants();
-    expect([...map.itemsFrom("")]).toEqual([]);
-    expect([...view].map((item) => item.key)).toEqual(keys.toSorted());
+    expect([...order.slotsFrom(keys[0]!)]).toEqual([]);
+    expect([...view]).toEqual([...keys.keys()]);
   });
 });
 

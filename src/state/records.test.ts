@@ -29,6 +29,7 @@ describe("the records of a map", () => {
   const key = fc.oneof(
     fc.integer({ min: 0, max: 300 }).map(String),
     fc.string({ unit: "grapheme", maxLength: 2 }),
+    fc.string({ unit: fc.constantFrom("\uFFFF", "\u{10000}"), maxLength: 2 }),
   );
   const step = fc.oneof(
     { weight: 12, arbitrary: fc.record({ kind: fc.constant("set"), key, byteLength: fc.nat(3000) }) },
@@ -73,6 +74,9 @@ describe("the records of a map", () => {
           expect(copies(records.from(""))).toEqual(inOrder(model));
           expect(Array.from(records.from(from), (item) => item.key)).toEqual(
             [...model.keys()].filter((name) => name >= from).toSorted((one, other) => (one < other ? -1 : 1)),
+          );
+          expect(records.hasPrefix(encodeText(from))).toBe(
+            [...model.keys()].some((name) => name.startsWith(from)),
           );
           expect(records.sum.toBytes()).toEqual(sumOf(model).toBytes());
           for (const { view, held } of frozen) expect(copies(view)).toEqual(held);

@@ -1,15 +1,16 @@
 /**
  * The records of a store (`map-record.ts`) by key, each with its version and hash.
  *
- * Most of an agent's garbage collection under load would come from one object per write. So everything except the key
- * order is stored as numbers in pages and bytes in slabs, which are reused. A frozen view shares both; a later change
+ * Most of an agent's garbage collection under load would come from one object per write. So everything
+ * is stored as numbers in pages and bytes in slabs, which are reused. A frozen view shares both; a later change
  * copies only the page that it touches.
  */
 import {
   assert,
   ByteReader,
   ByteWriter,
-  decodeText,
+  emptyBytes,
+  encodeText,
   hasAt,
   joinWords,
   limits,
@@ -25,11 +26,11 @@ import { requireText } from "../core/text.ts";
 import { ChangeHistory } from "./change-history.ts";
 import { digestOf, emptyHash, HashSum, hashView } from "./hash.ts";
 import { KeyIndex } from "./key-index.ts";
+import { compareKeys, KeyOrder } from "./key-order.ts";
 import type { HashKey } from "./keyed-hash.ts";
-import { keyEnd, keyStart, recordKey } from "./map-record.ts";
+import { checkRecord, keyEnd, keyStart, recordKey } from "./map-record.ts";
 import { FrameReader } from "./pieces.ts";
 import { type Slab, Slabs } from "./slabs.ts";
-import { type Keyed, SortedMap } from "./sorted-map.ts";
 
 export interface VersionedRecord {
   /** Index of the command that wrote it. */
@@ -38,8 +39,8 @@ export interface VersionedRecord {
   readonly record: Uint8Array;
 }
 
-interface KeySlot extends Keyed {
-  readonly slot: number;
+interface KeyedRecord extends VersionedRecord {
+  readonly key: string;
 }
 
 /** The data of `pageSlots` consecutive slots. */
@@ -72,7 +73,7 @@ export class Records {
   /** Index of the last command that changed anything; 0 if there was none. */
   changedAt: number = 0;
   readonly #index: KeyIndex;
-  readonly #sorted = new SortedMap<KeySlot>();
+  readonly #order = new KeyOrder((slot, bytes, from, to) => this.#compare(slot, bytes, from, to));
   readonly #pages: Page[] = [];
   readonly #slabs = new Slabs();
   readonly #free: number[] = [];
@@ -110,16 +111,23 @@ export class Records {
   set(record: Uint8Array, version: number): void {
     const end = keyEnd(record);
     const found = this.#index.find(record, keyStart, end);
-    const slot = found < 0 ? this.#add(decodeText(record, keyStart, end), record, keyStart, end) : found;
+    const slot = found < 0 ? this.#add(record, keyStart, end) : found;
     if (found >= 0) this.#release(slot);
     const slab = this.#slabs.roomFor(record.length);
     this.#put(slot, slab, slab.add(slot, record), record.length, version);
     this.#compactSlabs();
   }
 
-  /** Stores the record `bytes[from … from + byteLength)` without a copy. Its key must be new, and the bytes never change. */
-  keep(key: string, bytes: Uint8Array, from: number, byteLength: number, version: number): void {
-    const slot = this.#add(key, bytes, from + keyStart, keyEnd(bytes, from));
+  /**
+   * Stores the record `bytes[from … from + byteLength)` of a snapshot without a copy, so the bytes must never change. Throws
+   * `MalformedError` unless its key is behind all others.
+   */
+  keep(bytes: Uint8Array, from: number, byteLength: number, version: number): void {
+    checkRecord(bytes, from, from + byteLength);
+    const end = keyEnd(bytes, from);
+    if (!this.#order.isBehindAll(bytes, from + keyStart, end))
+      throw new MalformedError("a snapshot's keys do not rise");
+    const slot = this.#add(bytes, from + keyStart, end);
     const slab = this.#slabs.slabOf(bytes);
     slab.use(slot, byteLength);
     this.#put(slot, slab, from, byteLength, version);
@@ -150,7 +158,7 @@ export class Records {
     if (slot < 0) return false;
     use(recordAt(this.#pages, slot).record);
     this.#index.delete(slot, key, 0, key.length);
-    this.#sorted.delete(decodeText(key));
+    this.#order.delete(slot, key);
     this.#free.push(slot);
     const { slabs } = this.#ownPage(slot);
     this.#release(slot);
@@ -161,20 +169,24 @@ export class Records {
   }
 
   /** Records from `key` on, in key order. Don't change anything while reading. */
-  from(key: string): Iterable<Keyed & VersionedRecord> {
-    return recordsAt(this.#pages, this.#sorted.itemsFrom(key));
+  *from(key: string): Generator<KeyedRecord, void, undefined> {
+    for (const slot of this.#order.slotsFrom(encodeText(key))) {
+      const { version, record } = recordAt(this.#pages, slot);
+      yield { key: recordKey(record), version, record };
+    }
   }
 
-  /** The first key from `key` on. Cheaper than `from`. */
-  keyFrom(key: string): string | undefined {
-    return this.#sorted.firstFrom(key)?.key;
+  /** Whether any key begins with these bytes. Cheaper than `from`. */
+  hasPrefix(prefix: Uint8Array): boolean {
+    const slot = this.#order.firstFrom(prefix);
+    return slot !== undefined && this.#compare(slot, prefix, 0, prefix.length, prefix.length) === 0;
   }
 
   /** All records as they are now, in key order, to be read once. Takes time in proportion to the pages. */
   freeze(): Iterable<VersionedRecord> {
     this.#slabs.share();
     this.#age += 1;
-    return recordsAt([...this.#pages], this.#sorted.freeze());
+    return recordsAt([...this.#pages], this.#order.freeze());
   }
 
   /** Keeps the records, as if the last change was at that index. No history reaches back beyond it. */
@@ -197,14 +209,16 @@ export class Records {
 
   /** Takes time in proportion to the records. */
   checkInvariants(): void {
-    this.#sorted.checkInvariants();
+    this.#order.checkInvariants();
     assert(this.size + this.#free.length === this.#slots, "a slot is used or free");
     let count = 0;
-    for (const { key, slot } of this.#sorted.itemsFrom("")) {
+    let before: string | undefined;
+    for (const slot of this.#order.slotsFrom(emptyBytes)) {
       count += 1;
       const { record } = recordAt(this.#pages, slot);
       const end = keyEnd(record);
-      assert(decodeText(record, keyStart, end) === key, "a record lies in the slot of its key");
+      assert(before === undefined || before < recordKey(record), "keys rise");
+      before = recordKey(record);
       assert(this.#index.find(record, keyStart, end) === slot, "a key is found where it lies");
     }
     assert(count === this.size, "every key is in the order");
@@ -230,11 +244,21 @@ export class Records {
     return readUint16(slab, start) === to - from && hasAt(slab, start + keyStart, bytes, from, to);
   }
 
-  /** Gives the key, which is `bytes[from … to)`, a slot. */
-  #add(key: string, bytes: Uint8Array, from: number, to: number): number {
+  /** Compares the slot's key, or its first `bytesMax`, with `bytes[from … to)`. */
+  #compare(slot: number, bytes: Uint8Array, from: number, to: number, bytesMax = 0xffff): number {
+    const { numbers, slabs } = this.#pages[slot >> pageBits]!;
+    const slab = slabs[slot & slotMask]!.bytes;
+    const record = numbers[firstOf(slot) + at.from]!;
+    const start = record + keyStart;
+    return compareKeys(slab, start, start + Math.min(readUint16(slab, record), bytesMax), bytes, from, to);
+  }
+
+  /** Gives the key, which is `bytes[from … to)`, a slot. Throws `MalformedError` if it is not text. */
+  #add(bytes: Uint8Array, from: number, to: number): number {
+    requireText(bytes, from, to);
     const slot = this.#free.pop() ?? this.#slots++;
     this.#index.add(slot, bytes, from, to);
-    this.#sorted.add({ key, slot });
+    this.#order.add(slot, bytes, from, to);
     return slot;
   }
 
@@ -312,19 +336,14 @@ export function* readRecords(pieces: Iterable<Uint8Array>, hashKey: HashKey): St
   const changedAt = head.uint53();
   const size = head.uint53();
   const records = new Records(hashKey);
-  let before: string | undefined;
   for (let count = 0; count < size; count++) {
     const entry = reader.find(entryHeadBytes);
     const version = readUint53(reader.bytes, entry);
     const byteLength = readUint32(reader.bytes, entry + 8);
     const from = reader.find(byteLength);
-    const { bytes } = reader;
-    const key = recordKey(bytes, from, from + byteLength);
-    if (before !== undefined && before >= key) throw new MalformedError("a snapshot's keys do not rise");
     if (version < 1 || version > changedAt)
       throw new MalformedError("a record's version is not one of its state's own");
-    before = key;
-    records.keep(key, bytes, from, byteLength, version);
+    records.keep(reader.bytes, from, byteLength, version);
     if (reader.shouldPause()) yield;
   }
   reader.end();
@@ -334,9 +353,9 @@ export function* readRecords(pieces: Iterable<Uint8Array>, hashKey: HashKey): St
 
 function* recordsAt(
   pages: readonly Page[],
-  places: Iterable<KeySlot>,
-): Generator<Keyed & VersionedRecord, void, undefined> {
-  for (const { key, slot } of places) yield { key, ...recordAt(pages, slot) };
+  slots: Iterable<number>,
+): Generator<VersionedRecord, void, undefined> {
+  for (const slot of slots) yield recordAt(pages, slot);
 }
 
 /** Start of the slot's fields in its page. */

@@ -167,7 +167,7 @@ export class Table {
     for (const { key, value } of this.#memtable.from(start, count))
       if (key.startsWith(prefix)) rows.push({ key, value: value as T });
     const freshCount = rows.length;
-    if (!this.#records.keyFrom(start)?.startsWith(prefix)) return rows;
+    if (!this.#records.hasPrefix(keyBytes(prefix))) return rows;
     for (const { key, record } of this.#records.from(start)) {
       if (rows.length === freshCount + count || !key.startsWith(prefix)) break;
       rows.push({ key, value: parsed<T>(record) });
