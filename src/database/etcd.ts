@@ -1,12 +1,13 @@
-/** A data folder under `/quorate/FOLDER/` in etcd, through its JSON gateway. We use four of its calls, which needs no client library. */
+/**
+ * A data folder under `/quorate/FOLDER/` in etcd. We use four of its gRPC calls; the numbers of their fields are those of its
+ * `rpc.proto`. Through its JSON gateway, a takeover with 100 MB takes half as long again.
+ */
 import { readFileSync } from "node:fs";
-import http from "node:http";
-import https from "node:https";
-import { buffer } from "node:stream/consumers";
 import { badOption, reading, thrownMessage } from "../core/arguments.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
 import { canonicalJson } from "../core/json.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
+import { GrpcClient, type Message, Received } from "./grpc.ts";
 import type { DatabaseUrl } from "./url.ts";
 
 /** etcd's default `--quota-backend-bytes`. */
@@ -15,15 +16,20 @@ const quotaDefault = 2 ** 31;
 const quotaShare = 0.8;
 /** A request to a member that has lost its leader waits 7 s. Ours asks the next member sooner, and waits longer each time. */
 const answerMs = { least: 700, most: 10_000 };
+const endedToken = /auth token|revision of auth/;
 const tlsOptions = { cacert: "ca", cert: "cert", key: "key" } as const;
 /** A part's value begins with `at` (6 bytes) and `length` (4). */
 const headerBytes = 10;
 
-interface Range {
-  readonly kvs?: readonly { readonly key: string; readonly value: string }[];
-}
-
-const base64 = (text: string): string => Buffer.from(text).toString("base64");
+const range = { key: 1, end: 2, limit: 3 } as const;
+const keyValue = { key: 1, value: 5 } as const;
+const put = { key: 1, value: 2 } as const;
+const operation = { put: 2, deleteRange: 3 } as const;
+const compare = { target: 2, key: 3, createRevision: 5, value: 7 } as const;
+const targets = { create: 1, value: 3 } as const;
+const txn = { compare: 1, success: 2 } as const;
+const login = { name: 1, password: 2 } as const;
+const answers = { kvs: 2, succeeded: 2, token: 2, dbSize: 3, dbSizeInUse: 9 } as const;
 
 export class Etcd implements Engine {
   readonly name: string;
@@ -32,9 +38,8 @@ export class Etcd implements Engine {
   readonly #prefix: string;
   readonly #members: readonly string[];
   readonly #quota: number;
-  readonly #login: { readonly name: string; readonly password: string } | undefined;
-  readonly #transport: typeof http | typeof https;
-  readonly #agent: http.Agent;
+  readonly #login: Message | undefined;
+  readonly #client: GrpcClient;
   #turn = 0;
   #answerMs = answerMs.least;
   #token: string | undefined;
@@ -58,61 +63,61 @@ export class Etcd implements Engine {
         `${name} has a wrong host or option.`,
         "Write etcd://host:2379,other:2379?quota=BYTES, or etcds://…?cacert=FILE&cert=FILE&key=FILE.",
       );
-    const [, login = "", password = ""] = /^([^:]*):?(.*)/.exec(user) ?? [];
+    const [, userName = "", password = ""] = /^([^:]*):?(.*)/.exec(user) ?? [];
     this.#login =
       user === ""
         ? undefined
         : reading("The user in the URL", () => ({
-            name: decodeURIComponent(login),
-            password: decodeURIComponent(password),
+            [login.name]: decodeURIComponent(userName),
+            [login.password]: decodeURIComponent(password),
           }));
     const files = Object.entries(tlsOptions).flatMap(([key, option]) =>
       query.getAll(key).map((path) => [option, readKeyFile(path)]),
     );
-    this.#transport = protocol === "https" ? https : http;
-    this.#agent = new this.#transport.Agent({
-      keepAlive: true,
-      ...(Object.fromEntries(files) as https.AgentOptions),
-    });
+    this.#client = new GrpcClient(Object.fromEntries(files) as object);
   }
 
   async head(): Promise<Head | undefined> {
-    const { kvs: [found] = [] } = await this.#read<Range>("kv/range", { key: base64(`${this.#prefix}head`) });
-    return found && (JSON.parse(Buffer.from(found.value, "base64").toString()) as Head);
+    const [found] = await this.#range({ [range.key]: `${this.#prefix}head` });
+    return found && (JSON.parse(found.bytes(keyValue.value).toString()) as Head);
   }
 
   async commit(expected: Head | "none" | "any", { head, puts, deletes }: Transaction): Promise<boolean> {
-    const key = base64(`${this.#prefix}head`);
-    const comparison =
+    const key = `${this.#prefix}head`;
+    const comparison: Message =
       typeof expected === "object"
-        ? { target: "VALUE", value: base64(canonicalJson({ ...expected })) }
-        : { target: "CREATE", create_revision: 0 };
-    const success = [
-      { request_put: { key, value: base64(canonicalJson({ ...head })) } },
+        ? {
+            [compare.key]: key,
+            [compare.target]: targets.value,
+            [compare.value]: canonicalJson({ ...expected }),
+          }
+        : { [compare.key]: key, [compare.target]: targets.create, [compare.createRevision]: 0 };
+    const success: Message[] = [
+      { [operation.put]: { [put.key]: key, [put.value]: canonicalJson({ ...head }) } },
       ...deletes.map(([first, last]) => ({
-        request_delete_range: { key: this.#key(first), range_end: this.#key(last, "\0") },
+        [operation.deleteRange]: { [range.key]: this.#key(first), [range.end]: `${this.#key(last)}\0` },
       })),
       ...puts.map(({ file, part, at, length, bytes }) => {
         const value = Buffer.allocUnsafe(headerBytes + bytes.length);
         value.writeUIntBE(at, 0, 6);
         value.writeUInt32BE(length, 6);
         value.set(bytes, headerBytes);
-        return { request_put: { key: this.#key([file, part]), value: value.toString("base64") } };
+        return { [operation.put]: { [put.key]: this.#key([file, part]), [put.value]: value } };
       }),
     ];
-    const compare = expected === "any" ? [] : [{ key, ...comparison }];
-    return (await this.#call<{ succeeded?: boolean }>("kv/txn", { compare, success })).succeeded === true;
+    const request = { [txn.compare]: expected === "any" ? [] : [comparison], [txn.success]: success };
+    return (await this.#call("KV/Txn", request)).number(answers.succeeded) === 1;
   }
 
   async parts(after: PartKey, limit: number): Promise<readonly Part[]> {
-    const { kvs = [] } = await this.#read<Range>(
-      "kv/range",
-      { key: this.#key(after, "\0"), range_end: base64(`${this.#prefix}parts0`), limit },
-      answerMs.most,
-    );
-    return kvs.map(({ key, value }) => {
-      const [file = 0, part = 0] = atob(key).split("/").slice(-2).map(Number);
-      const bytes = Buffer.from(value, "base64");
+    const request = {
+      [range.key]: `${this.#key(after)}\0`,
+      [range.end]: `${this.#prefix}parts0`,
+      [range.limit]: limit,
+    };
+    return (await this.#range(request, answerMs.most)).map((found) => {
+      const [file = 0, part = 0] = found.bytes(keyValue.key).toString().split("/").slice(-2).map(Number);
+      const bytes = found.bytes(keyValue.value);
       return {
         file,
         part,
@@ -125,51 +130,51 @@ export class Etcd implements Engine {
 
   /** Old revisions count until etcd compacts them. */
   async room(): Promise<number> {
-    const { dbSize, dbSizeInUse = dbSize } = await this.#read<{ dbSize: string; dbSizeInUse?: string }>(
-      "maintenance/status",
-      {},
-    );
-    return quotaShare * this.#quota - Number(dbSizeInUse);
+    const status = await this.#read("Maintenance/Status", {});
+    return quotaShare * this.#quota - (status.number(answers.dbSizeInUse) || status.number(answers.dbSize));
   }
 
   async close(): Promise<void> {
-    this.#agent.destroy();
+    this.#client.close();
   }
 
   /** Keys sort as their numbers do. */
-  #key(key: PartKey, end = ""): string {
-    return base64(
-      `${this.#prefix}parts/${key.map((number) => String(number).padStart(16, "0")).join("/")}${end}`,
-    );
+  #key(key: PartKey): string {
+    return `${this.#prefix}parts/${key.map((number) => String(number).padStart(16, "0")).join("/")}`;
+  }
+
+  async #range(request: Message, timeoutMs?: number): Promise<readonly Received[]> {
+    return (await this.#read("KV/Range", request, timeoutMs))
+      .all(answers.kvs)
+      .map((bytes) => new Received(bytes));
   }
 
   /** Asks each member once. */
-  async #read<Answer>(
+  async #read(
     path: string,
-    body: object,
+    body: Message,
     timeoutMs?: number,
     left: number = this.#members.length,
-  ): Promise<Answer> {
-    return this.#call<Answer>(path, body, timeoutMs).catch(async (error: QuorateError) => {
+  ): Promise<Received> {
+    return this.#call(path, body, timeoutMs).catch(async (error: QuorateError) => {
       if (error.code !== "CANNOT_CONNECT" || left <= 1) throw error;
       return this.#read(path, body, timeoutMs, left - 1);
     });
   }
 
-  async #call<Answer>(path: string, body: object, timeoutMs: number = this.#answerMs): Promise<Answer> {
+  async #call(path: string, body: Message, timeoutMs: number = this.#answerMs): Promise<Received> {
     const [turn, hadToken] = [this.#turn, this.#token !== undefined];
     try {
       if (this.#login !== undefined)
-        this.#token ??= (
-          await this.#post<{ token: string }>("auth/authenticate", this.#login, answerMs.most)
-        ).token;
-      const answer = await this.#post<Answer>(path, body, timeoutMs);
+        this.#token ??= (await this.#post("Auth/Authenticate", this.#login, answerMs.most))
+          .bytes(answers.token)
+          .toString();
+      const answer = await this.#post(path, body, timeoutMs);
       this.#answerMs = Math.max(answerMs.least, this.#answerMs * 0.95);
       return answer;
     } catch (error) {
       if (error instanceof QuorateError) throw error;
-      if (hadToken && /auth token|revision of auth/.test(thrownMessage(error)))
-        return this.#call(path, body, timeoutMs);
+      if (hadToken && endedToken.test(thrownMessage(error))) return this.#call(path, body, timeoutMs);
       if (turn === this.#turn) this.#turn += 1;
       if ((error as Error).name === "AbortError")
         this.#answerMs = Math.min(answerMs.most, 1.5 * this.#answerMs);
@@ -182,42 +187,37 @@ export class Etcd implements Engine {
         `${this.name}: ${why}.`,
         /SSL|TLS|certificate/i.test(why ?? "")
           ? "Check cacert, cert and key in the URL, and whether it needs etcd:// or etcds://."
-          : "Check that etcd runs there, and has a leader.",
+          : "Check that etcd runs there, has a leader, and whether it needs etcd:// or etcds://.",
         error,
       );
     }
   }
 
-  async #post<Answer>(path: string, body: object, timeoutMs: number): Promise<Answer> {
-    const url = `${this.#members[this.#turn % this.#members.length]}/v3/${path}`;
-    const headers = this.#token === undefined ? {} : { authorization: this.#token };
-    const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
-    const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
-      this.#transport
-        .request(url, { method: "POST", agent: this.#agent, headers, signal }, resolve)
-        .on("error", reject)
-        .end(JSON.stringify(body));
-    });
-    const text = (await buffer(response)).toString();
-    if (response.statusCode === 200) return JSON.parse(text) as Answer;
-    const why =
-      /"message": ?"([^"]*)/.exec(text)?.[1] ??
-      `status ${response.statusCode} ${text.slice(0, 200).replaceAll(/\p{C}/gu, " ")}`.trim();
+  async #post(path: string, body: Message, timeoutMs: number): Promise<Received> {
+    const member = this.#members[this.#turn % this.#members.length]!;
+    const metadata = this.#token === undefined ? {} : { token: this.#token };
+    return this.#client
+      .call(member, `/etcdserverpb.${path}`, body, { timeoutMs, metadata })
+      .catch((error: unknown) => this.#refused(error));
+  }
+
+  #refused(error: unknown): never {
+    const why = thrownMessage(error);
     if (why.includes("database space exceeded"))
       throw notDone(
         "DISK_FULL",
         `${this.name}: ${why}.`,
         "Compact and defragment etcd, and disarm its alarm.",
       );
-    if (/permission denied|authentication|user name|CommonName|too large|too many operations/.test(why))
+    if (/permission denied|authentication|user name|too large|larger than max|too many operations/.test(why))
       throw notDone(
         "DENIED",
         `${this.name}: ${why}.`,
         "docs/database.md has the rights and limits that Quorate needs.",
       );
     // A token ends after a while.
-    this.#token = undefined;
-    throw new Error(why);
+    if (endedToken.test(why)) this.#token = undefined;
+    throw error;
   }
 }
 

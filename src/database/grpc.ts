@@ -1,0 +1,144 @@
+/** Unary gRPC calls over Node's HTTP/2. Messages are given by the numbers of their fields, since we use only a few. */
+import {
+  type ClientHttp2Session,
+  connect,
+  type IncomingHttpHeaders,
+  type SecureClientSessionOptions,
+} from "node:http2";
+import { unescape } from "node:querystring";
+import { PbfReader, PbfWriter } from "pbf";
+
+/** A message to send. A list is a repeated field. */
+export interface Message {
+  readonly [field: number]: number | string | Uint8Array | Message | readonly Message[];
+}
+
+/** A message that has arrived. Fields with their default value are absent. */
+export class Received {
+  readonly #fields: (readonly [field: number, value: number | Buffer])[] = [];
+
+  constructor(bytes: Buffer) {
+    new PbfReader(bytes).readFields((field, fields, reader) => {
+      if (reader.type === wireTypes.number) fields.push([field, reader.readVarint()]);
+      if (reader.type === wireTypes.bytes) fields.push([field, reader.readBytes() as Buffer]);
+    }, this.#fields);
+  }
+
+  number(field: number): number {
+    return Number(this.#fields.find(([number]) => number === field)?.[1] ?? 0);
+  }
+
+  bytes(field: number): Buffer {
+    return this.all(field)[0] ?? Buffer.alloc(0);
+  }
+
+  all(field: number): readonly Buffer[] {
+    return this.#fields.flatMap(([number, value]) =>
+      number === field && typeof value !== "number" ? [value] : [],
+    );
+  }
+}
+
+const wireTypes = { number: 0, bytes: 2 } as const;
+/** In front of a message: whether it is compressed (1 byte), and its length (4). */
+const prefixBytes = 5;
+/** With HTTP/2's default of 64 KiB, a large answer would take a round trip for each piece. */
+const windowBytes = 2 ** 25;
+
+/** Each call has a connection to itself. So none waits behind a large answer, and a failure ends only that call. */
+export class GrpcClient {
+  readonly #tls: SecureClientSessionOptions;
+  readonly #sessions = new Map<ClientHttp2Session, { readonly origin: string; isBusy: boolean }>();
+
+  constructor(tls: SecureClientSessionOptions) {
+    this.#tls = tls;
+  }
+
+  /** Rejects with the server's words or those of the connection; with an `AbortError` if the time is over. */
+  async call(
+    origin: string,
+    method: string,
+    message: Message,
+    {
+      timeoutMs,
+      metadata,
+    }: { readonly timeoutMs: number; readonly metadata: Readonly<Record<string, string>> },
+  ): Promise<Received> {
+    const session = this.#take(origin);
+    const headers = {
+      ":method": "POST",
+      ":path": method,
+      "content-type": "application/grpc",
+      te: "trailers",
+    };
+    try {
+      const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
+      const stream = session.request({ ...headers, ...metadata }, { signal });
+      const said: IncomingHttpHeaders = {};
+      // A refusal may come in the headers, without trailers.
+      for (const event of ["response", "trailers"])
+        stream.on(event, (more: IncomingHttpHeaders) => Object.assign(said, more));
+      const body = Buffer.concat((await stream.end(framed(message)).toArray()) as Buffer[]);
+      if (said["grpc-status"] !== "0") throw new Error(refusalIn(said));
+      if (body.length < prefixBytes || body.readUInt32BE(1) !== body.length - prefixBytes)
+        throw new Error("the answer is incomplete");
+      const state = this.#sessions.get(session);
+      if (state !== undefined) state.isBusy = false;
+      session.unref();
+      return new Received(body.subarray(prefixBytes));
+    } catch (error) {
+      session.destroy();
+      const { code, cause } = error as NodeJS.ErrnoException;
+      throw code === "ERR_HTTP2_STREAM_CANCEL" && cause instanceof Error ? cause : error;
+    }
+  }
+
+  close(): void {
+    for (const session of this.#sessions.keys()) session.destroy();
+  }
+
+  #take(origin: string): ClientHttp2Session {
+    for (const [session, state] of this.#sessions) {
+      if (state.isBusy || state.origin !== origin || session.closed || session.destroyed) continue;
+      state.isBusy = true;
+      session.ref();
+      return session;
+    }
+    const session = connect(origin, { ...this.#tls, settings: { initialWindowSize: windowBytes } });
+    this.#sessions.set(session, { origin, isBusy: true });
+    session.once("connect", () => session.setLocalWindowSize(windowBytes));
+    session.once("close", () => this.#sessions.delete(session));
+    // Its call gets the error, too.
+    return session.on("error", () => {});
+  }
+}
+
+function framed(message: Message): Uint8Array {
+  const writer = new PbfWriter();
+  writer.realloc(prefixBytes);
+  writer.pos = prefixBytes;
+  write(message, writer);
+  const bytes = writer.finish();
+  new DataView(bytes.buffer, bytes.byteOffset).setUint32(1, bytes.length - prefixBytes);
+  return bytes;
+}
+
+function write(message: Message, writer: PbfWriter): void {
+  for (const [name, value] of Object.entries<Message[number]>({ ...message })) {
+    const field = Number(name);
+    if (typeof value === "number") writer.writeVarintField(field, value);
+    else if (typeof value === "string") writer.writeStringField(field, value);
+    else if (value instanceof Uint8Array) writer.writeBytesField(field, value);
+    else for (const inner of [value].flat()) writer.writeMessage(field, write, inner);
+  }
+}
+
+function refusalIn({
+  "grpc-message": message,
+  "grpc-status": code,
+  ":status": status,
+}: IncomingHttpHeaders): string {
+  if (message !== undefined) return unescape(String(message)).slice(0, 200).replaceAll(/\p{C}/gu, " ");
+  if (code !== undefined) return `gRPC status ${Number(code)}`;
+  return status === undefined || Number(status) === 200 ? "the connection broke" : `status ${Number(status)}`;
+}
