@@ -1,16 +1,15 @@
 // Passes a request on: to the agent that has the model, or to any server that speaks the OpenAI API.
-import http from "node:http";
-import https from "node:https";
+import { Agent } from "undici";
 
 /** @typedef {import("node:http").ServerResponse} Response */
 
 /** A server that sends nothing for so long has failed. A large model may think for a minute before its first byte. */
 const silenceMsMax = 120_000;
 
-const agents = {
-  "http:": new http.Agent({ keepAlive: true, timeout: 4000 }),
-  "https:": new https.Agent({ keepAlive: true, timeout: 4000 }),
-};
+/** With Node's own client, the gateway adds a third more time to a request. */
+const connections = new Agent({ headersTimeout: silenceMsMax, bodyTimeout: silenceMsMax });
+
+const passedOn = ["content-type", "content-length", "x-served-by", "retry-after"];
 
 /**
  * Resolves to false if nothing was answered, so that another may be asked. An answer that breaks off later breaks off for the client, too.
@@ -18,47 +17,52 @@ const agents = {
  * @returns {Promise<boolean>}
  */
 export async function forward(url, bytes, headers, response, signal) {
-  const isSecure = url.startsWith("https:");
-  const request = (isSecure ? https : http).request(url, {
-    method: "POST",
-    agent: agents[isSecure ? "https:" : "http:"],
-    headers: { ...headers, "content-type": "application/json", "content-length": bytes.length },
-  });
-  const stop = () => void request.destroy();
-  request.setTimeout(silenceMsMax, stop);
-  signal?.addEventListener("abort", stop);
-  response.once("close", stop);
+  const { origin, pathname, search } = new URL(url);
   return new Promise((resolve) => {
+    /** Undefined until there is a connection. @type {import("undici").Dispatcher.DispatchController | undefined} */
+    let request;
+    let [isOver, isPassed] = [false, false];
     const end = () => {
+      isOver = true;
       response.off("close", stop);
-      resolve(response.headersSent);
+      resolve(isPassed);
     };
-    request.on("error", () => void (response.headersSent || end()));
-    request.on("response", (answer) => {
-      answer.on("close", () => {
-        if (!answer.complete && response.headersSent) response.destroy();
-        end();
-      });
-      if (answer.statusCode === 421) return void answer.resume();
-      const {
-        "content-type": type,
-        "content-length": length,
-        "x-served-by": by,
-        "retry-after": retry,
-      } = answer.headers;
-      const passed = Object.entries({
-        "content-type": type,
-        "content-length": length,
-        "x-served-by": by,
-        "retry-after": retry,
-      });
-      response.writeHead(
-        answer.statusCode ?? 502,
-        Object.fromEntries(passed.filter(([, value]) => value !== undefined)),
-      );
-      answer.pipe(response);
-    });
-    request.end(bytes);
+    const stop = () => {
+      if (isOver) return;
+      end();
+      request?.abort(new Error("nobody waits for the answer"));
+      if (isPassed) response.destroy();
+    };
+    signal?.addEventListener("abort", stop);
+    response.once("close", stop);
+    const all = { "content-type": "application/json", ...headers };
+    connections.dispatch(
+      { origin, path: pathname + search, method: "POST", headers: all, body: bytes },
+      {
+        onRequestStart(controller) {
+          request = controller;
+          if (isOver) controller.abort(new Error("nobody waits for the answer"));
+        },
+        onResponseStart(_controller, status, given) {
+          if (status < 200 || status === 421) return;
+          isPassed = true;
+          response.writeHead(
+            status,
+            passedOn.flatMap((name) => (name in given ? [name, String(given[name])] : [])),
+          );
+        },
+        onResponseData(controller, piece) {
+          if (!isPassed || response.write(piece)) return;
+          controller.pause();
+          response.once("drain", () => controller.resume());
+        },
+        onResponseEnd() {
+          end();
+          if (isPassed) response.end();
+        },
+        onResponseError: stop,
+      },
+    );
   });
 }
 

@@ -1,14 +1,14 @@
 /** `examples/serving` with the `openai` client: as processes with real models, and in this process while its network is cut. */
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { createServer, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import OpenAI from "openai";
 import { createConsensus, MemoryNetwork } from "quorate";
 import { expect, test, vi } from "vitest";
-import { sendJson } from "../../examples/serving/forward.mjs";
+import { forward, sendJson } from "../../examples/serving/forward.mjs";
 import { startServer, state } from "../../examples/serving/server.mjs";
 import { ensureBuilt, root } from "../cli/harness.ts";
 import { environmentOfUser } from "../support/environment.ts";
@@ -65,6 +65,39 @@ test("passes a request on to another server, also without a quorum", async () =>
   } finally {
     other.close();
     await server.close();
+  }
+});
+
+test("an answer that is passed on arrives whole at a slow client, or breaks off, or leaves the request for another", async () => {
+  const large = "x".repeat(20e6);
+  const asked: ServerResponse[] = [];
+  const other = createServer(({ url }, response) => {
+    asked.push(response);
+    if (url === "/large") response.end(large);
+    if (url === "/elsewhere") sendJson(response, 421, {});
+    if (url === "/broken") response.write("half", () => response.destroy());
+  });
+  const givingUp = new AbortController();
+  const gateway = createServer(({ url = "" }, response) => {
+    const passing = forward(urlOf(other) + url, Buffer.from("{}"), {}, response, givingUp.signal);
+    void passing.then((isPassed) => isPassed || response.end("ask another"));
+  });
+  const urlOf = (server: Server): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const textAt = async (path: string): Promise<string> => (await fetch(urlOf(gateway) + path)).text();
+  await Promise.all([other, gateway].map(async (server) => once(server.listen(0, "127.0.0.1"), "listening")));
+  try {
+    const slow = await fetch(`${urlOf(gateway)}/large`);
+    await sleep(100);
+    expect(await slow.text()).toHaveLength(large.length);
+    expect(await textAt("/elsewhere")).toBe("ask another");
+    await expect(textAt("/broken")).rejects.toThrow(/terminated|fetch failed/);
+    const hanging = textAt("/hangs");
+    await vi.waitUntil(() => asked.length === 4, 30_000);
+    givingUp.abort();
+    await once(asked[3]!, "close");
+    expect(await hanging).toBe("ask another");
+  } finally {
+    for (const server of [other, gateway]) server.close().closeAllConnections();
   }
 });
 
