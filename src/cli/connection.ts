@@ -9,8 +9,8 @@ import type { StandardState } from "../faces/state-kinds.ts";
 import type { CommandContext } from "./context.ts";
 import { usageFailure } from "./failure.ts";
 import { type ConnectionOptions, groupDefault, withConnection, withName } from "./options.ts";
-import { agentPlaces, runningPlaces } from "./places.ts";
-import { type AgentPlace, type Reach, reachThrough } from "../client/diagnosis/agent-place.ts";
+import { agentPlaces, type FollowedReach, reachOf } from "./places.ts";
+import type { AgentPlace } from "../client/diagnosis/agent-place.ts";
 import { QuorateError } from "../core/errors.ts";
 import type { OwnRights } from "../faces/access-face.ts";
 
@@ -72,11 +72,10 @@ export async function rightsIn({ log, call }: OpenLog): Promise<OwnRights> {
 
 /** Opens the group through the agents that the options name, or only through the agent `to`. Rejects if none answers. */
 export async function openLog(options: GroupOptions, context: CommandContext, to?: string): Promise<OpenLog> {
-  const places = agentPlaces(options);
-  const reach = reachThrough(to === undefined ? runningPlaces(places) : [placeNamed(to, places)]);
+  const reach = reachOf(options, to === undefined ? undefined : [placeNamed(to, agentPlaces(options))]);
   const call = { timeoutMs: options.timeout, signal: context.interrupts };
   return openThrough(
-    { ...reach, ...(options.database !== undefined && { database: options.database }) },
+    reach,
     {
       pin: options.pin ?? to !== undefined,
       name: options.as,
@@ -106,7 +105,7 @@ export async function connectTo(agents: readonly string[], options: HostOptions)
 }
 
 async function openThrough(
-  reach: Reach & Pick<GroupOptions, "database">,
+  reach: FollowedReach,
   { timeoutMs, signal, ...options }: HostOptions,
   group: string = groupDefault,
 ): Promise<OpenLog> {
@@ -115,9 +114,8 @@ async function openThrough(
   return { log: host.group(group), call, [Symbol.asyncDispose]: async () => host.close() };
 }
 
-/** With a `database`, the client follows takeovers. */
 export async function connectThrough(
-  { agents, credentials, database }: Reach & Pick<GroupOptions, "database">,
+  { agents, credentials, database }: FollowedReach,
   options: HostOptions,
 ): Promise<Host> {
   return connectNow({

@@ -26,14 +26,23 @@ import { tokenOfEnvironment } from "../net/token.ts";
 import { type AgentPlace, type Reach, reachThrough, remotePlace } from "../client/diagnosis/agent-place.ts";
 
 /** The agents that seem to run. Throws as {@link agentPlaces} and {@link runningPlaces} do. */
-export function reachOf(options: ReachOptions): Reach {
-  return reachThrough(runningPlaces(agentPlaces(options)));
+export function reachOf(
+  options: ReachOptions,
+  places: readonly AgentPlace[] = runningPlaces(agentPlaces(options)),
+): FollowedReach {
+  return { ...reachThrough(places), database: options.database };
+}
+
+export interface FollowedReach extends Reach {
+  /** The URL of the data folder, if it is in a database. Clients that have it follow takeovers. */
+  readonly database?: string | undefined;
 }
 
 export interface ReachOptions {
   readonly data?: string;
   readonly agent: readonly string[];
   readonly keys?: string;
+  readonly database?: string;
 }
 
 /** Throws `DATA_MISSING` without agents or a folder, `BAD_OPTION` for an invalid address, `DENIED` for another machine without keys. */

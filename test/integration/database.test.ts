@@ -182,21 +182,24 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     await expect(Agent.start({ id: "c", dataDir: `${dataDir}?folder=other` })).rejects.toThrow("read-only");
   });
 
-  test.each(["SIGKILL", "SIGSTOP"] as const)(
-    "has a new command wait for the takeover after %s",
-    async (signal) => {
-      await using place = new Workplace();
-      const environment = { QUORATE_DATA: `"${urls.Postgres()}"` };
-      const first = place.start(["up", "--json"], environment);
-      const pid = Number((await first.shows(/"pid": ?(\d+)/))[1]);
-      await place.start(["agent", "--listen", "127.0.0.1:0"], environment).shows(/standing by/);
-      process.kill(pid, signal);
-      expect(await place.runProcess(["put", "k", "1", "--timeout", "30s"], "", environment)).toMatchObject({
-        code: 0,
-      });
-      await first.end("SIGKILL");
-    },
-  );
+  test.each([
+    ["put k 1", "SIGKILL"],
+    ["put k 1", "SIGSTOP"],
+    ["gossip members", "SIGKILL"],
+  ] as const)("has `%s` wait for the takeover after %s", async (command, signal) => {
+    await using place = new Workplace();
+    const environment = { QUORATE_DATA: `"${urls.Postgres()}"` };
+    const first = place.start(["up", "--json"], environment);
+    const pid = Number((await first.shows(/"pid": ?(\d+)/))[1]);
+    await place.start(["agent", "--listen", "127.0.0.1:0"], environment).shows(/standing by/);
+    process.kill(pid, signal);
+    expect(
+      await place.runProcess([...command.split(" "), "--timeout", "30s"], "", environment),
+    ).toMatchObject({
+      code: 0,
+    });
+    await first.end("SIGKILL");
+  });
 
   test("that was served with keys is not served without", async () => {
     await using place = new Workplace();

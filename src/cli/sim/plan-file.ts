@@ -25,9 +25,13 @@ export function planText(plan: RunPlan, scenario: Scenario | undefined, hash: st
   return `${worldText(file, 2)}\n`;
 }
 
+/** How the user starts the simulator. Only the repository has the script, which builds first. */
+export const simCommand: string =
+  process.env["npm_lifecycle_event"] === "sim" ? "npm run sim --" : "npx quorate sim";
+
 /** The command that replays a plan's file. */
 export function replayOf(path: string): string {
-  return `npm run sim -- --replay ${shellQuoted(path)}`;
+  return `${simCommand} --replay ${shellQuoted(path)}`;
 }
 
 export function readPlan(path: string): {

@@ -23,7 +23,7 @@ import {
 import { usageFailure } from "../failure.ts";
 import { count, counted } from "../../platform/numbers.ts";
 import { isLie, type SimOptions, type WorldOptions } from "./options.ts";
-import { readPlan, replayOf } from "./plan-file.ts";
+import { readPlan, replayOf, simCommand } from "./plan-file.ts";
 import type { SeedResult } from "./reports.ts";
 import { scenarioNamed } from "./scenario-files.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
@@ -88,7 +88,7 @@ function clusterRunner(
     runSeed: (seed, interrupts) => runPlan({ options: drawOptions(seed, choices) }, extras, interrupts),
     aboutLines: (result) => linesOf(result, scenario),
     countLines,
-    replay: (seed) => replayCommand(seed, choices),
+    replay: (seed) => replayCommand(seed, choices, simCommand),
   };
 }
 
@@ -165,7 +165,7 @@ function betweenTurns<R>(play: (seed: number) => R): (seed: number) => Promise<R
 function replayWith(flags: Readonly<Record<string, string | number | undefined>>): (seed: number) => string {
   const given = Object.entries(flags).filter(([, value]) => value !== undefined);
   const rest = given.map(([name, value]) => ` --${name} ${value}`).join("");
-  return (seed) => `npm run sim -- --seed ${seed}${rest}`;
+  return (seed) => `${simCommand} --seed ${seed}${rest}`;
 }
 
 /** The part of the options that a seed does not decide. */

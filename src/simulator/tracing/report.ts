@@ -66,8 +66,8 @@ export function failureLines(
   ];
 }
 
-/** The command that repeats a run. */
-export function replayCommand(seed: number, choices: SimulationChoices): string {
+/** The command that repeats a run. `start`: what starts the simulator. */
+export function replayCommand(seed: number, choices: SimulationChoices, start = "npm run sim --"): string {
   const scenario = choices.scenario === undefined ? "" : ` --scenario ${shellQuoted(choices.scenario.name)}`;
   const { mechanism = "raft" } = choices;
   const by = mechanism === "raft" ? "" : ` --mechanism ${mechanism}`;
@@ -75,5 +75,5 @@ export function replayCommand(seed: number, choices: SimulationChoices): string 
   const seconds = choices.seconds === undefined ? "" : ` --seconds ${choices.seconds}`;
   const { profile = "swarm" } = choices;
   const how = profile === "swarm" ? "" : ` --${profile}`;
-  return `npm run sim -- --seed ${seed}${by}${scenario}${agents}${seconds}${how}`;
+  return `${start} --seed ${seed}${by}${scenario}${agents}${seconds}${how}`;
 }
