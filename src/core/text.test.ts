@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { MalformedError } from "./errors.ts";
-import { decodeText, encodeText, encodeTextInto, isWellFormed, utf8BytesMax } from "./text.ts";
+import { decodeName, decodeText, encodeText, encodeTextInto, isWellFormed, utf8BytesMax } from "./text.ts";
 
 /** Of one to four bytes. The strings of fast-check with any character take a second of preparation. */
 const character = fc
@@ -16,6 +16,15 @@ describe("text", () => {
         expect(decodeText(encodeText(text))).toBe(text);
       }),
     );
+  });
+
+  it("is the same as a name, whatever names came before", () => {
+    const names = ["", "a", "aa", "aba", "aca", "abca", "aäa", "a\u00C3\u00A4a", "a".repeat(65), "é"];
+    for (const name of names.flatMap((one) => names.flatMap((other) => [one, other]))) {
+      const bytes = encodeText(`<${name}>`);
+      expect(decodeName(bytes, 1, bytes.length - 1)).toBe(name);
+    }
+    expect(() => decodeName(Uint8Array.of(0xe9), 0, 1)).toThrow(MalformedError);
   });
 
   it("is encoded the same way into a larger array, and changes no other bytes", () => {

@@ -82,6 +82,25 @@ export function decodeText(bytes: Uint8Array, from = 0, to: number = bytes.lengt
   }
 }
 
+const recentNames = Array.from({ length: 64 }, () => "");
+
+/**
+ * Like {@link decodeText}, for the few names that come again and again, like those of commands. We remember short ones in ASCII.
+ * That spares the decoder, and the engine finds a property sooner by a string that it has seen.
+ */
+export function decodeName(bytes: Uint8Array, from: number, to: number): string {
+  const length = to - from;
+  if (length === 0 || length > loopedCharactersMax) return decodeText(bytes, from, to);
+  const place = (length + 7 * bytes[from]! + 31 * bytes[to - 1]!) % recentNames.length;
+  const recent = recentNames[place]!;
+  let same = 0;
+  while (same < length && recent.charCodeAt(same) === bytes[from + same]) same += 1;
+  if (same === length && recent.length === length) return recent;
+  const name = decodeText(bytes, from, to);
+  if (name.length === length) recentNames[place] = name;
+  return name;
+}
+
 /** Throws {@link MalformedError} unless `bytes[from … to)` are UTF-8. */
 export function requireText(bytes: Uint8Array, from: number, to: number): void {
   for (let at = from; at < to; at++) if (bytes[at]! > asciiMax) return void decodeText(bytes, from, to);

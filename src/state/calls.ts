@@ -2,12 +2,12 @@
 import {
   ByteReader,
   type Codec,
-  decodeText,
   encodeWith,
   MalformedError,
   readUint16,
   type StateMachine,
 } from "../core/index.ts";
+import { decodeName } from "../core/text.ts";
 import { decodeJson, type Json, jsonAt, writeJson } from "../core/json.ts";
 
 export interface MachineCall {
@@ -37,7 +37,7 @@ export const callCodec: Codec<MachineCall> = {
     const end = start > to ? start : start + readUint16(bytes, from);
     // The reader words the refusal, which is part of the replicated state.
     if (end > to) return callCodec.decode(bytes.subarray(from, to));
-    const name = decodeText(bytes, start, end);
+    const name = decodeName(bytes, start, end);
     return { name, argument: end === to ? undefined : jsonAt(bytes, end, to) };
   },
 };

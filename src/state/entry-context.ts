@@ -1,4 +1,5 @@
-import { type ApplyContext, decodeText, entryTerm, entryTime, Prng } from "../core/index.ts";
+import { type ApplyContext, entryTerm, entryTime, Prng } from "../core/index.ts";
+import { decodeName } from "../core/text.ts";
 import type { TableContext } from "./table.ts";
 
 const indexRange = 0x1_0000_0000;
@@ -42,7 +43,7 @@ export class EntryContext implements ApplyContext {
 
   /** Throws `MalformedError` if the name is not UTF-8, on every agent. */
   get proposer(): string {
-    this.#proposer ??= decodeText(this.#bytes, this.#proposerFrom, this.#proposerTo);
+    this.#proposer ??= decodeName(this.#bytes, this.#proposerFrom, this.#proposerTo);
     return this.#proposer;
   }
 

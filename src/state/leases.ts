@@ -186,9 +186,11 @@ function renew(table: Table, fields: Fields, context: TableContext): Json {
 function release(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
   const claim = fields.name("claim");
-  const turn = turnOf(table, name, claim);
-  if (turn === undefined) return endHolding(table, name, (holding) => holding.claim === claim, context);
-  const lease = withoutWaiter(table, name, table.get<Lease>(leaseKey(name)) ?? free(1), { claim, turn });
+  const found = table.get<Lease>(leaseKey(name));
+  const turn = found === undefined || found.waiting === 0 ? undefined : turnOf(table, name, claim);
+  if (found === undefined || turn === undefined)
+    return endHolding(table, name, found, (holding) => holding.claim === claim, context);
+  const lease = withoutWaiter(table, name, found, { claim, turn });
   store(table, name, expireAndGrant(table, name, lease, context));
   return { kind: "released" } satisfies ReleaseAnswer;
 }
@@ -199,16 +201,23 @@ function release(table: Table, fields: Fields, context: TableContext): Json {
  */
 function evict(table: Table, fields: Fields, context: TableContext): Json {
   const token = fields.integer("token", 1, Number.MAX_SAFE_INTEGER);
-  return endHolding(table, fields.name("name"), (holding) => holding.token === token, context);
+  const name = fields.name("name");
+  return endHolding(
+    table,
+    name,
+    table.get<Lease>(leaseKey(name)),
+    (holding) => holding.token === token,
+    context,
+  );
 }
 
 function endHolding(
   table: Table,
   name: string,
+  found: Lease | undefined,
   isMeant: (holding: Holding) => boolean,
   context: TableContext,
 ): Json {
-  const found = table.get<Lease>(leaseKey(name));
   if (found === undefined) return { kind: "lost" } satisfies ReleaseAnswer;
   const ended = found.holdings.find((holding) => isMeant(holding) && holding.until > context.now);
   const left = found.holdings.filter((holding) => holding !== ended);
@@ -242,7 +251,7 @@ function expireAndGrant(table: Table, name: string, lease: Lease, context: Table
  */
 function expireSome(table: Table, context: TableContext): void {
   const start = leaseKey("");
-  const { key: seen = start, at = 0 } = table.get<Seen>(seenKey) ?? {};
+  const { key: seen = start, at = 0 } = table.getOften<Seen>(seenKey) ?? {};
   const hasPauses = context.version > 1;
   if (hasPauses && seen === start && at > 0 && context.now < at + roundMs) return;
   const rows = table.rows<Lease>(start, checkedAtOnce, seen);

@@ -122,6 +122,17 @@ export class Table {
     return found === undefined ? undefined : parsed<T>(found.record);
   }
 
+  /** Like `get`, for a row of `setLazily` that many commands read: we keep the object for the next one. */
+  getOften<T>(key: string): T | undefined {
+    const records = this.#records;
+    const found = this.#memtable.find(key) === undefined ? records.get(keyBytes(key)) : undefined;
+    if (found !== undefined) {
+      this.#memtable.add({ key, value: parsed(found.record), version: found.version });
+      records.delete(keyBytes(key), records.changedAt);
+    }
+    return this.get(key);
+  }
+
   set(key: string, value: object): void {
     this.#records.set(recordOf(key, value), this.index);
     this.#memtable.delete(key);

@@ -78,7 +78,7 @@ describe("quorate sim", () => {
     expect(code).toBe(exitCodes.failed);
     expect(err).toContain("stateMachineSafety is violated");
     const [, seed = "none"] =
-      /--seed (\d+) --mechanism pbft --agents 4 --liars 2 --lies equivocates/.exec(out) ?? [];
+      /npx quorate sim --seed (\d+) --mechanism pbft --agents 4 --liars 2 --lies equivocates/.exec(out) ?? [];
     const again = await sim([...world, "--seed", seed, "--json"]);
     expect(again.code).toBe(exitCodes.failed);
     expect(JSON.parse(again.out)).toMatchObject({ seed: Number(seed), ok: false, members: 4 });
