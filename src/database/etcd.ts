@@ -144,9 +144,17 @@ export class Etcd implements Engine {
   }
 
   async #range(request: Message, timeoutMs?: number): Promise<readonly Received[]> {
-    return (await this.#read("KV/Range", request, timeoutMs))
-      .all(answers.kvs)
-      .map((bytes) => new Received(bytes));
+    const found = (await this.#read("KV/Range", request, timeoutMs)).all(answers.kvs);
+    try {
+      return found.map((bytes) => new Received(bytes));
+    } catch (error) {
+      throw notDone(
+        "CANNOT_CONNECT",
+        `${this.name}: its answer can't be read.`,
+        "Check that etcd runs there.",
+        error,
+      );
+    }
   }
 
   /** Asks each member once. */

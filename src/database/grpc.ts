@@ -45,10 +45,17 @@ const prefixBytes = 5;
 /** With HTTP/2's default of 64 KiB, a large answer would take a round trip for each piece. */
 const windowBytes = 2 ** 25;
 
+interface Use {
+  readonly origin: string;
+  /** Destroys the socket. A session that is destroyed waits until its socket has connected, which may take minutes. */
+  readonly cut: AbortController;
+  isBusy: boolean;
+}
+
 /** Each call has a connection to itself. So none waits behind a large answer, and a failure ends only that call. */
 export class GrpcClient {
   readonly #tls: SecureClientSessionOptions;
-  readonly #sessions = new Map<ClientHttp2Session, { readonly origin: string; isBusy: boolean }>();
+  readonly #sessions = new Map<ClientHttp2Session, Use>();
 
   constructor(tls: SecureClientSessionOptions) {
     this.#tls = tls;
@@ -87,14 +94,19 @@ export class GrpcClient {
       session.unref();
       return new Received(body.subarray(prefixBytes));
     } catch (error) {
-      session.destroy();
+      this.#end(session);
       const { code, cause } = error as NodeJS.ErrnoException;
       throw code === "ERR_HTTP2_STREAM_CANCEL" && cause instanceof Error ? cause : error;
     }
   }
 
   close(): void {
-    for (const session of this.#sessions.keys()) session.destroy();
+    for (const session of this.#sessions.keys()) this.#end(session);
+  }
+
+  #end(session: ClientHttp2Session): void {
+    session.destroy();
+    this.#sessions.get(session)?.cut.abort();
   }
 
   #take(origin: string): ClientHttp2Session {
@@ -104,9 +116,12 @@ export class GrpcClient {
       session.ref();
       return session;
     }
-    const session = connect(origin, { ...this.#tls, settings: { initialWindowSize: windowBytes } });
-    this.#sessions.set(session, { origin, isBusy: true });
-    session.once("connect", () => session.setLocalWindowSize(windowBytes));
+    const cut = new AbortController();
+    const options = { ...this.#tls, signal: cut.signal, settings: { initialWindowSize: windowBytes } };
+    const session = connect(origin, options);
+    this.#sessions.set(session, { origin, cut, isBusy: true });
+    // Node also tells a session that has been destroyed meanwhile.
+    session.once("connect", () => session.destroyed || session.setLocalWindowSize(windowBytes));
     session.once("close", () => this.#sessions.delete(session));
     // Its call gets the error, too.
     return session.on("error", () => {});
