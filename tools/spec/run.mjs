@@ -31,6 +31,8 @@ const models = {
 };
 /** With this seed the errors show within seconds. Others may need more than a thousand runs. */
 const seedOfFlaws = 424_242;
+/** So many runs must reach all that a model has to show. */
+const runsToCover = 120;
 let failures = 0;
 
 /** @param {string} name @param {Outcome} outcome */
@@ -75,12 +77,13 @@ function simulate(folder, model, options) {
 }
 
 /**
- * Saves some hundred runs to `target` for the replay; more are not useful. We also fail on Quint's warnings, which mean that the runs covered too
- * little.
- * @param {string} model @param {number} seed @param {number} runs @param {string} target
+ * Saves some hundred runs to `target` for the replay; more are not useful. A warning of Quint means that the runs covered too
+ * little. A few runs do so by chance, so we double them, and fail if the warning stays.
+ * @param {string} model @param {number} seed @param {number} runs @param {string} target @returns {Promise<void>}
  */
 async function checkModel(model, seed, runs, target) {
   const folder = join(scratch, model);
+  rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder);
   const [, stepsMax, replayed] = /** @type {Model} */ (models[model]);
   const traces = { "n-traces": Math.min(runs, 300), "out-itf": join(folder, "{seq}.itf.json") };
@@ -90,6 +93,7 @@ async function checkModel(model, seed, runs, target) {
     "max-steps": stepsMax,
     ...traces,
   });
+  if (output.includes("[warning]") && runs < runsToCover) return checkModel(model, seed, 2 * runs, target);
   const isFine = output.includes("[ok]");
   report(`${model}: the invariants hold`, { isFine, output });
   if (!isFine) return;
