@@ -1,5 +1,6 @@
 /** Three replicas as processes on one database, each behind a faulty link to it. What clients are told must be linearizable, and tokens must rise. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { endProcess } from "../../bench/processes.ts";
 import { Prng } from "../../src/core/prng.ts";
@@ -41,7 +42,8 @@ export async function soakReplicas(
       links: await Promise.all(database.ports.map(async (port) => FaultyProxy.listen(port, prng))),
     })),
   );
-  const start = (replica: Replica): void => {
+  /** Resolves once it is active or stands by. Until then, a fault of the database would end it, as it should. */
+  const start = async (replica: Replica): Promise<void> => {
     const words = [
       "agent",
       "--data",
@@ -50,14 +52,15 @@ export async function soakReplicas(
       replica.address,
     ];
     let log = "";
-    replica.child = spawn(process.execPath, [program, ...words], { stdio: ["ignore", "ignore", "pipe"] });
+    replica.child = spawn(process.execPath, [program, ...words], { stdio: ["ignore", "pipe", "pipe"] });
     replica.child.stderr?.on("data", (text) => (log += String(text)));
     replica.child.on("close", (code) => code && failed(`a replica ended with ${code}:\n${log}`));
+    await Promise.race([once(replica.child.stdout!, "data"), once(replica.child, "close")]);
   };
   const engine = await openEngine(url);
   let clients: RecordingClient[] = [];
   try {
-    for (const replica of replicas) start(replica);
+    await Promise.all(replicas.map(start));
     await using host = await connect({ data: url, timeoutMs: 60_000 });
     clients = replicas.map(
       ({ address }, number) =>
@@ -97,11 +100,11 @@ export async function soakReplicas(
 
 function faultsOf(
   database: Database,
-  start: (replica: Replica) => void,
+  start: (replica: Replica) => Promise<void>,
 ): ((replica: Replica) => Promise<void>)[] {
   const restart = (signal: NodeJS.Signals) => async (replica: Replica) => {
     await endProcess(replica.child!, signal);
-    start(replica);
+    await start(replica);
   };
   const hold =
     (direction: "there" | "back", ms: number) =>
