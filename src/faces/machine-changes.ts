@@ -1,6 +1,8 @@
 /** Streams the changes of a state machine. */
 import type { MachineChange } from "../core/machine.ts";
 import { encodeMapFilter, encodeQuestion } from "../state/index.ts";
+import type { Cancel } from "../net/gateway.ts";
+import type { Attempt } from "./attempts.ts";
 import type { GroupClient } from "./group-client.ts";
 import type { WatchOptions } from "./options.ts";
 import { compactedError, give, stream, type Pull } from "./stream.ts";
@@ -23,20 +25,39 @@ export function watchMachine<T>(
   const filter = encodeQuestion(machine, encodeMapFilter(prefix));
   const beginning = new WatchStart(client, from);
   const start = (): Pull<T> => {
-    let next: number | undefined;
+    let pull: Pull<T> | undefined;
     return (attempt) => {
-      next ??= beginning.index;
-      if (next === undefined) return beginning.find(() => attempt.start());
-      const asked = next;
-      return client.gateway.changes(filter, asked, (result) => {
-        if (result.kind === "lost") attempt.lost(result);
-        else if (result.kind === "compacted") attempt.fail(compactedError(asked, result.earliest));
-        else {
-          next = result.through + 1;
-          give(attempt, () => read(result.changes));
-        }
-      });
+      if (pull === undefined) {
+        const first = beginning.index;
+        if (first === undefined) return beginning.find(() => attempt.start());
+        pull = askingForChanges(client, filter, first, (changes, asking) =>
+          give(asking, () => read(changes)),
+        );
+      }
+      return pull(attempt);
     };
   };
   return stream(client.questions, start, signal);
+}
+
+/** Asks for the changes from index `first` on, until there are some. When an attempt starts with it again, it goes on behind them. */
+export function askingForChanges<T>(
+  client: GroupClient,
+  filter: Uint8Array,
+  first: number,
+  found: (changes: readonly MachineChange[], attempt: Attempt<T>) => void,
+): (attempt: Attempt<T>) => Cancel {
+  let next = first;
+  return (attempt) => {
+    const asked = next;
+    return client.gateway.changes(filter, asked, (result) => {
+      if (result.kind === "lost") attempt.lost(result);
+      else if (result.kind === "compacted") attempt.fail(compactedError(asked, result.earliest));
+      else {
+        next = result.through + 1;
+        if (result.changes.length > 0) found(result.changes, attempt);
+        else attempt.start();
+      }
+    });
+  };
 }

@@ -17,7 +17,7 @@ import { callCodec, type MachineCall } from "../state/calls.ts";
 import type { Cancel } from "../net/gateway.ts";
 import { asNotDone } from "./call.ts";
 import type { GroupClient } from "./group-client.ts";
-import { watchMachine } from "./machine-changes.ts";
+import { askingForChanges, watchMachine } from "./machine-changes.ts";
 import {
   checkName,
   type CheckedCall,
@@ -26,7 +26,6 @@ import {
   type WatchOptions,
 } from "./options.ts";
 import type { Command } from "./pending-command.ts";
-import { compactedError } from "./stream.ts";
 import type { Attempt } from "./attempts.ts";
 
 /** A command's answer, and the log index at which it was applied. */
@@ -193,24 +192,13 @@ export class TableClient<Row extends object = object> {
     };
   }
 
-  /** Asks until there is news. When the attempt is started again, it goes on from there. */
   #looking(
     topic: string,
     after: number,
     found: (changes: readonly MachineChange[], attempt: Attempt<void>) => void,
   ): (attempt: Attempt<void>) => Cancel {
     const filter = encodeQuestion(this.#machine, encodeMapFilter(topic));
-    let from = after + 1;
-    return (attempt) =>
-      this.client.gateway.changes(filter, from, (result) => {
-        if (result.kind === "lost") attempt.lost(result);
-        else if (result.kind === "compacted") attempt.fail(compactedError(from, result.earliest));
-        else {
-          from = result.through + 1;
-          if (result.changes.length > 0) found(result.changes, attempt);
-          else attempt.start();
-        }
-      });
+    return askingForChanges(this.client, filter, after + 1, found);
   }
 
   /** Runs a query as it is. */
