@@ -21,17 +21,17 @@ export async function forward(url, bytes, headers, response, signal) {
   return new Promise((resolve) => {
     /** Undefined until there is a connection. @type {import("undici").Dispatcher.DispatchController | undefined} */
     let request;
-    let [isOver, isPassed] = [false, false];
+    let isOver = false;
     const end = () => {
       isOver = true;
       response.off("close", stop);
-      resolve(isPassed);
+      resolve(response.headersSent);
     };
     const stop = () => {
       if (isOver) return;
       end();
       request?.abort(new Error("nobody waits for the answer"));
-      if (isPassed) response.destroy();
+      if (response.headersSent) response.destroy();
     };
     signal?.addEventListener("abort", stop);
     response.once("close", stop);
@@ -45,20 +45,19 @@ export async function forward(url, bytes, headers, response, signal) {
         },
         onResponseStart(_controller, status, given) {
           if (status < 200 || status === 421) return;
-          isPassed = true;
           response.writeHead(
             status,
             passedOn.flatMap((name) => (name in given ? [name, String(given[name])] : [])),
           );
         },
         onResponseData(controller, piece) {
-          if (!isPassed || response.write(piece)) return;
+          if (!response.headersSent || response.write(piece)) return;
           controller.pause();
           response.once("drain", () => controller.resume());
         },
         onResponseEnd() {
           end();
-          if (isPassed) response.end();
+          if (response.headersSent) response.end();
         },
         onResponseError: stop,
       },
