@@ -149,7 +149,10 @@ const measures: Readonly<Record<Part, readonly Measure[]>> = {
   quorums: [quorums],
   planner: [
     () =>
-      table("The planner beside the simulator", (results["planner, simulated"] = benchPlannerSimulated())),
+      table(
+        "The planner beside the simulator",
+        (results["planner, simulated"] = benchPlannerSimulated(progress)),
+      ),
     async (folder) =>
       table(
         "The planner beside real agents",

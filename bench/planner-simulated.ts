@@ -1,80 +1,211 @@
 /** What the planner predicts, beside the production cores in the simulator, with the same delays. Seeds are fixed, so tests can check it. */
+import { sign } from "../src/attestation/dsse.ts";
+import { statementContent } from "../src/attestation/verdict.ts";
+import type { Json } from "../src/core/json.ts";
 import { Prng } from "../src/core/prng.ts";
 import { gossipProfiles } from "../src/gossip/index.ts";
 import { keyOf } from "../src/gossip/kinds.ts";
 import { saidAfter } from "../src/gossip/operations.ts";
 import { missesWrite } from "../src/planner/chances.ts";
-import { thresholdFor } from "../src/planner/judgement.ts";
 import {
-  delaysOf,
   gossipMessages,
   gossipSpread,
   latencyOf,
-  logMessages,
-  logWrite,
+  type Measured,
   pbftMessages,
   pbftWrite,
 } from "../src/planner/latency.ts";
-import { type Judgement, usualMeasured } from "../src/planner/stakes.ts";
+import { type Choice, type Stakes, usualMeasured } from "../src/planner/stakes.ts";
 import { ByzantineGroup } from "../src/simulator/byzantine/group.ts";
+import type { SimulatedClient } from "../src/simulator/clients/client.ts";
 import { Fleet } from "../src/simulator/fleet/fleet.ts";
+import { about, keyOf as signingKeyOf, verdictOf } from "../src/simulator/holders/certificates.ts";
 import { plainWorld } from "../src/simulator/options.ts";
+import { valueText } from "../src/simulator/scenarios/local-clients.ts";
+import { pass, type ScenarioRun, type Wait, within } from "../src/simulator/scenarios/run.ts";
 import { Simulation } from "../src/simulator/simulation.ts";
-import type { TraceLine } from "../src/simulator/tracing/trace-words.ts";
-import { type Ballot, outcomeOf } from "../src/voting/index.ts";
+import { callBytes, decodeResult } from "../src/state/calls.ts";
+import type { MotionState } from "../src/state/motions.ts";
+import {
+  type Compared,
+  drawYeses,
+  isOfDecision,
+  judgement,
+  type Opinions,
+  planned,
+  risksBeside,
+  type Steps,
+  timesBeside,
+} from "./planner-figures.ts";
 
-/** By the name of a figure: what was predicted, and what was found. */
-export type Compared = Record<string, readonly [predicted: number, found: number]>;
+type Call = (done: () => void) => void;
+type Script<Result = void> = Generator<Wait, Result, undefined>;
 
-export function timesBeside(predicted: { p50Ms: number; p99Ms: number }, found: readonly number[]): Compared {
-  const sorted = found.toSorted((a, b) => a - b);
-  return {
-    "p50 ms": [predicted.p50Ms, sorted[sorted.length >> 1]!],
-    "p99 ms": [predicted.p99Ms, sorted[Math.floor(sorted.length * 0.99)]!],
-  };
+/** Makes decisions one after the other in a simulated log, as its clients see them. */
+class Trial {
+  messages = 0;
+  isReading = false;
+  run!: ScenarioRun;
+  /** Signatures take no simulated time. */
+  readonly measured: Measured;
+
+  constructor(measured: Measured) {
+    this.measured = { ...measured, verifyMs: 0 };
+  }
+
+  play({ mechanism, members, threshold }: Choice, script: () => Script<Compared>): Compared {
+    const { roundTripMs, syncMs } = this.measured;
+    let compared: Compared = {};
+    const options = {
+      ...plainWorld,
+      mechanism: mechanism as "raft" | "paxos",
+      agents: members,
+      ...(threshold !== undefined && {
+        quorums: { replicationQuorum: threshold, electionQuorum: members + 1 - threshold },
+      }),
+      clients: { ...plainWorld.clients, count: 0, patienceMillis: 60_000 },
+      network: {
+        ...plainWorld.network,
+        delayMinMicros: 250 * roundTripMs,
+        delayMeanMicros: 250 * roundTripMs,
+      },
+      disk: { ...plainWorld.disk, syncMeanMicros: 1000 * syncMs },
+    };
+    const begin = (run: ScenarioRun): ScenarioRun => (this.run = run);
+    function* whole(run: ScenarioRun): Script {
+      yield within(5, "a leader", () => begin(run).leader !== undefined);
+      compared = yield* script();
+    }
+    const trace = (line: string): void => {
+      const [, kind] = /"name":"send".*?"kind":"(\w+)"/.exec(line) ?? [];
+      if (kind !== undefined && isOfDecision(kind, this.isReading)) this.messages += 1;
+    };
+    const scenario = { name: "planner", title: "", world: () => options, script: whole };
+    const { failure } = new Simulation(options, { trace, scenario }).run();
+    if (failure !== undefined) throw failure.error;
+    return compared;
+  }
+
+  /** Times with the calls of each step at once, and messages with all calls apart. */
+  *compare(choice: Choice, count: number, decision: (number: number) => Steps<Call>): Script<Compared> {
+    const [times, counted] = [[] as number[], Math.min(count, 100)];
+    // Clients open their sessions.
+    yield pass(1);
+    for (let number = 0; number < count; number++) times.push(yield* this.time(decision(number)));
+    this.messages = 0;
+    for (let number = 0; number < counted; number++)
+      for (const call of decision(count + number).flat()) yield* this.time([[call]]);
+    return { ...timesBeside(choice, times), messages: [choice.messages, this.messages / counted] };
+  }
+
+  /** In milliseconds. Afterwards the slower members catch up. */
+  *time(steps: Steps<Call>): Script<number> {
+    const startedAt = this.run.now;
+    let endedAt: number | undefined;
+    const take = ([calls, ...rest]: Steps<Call>): void => {
+      if (calls === undefined) endedAt = this.run.now;
+      let left = calls?.length ?? 0;
+      for (const call of calls ?? []) call(() => --left === 0 && take(rest));
+    };
+    take(steps);
+    yield within(5, "a decision", () => endedAt !== undefined);
+    yield pass(0.01 + this.measured.roundTripMs / 200);
+    return 1000 * (endedAt! - startedAt);
+  }
 }
 
-/** From the leader's log to its commit, for decisions that overlap with no other. A run fails if two agents ever disagree. */
-export function simulatedLog(
-  mechanism: "raft" | "paxos",
-  members: number,
-  quorum: number,
-  count: number,
-): Compared {
-  const times: number[] = [];
-  let [since, messages, entries] = [new Map<unknown, number>(), 0, 0];
-  const trace = (text: string): void => {
-    if (!/"name":"(replicate|commit|send)"/.test(text)) return;
-    const { time, name, role, last, commit, message } = JSON.parse(text) as TraceLine;
-    if (name === "send" && /^(append|appendMatched|commit)$/.test((message as { kind: string }).kind))
-      messages += 1;
-    if (name === "replicate")
-      [since, entries] = [new Map(commit === Number(last) - 1 ? [[last, time]] : []), entries + 1];
-    if (name === "commit" && role === "leader" && since.has(commit))
-      times.push((time - since.get(commit)!) / 1000);
-  };
-  const { failure } = new Simulation(
-    {
-      ...plainWorld,
-      mechanism,
-      agents: members,
-      quorums: { replicationQuorum: quorum, electionQuorum: members + 1 - quorum },
-      faultSeconds: count / 10,
-      network: { ...plainWorld.network, delayMinMicros: 250, delayMeanMicros: 250 },
-      disk: { ...plainWorld.disk, syncMeanMicros: 2000 },
-      log: { ...plainWorld.log, limits: { ...plainWorld.log.limits, appendBytesMax: 16_384 } },
-    },
-    { trace },
-  ).run();
-  if (failure !== undefined) throw failure.error;
-  const delays = delaysOf(usualMeasured);
-  return {
-    ...timesBeside(
-      latencyOf(() => logWrite(members, quorum, delays)),
-      times,
-    ),
-    messages: [logMessages(members), messages / entries],
-  };
+export function simulatedLog(stakes: Partial<Stakes>, count: number, roundTripMs = 1): Compared {
+  const trial = new Trial({ ...usualMeasured, roundTripMs });
+  const choice = planned(stakes, trial.measured);
+  const put =
+    (client: SimulatedClient, value: number): Call =>
+    (settled) =>
+      client.run({ input: { kind: "put", key: "model", value: String(value) }, settled });
+  return trial.play(choice, function* () {
+    const { run } = trial;
+    const writer = run.newClient(run.leader);
+    const readers = run.roles.all.map((agent) => run.newClient(agent));
+    const compared = yield* trial.compare(choice, count, (value) => [[put(writer, value)]]);
+    let stale = 0;
+    for (let value = 0; value < 100; value++) {
+      const reads = readers.map(
+        (reader): Call =>
+          (done) =>
+            reader.read("model", (seen) => {
+              if (valueText(seen) !== String(value)) stale += 1;
+              done();
+            }),
+      );
+      yield* trial.time([[put(readers[value % readers.length]!, value)], reads]);
+    }
+    return { ...compared, "disagreement %": [100 * choice.risks.disagreement, stale / readers.length] };
+  });
+}
+
+/** In a Raft group of three. */
+export function simulatedOpinions(mechanism: Opinions, count: number): Compared {
+  const [trial, prng, passed] = [new Trial(usualMeasured), new Prng(1), [] as boolean[]];
+  const choice = planned({ judgement, proof: mechanism === "attestation" }, trial.measured);
+  const command =
+    (client: SimulatedClient, machine: string, call: string, argument: Json): Call =>
+    (settled) =>
+      client.run({ input: { kind: "machine", machine, command: callBytes(call, argument) }, settled });
+  return trial.play(planned({}, trial.measured), function* () {
+    const leader = trial.run.leader!;
+    const voters = Array.from({ length: judgement.voters }, () => trial.run.newClient(leader));
+    const [first, names] = [voters[0]!, voters.map(({ name }) => name)];
+    const vote = (number: number): Steps<Call> => {
+      const name = `motion-${number}`;
+      const motion = {
+        name,
+        question: "Go?",
+        choices: ["yes", "no"],
+        rule: { atLeast: [choice.threshold!, names.length] },
+        voters: names.map((voter) => [voter, 1]),
+        quorum: names.length,
+        vetoes: [],
+        sealed: true,
+        closesInMs: 600_000,
+      };
+      const look: Call = (done) => {
+        const { outcome } = decodeResult(
+          leader.queryLocally("motions", callBytes("get", { name }))!,
+        ) as MotionState;
+        passed.push(outcome?.kind === "chosen" && outcome.choice === "yes");
+        done();
+      };
+      const ballots = drawYeses(number, prng).map((isYes, at) =>
+        command(voters[at]!, "motions", "cast", { name, ballot: { choice: isYes ? "yes" : "no" } }),
+      );
+      return [[command(first, "motions", "open", motion)], ballots, [look]];
+    };
+    const attest = (number: number): Steps<Call> => {
+      const statements = drawYeses(number, prng).map((isYes, at) => {
+        const said = { ...about, verdict: isYes ? "affirm" : "deny", evidence: [] } as const;
+        const signed = sign(statementContent(said, names[at]!, number + 1), signingKeyOf(names[at]!));
+        return command(voters[at]!, "statements", "attest", { name: about.says, signed });
+      });
+      const { name: subject, sha256 } = about.subject;
+      const question = {
+        name: about.says,
+        subject,
+        sha256,
+        policy: { atLeast: choice.threshold!, of: names },
+      };
+      // Simulated clients read only the map, which takes the same way.
+      const certify: Call = (done) => {
+        trial.isReading = true;
+        first.read("any", () => {
+          trial.isReading = false;
+          passed.push(verdictOf(leader, question, [])?.isCertified === true);
+          done();
+        });
+      };
+      return [statements, [command(first, "statements", "look", {})], [certify]];
+    };
+    const compared = yield* trial.compare(choice, count, mechanism === "voting" ? vote : attest);
+    return { ...compared, ...risksBeside(choice, passed) };
+  });
 }
 
 /** There, syncs are constant, delays exponential, and signatures free. */
@@ -84,26 +215,36 @@ export function simulatedPbft(members: number, count: number): Compared {
   const send = group.send.bind(group);
   let messages = 0;
   group.send = (from, to, message) => {
-    if (/^(prePrepare|prepare|commit)$/.test(message.kind)) messages += 1;
+    if (isOfDecision(message.kind, false)) messages += 1;
     send(from, to, message);
   };
   group.start();
-  const times = Array.from({ length: count }, () => {
+  const primary = () => group.members.find(({ core }) => core?.role === "leader")!;
+  const decide = (): number => {
     group.run(300_000);
-    const primary = group.members.find(({ core }) => core?.role === "leader")!;
-    const [{ applied }, { now }] = [primary, group.events];
-    group.propose(primary);
-    while (primary.applied === applied) group.events.step();
+    const [{ applied }, { now }] = [primary(), group.events];
+    group.propose(primary());
+    while (primary().applied === applied) group.events.step();
     return (group.events.now - now) / 1000;
-  });
+  };
+  const times = Array.from({ length: count }, decide);
+  const sent = messages;
+  const stale = Array.from({ length: 100 }, (_, at) => {
+    decide();
+    const [reader, written] = [group.members[at % members]!, primary().applied];
+    const ticket = group.read(reader)!;
+    while (!group.checker.isReadable(reader, ticket)) group.events.step();
+    return reader.applied < written;
+  }).filter(Boolean).length;
   const prng = new Prng(1);
-  const delays = { hop: () => prng.exponential(0.5), sync: () => 2, sign: 0, verify: 0 };
+  const delays = { hop: () => prng.exponential(0.5), sync: () => 2, sign: 0, verify: 0, statement: 0 };
   return {
     ...timesBeside(
       latencyOf(() => pbftWrite(members, delays)),
       times,
     ),
-    messages: [pbftMessages(members), messages / count],
+    messages: [pbftMessages(members), sent / count],
+    "disagreement %": [0, stale],
   };
 }
 
@@ -144,40 +285,5 @@ export function simulatedGossip(agents: number, count: number): Compared {
     ...timesBeside(gossipSpread(agents, timings, 0.5), times),
     messages: [gossipMessages(agents, timings), messages / count],
     "disagreement %": [100 * missesWrite(agents, 1, 1), (100 * stale) / count],
-  };
-}
-
-/** Whether each voter errs. One who errs makes the next more likely to (Pólya's urn), which gives the correlation. */
-export function drawErrors({ voters, errorRate, together }: Judgement, prng: Prng): readonly boolean[] {
-  const errors: boolean[] = [];
-  for (let at = 0; at < voters; at++) {
-    const weight = errorRate * (1 - together) + together * errors.filter(Boolean).length;
-    errors.push(prng.chance(weight / (1 - together + together * at)));
-  }
-  return errors;
-}
-
-/** Ballots on good and bad proposals, counted as motions are. */
-export function simulatedVotes(judgement: Judgement, count: number): Compared {
-  const { yeses, wrong, missed } = thresholdFor({ ...judgement, liars: 0 })!;
-  const names = Array.from({ length: judgement.voters }, (_, at) => `v${at}`);
-  const electorate = {
-    weights: new Map(names.map((name) => [name, 1])),
-    quorum: names.length,
-    vetoes: new Set<string>(),
-  };
-  const question = { choices: ["yes", "no"], rule: { atLeast: [yeses, names.length] } } as const;
-  const prng = new Prng(1);
-  const passed = (isGood: boolean): number =>
-    Array.from({ length: count }, () => {
-      const ballots = drawErrors(judgement, prng).map((errs, at): [string, Ballot] => [
-        names[at]!,
-        { choice: errs === isGood ? "no" : "yes" },
-      ]);
-      return outcomeOf(question, electorate, new Map(ballots));
-    }).filter((outcome) => outcome.kind === "chosen" && outcome.choice === "yes").length / count;
-  return {
-    "wrong %": [100 * wrong, 100 * passed(false)],
-    "missed %": [100 * missed, 100 * (1 - passed(true))],
   };
 }

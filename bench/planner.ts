@@ -1,45 +1,55 @@
 /** What the planner predicts for each mechanism, beside the simulator and beside real agents on this machine. */
 import { execFileSync } from "node:child_process";
-import { mkdtempSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { connect, type Host } from "../dist/index.js";
-import { AgentRuntime, type SpeaksThrough } from "../src/agent/agent.ts";
-import { connect as connectFromSource } from "../src/api/connect.ts";
-import { createClusterFolder, readAgentFolder } from "../src/cli/cluster/cluster-folder.ts";
-import { localAgents } from "../src/cli/cluster/free-ports.ts";
 import { Prng } from "../src/core/prng.ts";
-import { type Measured, plan, type Stakes } from "../src/planner/index.ts";
-import type { Choice } from "../src/planner/stakes.ts";
+import { gossipProfiles } from "../src/gossip/index.ts";
+import type { Measured } from "../src/planner/index.ts";
+import { gossipSpread } from "../src/planner/latency.ts";
+import { type CountedAgents, startCounted } from "./planner-counted.ts";
 import {
   type Compared,
-  drawErrors,
-  simulatedGossip,
-  simulatedLog,
-  simulatedPbft,
-  simulatedVotes,
+  drawYeses,
+  judgement,
+  type Opinions,
+  planned,
+  risksBeside,
+  type Steps,
   timesBeside,
-} from "./planner-simulated.ts";
-import { type QuorateCluster, startQuorate } from "./quorate.ts";
+} from "./planner-figures.ts";
+import { simulatedGossip, simulatedLog, simulatedOpinions, simulatedPbft } from "./planner-simulated.ts";
+import { startQuorate } from "./quorate.ts";
 
 type Row = Record<string, string>;
+type Call = () => Promise<unknown>;
+
+/** The same group twice: as processes, for times and risks, and in this process, where we can count messages. */
+interface Twins {
+  readonly processes: Clients;
+  readonly inProcess: Clients;
+  readonly counted: CountedAgents;
+}
 
 const program = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
-const judgement = { wrong: 3, missed: 1, voters: 5, errorRate: 0.2, together: 0.3 };
-const strict: Stakes = { disagreement: Infinity, delayPerSecond: 1 };
 
-export function benchPlannerSimulated(): Row[] {
-  return [
-    rowsOf("raft, 3", simulatedLog("raft", 3, 2, 2000)),
-    rowsOf("raft, 5", simulatedLog("raft", 5, 3, 2000)),
-    rowsOf("paxos, 2 of 5", simulatedLog("paxos", 5, 2, 2000)),
-    rowsOf("pbft, 4", simulatedPbft(4, 1000)),
-    rowsOf("pbft, 7", simulatedPbft(7, 1000)),
-    rowsOf("gossip, 8", simulatedGossip(8, 500)),
-    rowsOf("gossip, 128", simulatedGossip(128, 200)),
-    rowsOf("voting, 4 of 5", simulatedVotes(judgement, 50_000)),
-  ].flat();
+export function benchPlannerSimulated(progress: (line: string) => void): Row[] {
+  const trials = {
+    "raft, 3": () => simulatedLog({}, 2000),
+    "raft, 5": () => simulatedLog({ failures: 2 }, 2000),
+    "paxos, 2 of 4": () => simulatedLog({ deadlineMs: 61 }, 2000, 20),
+    "pbft, 4": () => simulatedPbft(4, 1000),
+    "pbft, 7": () => simulatedPbft(7, 1000),
+    "gossip, 3": () => simulatedGossip(3, 500),
+    "gossip, 8": () => simulatedGossip(8, 500),
+    "gossip, 128": () => simulatedGossip(128, 200),
+    "voting, 4 of 5": () => simulatedOpinions("voting", 6000),
+    "attestation, 4 of 5": () => simulatedOpinions("attestation", 6000),
+  };
+  return Object.entries(trials).flatMap(([name, compare]) => {
+    progress(`planner, simulated: ${name}`);
+    return rowsOf(name, compare());
+  });
 }
 
 export async function benchPlannerReal(folder: string, progress: (line: string) => void): Promise<Row[]> {
@@ -49,100 +59,152 @@ export async function benchPlannerReal(folder: string, progress: (line: string) 
     ["paxos", 3],
     ["pbft", 4],
   ] as const) {
-    progress(`planner: ${mechanism}`);
-    const cluster = await startQuorate(folder, { mechanism, count });
-    const hosts: Host[] = [];
-    const open = async (options: Parameters<typeof connect>[0] = {}): Promise<Host> => {
-      const host = await connect({ agents: cluster.addresses, ...options });
-      hosts.push(host);
-      return host;
+    const cluster = await startQuorate(folder, { mechanism, count, flags: ["--gossip", "lan"] });
+    await using _ = { [Symbol.asyncDispose]: async () => cluster.stop() };
+    await using counted = await startCounted(folder, mechanism, count);
+    await using processes = new Clients(cluster.addresses);
+    await using inProcess = new Clients(counted.addresses);
+    const twins = { processes, inProcess, counted };
+    const add = async (name: string, compare: () => Promise<Compared>): Promise<void> => {
+      progress(`planner: ${name}`);
+      rows.push(...rowsOf(name, await compare()));
     };
-    try {
-      const { map } = (await open()).group().state;
-      await timed(3000, async (value) => map.put("model", value));
-      const measured = measure(cluster);
-      const planned = choice({ ...strict, faults: mechanism === "pbft" ? "lies" : "crash" }, measured);
-      const times = await timed(2000, async (value) => map.put("model", value));
-      const readers = await Promise.all(
-        cluster.addresses.map(async (at) => open({ agents: [at], pin: true })),
-      );
-      const stale = await staleShare(
-        readers.map((host) => host.group().state.map),
-        async (to, value) => to.put("model", value),
-        async (from) => (await from.get("model"))?.value,
-      );
-      rows.push(
-        ...rowsOf(`${mechanism}, ${count}`, {
-          ...timesBeside(planned, times),
-          messages: [planned.messages, await countMessages(folder, mechanism, count)],
-          "disagreement %": [0, stale],
-        }),
-      );
-      if (mechanism === "raft")
-        rows.push(...(await gossip(readers, measured)), ...(await opinions(open, measured)));
-    } finally {
-      await Promise.all(hosts.map(async (host) => host.close()));
-      await cluster.stop();
-    }
+    await add(`${mechanism}, ${count}`, async () => log(twins, mechanism === "pbft" ? "lies" : "crash"));
+    if (mechanism !== "raft") continue;
+    await add("gossip, 3", async () => gossip(twins));
+    await add("voting, 4 of 5", async () => opinions(twins, "voting"));
+    await add("attestation, 4 of 5", async () => opinions(twins, "attestation"));
   }
   return rows;
 }
 
-async function gossip(agents: readonly Host[], measured: Measured): Promise<Row[]> {
-  const { risks } = choice({ disagreement: 0, delayPerSecond: 1 }, measured);
-  const fleets = agents.map((host) => host.group("load", { mechanism: "gossip" }));
+class Clients {
+  readonly #addresses: readonly string[];
+  readonly #hosts: Host[] = [];
+
+  constructor(addresses: readonly string[]) {
+    this.#addresses = addresses;
+  }
+
+  async open(options: Parameters<typeof connect>[0] = {}): Promise<Host> {
+    const host = await connect({ agents: this.#addresses, ...options });
+    this.#hosts.push(host);
+    return host;
+  }
+
+  async atEachAgent(): Promise<Host[]> {
+    return Promise.all(this.#addresses.map(async (at) => this.open({ agents: [at], pin: true })));
+  }
+
+  measure(): Measured {
+    const agents = this.#addresses.flatMap((at) => ["--agent", at]);
+    const words = [program, "plan", "--disagreement", "1", "--delay", "1", "--measure", "--json", ...agents];
+    return (JSON.parse(execFileSync(process.execPath, words, { encoding: "utf8" })) as { measured: Measured })
+      .measured;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#hosts.map(async (host) => host.close()));
+  }
+}
+
+async function log({ processes, inProcess, counted }: Twins, faults: "lies" | "crash"): Promise<Compared> {
+  const { map } = (await processes.open()).group().state;
+  await timed(3000, async (value) => map.put("model", value));
+  const choice = planned({ faults }, processes.measure());
+  const times = await timed(2000, async (value) => map.put("model", value));
+  const stale = await staleShare(
+    (await processes.atEachAgent()).map((host) => host.group().state.map),
+    async (to, value) => to.put("model", value),
+    async (from) => (await from.get("model"))?.value,
+  );
+  const twin = (await inProcess.open()).group().state.map;
+  return {
+    ...timesBeside(choice, times),
+    messages: [
+      choice.messages,
+      await counted.messages(100, (value) => [async () => twin.put("model", value)]),
+    ],
+    "disagreement %": [100 * choice.risks.disagreement, stale],
+  };
+}
+
+/** The times are those until all agents have a value. */
+async function gossip({ processes, inProcess, counted }: Twins): Promise<Compared> {
+  const measured = processes.measure();
+  const { members, messages, risks } = planned({ disagreement: 0 }, measured);
+  const fleetOf = (host: Host) => host.group("load", { mechanism: "gossip" });
+  const fleets = (await processes.atEachAgent()).map(fleetOf);
+  const [prng, times] = [new Prng(1), [] as number[]];
+  for (let value = 0; value < 100; value++) {
+    await sleep(gossipProfiles.lan.gossipIntervalMs * prng.unit());
+    const startedAt = performance.now();
+    await prng.pick(fleets).setValue("spread", value);
+    for (const fleet of fleets) while ((await fleet.getValue("spread")) !== value) await sleep(1);
+    times.push(performance.now() - startedAt);
+  }
   const stale = await staleShare(
     fleets,
     async (to, value) => to.setValue("load", value),
     async (from) => from.getValue("load"),
   );
-  return rowsOf("gossip, 3", { "disagreement %": [100 * risks.disagreement, stale] });
+  const twin = fleetOf(await inProcess.open());
+  return {
+    ...timesBeside(gossipSpread(members, gossipProfiles.lan, measured.roundTripMs / 2), times),
+    messages: [messages, await counted.rumours(10, async (value) => twin.setValue("load", value))],
+    "disagreement %": [100 * risks.disagreement, stale],
+  };
 }
 
-/** Voters answer at once. Every proposal is a bad one. */
-async function opinions(
-  open: (options: { name: string }) => Promise<Host>,
-  measured: Measured,
-): Promise<Row[]> {
+/** Times with all answers at once, and messages with all answers apart. */
+async function opinions({ processes, inProcess, counted }: Twins, mechanism: Opinions): Promise<Compared> {
+  const stakes = { judgement, proof: mechanism === "attestation" };
+  const choice = planned(stakes, processes.measure());
+  const { decision, passed } = await jury(processes, mechanism, choice.threshold!);
+  const count = 2000;
+  const times = await timed(count, async (number) => {
+    for (const calls of decision(number)) await Promise.all(calls.map(async (call) => call()));
+  });
+  const twin = await jury(inProcess, mechanism, choice.threshold!, counted);
+  return {
+    ...timesBeside(choice, times.slice(count / 2)),
+    messages: [choice.messages, await counted.messages(30, (number) => twin.decision(number).flat())],
+    ...risksBeside(choice, passed),
+  };
+}
+
+async function jury(clients: Clients, mechanism: Opinions, yeses: number, counted = { isReading: false }) {
   const voters = Array.from({ length: judgement.voters }, (_, at) => `v${at}`);
-  const states = await Promise.all(voters.map(async (name) => (await open({ name })).group().state));
+  const states = await Promise.all(voters.map(async (name) => (await clients.open({ name })).group().state));
   const { motions, statements } = states[0]!;
-  const [vote, attestation] = [
-    choice({ ...strict, judgement }, measured),
-    choice({ ...strict, proof: true }, measured),
-  ];
-  const rule = { atLeast: [vote.threshold!, voters.length] } as const;
-  const [prng, count] = [new Prng(1), 2000];
-  let passed = 0;
-  const voted = await timed(count, async (number) => {
-    const name = `bad:${number}`;
-    await motions.open(name, {
-      question: "Go?",
-      choices: ["yes", "no"],
-      voters,
-      quorum: voters.length,
-      rule,
-    });
-    await Promise.all(
-      drawErrors(judgement, prng).map(async (errs, at) =>
-        states[at]!.motions.cast(name, { choice: errs ? "yes" : "no" }),
-      ),
+  const [prng, passed] = [new Prng(1), [] as boolean[]];
+  const vote = (number: number): Steps<Call> => {
+    const name = `motion-${number}`;
+    const rule = { atLeast: [yeses, voters.length] } as const;
+    const motion = { question: "Go?", choices: ["yes", "no"], voters, quorum: voters.length, rule };
+    const count = async (): Promise<void> => {
+      const { outcome } = (await motions.get(name, { at: "local" }))!;
+      passed.push(outcome?.kind === "chosen" && outcome.choice === "yes");
+    };
+    const ballots = drawYeses(number, prng).map(
+      (isYes, at) => async () => states[at]!.motions.cast(name, { choice: isYes ? "yes" : "no" }),
     );
-    const { outcome } = (await motions.get(name, { at: "local" }))!;
-    if (outcome?.kind === "chosen" && outcome.choice === "yes") passed += 1;
-  });
-  const attested = await timed(1000, async (number) => {
+    return [[async () => motions.open(name, motion)], ballots, [count]];
+  };
+  const attest = (number: number): Steps<Call> => {
     const about = { subject: { name: "release", sha256: String(number).padStart(64, "0") }, says: "clean" };
-    await Promise.all(states.slice(0, 2).map(async (state) => state.statements.affirm(about)));
-    await statements.certify(about, "2 of v0, v1, v2");
-  });
-  return [
-    ...rowsOf("voting, 4 of 5", {
-      ...timesBeside(vote, voted.slice(count / 2)),
-      "wrong %": [100 * vote.risks.wrong!, (100 * passed) / count],
-    }),
-    ...rowsOf("attestation, 2 of 3", timesBeside(attestation, attested.slice(500))),
-  ];
+    const certify = async (): Promise<void> => {
+      counted.isReading = true;
+      passed.push((await statements.certify(about, { atLeast: yeses, of: voters })).kind === "certified");
+      counted.isReading = false;
+    };
+    const answers = drawYeses(number, prng).map((isYes, at) => async () => {
+      const own = states[at]!.statements;
+      return isYes ? own.affirm(about) : own.deny(about, "it fails");
+    });
+    return [answers, [certify]];
+  };
+  return { decision: mechanism === "voting" ? vote : attest, passed };
 }
 
 /** Of reads at every agent right after a write at one, in percent. */
@@ -158,84 +220,6 @@ async function staleShare<At>(
     stale += (await Promise.all(agents.map(read))).filter((seen) => seen !== value).length;
   });
   return stale / agents.length;
-}
-
-/** Agents count nothing that they send, so these run in this process, on real sockets and disks. */
-async function countMessages(
-  folder: string,
-  mechanism: "raft" | "paxos" | "pbft",
-  count: number,
-): Promise<number> {
-  let sent = 0;
-  const speaksThrough: SpeaksThrough = (network) => {
-    const send = network.send.bind(network);
-    network.send = (to, group, channel, message) => {
-      if (/^(append|appendMatched|prePrepare|prepare|commit)$/.test((message as { kind: string }).kind))
-        sent += 1;
-      send(to, group, channel, message);
-    };
-    return network;
-  };
-  const peers = await localAgents(count, undefined);
-  const places = await createClusterFolder(mkdtempSync(join(folder, "counted-")), peers, {
-    choice: { mechanism },
-  });
-  const keys = new Map(
-    readAgentFolder(places[0]!.dataFolder).file.agents.flatMap(({ id, publicKey }) =>
-      publicKey ? [[id, Buffer.from(publicKey, "base64url")] as const] : [],
-    ),
-  );
-  const groups = [
-    { name: "main", mechanism, members: peers.map(({ id }) => id), ...(mechanism === "pbft" && { keys }) },
-  ];
-  const agents = await Promise.all(
-    places.map(async ({ id, dataFolder, address }) =>
-      AgentRuntime.start({
-        id,
-        dataDir: dataFolder,
-        listen: address,
-        peers: peers.filter((peer) => peer.id !== id),
-        groups,
-        speaksThrough,
-      }),
-    ),
-  );
-  try {
-    await using host = await connectFromSource({ agents: peers.map(({ address }) => address) });
-    const log = host.group();
-    const decide = async (times: number) =>
-      timed(times, async (value) => log.propose(value).then(async () => sleep(20)));
-    await decide(10);
-    sent = 0;
-    await decide(100);
-    return sent / 100;
-  } finally {
-    await Promise.all(agents.map(async (agent) => agent.close()));
-  }
-}
-
-function measure({ addresses }: QuorateCluster): Measured {
-  const words = [
-    "plan",
-    "--disagreement",
-    "1",
-    "--delay",
-    "1",
-    "--measure",
-    "--json",
-    ...addresses.flatMap((at) => ["--agent", at]),
-  ];
-  return (
-    JSON.parse(execFileSync(process.execPath, [program, ...words], { encoding: "utf8" })) as {
-      measured: Measured;
-    }
-  ).measured;
-}
-
-function choice(stakes: Stakes, measured: Measured): Choice {
-  const planned = plan(stakes, measured);
-  if (planned.kind === "plan") return planned;
-  throw new Error(planned.because.join(" "));
 }
 
 async function timed(count: number, call: (number: number) => Promise<unknown>): Promise<number[]> {

@@ -1,24 +1,44 @@
 /** Goal: the planner predicts what the production cores do. Method: the simulator, with fixed seeds and the same delays. */
 import { expect, test } from "vitest";
+import { type Compared, drawYeses, judgement, planned, risksBeside } from "../bench/planner-figures.ts";
 import {
-  type Compared,
   simulatedGossip,
   simulatedLog,
+  simulatedOpinions,
   simulatedPbft,
-  simulatedVotes,
 } from "../bench/planner-simulated.ts";
+import { Prng } from "../src/core/prng.ts";
+import { usualMeasured } from "../src/planner/stakes.ts";
+
+/** The risks that so many drawn proposals show, if each passes with as many yeses as planned. */
+function drawnRisks(count: number): Compared {
+  const [choice, prng] = [planned({ judgement }, usualMeasured), new Prng(1)];
+  const passes = (_: unknown, number: number): boolean =>
+    drawYeses(number, prng).filter(Boolean).length >= choice.threshold!;
+  return risksBeside(choice, Array.from({ length: count }, passes));
+}
+
+/** A few decisions say little of a risk. So a group must pass just the drawn proposals that should, and we draw many more without it. */
+function opinions(mechanism: "voting" | "attestation"): Compared {
+  const compared = simulatedOpinions(mechanism, 40);
+  expect(compared).toMatchObject(drawnRisks(80));
+  return { ...compared, ...drawnRisks(50_000) };
+}
 
 test.each<[string, () => Compared]>([
-  ["Raft", () => simulatedLog("raft", 3, 2, 200)],
-  ["Multi-Paxos", () => simulatedLog("paxos", 5, 2, 200)],
+  ["Raft", () => simulatedLog({}, 200)],
+  ["Multi-Paxos", () => simulatedLog({ deadlineMs: 61 }, 200, 20)],
   ["PBFT", () => simulatedPbft(4, 100)],
   ["gossip", () => simulatedGossip(32, 30)],
-  ["votes", () => simulatedVotes({ wrong: 3, missed: 1, voters: 5, errorRate: 0.2, together: 0.3 }, 5000)],
+  ["gossip among three", () => simulatedGossip(3, 60)],
+  ["votes", () => opinions("voting")],
+  ["attestations", () => opinions("attestation")],
 ])("the planner predicts times, messages and risks of %s", (name, compare) => {
   for (const [figure, [predicted, found]] of Object.entries(compare())) {
-    // These few runs say little of the slowest percent, and gossip also travels on pings, which the planner leaves out.
-    const isRough = figure === "p99 ms" || (name === "gossip" && figure === "p50 ms");
-    const isClose = Math.abs(found / predicted - 1) < (isRough ? 0.3 : 0.07);
+    // These few runs say little of the slowest percent. The planner leaves out that gossip also travels on pings, and that the two writes of
+    // answers overlap a little.
+    const isRough = figure === "p99 ms" || (/gossip|votes|attestations/.test(name) && figure === "p50 ms");
+    const isClose = Math.abs(found - predicted) <= predicted * (isRough ? 0.3 : 0.07);
     expect({ figure, predicted, found, isClose }).toMatchObject({ isClose: true });
   }
 });

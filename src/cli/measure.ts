@@ -1,4 +1,5 @@
-/** Measures round trips and syncs of running agents, without writing anything. */
+/** Measures round trips and syncs of running agents, without writing anything, and signatures on this machine. */
+import { generateKeyPairSync, sign, verify } from "node:crypto";
 import { queryAgents } from "../client/diagnosis/query-agents.ts";
 import type { Measured } from "../planner/index.ts";
 import { openLog } from "./connection.ts";
@@ -42,5 +43,18 @@ export async function measureAgents(options: ConnectionOptions, context: Command
     roundTripMsP99: between("p99Ms"),
     syncMs: sync.medianMs,
     syncMsP99: sync.p99Ms,
+    verifyMs: verifyMs(),
   };
+}
+
+function verifyMs(): number {
+  const { privateKey, publicKey } = generateKeyPairSync("ed25519");
+  const message = new Uint8Array(256);
+  const signature = sign(undefined, message, privateKey);
+  const times = Float64Array.from({ length: 50 }, () => {
+    const startedAt = performance.now();
+    verify(undefined, message, publicKey, signature);
+    return performance.now() - startedAt;
+  });
+  return syncReport(times).medianMs;
 }

@@ -10,6 +10,7 @@ import {
   gossipSpread,
   latencyOf,
   logMessages,
+  logRead,
   logWrite,
   type Measured,
   pbftMessages,
@@ -30,6 +31,16 @@ export interface Obstacle {
   readonly why: string;
   /** The smallest change of the stakes that removes it. */
   readonly change: string;
+}
+
+/** What a decision asks of a log. */
+export interface Work {
+  readonly writes: number;
+  /** How many of them a decision waits for, one after the other. */
+  readonly writesInTurn: number;
+  readonly reads: number;
+  /** How often a statement is made, checked or put into a certificate, one after the other. */
+  readonly statements: number;
 }
 
 /** The share of the time that we assume a member to be down. */
@@ -62,19 +73,20 @@ export function gossip(
 }
 
 /**
- * The logs, fewest members first. `writes`: how many a decision needs, one after the other. Multi-Paxos has more members than Raft, and
- * still waits for only `failures + 1` of them, so it does not wait for slow ones.
+ * The logs, fewest members first. Multi-Paxos has more members than Raft, and still waits for only `failures + 1` of them, so it does not
+ * wait for slow ones.
  */
-export function logs(stakes: CheckedStakes, measured: Measured, writes: number): readonly Candidate[] {
+export function logs(stakes: CheckedStakes, measured: Measured, work: Work): readonly Candidate[] {
   const { failures } = stakes;
-  const costed = (shape: Shape): Candidate => costOf(shape, stakes, measured, writes);
+  const costed = (shape: Shape): Candidate => costOf(shape, stakes, measured, work);
   const ordered = (mechanism: string, members: number): Shape => ({
     mechanism,
     members,
     ...(mechanism === "paxos" && { threshold: failures + 1 }),
     needed: Math.max(majority(members), members - failures),
-    messages: logMessages(members),
+    messages: work.writes * logMessages(members) + work.reads * 2 * failures,
     write: (delays) => logWrite(members, failures + 1, delays),
+    read: (delays) => logRead(failures + 1, delays),
     faultyMax: Math.floor((limits.votersMax - 1) / 2),
   });
   const least = 2 * failures + 1;
@@ -90,8 +102,10 @@ export function logs(stakes: CheckedStakes, measured: Measured, writes: number):
       mechanism: "pbft",
       members,
       needed: byzantineQuorum(members).quorum,
-      messages: pbftMessages(members),
+      // It orders a read as it does a write.
+      messages: (work.writes + work.reads) * pbftMessages(members),
       write: (delays) => pbftWrite(members, delays),
+      read: (delays) => pbftWrite(members, delays),
       faultyMax: byzantineQuorum(limits.votersMax).faulty,
     }),
   ];
@@ -99,26 +113,36 @@ export function logs(stakes: CheckedStakes, measured: Measured, writes: number):
 
 interface Shape extends Pick<Candidate, "mechanism" | "members" | "threshold" | "needed" | "messages"> {
   readonly write: (delays: Delays) => number;
+  readonly read: (delays: Delays) => number;
   /** What the largest group tolerates. */
   readonly faultyMax: number;
 }
 
 function costOf(
-  { write, faultyMax, ...shape }: Shape,
+  { write, read, faultyMax, ...shape }: Shape,
   stakes: CheckedStakes,
   measured: Measured,
-  writes: number,
+  work: Work,
 ): Candidate {
   const obstacles = shape.mechanism === "pbft" ? [] : lies(stakes);
   const fits = shape.members <= limits.votersMax;
-  const delays = delaysOf(measured);
-  const { meanMs, p50Ms, p99Ms } = latencyOf(
-    () => (fits ? delays.hop() + write(delays) + delays.hop() : 0),
-    writes,
-  );
+  // Each call has its own seed, so all candidates meet the same delays. Otherwise more members could seem faster by chance.
+  let seed = 0;
+  const timeOf = (call: Shape["write"]): number => {
+    const delays = delaysOf(measured, ++seed);
+    return delays.hop() + delays.hop() + call(delays);
+  };
+  const calls = fits
+    ? [
+        ...Array<Shape["write"]>(work.writesInTurn).fill(write),
+        ...Array<Shape["read"]>(work.reads).fill(read),
+      ]
+    : [];
+  const signingMs = work.statements * delaysOf(measured).statement;
+  const { meanMs, p50Ms, p99Ms } = latencyOf(() => calls.reduce((ms, call) => ms + timeOf(call), signingMs));
   if (!fits) {
     const why = `it needs ${shape.members} members, and a group has at most ${limits.votersMax}`;
-    const smaller = logs({ ...stakes, failures: faultyMax }, measured, writes).find(
+    const smaller = logs({ ...stakes, failures: faultyMax }, measured, work).find(
       ({ mechanism }) => mechanism === shape.mechanism,
     );
     const late =

@@ -111,6 +111,7 @@ describe("published figures", () => {
       sync: () => 2,
       sign: 0,
       verify: 0,
+      statement: 0,
     };
     expect([2, 3].map((quorum) => latencyOf(() => logWrite(5, quorum, delays)).meanMs)).toEqual([
       expect.closeTo(2.25, 1.6),

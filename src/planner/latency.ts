@@ -12,6 +12,8 @@ export interface Measured {
   readonly syncMs: number;
   readonly roundTripMsP99?: number | undefined;
   readonly syncMsP99?: number | undefined;
+  /** To verify an Ed25519 signature. Default: 0.11. */
+  readonly verifyMs?: number | undefined;
 }
 
 /** Each call gives another time, in milliseconds. */
@@ -21,6 +23,8 @@ export interface Delays {
   readonly sync: () => number;
   readonly sign: number;
   readonly verify: number;
+  /** To make a statement, to check one, or to put one into a certificate. Its JSON takes twice as long as its signature. */
+  readonly statement: number;
 }
 
 export interface Latency {
@@ -34,49 +38,60 @@ const draws = 4000;
 /** 99 % of a normal distribution are below so many standard deviations. */
 const deviationsP99 = 2.326;
 
-/**
- * Half of each time is fixed and half is exponential, as in the simulator; with a measured tail it is log-normal. Signatures take as long as
- * Ed25519 does in Node.
- */
-export function delaysOf({ roundTripMs, syncMs, roundTripMsP99, syncMsP99 }: Measured): Delays {
-  const prng = new Prng(1);
+/** Half of each time is fixed and half is exponential, as in the simulator; with a measured tail it is log-normal. */
+export function delaysOf(measured: Measured, seed = 1): Delays {
+  const { roundTripMs, syncMs, roundTripMsP99, syncMsP99, verifyMs: verify = 0.11 } = measured;
+  const prng = new Prng(seed);
   const normal = (): number => Math.sqrt(prng.exponential(2)) * Math.cos(2 * Math.PI * prng.unit());
   const around = (usual: number, p99: number | undefined): (() => number) =>
     p99 === undefined || usual === 0
       ? () => usual / 2 + prng.exponential(usual / 2)
       : () => usual * (p99 / usual) ** (normal() / deviationsP99);
   const roundTrip = around(roundTripMs, roundTripMsP99);
-  return { hop: () => roundTrip() / 2, sync: around(syncMs, syncMsP99), sign: 0.04, verify: 0.11 };
+  return {
+    hop: () => roundTrip() / 2,
+    sync: around(syncMs, syncMsP99),
+    sign: 0.37 * verify,
+    verify,
+    statement: 3 * verify,
+  };
 }
 
-/** Of `count` such times, one after the other. */
-export function latencyOf(draw: () => number, count = 1): Latency {
-  const drawn = Float64Array.from({ length: draws }, draw);
-  const sorted = drawn
-    .map((_, at) => {
-      let ms = 0;
-      for (let next = 0; next < count; next++) ms += drawn[(at + next) % draws]!;
-      return ms;
-    })
-    .toSorted();
+export function latencyOf(draw: () => number): Latency {
+  const sorted = Float64Array.from({ length: draws }, draw).toSorted();
   const meanMs = sorted.reduce((sum, ms) => sum + ms, 0) / draws;
   return { meanMs, p50Ms: sorted[draws / 2]!, p99Ms: sorted[draws * 0.99]! };
 }
 
 /** When the first `count` of these times have passed. */
 export function fastest(count: number, times: readonly number[]): number {
-  return count === 0 ? 0 : times.toSorted((a, b) => a - b)[count - 1]!;
+  // With so few, to count is faster than to sort.
+  let least = count === 0 ? 0 : Infinity;
+  for (const time of times) {
+    let passed = 0;
+    for (const other of times) if (other <= time) passed += 1;
+    if (passed >= count && time < least) least = time;
+  }
+  return least;
 }
 
-/** Raft and Multi-Paxos, at the leader: it syncs while its followers get the entry, sync and answer. */
+/** Raft and Multi-Paxos, at the leader: it syncs while its followers get the entry, sync and answer. It applies only what its own disk has. */
 export function logWrite(members: number, quorum: number, { hop, sync }: Delays): number {
-  const followers = Array.from({ length: members - 1 }, () => hop() + sync() + hop());
-  return fastest(quorum, [sync(), ...followers]);
+  const own = sync();
+  const followers = Array<number>(members - 1)
+    .fill(0)
+    .map(() => hop() + sync() + hop());
+  return Math.max(own, fastest(quorum - 1, followers));
 }
 
 /** An append to each follower, its answer, and the news of the commit. */
 export function logMessages(members: number): number {
   return 3 * (members - 1);
+}
+
+/** Before a linearizable read, the leader asks just a quorum whether it still leads. That needs no disk. */
+export function logRead(quorum: number, delays: Delays): number {
+  return logWrite(quorum, quorum, { ...delays, sync: () => 0 });
 }
 
 /** PBFT, at the primary: three rounds, and a member syncs before it speaks in one. */
@@ -89,9 +104,9 @@ export function pbftWrite(members: number, { hop, sync, sign, verify }: Delays):
       said.map((ms, from) => (from === by ? ms : ms + hop())),
     ) + checks;
   const ordered = 2 * sign + sync();
-  const prepares = Array.from({ length: members }, (_, at) =>
-    at === 0 ? ordered : ordered + hop() + 2 * verify + sign + sync(),
-  );
+  const prepares = Array<number>(members)
+    .fill(0)
+    .map((_, at) => (at === 0 ? ordered : ordered + hop() + 2 * verify + sign + sync()));
   const commits = prepares.map((_, at) => heard(prepares, at) + sign + sync());
   return heard(commits, 0);
 }
@@ -106,6 +121,14 @@ export function pbftMessages(members: number): number {
  * mean is a harmonic sum, and the slow runs are those whose first or last agent waits long.
  */
 export function gossipSpread(agents: number, timings: GossipTimings, hopMs: number): Latency {
+  // With so few agents, the writer tells all in its next interval.
+  if (agents > 1 && agents <= timings.gossipFanout + 1) {
+    const [meanMs, p99Ms] = [0.5, 0.99].map((share) => share * timings.gossipIntervalMs + hopMs) as [
+      number,
+      number,
+    ];
+    return { meanMs, p50Ms: meanMs, p99Ms };
+  }
   const betweenMs = timings.gossipIntervalMs / timings.gossipFanout;
   let meanMs = hopMs * Math.log2(agents);
   for (let knowing = 1; knowing < agents; knowing++)

@@ -26,13 +26,22 @@ describe("a plan", () => {
     [{ disagreement: 1e-5, deadlineMs: 0, agents: 1000 }, "gossip 1000"],
     [{ disagreement: 1e-5, staleMs: 10 }, "raft 3"],
     [{ staleMs: 5000 }, "raft 3"],
-    [{ deadlineMs: 5.5 }, "paxos 4 2"],
     [{ deadlineMs: 1 }, "impossible"],
     [{ deadlineMs: 1, staleMs: 5000 }, "gossip 3"],
     [{ deadlineMs: 1, staleMs: 5000, disagreement: Infinity }, "impossible"],
     [{ proof: true }, "attestation 3 2"],
   ])("for %o is %s", (stakes, expected) => {
     expect(short(plan({ ...load, ...stakes }))).toBe(expected);
+  });
+
+  it("asks for no more members if only a slow disk misses the deadline", () => {
+    expect(plan({ ...load, deadlineMs: 5.5 }).changes[0]).toBe("Allow 6.7 ms: raft with 3.");
+  });
+
+  it("takes more members where a deadline is missed for slow messages, which they make up for", () => {
+    const far = { roundTripMs: 20, syncMs: 2 };
+    const plans = [63, 61, 58.5, 50].map((deadlineMs) => short(plan({ ...load, deadlineMs }, far)));
+    expect(plans).toEqual(["raft 3", "paxos 4 2", "paxos 7 2", "impossible"]);
   });
 
   it.each([

@@ -1,5 +1,5 @@
 /** Stakes in, a plan out: of the mechanisms that can do what is asked, the one with the least expected cost. */
-import { type Candidate, gossip, logs, type Obstacle } from "./agreement.ts";
+import { type Candidate, gossip, logs, type Obstacle, type Work } from "./agreement.ts";
 import { checksOf, personReasons, thresholdFor, voteOf } from "./judgement.ts";
 import type { Measured } from "./latency.ts";
 import {
@@ -27,7 +27,7 @@ export function plan(stakes: Stakes, measured: Measured = usualMeasured): Plan {
 }
 
 function planAgreement(stakes: CheckedStakes, measured: Measured): Plan {
-  const all = logs(stakes, measured, 1);
+  const all = logs(stakes, measured, { writes: 1, writesInTurn: 1, reads: 0, statements: 0 });
   const log = all.find(isUsable);
   const loose = gossip(stakes, measured);
   // Where no log will do, gossip is the answer only if it would be so anyway, or if old values were allowed.
@@ -64,7 +64,17 @@ function planAgreement(stakes: CheckedStakes, measured: Measured): Plan {
   return { kind: "plan", ...choiceOf(chosen), because, rejected, changes };
 }
 
-/** Votes and statements are rows of a log. One write opens or ends the matter. The answers take two more: the first is synced alone, and the others together. */
+/**
+ * Votes and statements are rows of a log. One write opens a vote; for a certificate, one write fixes the time and a read fetches it. We
+ * plan for the worse case twice. Answers that come apart each have their own messages. Answers that come at once take two writes: the first
+ * is synced alone, and the others together.
+ */
+function workOf(answers: number, proof: boolean): Work {
+  const writes = { writes: answers + 1, writesInTurn: Math.min(answers, 2) + 1 };
+  // Clients sign at the same time. An agent takes one statement after the other.
+  return { ...writes, reads: proof ? 1 : 0, statements: proof ? 1 + 2 * answers : 0 };
+}
+
 function planOpinions(stakes: CheckedStakes, measured: Measured): Plan {
   const { failures, proof } = stakes;
   const judgement = stakes.judgement && {
@@ -95,7 +105,9 @@ function planOpinions(stakes: CheckedStakes, measured: Measured): Plan {
       ],
     };
   }
-  const all = logs(stakes, measured, 3);
+  const vote = judgement && threshold && voteOf(judgement, threshold);
+  const { members, yeses, risks, cost, because, changes } = vote ?? checksOf(failures);
+  const all = logs(stakes, measured, workOf(members, proof));
   const log = all.find(isUsable);
   const rejected: Rejected[] = [
     { mechanism: "gossip", why: "agents would count different ballots" },
@@ -105,15 +117,12 @@ function planOpinions(stakes: CheckedStakes, measured: Measured): Plan {
       : { mechanism: "attestation", why: "nobody has to verify it later" },
   ];
   if (log === undefined) return impossible(all, rejected, []);
-  const vote = judgement && threshold && voteOf(judgement, threshold);
-  const { members, yeses, risks, cost, because, changes } = vote ?? checksOf(failures);
   return {
     kind: "plan",
     ...choiceOf(log),
     mechanism: proof ? "attestation" : "voting",
     members,
     threshold: yeses,
-    messages: log.messages * (yeses + 1),
     risks: { ...log.risks, ...risks },
     cost: log.cost + cost,
     because: [
@@ -205,7 +214,7 @@ function impossible(all: readonly Candidate[], rejected: readonly Rejected[], mo
     all.filter(({ obstacles }) => obstacles.length === 1 && obstacles[0]!.kind === kind);
   const late = only("deadline");
   const nearest = [
-    late.toSorted((a, b) => a.p99Ms - b.p99Ms)[0],
+    late.toSorted((a, b) => Number(atLeast(a.p99Ms)) - Number(atLeast(b.p99Ms)))[0],
     late[0],
     only("members")[0],
     only("lies")[0],

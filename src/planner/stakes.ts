@@ -112,7 +112,7 @@ const measuredList: OptionList<Measured> = {
   of: "what was measured",
   noun: "part",
   like: "{ roundTripMs: 1, syncMs: 2 }",
-  names: { roundTripMs: true, syncMs: true, roundTripMsP99: true, syncMsP99: true },
+  names: { roundTripMs: true, syncMs: true, roundTripMsP99: true, syncMsP99: true, verifyMs: true },
 };
 
 type Open = "staleMs" | "judgement";
@@ -154,13 +154,14 @@ function checkJudgement(judgement: unknown): Judgement {
 export function checkMeasured(measured: Measured): Measured {
   const given = readOptions(measuredList, measured);
   const [roundTripMs, syncMs] = [amount("roundTripMs", given.roundTripMs), amount("syncMs", given.syncMs)];
-  const tail = (name: keyof Measured, usual: number): number | undefined =>
-    given[name] === undefined ? undefined : Math.max(usual, amount(name, given[name]));
+  const optional = (name: keyof Measured, least: number): number | undefined =>
+    given[name] === undefined ? undefined : Math.max(least, amount(name, given[name]));
   return {
     roundTripMs,
     syncMs,
-    roundTripMsP99: tail("roundTripMsP99", roundTripMs),
-    syncMsP99: tail("syncMsP99", syncMs),
+    roundTripMsP99: optional("roundTripMsP99", roundTripMs),
+    syncMsP99: optional("syncMsP99", syncMs),
+    verifyMs: optional("verifyMs", 0),
   };
 }
 

@@ -8,7 +8,7 @@ test("quorate plan measures running agents, and refuses what can't be had or rea
   expect(await place.run([...stakes, "--measure"])).toMatchObject({ code: 1, stderr: /quorate up/ });
   await place.up("--agents", "3");
   const { mechanism, measured } = await place.json([...stakes, "--measure"]);
-  expect([mechanism, Object.keys(measured as object).length]).toEqual(["raft", 4]);
+  expect([mechanism, Object.keys(measured as object).length]).toEqual(["raft", 5]);
   expect(await place.run([...stakes, "--deadline", "0.5ms"])).toMatchObject({
     code: 1,
     stdout: /Allow [\d.]+ ms: raft with 3/,

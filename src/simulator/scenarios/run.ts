@@ -83,12 +83,15 @@ export class ScenarioRun implements StoryRun {
   }
 
   get #ownClient(): SimulatedClient {
-    if (this.#client === undefined) {
-      this.#client = new SimulatedClient(this.#stage, this.#clients.length);
-      this.#clients.push(this.#client);
-      this.#client.start("onErrands");
-    }
-    return this.#client;
+    return (this.#client ??= this.newClient());
+  }
+
+  /** It makes no calls by itself. `home`: it uses this agent only. */
+  newClient(home?: SimulatedAgent): SimulatedClient {
+    const client = new SimulatedClient(this.#stage, this.#clients.length, home?.index);
+    this.#clients.push(client);
+    client.start("onErrands");
+    return client;
   }
 
   crash(agent: SimulatedAgent): void {
