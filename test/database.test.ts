@@ -1,10 +1,13 @@
 /** Goal: the rules of src/database/SPEC.md. Method: an engine in memory with small limits, whose connection breaks. Real ones are in `test/integration`. */
+import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import fc from "fast-check";
 import { afterEach, describe, expect, it, vi } from "vitest";
 import type { Disk } from "../src/journal/disk.ts";
 import { nodeFaceClock } from "../src/platform/face-clock.ts";
 import { runJournalTests } from "../src/testing/journals.ts";
+import { LocalCopy } from "../src/database/local-copy.ts";
+import { PartReader } from "../src/database/part-reader.ts";
 import { StoredFiles } from "../src/database/stored-files.ts";
 import { DatabasePlace, journalIn, MemoryEngine } from "./support/database-place.ts";
 import { isDatabaseUrl, openEngine } from "../src/database/url.ts";
@@ -79,6 +82,30 @@ describe("files", () => {
       for (let at = 0; at < 100; at += size) files.write(file, at, new Uint8Array(size).fill(1, 0, 2));
     await files.writer.release();
     expect(engine.rows.slice(1).map(({ bytes }) => bytes.length)).toEqual([2, 2, 2, 2]);
+  });
+
+  it("E7: that were read before a takeover count only if nothing was written since", async () => {
+    const engine = new MemoryEngine();
+    const files = new StoredFiles(await take(engine));
+    const file = files.create("journal/a");
+    const write = async (text: string): Promise<PartReader> => {
+      files.write(file, 0, Buffer.from(text));
+      await files.writer.flush();
+      return new PartReader(engine, engine.stored!);
+    };
+    const [stale, current] = [await write("old"), await write("new")];
+    files.writer.close();
+    const [next, asked] = [await take(engine), vi.spyOn(engine, "parts")];
+    const loaded = async (early: PartReader): Promise<unknown> => {
+      using copy = new LocalCopy();
+      await StoredFiles.load(next, copy.path, early);
+      return [readFileSync(`${copy.path}/journal/a`, "utf8"), asked.mock.calls.length > 0];
+    };
+    expect([await loaded(current), await loaded(stale)]).toEqual([
+      ["new", false],
+      ["new", true],
+    ]);
+    next.close();
   });
 
   it("are not written outside the copy, even if the database names such a path", async () => {

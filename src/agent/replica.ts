@@ -10,6 +10,7 @@ import { agentId } from "../core/ids.ts";
 import type { Engine, Head } from "../database/engine.ts";
 import { LocalCopy, memberId } from "../database/local-copy.ts";
 import { mirroredDisk } from "../database/mirrored-disk.ts";
+import { PartReader } from "../database/part-reader.ts";
 import type { StoredFiles } from "../database/stored-files.ts";
 import { openEngine } from "../database/url.ts";
 import { HeadWatch } from "../database/watch.ts";
@@ -24,6 +25,8 @@ import { type AgentOptions, AgentRuntime, type Storage } from "./agent.ts";
 import { Relay } from "./relay.ts";
 
 const lookMs = 150;
+/** With so much of a lease left, its writer has missed a renewal by 200 ms. A standby begins to read then. */
+const readEarlyMs = 900;
 const roomLookMs = 1000;
 /** To read a state blocks the process, so that it can't renew. For that time the lease is longer, by this much for each MB. */
 const readMsPerMegabyte = 40;
@@ -44,6 +47,7 @@ export class Replica {
   #listen: HostPort = { host: "", port: 0 };
   #relay: Relay | undefined;
   #agent: AgentRuntime | undefined;
+  #early: PartReader | undefined;
   #running: Promise<void> = Promise.resolve();
   /** Ends its time as the active one. */
   #end: (error?: Error) => void = () => {};
@@ -117,9 +121,12 @@ export class Replica {
         if (passes) this.#tell("warn", error.message);
         else failure = error;
       });
+      const { leftMs } = this.#watch;
+      const pauseMs = leftMs > 0 ? Math.min(lookMs, Math.ceil(leftMs)) : lookMs;
       // oxlint-disable-next-line no-await-in-loop -- and a pause between them
-      if (failure === undefined) await sleep(lookMs, undefined, { signal }).catch(() => {});
+      if (failure === undefined) await sleep(pauseMs, undefined, { signal }).catch(() => {});
     }
+    this.#early?.stop();
     await Promise.all([this.#relay?.close(), this.#engine.close()]);
     if (failure === undefined) return;
     if (!isStarted) return refused(failure);
@@ -139,7 +146,13 @@ export class Replica {
         `${this.#engine.name} is served with keys, and this replica has none.`,
         "Give it those of agent_1: see docs/database.md.",
       );
+    if (this.#early?.isOf(head) === false) {
+      this.#early.stop();
+      this.#early = undefined;
+    }
     if (head !== undefined && !this.#watch.isFree) {
+      if (this.#watch.leftMs < readEarlyMs && head.generation > 0)
+        this.#early ??= new PartReader(this.#engine, head);
       this.#standBy(head);
       ready();
       return;
@@ -186,7 +199,7 @@ export class Replica {
       copy.create();
       await copy.store(writer);
     }
-    const files = await copy.load(writer);
+    const files = await copy.load(writer, this.#early);
     if (this.#closing.signal.aborted) return;
     const megabytes = [...files.byPath.values()].reduce((sum, { end }) => sum + end / 1e6, 0);
     const readMs = Math.ceil(readMsPerMegabyte * megabytes);

@@ -6,6 +6,7 @@ import { notDone } from "../core/errors.ts";
 import { newClusterId } from "../files/cluster-id.ts";
 import { createDataFolder, renewKey } from "../files/data-folder.ts";
 import { recoveriesFile } from "../files/recoveries.ts";
+import type { PartReader } from "./part-reader.ts";
 import { StoredFiles } from "./stored-files.ts";
 import type { Writer } from "./writer.ts";
 import { processExists } from "../platform/process-exists.ts";
@@ -33,10 +34,10 @@ export class LocalCopy implements Disposable {
   }
 
   /** Makes it a copy of what the database has, with a new key: private keys never go there. */
-  async load(writer: Writer): Promise<StoredFiles> {
+  async load(writer: Writer, early?: PartReader): Promise<StoredFiles> {
     rmSync(this.path, { recursive: true, force: true });
     mkdirSync(this.path, { mode: 0o700 });
-    const files = await StoredFiles.load(writer, this.path);
+    const files = await StoredFiles.load(writer, this.path, early);
     if (!files.byPath.has("identity.json"))
       throw notDone(
         "DATA_MISSING",

@@ -2,15 +2,12 @@
 import { closeSync, ftruncateSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { notDone } from "../core/errors.ts";
-import { lastNumber, type Part, type PartKey } from "./engine.ts";
+import { lastNumber, type Part } from "./engine.ts";
+import { filesPerGeneration, PartReader } from "./part-reader.ts";
 import type { Writer } from "./writer.ts";
 import { writeAll } from "../files/durable-file.ts";
 
-/** So that a page of parts is at most 16 MiB. */
 const partBytesMax = 64 * 1024;
-const pageParts = 256;
-/** The numbers of a generation's files begin at a multiple of this. */
-const filesPerGeneration = 1e10;
 /** Anyone who can write to the database chooses these paths, so we take only what a data folder has. */
 const validPath = /^(?:(?:journal|snapshots)\/\w[\w.@%+-]*|identity\.json|recoveries\.jsonl)$/;
 
@@ -63,10 +60,11 @@ export class StoredFiles {
     this.#lastFile = generation * filesPerGeneration;
   }
 
-  /** Writes all files into a local folder. Rejects with `DATA_CORRUPT`, and as the engine does. */
-  static async load(writer: Writer, folder: string): Promise<StoredFiles> {
+  /** Writes all files into a local folder. `early` counts if nothing was written since it began. Rejects with `DATA_CORRUPT`, and as the engine does. */
+  static async load(writer: Writer, folder: string, early?: PartReader): Promise<StoredFiles> {
     const files = new StoredFiles(writer);
     const { engine } = writer;
+    const reader = early?.isOf(writer.before) === true ? early : new PartReader(engine, writer.head);
     const end = files.#lastFile + filesPerGeneration;
     let open: { readonly file: StoredFile; readonly descriptor: number } | undefined;
     const finish = (): void => {
@@ -76,7 +74,7 @@ export class StoredFiles {
       open = undefined;
     };
     try {
-      for await (const part of partsAfter(writer, [files.#lastFile, 0])) {
+      for await (const part of reader.parts()) {
         if (part.file >= end) break;
         const path = part.part === 0 ? Buffer.from(part.bytes).toString() : undefined;
         if (
@@ -180,17 +178,5 @@ export class StoredFiles {
       this.writer.delete([number, parts[first]!], [number, parts[at]!]);
       first = at + 1;
     }
-  }
-}
-
-/** Asks for the next page before it hands out this one. */
-async function* partsAfter({ engine }: Writer, key: PartKey): AsyncGenerator<Part> {
-  for (let next: Promise<readonly Part[]> | undefined = engine.parts(key, pageParts); next !== undefined;) {
-    // oxlint-disable-next-line no-await-in-loop -- a page begins where the last one ended
-    const page: readonly Part[] = await next;
-    const last = page.at(-1);
-    next = last && engine.parts([last.file, last.part], pageParts);
-    next?.catch(() => {});
-    yield* page;
   }
 }

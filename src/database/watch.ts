@@ -14,7 +14,11 @@ export class HeadWatch {
 
   /** Whether the writer's lease is over, unless it has written since the last look (E3). */
   get isFree(): boolean {
-    return performance.now() - this.#sinceMs >= (this.#known?.leaseMs ?? 0);
+    return this.leftMs <= 0;
+  }
+
+  get leftMs(): number {
+    return (this.#known?.leaseMs ?? 0) - (performance.now() - this.#sinceMs);
   }
 
   /** For a head that we wrote ourselves. */

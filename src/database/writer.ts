@@ -27,6 +27,8 @@ type Change =
 
 export class Writer {
   readonly engine: Engine;
+  /** The head that it replaced when it took over. */
+  readonly before: Head | undefined;
   /** Resolves once it writes no more: it was refused, or has lost the database. */
   readonly lost: Promise<QuorateError>;
   /** Bytes that it has put. */
@@ -43,7 +45,8 @@ export class Writer {
   #lastError: QuorateError | undefined;
   #tellLost: (error: QuorateError) => void = () => {};
 
-  private constructor(engine: Engine, head: Head) {
+  private constructor(engine: Engine, head: Head, before: Head | undefined) {
+    this.before = before;
     this.engine = engine;
     this.#head = head;
     this.lost = new Promise((resolve) => (this.#tellLost = resolve));
@@ -70,7 +73,7 @@ export class Writer {
       hasKeys: false,
       ...fields,
     };
-    const taken = new Writer(engine, head);
+    const taken = new Writer(engine, head, seen);
     try {
       taken.#isSending = true;
       if (await taken.#commit(seen ?? "none", { head, puts: [], deletes: [] })) {

@@ -53,4 +53,12 @@ export const databaseBugs = [
     becomes: "",
     title: "E5: a database that went back in time is stopped, also for those that remember nothing",
   },
+  {
+    ...inMemory,
+    bug: "files that were read early are used though their writer has written since",
+    file: "src/database/part-reader.ts",
+    text: "head?.number === this.#head.number && head.writer",
+    becomes: "head?.writer",
+    title: "E7: that were read before a takeover count only if nothing was written since",
+  },
 ];

@@ -1,0 +1,52 @@
+/** Reads the parts of a folder's files, one page after the other. It does not wait for its user, so a standby can read while a lease runs out (E7). */
+import type { Engine, Head, Part, PartKey } from "./engine.ts";
+
+/** With parts of 64 KiB, a page has 16 MiB. */
+const pageParts = 256;
+/** The numbers of a generation's files begin at a multiple of this. */
+export const filesPerGeneration = 1e10;
+
+export class PartReader {
+  readonly #engine: Engine;
+  readonly #head: Head;
+  readonly #pages: Promise<readonly Part[]>[] = [];
+  #isStopped = false;
+
+  /** `head` must have been read before. */
+  constructor(engine: Engine, head: Head) {
+    this.#engine = engine;
+    this.#head = head;
+    this.#ask([head.generation * filesPerGeneration, 0]);
+  }
+
+  /** Whether it has read what belongs to this head, which was seen later. Each transaction replaces the head. */
+  isOf(head: Head | undefined): boolean {
+    return !this.#isStopped && head?.number === this.#head.number && head.writer === this.#head.writer;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Only once. Rejects as the engine does. */
+  async *parts(): AsyncGenerator<Part> {
+    try {
+      // oxlint-disable-next-line no-await-in-loop -- a page begins where the last one ended
+      while (this.#pages.length > 0) yield* await this.#pages.shift()!;
+    } finally {
+      this.stop();
+    }
+  }
+
+  #ask(after: PartKey): void {
+    const page = this.#engine.parts(after, pageParts).then((parts) => {
+      // So nobody can take the pages so far for all of them.
+      if (this.#isStopped) throw new Error("the reader was stopped");
+      const last = parts.at(-1);
+      if (last !== undefined) this.#ask([last.file, last.part]);
+      return parts;
+    });
+    page.catch(() => this.stop());
+    this.#pages.push(page);
+  }
+}
