@@ -67,7 +67,10 @@ export async function benchDatabase(
     for (const [engine, url] of Object.entries(urls)) {
       progress(`database: takeovers in ${engine}`);
       takeovers.push(
-        ...(await takeOver(`${url}?folder=large`, replica, open)).map((row) => ({ engine, ...row })),
+        ...(await takeOver(`${url}?folder=large`, turns.repeats, replica, open)).map((row) => ({
+          engine,
+          ...row,
+        })),
       );
     }
     return { rates, takeovers, idle };
@@ -175,9 +178,10 @@ async function inTurns(
   return rows;
 }
 
-/** From the signal to the next acknowledged write. */
+/** From the signal to the next acknowledged write: the median, and the worst. */
 async function takeOver(
   url: string,
+  repeats: number,
   replica: (url: string) => Promise<ChildProcess>,
   open: (options: { data: string }) => Promise<Log<StandardState>>,
 ): Promise<Row[]> {
@@ -193,13 +197,17 @@ async function takeOver(
       );
     const row: Row = { "state, MB": megabytes };
     for (const signal of ["SIGKILL", "SIGTERM"] as const) {
-      const standby = await replica(url);
-      await sleep(1000);
-      const startedAt = performance.now();
-      await endProcess(active, signal);
-      await map.put("after", signal, call);
-      row[`${signal}, s`] = ((performance.now() - startedAt) / 1000).toFixed(1);
-      active = standby;
+      const seconds: number[] = [];
+      while (seconds.length < repeats) {
+        const standby = await replica(url);
+        await sleep(1000);
+        const startedAt = performance.now();
+        await endProcess(active, signal);
+        await map.put("after", signal, call);
+        seconds.push((performance.now() - startedAt) / 1000);
+        active = standby;
+      }
+      row[`${signal}, s`] = `${median(seconds).toFixed(1)} (${Math.max(...seconds).toFixed(1)})`;
     }
     rows.push(row);
   }

@@ -128,21 +128,24 @@ export class Postgres implements Engine {
     }
     if (puts.length > 0) {
       // All bytes go as one parameter: in an array they would be sent as hexadecimal text.
-      let end = 1;
-      const sizes = puts.map(({ bytes }) => bytes.length);
-      const rows = lists(
-        ...(["file", "part", "at", "length"] as const).map((field) => puts.map((put) => put[field])),
-        sizes.map((size) => (end += size) - size),
-        sizes,
+      const bytes = given(Buffer.concat(puts.map((put) => put.bytes)), "bytea");
+      const fields = (["file", "part", "at", "length"] as const).map((field) =>
+        puts.map((put) => put[field]),
       );
-      steps.push(`put AS (INSERT INTO quorate_parts (folder, file, part, at, length, bytes)
-        SELECT $1, file, part, at, length, substr(${given(Buffer.concat(puts.map(({ bytes }) => bytes)), "bytea")}, start::int, size::int)
-        FROM head, ${rows} AS n (file, part, at, length, start, size)
+      let end = 1;
+      const sizes = puts.map((put) => put.bytes.length);
+      const starts = sizes.map((size) => (end += size) - size);
+      const rows =
+        puts.length === 1
+          ? `${fields.map(([only]) => given(only!, "bigint")).join(", ")}, ${bytes} FROM head`
+          : `file, part, at, length, substr(${bytes}, start::int, size::int)
+            FROM head, ${lists(...fields, starts, sizes)} AS n (file, part, at, length, start, size)`;
+      steps.push(`put AS (INSERT INTO quorate_parts (folder, file, part, at, length, bytes) SELECT $1, ${rows}
         ON CONFLICT (folder, file, part) DO UPDATE SET bytes = excluded.bytes)`);
     }
-    // To plan the usual statement takes longer than to run it.
+    // To plan the usual statement takes as long as to run it. Postgres keeps its plan only because it has no arrays.
     const name =
-      typeof expected === "object" && deletes.length === 0 && puts.length > 0 ? "quorate_put_1" : undefined;
+      typeof expected === "object" && deletes.length === 0 && puts.length === 1 ? "quorate_put_2" : undefined;
     if (typeof expected !== "object") await this.#create();
     return (await this.#query(`WITH ${steps.join(", ")} SELECT 1 FROM head`, parameters, name)).length > 0;
   }
