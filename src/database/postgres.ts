@@ -151,11 +151,15 @@ export class Postgres implements Engine {
   }
 
   async parts([file, part]: PartKey, count: number): Promise<readonly Part[]> {
-    return this.#query<Part>(
-      `SELECT file::float8, part::float8, at::float8, length, bytes FROM quorate_parts p
-       WHERE folder = $1 AND (p.file, p.part) > ($2, $3) ORDER BY p.file, p.part LIMIT $4`,
+    // Bytes come as text. Base64 is a third shorter than the usual hexadecimal, and quicker to decode. The limit comes first, since without
+    // statistics Postgres would encode all later rows for each page.
+    const rows = await this.#query<Omit<Part, "bytes"> & { readonly text: string }>(
+      `SELECT file::float8, part::float8, at::float8, length, encode(bytes, 'base64') AS text FROM (
+         SELECT * FROM quorate_parts WHERE folder = $1 AND (file, part) > ($2, $3) ORDER BY file, part LIMIT $4
+       ) p ORDER BY p.file, p.part`,
       [this.#folder, file, part, count],
     );
+    return rows.map(({ text, ...place }) => ({ ...place, bytes: Buffer.from(text, "base64") }));
   }
 
   /** Postgres does not tell. */
