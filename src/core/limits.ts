@@ -277,8 +277,8 @@ const declared = {
   clientRequestsMax: 16_384,
   /** agent: Clients of one agent. It turns a further one away with `OVERLOADED`, and the client tries the next agent. */
   clientConnectionsMax: 1024,
-  /** Connections that have not completed the handshake. One more closes the oldest. */
-  strangersMax: 256,
+  /** Connections that have not completed the handshake. One more closes the oldest. A pool may open all its connections before it uses one. */
+  strangersMax: 1024,
   /** wire: A longer frame before the handshake is complete closes the connection. */
   handshakeBytesMax: 1024, // 1 KiB
   /** Time for the handshake. */

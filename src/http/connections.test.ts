@@ -53,12 +53,19 @@ test("a request that comes byte by byte is answered, and others meanwhile", asyn
 
 test("silent connections keep nobody out", async () => {
   const agent = await runningAgent();
-  const silent = Array.from({ length: limits.strangersMax * 2 }, () => new Client(agent));
-  await until(
-    () => silent.filter(({ socket }) => socket.closed).length >= limits.strangersMax,
-    "the oldest go",
-  );
+  const silent = Array.from({ length: limits.strangersMax + 100 }, () => new Client(agent));
+  await until(() => silent.filter(({ socket }) => socket.closed).length >= 100, "the oldest go");
   await expectHealth(agent);
+});
+
+test("a pool may open as many connections as it may have, before it uses any", async () => {
+  const agent = await runningAgent();
+  const pool = Array.from({ length: limits.clientConnectionsMax - 1 }, () => new Client(agent));
+  await Promise.all(pool.map(async ({ socket }) => once(socket, "connect")));
+  // So the agent has accepted them all.
+  await expectHealth(agent);
+  for (const { socket } of pool) socket.write(health);
+  await Promise.all(pool.map(async (client) => client.reads('"agent":"a"')));
 });
 
 test("of too many connections the idle ones are closed; when all are in use, a further client is told so", async () => {

@@ -105,7 +105,7 @@ export class AgentServer {
   async listen({ host, port }: HostPort): Promise<string> {
     requireReach({ host, port }, this.#options.credentials, "listen address");
     const server = await this.#listen(
-      (created) => created.listen({ host, port, exclusive: true }),
+      (created) => created.listen({ host, port, exclusive: true, backlog: limits.strangersMax }),
       (socket) => {
         if (this.#entrance === undefined) this.#receive(socket, { where: placeOf(socket) });
         else this.#entrance.take(socket);
