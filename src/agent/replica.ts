@@ -48,6 +48,7 @@ export class Replica {
   #relay: Relay | undefined;
   #agent: AgentRuntime | undefined;
   #early: PartReader | undefined;
+  #isLooking = false;
   #running: Promise<void> = Promise.resolve();
   /** Ends its time as the active one. */
   #end: (error?: Error) => void = () => {};
@@ -101,6 +102,8 @@ export class Replica {
   async close(): Promise<void> {
     this.#closing.abort();
     this.#end();
+    // A database that hangs must not hold up the end.
+    if (this.#isLooking) await this.#engine.close();
     return this.#running;
   }
 
@@ -139,17 +142,14 @@ export class Replica {
       this.#relay = new Relay();
       await this.#relay.listen(this.#listen);
     }
-    const head = await this.#watch.look();
+    const head = await this.#look();
+    if (this.#closing.signal.aborted) return;
     const hasKeys = this.credentials !== undefined;
     if (head?.hasKeys === true && !hasKeys)
       throw badOption(
         `${this.#engine.name} is served with keys, and this replica has none.`,
         "Give it those of agent_1: see docs/database.md.",
       );
-    if (this.#early?.isOf(head) === false) {
-      this.#early.stop();
-      this.#early = undefined;
-    }
     if (head !== undefined && !this.#watch.isFree) {
       if (this.#watch.leftMs < readEarlyMs && head.generation > 0)
         this.#early ??= new PartReader(this.#engine, head);
@@ -171,6 +171,24 @@ export class Replica {
       this.#agent = undefined;
       await writer.release();
       this.#watch.remember(writer.head);
+    }
+  }
+
+  /** Drops what was read early if the head has changed. */
+  async #look(): Promise<Head | undefined> {
+    this.#isLooking = true;
+    try {
+      const head = await this.#watch.look();
+      if (this.#early?.isOf(head) === false) {
+        this.#early.stop();
+        this.#early = undefined;
+      }
+      return head;
+    } catch (error) {
+      if (this.#closing.signal.aborted) return undefined;
+      throw error;
+    } finally {
+      this.#isLooking = false;
     }
   }
 

@@ -54,6 +54,7 @@ export interface Engine {
   parts(after: PartKey, count: number): Promise<readonly Part[]>;
   /** How many more bytes we may store. */
   room(): Promise<number>;
+  /** Idempotent. */
   close(): Promise<void>;
 }
 

@@ -40,6 +40,9 @@ describe("a gRPC call", () => {
     await new Promise((resolve) => process.nextTick(resolve));
     client.close();
     await expect(call).rejects.toBeInstanceOf(Error);
+    await expect(
+      client.call(`http://${server.at}`, "/a/b", {}, { timeoutMs: 60_000, metadata: {} }),
+    ).rejects.toThrow("closed");
     // An uncaught error of the connection would fail the run.
     await sleep(20);
   });

@@ -56,6 +56,7 @@ interface Use {
 export class GrpcClient {
   readonly #tls: SecureClientSessionOptions;
   readonly #sessions = new Map<ClientHttp2Session, Use>();
+  #isClosed = false;
 
   constructor(tls: SecureClientSessionOptions) {
     this.#tls = tls;
@@ -71,6 +72,7 @@ export class GrpcClient {
       metadata,
     }: { readonly timeoutMs: number; readonly metadata: Readonly<Record<string, string>> },
   ): Promise<Received> {
+    if (this.#isClosed) throw new Error("the client is closed");
     const session = this.#take(origin);
     const headers = {
       ":method": "POST",
@@ -100,7 +102,9 @@ export class GrpcClient {
     }
   }
 
+  /** Ends all calls, and takes no more. */
   close(): void {
+    this.#isClosed = true;
     for (const session of this.#sessions.keys()) this.#end(session);
   }
 
