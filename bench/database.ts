@@ -6,6 +6,8 @@ import { fileURLToPath } from "node:url";
 import pg from "pg";
 import PgBoss from "pg-boss";
 import { connect, type Log, type StandardState } from "../dist/index.js";
+import { openEngine } from "../src/database/url.ts";
+import { Writer } from "../src/database/writer.ts";
 import { runClosedLoop } from "./closed-loop.ts";
 import type { Turns } from "./contender.ts";
 import { startEtcd } from "./etcd.ts";
@@ -60,6 +62,7 @@ export async function benchDatabase(
       "in Postgres": ours(inPostgres),
       "in etcd": ours(await open({ data: urls.etcd })),
       "on a disk": ours(await open({ agents: disk.addresses })),
+      "a transaction each": await unbatched(postgres, ends),
       ...(await theirs(postgres, ends)),
     };
     const rates = await inTurns(contenders, turns, progress);
@@ -90,6 +93,23 @@ function ours({ state: { map, leases, queues } }: Log<StandardState>): Calls {
   };
 }
 
+/** The most that a folder would allow with a transaction for each command: only the writer works here, without an agent or a client. */
+async function unbatched(postgres: PostgresServer, ends: (() => Promise<unknown>)[]): Promise<Calls> {
+  const engine = await openEngine(`${postgres.url}?folder=unbatched`);
+  const writer = (await Writer.take(engine, undefined, {}))!;
+  ends.push(async () => writer.release().then(async () => engine.close()));
+  let [part, last] = [0, Promise.resolve()];
+  const store = async (bytes: Uint8Array): Promise<void> =>
+    (last = last.then(async () => {
+      writer.put({ file: 1, part: ++part, at: 0, length: bytes.length, bytes });
+      return writer.flush();
+    }));
+  return {
+    writes: async () => store(Buffer.from(text)),
+    locks: async () => store(Buffer.from("acquire")).then(async () => store(Buffer.from("release"))),
+  };
+}
+
 /** Each caller has a connection of its own, and statements are prepared. */
 async function theirs(
   postgres: PostgresServer,
@@ -116,7 +136,7 @@ async function theirs(
     Promise.all([boss.stop({ graceful: false }), ...clients.map(async (client) => (await client).end())]),
   );
   return {
-    "a transaction each": {
+    "plain SQL": {
       writes: async (caller, number) =>
         run(
           caller,
