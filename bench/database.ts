@@ -178,7 +178,8 @@ async function inTurns(
     const able = Object.entries(contenders).flatMap(([name, calls]) =>
       calls[workload] ? [[name, calls[workload]] as const] : [],
     );
-    for (const [, each] of able) await runClosedLoop({ callers: 64, seconds, call: each });
+    // As in `load.ts`: we measure a server that has been running, not a compiler at work.
+    for (const [, each] of able) await runClosedLoop({ callers: 64, seconds: 10, call: each });
     // Postgres takes 200 connections.
     for (const callers of clients.filter((count) => count <= 64)) {
       progress(`database: ${workload}, ${callers} callers`);
