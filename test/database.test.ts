@@ -78,9 +78,13 @@ describe("files", () => {
     const engine = new MemoryEngine();
     const files = new StoredFiles(await take(engine));
     const file = files.create("journal/a");
-    for (const size of [10, 4, 100, 5, 25])
+    for (const size of [10, 4, 100, 2, 5, 2, 25])
       for (let at = 0; at < 100; at += size) files.write(file, at, new Uint8Array(size).fill(1, 0, 2));
     await files.writer.release();
+    // Of 160 parts. Fewer than 64 may wait for others, until the next load.
+    expect(engine.rows.length).toBeLessThan(1 + 4 + 64);
+    using copy = new LocalCopy();
+    await (await StoredFiles.load(await take(engine), copy.path)).writer.release();
     expect(engine.rows.slice(1).map(({ bytes }) => bytes.length)).toEqual([2, 2, 2, 2]);
   });
 

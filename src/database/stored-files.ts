@@ -1,13 +1,15 @@
-/** The files of a folder as parts in the database: each write is a part, and a part goes once later writes have covered it. */
+/** The files of a folder as parts in the database: each write is a part, and a part goes soon after later writes have covered it. */
 import { closeSync, ftruncateSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { notDone } from "../core/errors.ts";
-import { lastNumber, type Part } from "./engine.ts";
+import { lastNumber, type Part, type PartKey } from "./engine.ts";
 import { filesPerGeneration, PartReader } from "./part-reader.ts";
 import type { Writer } from "./writer.ts";
 import { writeAll } from "../files/durable-file.ts";
 
 const partBytesMax = 64 * 1024;
+/** We delete so many covered parts together. Each write to a reused segment covers some, and a transaction that deletes takes three times as long. */
+const coveredMax = 64;
 /** Anyone who can write to the database chooses these paths, so we take only what a data folder has. */
 const validPath = /^(?:(?:journal|snapshots)\/\w[\w.@%+-]*|identity\.json|recoveries\.jsonl)$/;
 
@@ -53,6 +55,8 @@ export class StoredFile {
 export class StoredFiles {
   readonly writer: Writer;
   readonly byPath: Map<string, StoredFile> = new Map();
+  /** Parts that nothing needs, and that are still stored. If we end before we delete them, the next load finds them again. */
+  readonly #covered: PartKey[] = [];
   #lastFile: number;
 
   constructor(writer: Writer, generation: number = writer.head.generation) {
@@ -103,12 +107,13 @@ export class StoredFiles {
             zeros > 0 ? Buffer.concat([part.bytes, Buffer.alloc(zeros)]) : part.bytes,
             part.at,
           );
-          files.#deleteParts(open.file, open.file.add(part));
+          files.#add(open.file, part);
         }
       }
     } finally {
       finish();
     }
+    files.#deleteCovered();
     return files;
   }
 
@@ -149,7 +154,7 @@ export class StoredFiles {
         bytes: Buffer.from(given.subarray(from, to)),
       };
       this.writer.put(part);
-      this.#deleteParts(file, file.add(part));
+      this.#add(file, part);
       from += length;
     }
   }
@@ -171,11 +176,19 @@ export class StoredFiles {
     this.writer.put({ file: file.number, part: 0, at: 0, length: 0, bytes: Buffer.from(path) });
   }
 
+  #add(file: StoredFile, part: Part): void {
+    for (const covered of file.add(part)) this.#covered.push([file.number, covered]);
+    if (this.#covered.length >= coveredMax) this.#deleteCovered();
+  }
+
   /** Parts that follow each other go in one operation. */
-  #deleteParts({ number }: StoredFile, parts: readonly number[]): void {
-    for (let [first, at] = [0, 0]; at < parts.length; at++) {
-      if (parts[at + 1] === parts[at]! + 1) continue;
-      this.writer.delete([number, parts[first]!], [number, parts[at]!]);
+  #deleteCovered(): void {
+    const keys = this.#covered.splice(0).toSorted((a, b) => a[0] - b[0] || a[1] - b[1]);
+    let first = 0;
+    for (const [at, [file, part]] of keys.entries()) {
+      const next = keys[at + 1];
+      if (next?.[0] === file && next[1] === part + 1) continue;
+      this.writer.delete(keys[first]!, [file, part]);
       first = at + 1;
     }
   }
