@@ -5,6 +5,7 @@
 import type { Refusal } from "../core/boundary.ts";
 import { ByteReader, emptyBytes } from "../core/bytes.ts";
 import type { ProgressState } from "../core/decision.ts";
+import { entrySession } from "../core/entry.ts";
 import { MalformedError, type QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { NumberTable } from "../core/number-table.ts";
@@ -28,6 +29,7 @@ import { batchPartMin, type Cancel, type ProposeOptions } from "../net/gateway.t
 import { requestsIn, type Answers, type Questions, type RequestKind } from "../net/requests.ts";
 import type { Welcome } from "../net/handshake.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
+import { LinkUsers } from "./link-users.ts";
 
 const pingMs = 300;
 
@@ -71,7 +73,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
   readonly #options: ClientLinkOptions;
   readonly #connection: Connection;
   readonly #writer = new FrameWriter();
-  readonly #users = new Map<string, Set<LinkUser>>();
+  readonly #users = new Map<string, LinkUsers<LinkUser>>();
   readonly #requests = new NumberTable<Request>();
   readonly #flushNow = (): void => {
     this.#flushScheduled = false;
@@ -122,8 +124,9 @@ export class ClientLink implements ConnectionHandler, FrameSource {
   }
 
   use(user: LinkUser): Cancel {
-    const users = this.#users.get(user.group) ?? new Set();
-    this.#users.set(user.group, users.add(user));
+    const users = this.#users.get(user.group) ?? new LinkUsers();
+    users.add(user);
+    this.#users.set(user.group, users);
     return () => {
       users.delete(user);
       if (users.size === 0 && this.#users.get(user.group) === users) this.#users.delete(user.group);
@@ -134,7 +137,9 @@ export class ClientLink implements ConnectionHandler, FrameSource {
    * Sends as many of the commands as there is room for; gives how many. If we sent all or none, a batch larger than the whole room would
    * never leave.
    */
-  propose(group: string, commands: readonly Uint8Array[], options?: ProposeOptions): number {
+  propose(user: LinkUser, commands: readonly Uint8Array[], options?: ProposeOptions): number {
+    const { group } = user;
+    const users = this.#users.get(group);
     const writer = this.#writer;
     const flags = proposeFlags(options);
     let room = limits.linkQueueBytesMax - this.queuedBytes;
@@ -144,6 +149,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
       room -= command.length;
       if (room < 0) break;
       taken += 1;
+      users?.sends(user, entrySession(command, 0));
       if (begun && writer.openBytes + command.length > limits.batchBytesMax) {
         writer.end();
         begun = false;
@@ -204,15 +210,17 @@ export class ClientLink implements ConnectionHandler, FrameSource {
       const users = this.#users.get(group);
       if (users === undefined) return;
       readAnswers(head, (session, sequence, answer) => {
-        for (const user of users) user.answered(session, sequence, answer);
+        for (const user of users.of(session)) user.answered(session, sequence, answer);
       });
     } else if (kind === "refusals") {
       readRefusals(head, this.#version, (session, sequence, refusal) => {
-        for (const user of this.#users.get(group) ?? []) user.refused(session, sequence, refusal);
+        for (const user of this.#users.get(group)?.of(session) ?? [])
+          user.refused(session, sequence, refusal);
       });
     } else if (kind === "progress") {
       readProgress(head, (session, sequence, state) => {
-        for (const user of this.#users.get(group) ?? []) user.progressed(session, sequence, state);
+        for (const user of this.#users.get(group)?.of(session) ?? [])
+          user.progressed(session, sequence, state);
       });
     } else this.#answer(frame);
   }

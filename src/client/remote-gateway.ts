@@ -53,6 +53,8 @@ interface Call {
 interface Contact {
   readonly target: string;
   link: ClientLink | undefined;
+  /** This gateway, as the link knows it. */
+  readonly user: LinkUser;
   report: StatusReport | undefined;
   readonly leave: Cancel[];
 }
@@ -100,10 +102,11 @@ export class RemoteGateway extends AskingGateway {
   }
 
   propose(commands: readonly Uint8Array[], options?: ProposeOptions): void {
-    const link = this.#current?.link;
+    const contact = this.#current;
     // Without an agent they are lost; the listeners hear `interrupted` once there is one.
-    if (link === undefined || this.#closed) return;
-    const taken = link.propose(this.group, commands, options);
+    if (contact?.link === undefined || this.#closed) return;
+    const { link, user } = contact;
+    const taken = link.propose(user, commands, options);
     if (taken === commands.length) return;
     const refusal = overloaded(link);
     setImmediate(() => {
@@ -268,7 +271,15 @@ export class RemoteGateway extends AskingGateway {
   }
 
   #try(target: string): void {
-    const contact: Contact = { target, link: undefined, report: undefined, leave: [] };
+    const user: LinkUser = {
+      group: this.group,
+      answered: (session, sequence, answer) => this.answered(session, sequence, answer),
+      refused: (session, sequence, refusal) => this.refused(session, sequence, refusal),
+      progressed: (session, sequence, state) => this.progressed(session, sequence, state),
+      reported: (report) => this.#reported(contact, report),
+      groupFailed: (failure) => this.#groupFailed(contact, failure),
+    };
+    const contact: Contact = { target, user, link: undefined, report: undefined, leave: [] };
     this.#candidate = contact;
     this.#startAnswerTimer(contact);
     contact.leave.push(
@@ -303,14 +314,7 @@ export class RemoteGateway extends AskingGateway {
   #opened(contact: Contact, link: ClientLink): void {
     contact.link = link;
     contact.leave.push(
-      link.use({
-        group: this.group,
-        answered: (session, sequence, answer) => this.answered(session, sequence, answer),
-        refused: (session, sequence, refusal) => this.refused(session, sequence, refusal),
-        progressed: (session, sequence, state) => this.progressed(session, sequence, state),
-        reported: (report) => this.#reported(contact, report),
-        groupFailed: (failure) => this.#groupFailed(contact, failure),
-      } satisfies LinkUser),
+      link.use(contact.user),
       link.ask("status", this.group, true, (report, failure) => {
         if (report !== undefined) this.#reported(contact, report);
         else if (failure !== undefined) this.#groupFailed(contact, failure);

@@ -1,0 +1,39 @@
+/** Who uses a link for one group. An answer goes only to those that have sent a command of its session: a program may have thousands of handles. */
+export class LinkUsers<User> {
+  /** Each with its sessions. */
+  readonly #all = new Map<User, number[]>();
+  /** Mostly one. A handle that repeats another's request uses that one's session. */
+  readonly #bySession = new Map<number, readonly User[]>();
+
+  get size(): number {
+    return this.#all.size;
+  }
+
+  [Symbol.iterator](): Iterator<User> {
+    return this.#all.keys();
+  }
+
+  add(user: User): void {
+    this.#all.set(user, []);
+  }
+
+  delete(user: User): void {
+    for (const session of this.#all.get(user) ?? []) {
+      const others = this.of(session).filter((each) => each !== user);
+      if (others.length > 0) this.#bySession.set(session, others);
+      else this.#bySession.delete(session);
+    }
+    this.#all.delete(user);
+  }
+
+  sends(user: User, session: number): void {
+    const users = this.of(session);
+    if (users.includes(user)) return;
+    this.#all.get(user)!.push(session);
+    this.#bySession.set(session, [...users, user]);
+  }
+
+  of(session: number): readonly User[] {
+    return this.#bySession.get(session) ?? [];
+  }
+}
