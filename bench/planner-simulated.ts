@@ -71,16 +71,16 @@ class Trial {
       },
       disk: { ...plainWorld.disk, syncMeanMicros: 1000 * syncMs },
     };
-    const begin = (run: ScenarioRun): ScenarioRun => (this.run = run);
-    function* whole(run: ScenarioRun): Script {
-      yield within(5, "a leader", () => begin(run).leader !== undefined);
+    function* whole(this: Trial, run: ScenarioRun): Script {
+      this.run = run;
+      yield within(5, "a leader", () => run.leader !== undefined);
       compared = yield* script();
     }
     const trace = (line: string): void => {
       const [, kind] = /"name":"send".*?"kind":"(\w+)"/.exec(line) ?? [];
       if (kind !== undefined && isOfDecision(kind, this.isReading)) this.messages += 1;
     };
-    const scenario = { name: "planner", title: "", world: () => options, script: whole };
+    const scenario = { name: "planner", title: "", world: () => options, script: whole.bind(this) };
     const { failure } = new Simulation(options, { trace, scenario }).run();
     if (failure !== undefined) throw failure.error;
     return compared;

@@ -1,7 +1,8 @@
 /** Measures round trips and syncs of running agents, without writing anything, and signatures on this machine. */
-import { generateKeyPairSync, sign, verify } from "node:crypto";
 import { queryAgents } from "../client/diagnosis/query-agents.ts";
+import { agentId } from "../core/ids.ts";
 import type { Measured } from "../planner/index.ts";
+import { newSigner, nodeVerifier } from "../platform/cryptography.ts";
 import { openLog } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { refusal } from "./failure.ts";
@@ -48,12 +49,12 @@ export async function measureAgents(options: ConnectionOptions, context: Command
 }
 
 function verifyMs(): number {
-  const { privateKey, publicKey } = generateKeyPairSync("ed25519");
-  const message = new Uint8Array(256);
-  const signature = sign(undefined, message, privateKey);
+  const [name, signer, message] = [agentId("any"), newSigner(), new Uint8Array(256)];
+  const { verify } = nodeVerifier(new Map([[name, signer.publicKey]]));
+  const signature = signer.sign(message);
   const times = Float64Array.from({ length: 50 }, () => {
     const startedAt = performance.now();
-    verify(undefined, message, publicKey, signature);
+    verify(name, message, signature);
     return performance.now() - startedAt;
   });
   return syncReport(times).medianMs;

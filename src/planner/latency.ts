@@ -123,11 +123,8 @@ export function pbftMessages(members: number): number {
 export function gossipSpread(agents: number, timings: GossipTimings, hopMs: number): Latency {
   // With so few agents, the writer tells all in its next interval.
   if (agents > 1 && agents <= timings.gossipFanout + 1) {
-    const [meanMs, p99Ms] = [0.5, 0.99].map((share) => share * timings.gossipIntervalMs + hopMs) as [
-      number,
-      number,
-    ];
-    return { meanMs, p50Ms: meanMs, p99Ms };
+    const within = (share: number): number => share * timings.gossipIntervalMs + hopMs;
+    return { meanMs: within(0.5), p50Ms: within(0.5), p99Ms: within(0.99) };
   }
   const betweenMs = timings.gossipIntervalMs / timings.gossipFanout;
   let meanMs = hopMs * Math.log2(agents);

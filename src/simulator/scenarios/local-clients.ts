@@ -8,7 +8,7 @@ import { mapQuestions, mapReplyCodec } from "../../state/map-questions.ts";
 import type { MotionState } from "../../state/motions.ts";
 import type { Explanation } from "../../state/statements.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
-import { SimulatedClient } from "../clients/client.ts";
+import type { SimulatedClient } from "../clients/client.ts";
 import { about, keyOf } from "../holders/certificates.ts";
 import type { Stage } from "../stage.ts";
 import { type HeldValue, ShownValues } from "./story-run.ts";
@@ -19,12 +19,10 @@ export class LocalClients {
   readonly #shown: ShownValues<SimulatedAgent>;
   #statements = 0;
 
-  /** `all`: the clients of the run, to which these are added. */
-  constructor(stage: Stage, all: SimulatedClient[]) {
-    this.#clients = stage.agents.map(({ index }) => new SimulatedClient(stage, all.length + index, index));
+  /** `clients`: one for each agent, in their order. */
+  constructor(stage: Stage, clients: readonly SimulatedClient[]) {
+    this.#clients = clients;
     this.#shown = new ShownValues(stage.events, stage.trace, stage.agents);
-    all.push(...this.#clients);
-    for (const client of this.#clients) client.start("onErrands");
   }
 
   put(agent: SimulatedAgent, key: string, value: string): void {

@@ -135,7 +135,10 @@ export class ScenarioRun implements StoryRun {
   }
 
   connectClients(): LocalClients {
-    return (this.#local ??= new LocalClients(this.#stage, this.#clients));
+    return (this.#local ??= new LocalClients(
+      this.#stage,
+      this.#stage.agents.map((agent) => this.newClient(agent)),
+    ));
   }
 
   putAt(agent: SimulatedAgent, key: string, value: string): void {
