@@ -34,6 +34,11 @@ export class Postgres implements Engine {
   readonly limits: Engine["limits"] = { bytes: 4 * 2 ** 20, operations: 10_000 };
   readonly #folder: string;
   readonly #pool: pg.Pool;
+  /**
+   * The connection of the last transaction, if no query came since. The pool would hand it out only in a later tick, after the
+   * agent has applied what was decided. With it at hand, Postgres works meanwhile.
+   */
+  #kept: pg.PoolClient | undefined;
   #mayPrepare = true;
 
   /** Throws `BAD_OPTION`. */
@@ -58,6 +63,8 @@ export class Postgres implements Engine {
     });
     // An idle connection has broken. The pool makes another.
     this.#pool.on("error", () => {});
+    // The pool does not watch one that we have taken. Its query gets the error.
+    this.#pool.on("connect", (client) => client.on("error", () => {}));
   }
 
   async head(): Promise<Head | undefined> {
@@ -147,7 +154,8 @@ export class Postgres implements Engine {
     const name =
       typeof expected === "object" && deletes.length === 0 && puts.length === 1 ? "quorate_put_2" : undefined;
     if (typeof expected !== "object") await this.#create();
-    return (await this.#query(`WITH ${steps.join(", ")} SELECT 1 FROM head`, parameters, name)).length > 0;
+    const text = `WITH ${steps.join(", ")} SELECT 1 FROM head`;
+    return (await this.#query(text, parameters, { name })).length > 0;
   }
 
   async parts([file, part]: PartKey, count: number): Promise<readonly Part[]> {
@@ -168,6 +176,8 @@ export class Postgres implements Engine {
   }
 
   async close(): Promise<void> {
+    this.#kept?.release();
+    this.#kept = undefined;
     // It waits for queries, which may hang until their time is over.
     if (!this.#pool.ending) this.#pool.end().catch(() => {});
   }
@@ -185,11 +195,23 @@ export class Postgres implements Engine {
   }
 
   /** Without the tables there are no rows. */
-  async #query<Row extends object>(text: string, parameters: Parameter[], name?: string): Promise<Row[]> {
+  async #query<Row extends object>(
+    text: string,
+    parameters: Parameter[],
+    transaction?: { readonly name: string | undefined },
+  ): Promise<Row[]> {
+    let client = this.#kept;
+    this.#kept = undefined;
     try {
-      const prepared = this.#mayPrepare && name !== undefined && { name };
-      return (await this.#pool.query<Row>({ text, values: parameters, ...prepared })).rows;
+      client ??= await this.#pool.connect();
+      const name = this.#mayPrepare ? transaction?.name : undefined;
+      const { rows } = await client.query<Row>({ text, values: parameters, ...(name && { name }) });
+      const isWanted = this.#pool.ending || this.#pool.waitingCount > 0;
+      if (transaction === undefined || isWanted || this.#kept !== undefined) client.release();
+      else this.#kept = client;
+      return rows;
     } catch (error) {
+      client?.release(true);
       const { code = "" } = error as pg.DatabaseError;
       if (code === undefinedTable) return [];
       // The writer repeats its transaction.

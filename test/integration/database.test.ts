@@ -1,13 +1,15 @@
 /** Data folders in real databases: Debian's Postgres, also behind PgBouncer, and three members of etcd. Without them, these tests say why they are left out. */
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { type EtcdCluster, startEtcd } from "../../bench/etcd.ts";
-import { type PostgresServer, startPostgres } from "../../bench/postgres.ts";
+import { postgresPrograms, type PostgresServer, startPostgres } from "../../bench/postgres.ts";
 import { schema } from "../../src/database/postgres.ts";
 import { journalIn } from "../support/database-place.ts";
 import { openEngine } from "../../src/database/url.ts";
+import { Writer } from "../../src/database/writer.ts";
 import { Agent, connect, defineMachine, type QuorateError } from "../../src/index.ts";
 import { nodeFaceClock } from "../../src/platform/face-clock.ts";
 import { runJournalTests } from "../../src/testing/journals.ts";
@@ -207,6 +209,23 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     const dataDir = urls.etcd();
     await (await Agent.start({ id: "a", dataDir, keys: join(place.folder, "agent_1.pem") })).close();
     await expect(Agent.start({ id: "b", dataDir })).rejects.toThrow("is served with keys");
+  });
+
+  test("in Postgres is written while the agent goes on with its turn", async () => {
+    const engine = await openEngine(`${postgres.url}?folder=meanwhile`);
+    const writer = (await Writer.take(engine, undefined, {}))!;
+    writer.close();
+    const committed = engine.commit(writer.head, {
+      head: { ...writer.head, number: 7 },
+      puts: [],
+      deletes: [],
+    });
+    // This blocks the event loop, as applying does.
+    const wait = `SET statement_timeout = '30s'; DO $$ BEGIN
+      WHILE (SELECT number FROM quorate_heads WHERE folder = 'meanwhile') <> 7 LOOP PERFORM pg_sleep(0.01); END LOOP; END $$`;
+    execFileSync(join(postgresPrograms()!, "psql"), [postgres.url, "-c", wait], { timeout: 40_000 });
+    expect(await committed).toBe(true);
+    await engine.close();
   });
 
   test("outlasts a login that is refused for a while", async () => {
