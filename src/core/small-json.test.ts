@@ -1,9 +1,12 @@
-/** Rows are hashed into digests, so the fast writer must give the very bytes of `JSON.stringify`, with any room left. */
+/**
+ * Rows are hashed into digests, so the fast writer must give the very bytes of `JSON.stringify`, with any room left. Commands
+ * are applied by other releases too, so the fast reader must give what `JSON.parse` gives, or nothing.
+ */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { ByteWriter } from "./bytes.ts";
-import { notWritten, putSmallJson } from "./small-json.ts";
-import { decodeText } from "./text.ts";
+import { flatObjectAt, notWritten, putSmallJson } from "./small-json.ts";
+import { decodeText, encodeText } from "./text.ts";
 
 const text = fc.oneof(fc.string({ maxLength: 70 }), fc.string({ unit: "binary", maxLength: 3 }));
 const power = fc
@@ -37,4 +40,51 @@ test("a lease's row takes the fast way, if it has room", () => {
   const { length } = JSON.stringify(row);
   expect(putSmallJson(row, new Uint8Array(200), 0)).toBe(length);
   expect(putSmallJson(row, new Uint8Array(length - 1), 0)).toBe(notWritten);
+});
+
+/** Read between two bytes that could go on with it. */
+function flatObjectIn(json: string): object | undefined {
+  const bytes = encodeText(`{${json}}`);
+  return flatObjectAt(bytes, 1, bytes.length - 1);
+}
+
+test("an object is read as JSON.parse reads it, or not at all, whatever is changed in it", () => {
+  const key = fc.constantFrom("a", "aba", "aca", "", "1", "__proto__", "constructor", "ä");
+  const fields = fc.array(fc.tuple(key, fc.oneof(fc.string({ maxLength: 4 }), power, fc.nat(12))), {
+    maxLength: 4,
+  });
+  const signs = fc.constantFrom("", ...'{}[]",:\\0-.e \n\0ä'.split(""));
+  const change = fc.option(fc.tuple(fc.nat(), fc.nat(1), signs), { freq: 3 });
+  fc.assert(
+    fc.property(fields, change, (pairs, changed) => {
+      const whole = `{${pairs.map((pair) => pair.map((part) => JSON.stringify(part)).join(":")).join(",")}}`;
+      const [place, dropped, sign] = changed ?? [0, 0, ""];
+      const at = place % (whole.length + 1);
+      const json = whole.slice(0, at) + sign + whole.slice(at + dropped);
+      const read = flatObjectIn(json);
+      const parsed = read && (JSON.parse(json) as object);
+      expect(Object.entries(read ?? {})).toEqual(Object.entries(parsed ?? {}));
+    }),
+    { numRuns: 5000 },
+  );
+});
+
+test.each([
+  '{"a":01}',
+  '{"a":9007199254740993}',
+  '{"a":1,}',
+  '{"a":}',
+  '{"a":"}',
+  '{"a":1}}',
+  '{"a":"b""c":1}',
+  '{"__proto__":1}',
+  "}",
+])("%s is left to the engine", (json) => {
+  expect(flatObjectIn(json)).toBeUndefined();
+});
+
+test("a lease's command and its answer are read the fast way", () => {
+  const command = { name: "deploy/eu", claim: "9f.1", ttlMs: 10_000, waitMs: 0 };
+  for (const call of [command, { kind: "held", token: 1_798_234_000_007 }])
+    expect(flatObjectIn(JSON.stringify(call))).toEqual(call);
 });

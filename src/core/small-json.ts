@@ -1,8 +1,9 @@
 /**
- * Writes small JSON values straight into bytes. Commands, answers and rows of leases and queues are such values, and
- * `JSON.stringify` with the encoder takes twice as long for them. Anything else is left to the engine: escapes, characters
- * beyond ASCII, fractions, negative numbers. A reader of the same kind was no faster than `JSON.parse`.
+ * Writes small JSON values straight into bytes, and reads the simplest of them. Commands, answers and rows of leases and queues
+ * are such values, and the engine takes twice as long for them. Anything else is left to it: escapes, characters beyond ASCII,
+ * fractions, negative numbers.
  */
+import { decodeName, decodeText } from "./text.ts";
 
 /** The value is not small and simple, or does not fit. Bytes from the start on may have been overwritten. */
 export const notWritten = -1;
@@ -16,6 +17,8 @@ const backslash = 0x5c;
 const comma = 0x2c;
 const colon = 0x3a;
 const zero = 0x30;
+const openingBrace = 0x7b;
+const closingBrace = 0x7d;
 /** Digits are computed in groups that fit into 32 bits. */
 const groupDigits = 8;
 const groupRange = 10 ** groupDigits;
@@ -55,7 +58,7 @@ function putObject(object: object, bytes: Uint8Array, start: number, depth: numb
     if (at === notWritten) return notWritten;
     bytes[at] = comma;
   }
-  return enclose(bytes, start, at, 0x7b);
+  return enclose(bytes, start, at, openingBrace);
 }
 
 /** Adds the brackets. The closing one replaces the comma at `last`, and is two places behind the opening one in ASCII. */
@@ -73,11 +76,15 @@ function putString(text: string, bytes: Uint8Array, at: number): number {
   bytes[at] = quote;
   for (let place = 0; place < length; place++) {
     const code = text.charCodeAt(place);
-    if (code < 0x20 || code > 0x7f || code === quote || code === backslash) return notWritten;
+    if (!standsForItself(code)) return notWritten;
     bytes[at + 1 + place] = code;
   }
   bytes[at + length + 1] = quote;
   return at + length + 2;
+}
+
+function standsForItself(code: number): boolean {
+  return code >= 0x20 && code <= 0x7f && code !== quote && code !== backslash;
 }
 
 function putWord(word: string, bytes: Uint8Array, at: number): number {
@@ -104,4 +111,58 @@ function putDigits(number: number, digitsMin: number, bytes: Uint8Array, at: num
     left = rest;
   }
   return end;
+}
+
+/** With so many digits, a number is exact at each step of reading it. */
+const digitsMax = 15;
+/** We may read all of an object before we give up, so it must be short. */
+const flatBytesMax = 192;
+
+/**
+ * What `JSON.parse` gives for `bytes[from … to)`, if that is an object of short texts and whole numbers without blanks. Otherwise
+ * undefined. It is fast only for keys that come again and again.
+ */
+export function flatObjectAt(
+  bytes: Uint8Array,
+  from: number,
+  to: number,
+): Record<string, string | number> | undefined {
+  const last = to - 1;
+  if (to - from > flatBytesMax || bytes[from] !== openingBrace || bytes[last] !== closingBrace)
+    return undefined;
+  const object: Record<string, string | number> = {};
+  for (let at = from; at === from || bytes[at] === comma;) {
+    const keyEnd = stringEnd(bytes, at + 1, last);
+    if (keyEnd === undefined || bytes[keyEnd] !== colon) return undefined;
+    const key = decodeName(bytes, at + 2, keyEnd - 1);
+    const start = keyEnd + 1;
+    const isText = bytes[start] === quote;
+    const end = isText ? stringEnd(bytes, start, last) : numberEnd(bytes, start);
+    if (end === undefined || key === "__proto__") return undefined;
+    object[key] = isText ? decodeText(bytes, start + 1, end - 1) : numberAt(bytes, start, end);
+    if (end === last) return object;
+    at = end;
+  }
+  return undefined;
+}
+
+/** The place behind the closing quote, which must come before `to`. */
+function stringEnd(bytes: Uint8Array, start: number, to: number): number | undefined {
+  let at = start + 1;
+  while (at < to && standsForItself(bytes[at]!)) at += 1;
+  return at < to && bytes[start] === quote && bytes[at] === quote ? at + 1 : undefined;
+}
+
+function numberEnd(bytes: Uint8Array, start: number): number | undefined {
+  let at = start;
+  while (bytes[at]! >= zero && bytes[at]! <= zero + 9) at += 1;
+  const digits = at - start;
+  // JSON has no zeros in front.
+  return digits >= 1 && digits <= (bytes[start] === zero ? 1 : digitsMax) ? at : undefined;
+}
+
+function numberAt(bytes: Uint8Array, from: number, to: number): number {
+  let number = 0;
+  for (let at = from; at < to; at++) number = number * 10 + (bytes[at]! - zero);
+  return number;
 }

@@ -27,7 +27,7 @@ const shortCharactersMax: number = short.length / utf8BytesMax;
 /** Views of `short` by length: creating one takes longer than decoding a short text. */
 const shortViews: Uint8Array[] = [];
 
-/** Up to this length, a loop over ASCII characters is much faster than a call of the encoder. */
+/** Up to this length, a loop over ASCII characters is faster than a call of the encoder or decoder. */
 const loopedCharactersMax = 64;
 const asciiMax = 0x7f;
 
@@ -73,6 +73,8 @@ export function isWellFormed(text: string): boolean {
 export function decodeText(bytes: Uint8Array, from = 0, to: number = bytes.length): string {
   try {
     const length = to - from;
+    const ascii = length <= loopedCharactersMax ? asciiAt(bytes, from, length) : undefined;
+    if (ascii !== undefined) return ascii;
     if (length === bytes.length) return decoder.decode(bytes);
     if (length > short.length) return decoder.decode(bytes.subarray(from, to));
     for (let at = 0; at < length; at++) short[at] = bytes[from + at]!;
@@ -82,7 +84,21 @@ export function decodeText(bytes: Uint8Array, from = 0, to: number = bytes.lengt
   }
 }
 
-const recentNames = Array.from({ length: 64 }, () => "");
+/** Lists of character codes, by length. */
+const codeLists: number[][] = [];
+
+/** Undefined if a byte is not ASCII. */
+function asciiAt(bytes: Uint8Array, from: number, length: number): string | undefined {
+  const codes = (codeLists[length] ??= Array.from({ length }, () => 0));
+  for (let at = 0; at < length; at++) {
+    const code = bytes[from + at]!;
+    if (code > asciiMax) return undefined;
+    codes[at] = code;
+  }
+  return String.fromCharCode.apply(null, codes);
+}
+
+const recentNames = Array.from({ length: 256 }, () => "");
 
 /**
  * Like {@link decodeText}, for the few names that come again and again, like those of commands. We remember short ones in ASCII.

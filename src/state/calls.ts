@@ -8,7 +8,8 @@ import {
   type StateMachine,
 } from "../core/index.ts";
 import { decodeName } from "../core/text.ts";
-import { decodeJson, type Json, jsonAt, writeJson } from "../core/json.ts";
+import { flatObjectAt } from "../core/small-json.ts";
+import { type Json, jsonAt, writeJson } from "../core/json.ts";
 
 export interface MachineCall {
   readonly name: string;
@@ -20,7 +21,7 @@ export const resultCodec: Codec<Json | undefined> = {
   write(value, writer) {
     if (value !== undefined) writeJson(writer, value);
   },
-  decode: (bytes) => (bytes.length === 0 ? undefined : decodeJson(bytes)),
+  decode: (bytes) => dataAt(bytes, 0, bytes.length),
 };
 
 export const callCodec: Codec<MachineCall> = {
@@ -38,9 +39,13 @@ export const callCodec: Codec<MachineCall> = {
     // The reader words the refusal, which is part of the replicated state.
     if (end > to) return callCodec.decode(bytes.subarray(from, to));
     const name = decodeName(bytes, start, end);
-    return { name, argument: end === to ? undefined : jsonAt(bytes, end, to) };
+    return { name, argument: dataAt(bytes, end, to) };
   },
 };
+
+function dataAt(bytes: Uint8Array, from: number, to: number): Json | undefined {
+  return from === to ? undefined : (flatObjectAt(bytes, from, to) ?? jsonAt(bytes, from, to));
+}
 
 /** A machine with named commands and queries. */
 export type CallMachine = StateMachine<MachineCall, Json | undefined, MachineCall, Json | undefined>;
