@@ -101,10 +101,10 @@ export class StoredFiles {
           files.byPath.set(path, open.file);
         } else if (open !== undefined) {
           // A new file has zeros already.
-          const zeros = Math.min(part.at + part.length, open.file.end) - part.at - part.bytes.length;
+          const zeroCount = Math.min(part.at + part.length, open.file.end) - part.at - part.bytes.length;
           writeAll(
             open.descriptor,
-            zeros > 0 ? Buffer.concat([part.bytes, Buffer.alloc(zeros)]) : part.bytes,
+            zeroCount > 0 ? Buffer.concat([part.bytes, Buffer.alloc(zeroCount)]) : part.bytes,
             part.at,
           );
           files.#add(open.file, part);
@@ -140,8 +140,7 @@ export class StoredFiles {
   }
 
   write(file: StoredFile, offset: number, given: Uint8Array): void {
-    let used = given.length;
-    while (used > 0 && given[used - 1] === 0) used -= 1;
+    const used = lengthWithoutZeros(given);
     for (let from = 0; from < given.length;) {
       const to = Math.max(from, Math.min(from + partBytesMax, used));
       // The last part stands for the zeros, too.
@@ -192,4 +191,15 @@ export class StoredFiles {
       first = at + 1;
     }
   }
+}
+
+const zeros = Buffer.alloc(1024);
+
+/** Up to the last byte that is not zero. Most of what a journal writes are zeros, so we compare many at once. */
+function lengthWithoutZeros(bytes: Uint8Array): number {
+  let length = bytes.length;
+  while (length >= zeros.length && zeros.compare(bytes, length - zeros.length, length) === 0)
+    length -= zeros.length;
+  while (length > 0 && bytes[length - 1] === 0) length -= 1;
+  return length;
 }

@@ -32,6 +32,8 @@ type ClaimOptions = { readonly [Name in keyof ClaimChecks]: ReturnType<ClaimChec
  */
 export const silenceMsMax = 60_000;
 
+const ignore = (): void => {};
+
 export class Claim {
   readonly name: string;
   readonly id: string;
@@ -80,8 +82,8 @@ export class Claim {
   }
 
   /** Gives up what is held or waited for. If that does not arrive, the group notices when the claim's time is over. */
-  async giveUp(command: "release" | "withdraw"): Promise<void> {
-    await this.send(command, {}).catch(() => {});
+  giveUp(command: "release" | "withdraw"): Promise<void> {
+    return this.send(command, {}).then(ignore, ignore);
   }
 
   /**

@@ -4,7 +4,7 @@
  */
 import { badOption, readOptions, shown, type OptionList } from "../core/arguments.ts";
 import { limits } from "../core/limits.ts";
-import { encodeText, isWellFormed } from "../core/text.ts";
+import { isWellFormed, utf8Length } from "../core/text.ts";
 import { ownRequestId } from "./call.ts";
 
 /** Options of any call. An unknown option is refused with `BAD_OPTION`. */
@@ -232,12 +232,9 @@ export function checkRequestId(what: string, requestId: unknown): string {
     throw badOption(`${what} is ${shown(requestId)}.`, "Give 1 to 64 bytes of text.");
   }
   // A character has at most three bytes for each of its UTF-16 units.
-  if (
-    requestId.length * 3 > limits.requestIdBytesMax &&
-    encodeText(requestId).length > limits.requestIdBytesMax
-  ) {
+  if (requestId.length * 3 > limits.requestIdBytesMax && utf8Length(requestId) > limits.requestIdBytesMax) {
     throw badOption(
-      `${what} has ${encodeText(requestId).length} bytes, which is too long.`,
+      `${what} has ${utf8Length(requestId)} bytes, which is too long.`,
       `Give at most ${limits.requestIdBytesMax} bytes of text.`,
     );
   }
@@ -275,7 +272,7 @@ export function checkName(
     name.length <= limits.nameBytesMax &&
     !name.includes("\0") &&
     isWellFormed(name) &&
-    encodeText(name).length <= limits.nameBytesMax;
+    utf8Length(name) <= limits.nameBytesMax;
   if (isName) return name;
   throw badOption(
     `The name of the ${of} is ${shown(name)}.`,

@@ -14,6 +14,9 @@ export interface FreshRow {
 export class Memtable {
   /** Few, so an array will do. */
   #rows: FreshRow[] = [];
+  /** The last search. A command looks for a row, and then changes it. */
+  #lastKey = "";
+  #lastPosition = 0;
 
   get size(): number {
     return this.#rows.length;
@@ -47,11 +50,15 @@ export class Memtable {
   takeAll(): readonly FreshRow[] {
     const rows = this.#rows;
     this.#rows = [];
+    this.#lastPosition = 0;
     return rows;
   }
 
   #positionOf(key: string): number {
+    // Each change is at the position of the last key, and so leaves it right.
+    if (key === this.#lastKey) return this.#lastPosition;
     const rows = this.#rows;
-    return firstPosition(0, rows.length, (at) => rows[at]!.key >= key);
+    this.#lastKey = key;
+    return (this.#lastPosition = firstPosition(0, rows.length, (at) => rows[at]!.key >= key));
   }
 }
