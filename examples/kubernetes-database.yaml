@@ -1,4 +1,4 @@
-# Two replicas of Quorate without volumes of their own: the data is in Postgres or etcd (docs/database.md). Not tried on a cluster.
+# Two replicas of Quorate without volumes of their own: the data is in Postgres or etcd (docs/database.md). Not run on a cluster.
 # kubectl create secret generic quorate --from-literal=url=postgres://… --from-file=agent_1.pem
 apiVersion: v1
 kind: Service
