@@ -56,7 +56,7 @@ export class Claim {
     this.ttlMs = ttlMs;
     this.signal = signal;
     this.table = table;
-    this.#deadlineMs = clock.nowMs() + (timeoutMs ?? Number.POSITIVE_INFINITY);
+    this.#deadlineMs = timeoutMs === undefined ? Number.POSITIVE_INFINITY : clock.nowMs() + timeoutMs;
   }
 
   /** Time left in total: Infinity without a `timeoutMs`, 0 when it is over. */

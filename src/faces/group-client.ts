@@ -104,10 +104,8 @@ export class GroupClient {
   }
 
   /** Waits for `work`, which must not reject. If the client closes in the meantime, it waits for it too. */
-  async finishBeforeClosing(work: Promise<unknown>): Promise<void> {
-    const cancelTask = this.beforeClosing(() => work);
-    await work;
-    cancelTask();
+  finishBeforeClosing(work: Promise<unknown>): Promise<void> {
+    return work.then(this.beforeClosing(() => work));
   }
 
   /**

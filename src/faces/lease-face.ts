@@ -10,7 +10,7 @@ import {
   leaseTopic,
   type ReleaseAnswer,
 } from "../state/index.ts";
-import { unansweredError } from "./call.ts";
+import { rejection, unansweredError } from "./call.ts";
 import { Claim, claimChecks, silenceMsMax } from "./claim.ts";
 import type { GroupClient } from "./group-client.ts";
 import { HeldLease, type Lease } from "./held-lease.ts";
@@ -26,7 +26,7 @@ import {
   type WatchOptions,
   type ReadCall,
 } from "./options.ts";
-import { TableClient } from "./table-client.ts";
+import { type Answered, TableClient } from "./table-client.ts";
 import { LeaseLine } from "./lease-line.ts";
 
 /**
@@ -107,7 +107,14 @@ export function leaseFace(client: GroupClient, machine: string): LeaseFace {
   const table = new TableClient(client, machine, { of: "lease", endOf });
   const lines = new Map<string, LeaseLine>();
   return {
-    acquire: async (name, options) => new Acquisition(table, name, options).wait(lines),
+    acquire: (name, options) => {
+      // Not `async`: each further promise costs a lock more than to encode its command.
+      try {
+        return new Acquisition(table, name, options).wait(lines);
+      } catch (error) {
+        return rejection(error);
+      }
+    },
     tryAcquire: async (name, options) => new Acquisition(table, name, options).try(),
     get: async (name, call) => (await table.get(name, checkRead(call))) as LeaseState,
     list: async (call) => table.list(checkRead(call)),
@@ -119,6 +126,8 @@ export function leaseFace(client: GroupClient, machine: string): LeaseFace {
     watch: (name, options) => table.news(leaseTopic(table.named(name)), checkFrom("watch", options)),
   };
 }
+
+type Asked = Answered<AcquireAnswer> & { readonly askedAtMs: number };
 
 /** One call of `acquire` or `tryAcquire`, until the lease is granted or the caller stops waiting. */
 class Acquisition {
@@ -138,25 +147,26 @@ class Acquisition {
   }
 
   /** `lines`: those of this client, by the lease's name. */
-  async wait(lines: Map<string, LeaseLine>): Promise<Lease> {
+  wait(lines: Map<string, LeaseLine>): Promise<Lease> {
+    this.#claim.answerTimeoutMs = silenceMsMax;
+    return this.#claim.releaseUnlessAnswered(() => this.#wait(lines));
+  }
+
+  async #wait(lines: Map<string, LeaseLine>): Promise<Lease> {
     const claim = this.#claim;
-    claim.answerTimeoutMs = silenceMsMax;
     let busy: Waiting | undefined;
     let line: LeaseLine | undefined;
-    const wait = async (): Promise<Lease> => {
+    try {
       for (;;) {
-        const reply = await this.#ask(this.#waitMs);
-        if (reply.kind === "held") return reply.lease;
-        if (reply.kind !== "waiting") continue;
+        const reply = this.#replyIn(await this.#ask(this.#waitMs));
+        if (reply?.kind === "held") return reply.lease;
+        if (reply?.kind !== "waiting") continue;
         busy = reply;
         line = lines.get(claim.name) ?? new LeaseLine(this.#table, claim.name);
         lines.set(claim.name, line);
         const lease = await this.#waitIn(line, reply);
         if (lease !== undefined) return lease;
       }
-    };
-    try {
-      return await claim.releaseUnlessAnswered(wait);
     } catch (error) {
       throw busy !== undefined && claim.leftMs === 0 ? stillBusy(claim.name, busy) : error;
     } finally {
@@ -166,41 +176,44 @@ class Acquisition {
   }
 
   async try(): ReturnType<LeaseFace["tryAcquire"]> {
-    const reply = await this.#claim.releaseUnlessAnswered(async () => this.#ask(0));
+    const reply = await this.#claim.releaseUnlessAnswered(async () => {
+      for (;;) {
+        const found = this.#replyIn(await this.#ask(0));
+        if (found !== undefined) return found;
+      }
+    });
     if (reply.kind === "held") return reply;
     const { holder, untilMs, remainingMs } = reply;
     return { kind: "busy", holder, untilMs, remainingMs };
   }
 
-  /** Throws for every answer but `held`, `busy` and `waiting`. */
-  async #ask(waitMs: number): Promise<Reply> {
+  #ask(waitMs: number): Promise<Asked> {
+    return this.#claim.ask("acquire", { ttlMs: this.#claim.ttlMs, places: this.#places, waitMs });
+  }
+
+  /** Undefined: the answer took so long that the lease may have expired. Throws for every answer but `held`, `busy` and `waiting`. */
+  #replyIn({ answer, index, askedAtMs }: Asked): Reply | undefined {
     const claim = this.#claim;
     const places = this.#places;
-    for (;;) {
-      const wanted = { ttlMs: claim.ttlMs, places, waitMs };
-      const { answer, index, askedAtMs } = await claim.ask<AcquireAnswer>("acquire", wanted);
-      switch (answer.kind) {
-        case "held": {
-          const { token, place } = answer;
-          const lease = new HeldLease(claim, places, { token, place, index, askedAtMs });
-          // If the answer took so long that the lease may have expired, ask again.
-          if (!lease.isOver) return { kind: "held", lease };
-          break;
-        }
-        case "busy":
-          return answer;
-        case "waiting":
-          return { index, askedAtMs, ...answer };
-        case "crowded":
-          throw unansweredError("OVERLOADED", "notDone");
-        case "otherPlaces":
-          throw badOption(
-            `The lease ${shown(claim.name)} has places for ${answer.places}, not for ${places}.`,
-            "While the lease is held, all clients must give the same `places`.",
-          );
-        default:
-          return unreachable(answer);
+    switch (answer.kind) {
+      case "held": {
+        const { token, place } = answer;
+        const lease = new HeldLease(claim, places, { token, place, index, askedAtMs });
+        return lease.isOver ? undefined : { kind: "held", lease };
       }
+      case "busy":
+        return answer;
+      case "waiting":
+        return { index, askedAtMs, ...answer };
+      case "crowded":
+        throw unansweredError("OVERLOADED", "notDone");
+      case "otherPlaces":
+        throw badOption(
+          `The lease ${shown(claim.name)} has places for ${answer.places}, not for ${places}.`,
+          "While the lease is held, all clients must give the same `places`.",
+        );
+      default:
+        return unreachable(answer);
     }
   }
 
