@@ -60,9 +60,9 @@ export async function benchDatabase(
     const idle = await idleLease(inPostgres, postgres);
     const contenders = {
       "in Postgres": ours(inPostgres),
+      "a transaction each": await unbatched(postgres, ends),
       "in etcd": ours(await open({ data: urls.etcd })),
       "on a disk": ours(await open({ agents: disk.addresses })),
-      "a transaction each": await unbatched(postgres, ends),
       ...(await theirs(postgres, ends)),
     };
     const rates = await inTurns(contenders, turns, progress);
@@ -189,10 +189,15 @@ async function inTurns(
         if (failures > 0) throw new Error(`${name}: ${failures} calls failed`);
         rates.get(name)!.push(perSecond);
       }
+      // Of neighbouring turns, because the machine's speed drifts.
+      const gain = rates
+        .get("a transaction each")!
+        .map((rate, turn) => rates.get("in Postgres")![turn]! / rate);
       rows.push({
         "a second": workload,
         callers,
         ...Object.fromEntries([...rates].map(([name, all]) => [name, Math.round(median(all))])),
+        "× a transaction each": gain.length === 0 ? "" : median(gain).toFixed(1),
       });
     }
   }
