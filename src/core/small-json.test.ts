@@ -78,6 +78,7 @@ test.each([
   '{"a":1}}',
   '{"a":"b""c":1}',
   '{"__proto__":1}',
+  '{"toString":1}',
   "}",
 ])("%s is left to the engine", (json) => {
   expect(flatObjectIn(json)).toBeUndefined();

@@ -138,7 +138,8 @@ export function flatObjectAt(
     const start = keyEnd + 1;
     const isText = bytes[start] === quote;
     const end = isText ? stringEnd(bytes, start, last) : numberEnd(bytes, start);
-    if (end === undefined || key === "__proto__") return undefined;
+    // To assign an inherited key calls its setter (`__proto__`), or fails where a program has frozen the prototype.
+    if (end === undefined || key in Object.prototype) return undefined;
     object[key] = isText ? decodeText(bytes, start + 1, end - 1) : numberAt(bytes, start, end);
     if (end === last) return object;
     at = end;

@@ -108,7 +108,7 @@ export function leaseFace(client: GroupClient, machine: string): LeaseFace {
   const lines = new Map<string, LeaseLine>();
   return {
     acquire: (name, options) => {
-      // Not `async`: each further promise costs a lock more than to encode its command.
+      // Not `async`, which would add a promise and three ticks to each lock.
       try {
         return new Acquisition(table, name, options).wait(lines);
       } catch (error) {
