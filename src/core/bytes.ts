@@ -311,3 +311,14 @@ export class ByteReader {
     return at;
   }
 }
+
+/** Compares four bytes at a time, because a journal writes whole segments of zeros. */
+export function isZero(bytes: Uint8Array): boolean {
+  const head = -bytes.byteOffset & 3;
+  if (bytes.length < head) return bytes.every((byte) => byte === 0);
+  const words = new Int32Array(bytes.buffer, bytes.byteOffset + head, (bytes.length - head) >> 2);
+  for (let at = 0; at < head; at++) if (bytes[at] !== 0) return false;
+  for (let at = 0; at < words.length; at++) if (words[at] !== 0) return false;
+  for (let at = head + words.byteLength; at < bytes.length; at++) if (bytes[at] !== 0) return false;
+  return true;
+}

@@ -1,6 +1,7 @@
 /** The files of a folder as parts in the database: each write is a part, and a part goes soon after later writes have covered it. */
 import { closeSync, ftruncateSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { isZero } from "../core/bytes.ts";
 import { notDone } from "../core/errors.ts";
 import { lastNumber, type Part, type PartKey } from "./engine.ts";
 import { filesPerGeneration, PartReader } from "./part-reader.ts";
@@ -101,10 +102,10 @@ export class StoredFiles {
           files.byPath.set(path, open.file);
         } else if (open !== undefined) {
           // A new file has zeros already.
-          const zeroCount = Math.min(part.at + part.length, open.file.end) - part.at - part.bytes.length;
+          const zeros = Math.min(part.at + part.length, open.file.end) - part.at - part.bytes.length;
           writeAll(
             open.descriptor,
-            zeroCount > 0 ? Buffer.concat([part.bytes, Buffer.alloc(zeroCount)]) : part.bytes,
+            zeros > 0 ? Buffer.concat([part.bytes, Buffer.alloc(zeros)]) : part.bytes,
             part.at,
           );
           files.#add(open.file, part);
@@ -140,7 +141,8 @@ export class StoredFiles {
   }
 
   write(file: StoredFile, offset: number, given: Uint8Array): void {
-    const used = lengthWithoutZeros(given);
+    let used = isZero(given) ? 0 : given.length;
+    while (used > 0 && given[used - 1] === 0) used -= 1;
     for (let from = 0; from < given.length;) {
       const to = Math.max(from, Math.min(from + partBytesMax, used));
       // The last part stands for the zeros, too.
@@ -191,15 +193,4 @@ export class StoredFiles {
       first = at + 1;
     }
   }
-}
-
-const zeros = Buffer.alloc(1024);
-
-/** Up to the last byte that is not zero. Most of what a journal writes are zeros, so we compare many at once. */
-function lengthWithoutZeros(bytes: Uint8Array): number {
-  let length = bytes.length;
-  while (length >= zeros.length && zeros.compare(bytes, length - zeros.length, length) === 0)
-    length -= zeros.length;
-  while (length > 0 && bytes[length - 1] === 0) length -= 1;
-  return length;
 }

@@ -1,4 +1,5 @@
 /** A disk in memory, for groups within one process. The data is lost when the process ends. */
+import { isZero } from "../core/bytes.ts";
 import { DiskError, type Disk, type DiskFile } from "./disk.ts";
 
 const chunkBytes = 64 * 1024;
@@ -37,17 +38,6 @@ class MemoryBytes {
     }
     return there;
   }
-}
-
-/** Compares four bytes at a time, because whole segments of zeros are written here. */
-function isZero(bytes: Uint8Array): boolean {
-  const head = -bytes.byteOffset & 3;
-  if (bytes.length < head) return bytes.every((byte) => byte === 0);
-  const words = new Int32Array(bytes.buffer, bytes.byteOffset + head, (bytes.length - head) >> 2);
-  for (let at = 0; at < head; at++) if (bytes[at] !== 0) return false;
-  for (let at = 0; at < words.length; at++) if (words[at] !== 0) return false;
-  for (let at = head + words.byteLength; at < bytes.length; at++) if (bytes[at] !== 0) return false;
-  return true;
 }
 
 export class MemoryDisk implements Disk {
