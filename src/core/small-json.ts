@@ -1,6 +1,6 @@
 /**
  * Writes small JSON values straight into bytes, and reads the simplest of them. Commands, answers and rows of leases and queues
- * are such values, and the engine takes twice as long for them. Anything else is left to it: escapes, characters beyond ASCII,
+ * are such values, and the engine takes up to twice as long for them. Anything else is left to it: escapes, characters beyond ASCII,
  * fractions, negative numbers.
  */
 import { decodeName, decodeText } from "./text.ts";
