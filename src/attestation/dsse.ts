@@ -1,7 +1,14 @@
 /** DSSE envelopes over in-toto statements, signed with Ed25519. `docs/certificates.md` has the format. */
 import { fromBase64, toBase64, toBase64Url, toHex } from "../core/byte-text.ts";
 import type { VerifierOf } from "../core/cryptography.ts";
-import { type AgentId, concatBytes, decodeText, encodeText, MalformedError } from "../core/index.ts";
+import {
+  type AgentId,
+  concatBytes,
+  decodeText,
+  encodeText,
+  MalformedError,
+  utf8Length,
+} from "../core/index.ts";
 import { canonicalJson, type Json, plainJson } from "../core/json.ts";
 
 export type Envelope = {
@@ -35,7 +42,7 @@ const signaturesMax = 32;
 
 /** What is signed: DSSE's pre-authentication encoding. */
 export function signedBytes(type: string, payload: Uint8Array): Uint8Array {
-  return concatBytes([encodeText(`DSSEv1 ${encodeText(type).length} ${type} ${payload.length} `), payload]);
+  return concatBytes([encodeText(`DSSEv1 ${utf8Length(type)} ${type} ${payload.length} `), payload]);
 }
 
 /** Equal contents give equal payloads, so the signatures of several agents can be merged. */

@@ -10,7 +10,7 @@ import { emptyBytes } from "../core/bytes.ts";
 import { entryHeaderBytes } from "../core/entry.ts";
 import { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
-import { encodeText } from "../core/text.ts";
+import { utf8Length } from "../core/text.ts";
 import { encodeCommandEnvelope, encodeProposal, type Json } from "../state/index.ts";
 import { interruption } from "./failure.ts";
 import { recordsIn } from "./records.ts";
@@ -250,7 +250,7 @@ function idOf(value: Json, line: number, name: string): string | undefined {
       "Write it as a text, or leave it out.",
     );
   }
-  if (encodeText(id).length > limits.requestIdBytesMax) {
+  if (utf8Length(id) > limits.requestIdBytesMax) {
     throw badLine(
       name,
       line,

@@ -10,7 +10,7 @@ import { emptyBytes, equalBytes } from "./bytes.ts";
 import { publicKeyBytes, type Address, type AgentId } from "./ids.ts";
 import { limits } from "./limits.ts";
 import type { QuorumSizes } from "./quorum.ts";
-import { encodeText } from "./text.ts";
+import { utf8Length } from "./text.ts";
 
 /** The configuration of a group. Lists have no duplicates. */
 export interface Members {
@@ -247,7 +247,7 @@ function areSizes({ replicationQuorum, electionQuorum }: QuorumSizes): boolean {
 }
 
 function isShort(address: Address): boolean {
-  return encodeText(address).length <= limits.addressBytesMax;
+  return utf8Length(address) <= limits.addressBytesMax;
 }
 
 function isKey(key: Uint8Array): boolean {

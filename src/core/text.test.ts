@@ -1,7 +1,15 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { MalformedError } from "./errors.ts";
-import { decodeName, decodeText, encodeText, encodeTextInto, isWellFormed, utf8BytesMax } from "./text.ts";
+import {
+  decodeName,
+  decodeText,
+  encodeText,
+  encodeTextInto,
+  isWellFormed,
+  utf8BytesMax,
+  utf8Length,
+} from "./text.ts";
 
 /** Of one to four bytes. The strings of fast-check with any character take a second of preparation. */
 const character = fc
@@ -37,6 +45,15 @@ describe("text", () => {
         expect(bytes.every((byte, place) => byte === 0xff || (place >= at && place < at + written))).toBe(
           true,
         );
+      }),
+    );
+  });
+
+  it("has the length that the encoder gives it, also with lone surrogates", () => {
+    const unit = fc.oneof(character, fc.constantFrom("\uD800", "\uDC00"));
+    fc.assert(
+      fc.property(fc.array(unit, { maxLength: 10 }), (units) => {
+        expect(utf8Length(units.join(""))).toBe(new TextEncoder().encode(units.join("")).length);
       }),
     );
   });

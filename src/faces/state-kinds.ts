@@ -1,7 +1,7 @@
 /** The kinds of state machines that users can give under `state`, and the handle of each kind. */
 import { badOption, isRecord, reading, shown } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
-import { encodeText } from "../core/text.ts";
+import { utf8Length } from "../core/text.ts";
 import { checkMachine, type Json, type Machine, type Plain } from "../state/index.ts";
 import type { StockKind } from "../platform/stock-machines.ts";
 import { gateFace, type GateFace } from "./gate-face.ts";
@@ -268,7 +268,7 @@ const statesByName = "Give each a name, like { config: map(), counter: defineMac
 
 function checkName(name: string): string {
   const isText = !/\p{Surrogate}/u.test(name);
-  if (name !== "" && name !== accessMachine && isText && encodeText(name).length <= 255) return name;
+  if (name !== "" && name !== accessMachine && isText && utf8Length(name) <= 255) return name;
   throw badOption(
     `${shown(name)} is no name for a state.`,
     `Use 1 to 255 bytes of text; the empty name and ${accessMachine} are the group's own.`,

@@ -1,5 +1,5 @@
 /** Reads what a command says of a motion or a ballot. Every agent must refuse the same commands, so nothing is taken on trust. */
-import { encodeText, isWellFormed, limits, MalformedError } from "../core/index.ts";
+import { isWellFormed, limits, MalformedError, utf8Length } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
 import { electorateError, questionError, type Ballot, type Question, type Rule } from "../voting/index.ts";
 import { Fields } from "./fields.ts";
@@ -70,7 +70,7 @@ export function readText(fields: Fields, field: string): string {
   const text = fields.value(field);
   if (typeof text !== "string" || text === "" || !isWellFormed(text))
     throw new MalformedError(`${field} is not a text`);
-  if (text.length > limits.motionTextBytesMax || encodeText(text).length > limits.motionTextBytesMax)
+  if (text.length > limits.motionTextBytesMax || utf8Length(text) > limits.motionTextBytesMax)
     throw new MalformedError(`${field} is longer than ${limits.motionTextBytesMax} bytes`);
   return text;
 }
