@@ -69,10 +69,11 @@ describe("calls that wait for changes", () => {
         state.write(prng.chance(0.5) ? "map" : "leases", key(5));
       waiters.look(state, 0);
       expect(waiters.count).toBe(open.size);
-      for (const { filter, from } of open) {
+      const missed = [...open].flatMap(({ filter, from }) => {
         const alone = state.applied < from ? undefined : state.changes(filter, from, 1000);
-        expect(alone?.kind === "changes" ? alone.changes : []).toEqual([]);
-      }
+        return alone?.kind === "changes" ? alone.changes : [];
+      });
+      expect(missed).toEqual([]);
     }
     expect(heard).toBeGreaterThan(100);
   });

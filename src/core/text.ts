@@ -30,6 +30,7 @@ const shortViews: Uint8Array[] = [];
 /** Up to this length, a loop over ASCII characters is faster than a call of the encoder or decoder. */
 const loopedCharactersMax = 64;
 const asciiMax = 0x7f;
+const notAscii = /[\u0080-\uffff]/;
 
 export function encodeText(text: string): Uint8Array {
   if (text.length > shortCharactersMax) return encoder.encode(text);
@@ -53,7 +54,8 @@ export function encodeTextInto(text: string, bytes: Uint8Array, at: number): num
 /** Length in UTF-8. A lone surrogate counts as three bytes, like the replacement that the encoder writes. */
 export function utf8Length(text: string): number {
   let length = text.length;
-  for (let at = 0; at < text.length; at++) {
+  // The engine's search is much faster than our loop, so a huge text of ASCII is refused quickly.
+  for (let at = text.search(notAscii); at >= 0 && at < text.length; at++) {
     const code = text.charCodeAt(at);
     if (code <= asciiMax) continue;
     length += code < 0x800 ? 1 : 2;

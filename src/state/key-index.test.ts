@@ -46,9 +46,8 @@ describe("an index of keys", () => {
           }
         }
         expect(subject.index.count).toBe(model.size);
-        for (let key = 0; key <= 120; key++) {
-          expect(subject.find(`${key}`)).toBe(model.get(`${key}`) ?? -1);
-        }
+        const keys = Array.from({ length: 121 }, (_, key) => `${key}`);
+        expect(keys.map((key) => subject.find(key))).toEqual(keys.map((key) => model.get(key) ?? -1));
       }),
     );
   });

@@ -64,6 +64,15 @@ export function complaints({ path, text }: SourceFile): string[] {
 const numbered = /^\s*(?:[-*] |\d+\. |\|\s*)\*\*([A-Z]+\d+)\*\*/gm;
 const testFile = /[\w-]+\.test\.ts\b/g;
 const cited = /\b[Ii]nvariants? ([A-Z]+\d+(?:(?:, | and |, and )[A-Z]+\d+)*)/g;
+const invariantName = /\b[A-Z]+\d+\b/g;
+const assertion = /\bassert\w*\([^;]*/g;
+
+/** The whole text of a test; of other code, the assertions. */
+function checksIn({ path, text }: SourceFile): string {
+  return path.startsWith("test/") || path.endsWith(".test.ts")
+    ? text
+    : (text.match(assertion) ?? []).join(";");
+}
 
 /** Both directions between the specifications' numbered invariants and the code that names them. */
 export function unkeptInvariants(files: readonly SourceFile[]): string[] {
@@ -80,16 +89,9 @@ export function unkeptInvariants(files: readonly SourceFile[]): string[] {
   const code = files.filter(
     ({ path }) => /^(src|test)\/.*\.ts$/.test(path) && !path.startsWith("test/repository/"),
   );
-  for (const [name, spec] of specified) {
-    const word = new RegExp(`\\b${name}\\b`);
-    const asserted = new RegExp(`\\bassert\\w*\\(.*\\b${name}\\b`, "s");
-    const kept = code.some(({ path, text }) =>
-      path.startsWith("test/") || path.endsWith(".test.ts")
-        ? word.test(text)
-        : text.split(";").some((statement) => asserted.test(statement)),
-    );
-    if (!kept) found.push(`${spec}: no test and no assertion names ${name}`);
-  }
+  const kept = new Set(code.flatMap((file) => checksIn(file).match(invariantName) ?? []));
+  for (const [name, spec] of specified)
+    if (!kept.has(name)) found.push(`${spec}: no test and no assertion names ${name}`);
   for (const { path, text } of code) {
     for (const [, names = ""] of text.matchAll(cited)) {
       const unknown = names.split(/, and |, | and /).filter((name) => !specified.has(name));
