@@ -64,7 +64,7 @@ describe.each([
   test("D53: they start a few at a time, and fall asleep", () => {
     const messages = messagesDuring(world, () => world.secondsUntil(seconds.start, () => allSleep(world)));
     expect(count(world, leads)).toBe(groupCount);
-    // A poll, a vote, an entry and a question, and some that are asked in vain.
+    // A pre-vote, a vote, an entry and a request to hibernate, and some retries.
     expect(messages / groupCount).toBeLessThan(30);
   });
 

@@ -396,7 +396,7 @@ describe("a campaign", () => {
         group.lead("follower", "agent_2", 4);
       }),
     ).toEqual(lost);
-    // A poll that is refused: nobody was followed meanwhile, and no candidate seen.
+    // A pre-vote that is rejected: the agent had no leader meanwhile, and never became a candidate.
     expect(
       await campaign((group) => {
         group.lead("follower", undefined, 4);

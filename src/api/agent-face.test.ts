@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
+import { rejectionOf } from "../../test/support/rejection-of.ts";
 import { limits } from "../core/limits.ts";
 import { freePort } from "../../test/support/runtime.ts";
 import { QuorateError } from "../core/errors.ts";
@@ -22,16 +23,6 @@ function folder(): string {
   const made = mkdtempSync(join(tmpdir(), "quorate-hosts-"));
   folders.push(made);
   return made;
-}
-
-async function rejectionOf(promise: Promise<unknown>): Promise<QuorateError> {
-  try {
-    await promise;
-  } catch (error) {
-    if (error instanceof QuorateError) return error;
-    throw error;
-  }
-  throw new Error("it resolved, and should not have");
 }
 
 /** A machine whose state soon exceeds the size of a frame; its query returns all of it. */

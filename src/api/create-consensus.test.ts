@@ -2,6 +2,7 @@ import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
+import { rejectionOf } from "../../test/support/rejection-of.ts";
 import { limits } from "../core/limits.ts";
 import { QuorateError } from "../core/errors.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
@@ -38,16 +39,6 @@ function errorOf(action: () => unknown): QuorateError {
     throw error;
   }
   throw new Error("it did not throw, and should have");
-}
-
-async function rejectionOf(promise: Promise<unknown>): Promise<QuorateError> {
-  try {
-    await promise;
-  } catch (error) {
-    if (error instanceof QuorateError) return error;
-    throw error;
-  }
-  throw new Error("it resolved, and should not have");
 }
 
 /** The leader, once there is one. */
@@ -558,7 +549,7 @@ describe("quorums", () => {
     expect(error.message).toContain(message);
   });
 
-  test("one value is decided per request id, whoever proposes it, and every member can learn it", async () => {
+  test("one value is decided per request id, no matter who proposes it, and every member can learn it", async () => {
     const group = createConsensus("paxos", "a", ["b", "c"], { network: new MemoryNetwork() });
     const requestId = "color";
     const results = await Promise.allSettled([

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
-import { QuorateError } from "../core/errors.ts";
+import { rejectionOf } from "../../test/support/rejection-of.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
 import { Agent, connect, type Host } from "./agent-face.ts";
 import { counters, highest, merged, sets, shared, versions } from "../faces/shared-kinds.ts";
@@ -84,16 +84,6 @@ const ofClients: SetUp = async () => {
 
 async function until(fleet: Fleet, isSo: (status: FleetStatus) => boolean): Promise<void> {
   for await (const status of fleet.watch()) if (isSo(status)) return;
-}
-
-async function rejectionOf(promise: Promise<unknown>): Promise<QuorateError> {
-  try {
-    await promise;
-  } catch (error) {
-    if (error instanceof QuorateError) return error;
-    throw error;
-  }
-  throw new Error("it resolved, and should not have");
 }
 
 describe.each<[string, SetUp]>([

@@ -49,7 +49,7 @@ describe("a transaction", () => {
     });
   });
 
-  test("is applied once per request id, whoever repeats it", async () => {
+  test("is applied once per request id, no matter who repeats it", async () => {
     const transaction = { compare: { once: 0 }, put: { once: 1 } };
     const first = await tasks.transact(transaction, { requestId: "t1" });
     expect(first.kind).toBe("done");

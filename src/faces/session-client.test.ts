@@ -1,8 +1,9 @@
 import { describe, expect, test } from "vitest";
+import { rejectionOf } from "../../test/support/rejection-of.ts";
 import { QuorateError } from "../core/errors.ts";
 import { writeBytes } from "./pending-command.ts";
 import { settle } from "./test-clock.ts";
-import { type World, world, opened, run, runTracked, errorOf, texts } from "./test-session.ts";
+import { type World, world, opened, run, runTracked, texts } from "./test-session.ts";
 
 describe("a session", () => {
   test("is opened by the first call", async () => {
@@ -102,7 +103,7 @@ describe("a session", () => {
 
   test("REJECTED, with the machine's message, if the state machine rejects the command", async () => {
     const it = await opened();
-    const refused = errorOf(run(it, "throw: no"));
+    const refused = rejectionOf(run(it, "throw: no"));
     it.clock.tick();
     it.gateway.deliver();
     expect(await refused).toMatchObject({ code: "REJECTED", outcome: "notDone", message: "throw: no" });
@@ -110,7 +111,7 @@ describe("a session", () => {
 
   test("the error names a state that the group does not have", async () => {
     const it = await opened();
-    const refused = errorOf(run(it, "x", undefined, "unknown"));
+    const refused = rejectionOf(run(it, "x", undefined, "unknown"));
     it.clock.tick();
     it.gateway.deliver();
     expect(await refused).toMatchObject({ code: "BAD_OPTION", outcome: "notDone" });
@@ -123,7 +124,7 @@ describe("a session", () => {
     const decode = (): string => {
       throw new Error("not my form");
     };
-    const broken = errorOf(it.session.run({ machine: "m", write: writeBytes, decode }, bytes));
+    const broken = rejectionOf(it.session.run({ machine: "m", write: writeBytes, decode }, bytes));
     const sound = run(it, "y");
     it.clock.tick();
     it.gateway.deliver();
@@ -230,7 +231,7 @@ describe("back-pressure", () => {
   test("queued until the time-out: OVERLOADED, notDone", async () => {
     const it = await opened({ unsettledMax: 1 });
     const first = run(it, "first");
-    const second = errorOf(run(it, "second", { timeoutMs: 50 }));
+    const second = rejectionOf(run(it, "second", { timeoutMs: 50 }));
     it.clock.advance(60);
     expect(await second).toMatchObject({ code: "OVERLOADED", outcome: "notDone" });
     it.gateway.deliverAll();
@@ -243,7 +244,7 @@ describe("back-pressure", () => {
   test("a full queue refuses at once", async () => {
     const it = await opened({ unsettledMax: 1, queuedMax: 2 });
     const waiting = [run(it, "a"), run(it, "b")];
-    expect(await errorOf(run(it, "c"))).toMatchObject({ code: "OVERLOADED", outcome: "notDone" });
+    expect(await rejectionOf(run(it, "c"))).toMatchObject({ code: "OVERLOADED", outcome: "notDone" });
     for (let round = 0; round < 3; round++) {
       it.clock.tick();
       it.gateway.deliverAll();
@@ -255,7 +256,7 @@ describe("back-pressure", () => {
 describe("a session that the group has closed", () => {
   test("the outcome of unanswered commands without a request id is unknown; the next call opens a new session", async () => {
     const it = await opened();
-    const lost = errorOf(run(it, "lost"));
+    const lost = rejectionOf(run(it, "lost"));
     it.clock.tick();
     it.gateway.expireSessions();
     it.gateway.deliver();
@@ -343,7 +344,7 @@ describe("progress", () => {
     expect(tracked(it)).toEqual([true]);
     it.gateway.progress("proposed");
     expect(seen).toEqual(["proposed", "proposed"]);
-    const failed = errorOf(answer);
+    const failed = rejectionOf(answer);
     it.clock.advance(5001);
     expect(await failed).toMatchObject({ code: "TIMEOUT" });
     it.gateway.inFlight.length = 0;
@@ -356,7 +357,7 @@ describe("progress", () => {
 
   test("is also reported to calls that retry the same command", async () => {
     const it = await opened();
-    const lost = errorOf(run(it, "x", { timeoutMs: 50 }));
+    const lost = rejectionOf(run(it, "x", { timeoutMs: 50 }));
     it.clock.advance(60);
     it.gateway.lose();
     const { requestId } = await lost;
@@ -371,7 +372,7 @@ describe("progress", () => {
   test("is also requested for a command of an earlier session", async () => {
     const it = await opened();
     const { answer, seen } = runTracked(it, "y", { requestId: "@77.1" });
-    const failed = errorOf(answer);
+    const failed = rejectionOf(answer);
     expect(tracked(it)).toEqual([true]);
     it.gateway.progress("commit");
     expect(seen).toEqual(["commit"]);
@@ -406,23 +407,23 @@ describe("progress", () => {
 describe("closing", () => {
   test("waiting calls reject with CLOSED and their outcome; later calls reject too", async () => {
     const it = await opened();
-    const sent = errorOf(run(it, "sent"));
+    const sent = rejectionOf(run(it, "sent"));
     it.clock.tick();
-    const waiting = errorOf(run(it, "waiting"));
+    const waiting = rejectionOf(run(it, "waiting"));
     it.session.close();
     expect(await sent).toMatchObject({ code: "CLOSED", outcome: "unknown", requestId: "@1.2" });
     expect(await waiting).toMatchObject({ code: "CLOSED", outcome: "notDone" });
-    expect(await errorOf(run(it, "late"))).toMatchObject({ code: "CLOSED", outcome: "notDone" });
+    expect(await rejectionOf(run(it, "late"))).toMatchObject({ code: "CLOSED", outcome: "notDone" });
     expect(it.clock.keepsAlive).toBe(false);
   });
 
   test("retries by request id reject too", async () => {
     const it = await opened();
-    const lost = errorOf(run(it, "x", { timeoutMs: 50 }));
+    const lost = rejectionOf(run(it, "x", { timeoutMs: 50 }));
     it.clock.advance(60);
     const { requestId } = await lost;
-    const attached = errorOf(run(it, "x", { requestId }));
-    const foreign = errorOf(run(it, "y", { requestId: "@77.1" }));
+    const attached = rejectionOf(run(it, "x", { requestId }));
+    const foreign = rejectionOf(run(it, "y", { requestId: "@77.1" }));
     it.session.close();
     expect(await attached).toMatchObject({ code: "CLOSED", outcome: "unknown", requestId });
     expect(await foreign).toMatchObject({ code: "CLOSED", outcome: "unknown", requestId: "@77.1" });
@@ -439,7 +440,7 @@ describe("closing", () => {
 
   test("the gateway's own reason is passed on", async () => {
     const it = await opened();
-    const sent = errorOf(run(it, "sent"));
+    const sent = rejectionOf(run(it, "sent"));
     it.clock.tick();
     it.gateway.fail(new QuorateError("DENIED", "Go away.", { outcome: "notDone", hint: "Ask for a token." }));
     expect(await sent).toMatchObject({ code: "DENIED", outcome: "unknown", hint: "Ask for a token." });

@@ -1,9 +1,10 @@
 import { describe, expect, test } from "vitest";
+import { rejectionOf } from "../../test/support/rejection-of.ts";
 import { QuorateError } from "../core/errors.ts";
 import { GroupClient } from "./group-client.ts";
 import { checkCall } from "./options.ts";
 import { writeBytes } from "./pending-command.ts";
-import { world, opened, run, runAsLeader, errorOf, texts } from "./test-session.ts";
+import { world, opened, run, runAsLeader, texts } from "./test-session.ts";
 
 describe("refusals", () => {
   const overloaded = { kind: "overloaded", inFlight: 9, inFlightMax: 9 } as const;
@@ -26,7 +27,7 @@ describe("refusals", () => {
 
   test("overloaded until the time-out: OVERLOADED, notDone, and its sequence is filled", async () => {
     const it = await opened();
-    const lost = errorOf(run(it, "lost", { timeoutMs: 100 }));
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 100 }));
     const kept = run(it, "kept");
     it.clock.tick();
     for (let round = 0; round < 10; round++) {
@@ -44,7 +45,7 @@ describe("refusals", () => {
   test("no leader until the time-out: NO_QUORUM, notDone, and never appended later", async () => {
     const it = await opened();
     it.gateway.setStatus({ noLeader: true });
-    const lost = errorOf(run(it, "lost", { timeoutMs: 200 }));
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 200 }));
     for (let round = 0; round < 30; round++) {
       it.clock.advance(10);
       while (it.gateway.inFlight.length > 0) it.gateway.refuse({ kind: "notLeader" });
@@ -62,7 +63,7 @@ describe("refusals", () => {
 
   test("sent, lost, then no leader: NO_QUORUM with an unknown outcome", async () => {
     const it = await opened();
-    const lost = errorOf(run(it, "lost", { timeoutMs: 200 }));
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 200 }));
     it.clock.tick();
     it.gateway.lose();
     it.gateway.setStatus({ noLeader: true });
@@ -72,7 +73,7 @@ describe("refusals", () => {
 
   test("a full disk until the time-out: DISK_FULL, not done", async () => {
     const it = await opened();
-    const lost = errorOf(run(it, "lost", { timeoutMs: 100 }));
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 100 }));
     for (let round = 0; round < 120; round++) {
       it.clock.advance(1);
       while (it.gateway.inFlight.length > 0) it.gateway.refuse({ kind: "diskFull" });
@@ -82,25 +83,25 @@ describe("refusals", () => {
 
   test("with a request id, an earlier call may have had the effect, so the outcome is unknown", async () => {
     const it = await opened();
-    const first = errorOf(run(it, "paid", { requestId: "refund-1", timeoutMs: 100 }));
+    const first = rejectionOf(run(it, "paid", { requestId: "refund-1", timeoutMs: 100 }));
     it.clock.tick();
     it.gateway.losesAnswers = true;
     it.gateway.deliver();
     it.clock.advance(150);
     expect(await first).toMatchObject({ outcome: "unknown", requestId: "refund-1" });
-    const refused = errorOf(
+    const refused = rejectionOf(
       run(await opened(), "paid", { requestId: "refund-1", signal: AbortSignal.abort() }),
     );
     expect(await refused).toMatchObject({ code: "ABORTED", outcome: "unknown", requestId: "refund-1" });
     const other = await opened();
-    const again = errorOf(run(other, "paid", { requestId: "refund-1", timeoutMs: 100 }));
+    const again = rejectionOf(run(other, "paid", { requestId: "refund-1", timeoutMs: 100 }));
     for (let round = 0; round < 10; round++) {
       other.clock.advance(20);
       while (other.gateway.inFlight.length > 0) other.gateway.refuse(overloaded);
     }
     expect(await again).toMatchObject({ code: "OVERLOADED", outcome: "unknown", requestId: "refund-1" });
     other.session.close();
-    const closed = await errorOf(run(other, "paid", { requestId: "refund-1" }));
+    const closed = await rejectionOf(run(other, "paid", { requestId: "refund-1" }));
     expect(closed).toMatchObject({ code: "CLOSED", outcome: "unknown", requestId: "refund-1" });
   });
 
@@ -110,7 +111,7 @@ describe("refusals", () => {
       outcome: "unknown",
       hint: "Start it.",
     });
-    const lost = errorOf(run(it, "lost", { timeoutMs: 100 }));
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 100 }));
     it.clock.advance(150);
     expect(await lost).toMatchObject({ code: "CANNOT_CONNECT", outcome: "notDone", hint: "Start it." });
   });
@@ -147,7 +148,7 @@ describe("refusals", () => {
 
   test("the sequence of a command that may be retried by id is never used for another", async () => {
     const it = await opened();
-    const lost = errorOf(run(it, "lost", { timeoutMs: 50 }));
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 50 }));
     const asLeader = runAsLeader(it, "as leader");
     it.clock.advance(60);
     const { requestId } = await lost;
@@ -184,14 +185,14 @@ describe("refusals", () => {
 describe("time-outs, aborts and retries by request id", () => {
   test("a time-out has an unknown outcome and a request id for a retry", async () => {
     const it = await opened();
-    const lost = errorOf(run(it, "x", { timeoutMs: 50 }));
+    const lost = rejectionOf(run(it, "x", { timeoutMs: 50 }));
     it.clock.advance(60);
     expect(await lost).toMatchObject({ code: "TIMEOUT", outcome: "unknown", requestId: "@1.2" });
   });
 
   test("a retry while the command is unanswered waits for the same answer", async () => {
     const it = await opened();
-    const lost = errorOf(run(it, "x", { timeoutMs: 50 }));
+    const lost = rejectionOf(run(it, "x", { timeoutMs: 50 }));
     it.clock.advance(60);
     const { requestId } = await lost;
     const again = run(it, "x", { requestId });
@@ -203,7 +204,7 @@ describe("time-outs, aborts and retries by request id", () => {
 
   test("a retry after the answer came returns that answer", async () => {
     const it = await opened();
-    const lost = errorOf(run(it, "x", { timeoutMs: 50 }));
+    const lost = rejectionOf(run(it, "x", { timeoutMs: 50 }));
     it.clock.advance(60);
     const { requestId } = await lost;
     it.gateway.deliverAll();
@@ -213,7 +214,7 @@ describe("time-outs, aborts and retries by request id", () => {
 
   test("another client may retry: it gets the first answer, or the command is applied now", async () => {
     const it = await opened();
-    const lost = errorOf(run(it, "x", { timeoutMs: 50 }));
+    const lost = rejectionOf(run(it, "x", { timeoutMs: 50 }));
     it.clock.advance(60);
     const { requestId } = await lost;
     it.gateway.inFlight.length = 0;
@@ -258,10 +259,10 @@ describe("time-outs, aborts and retries by request id", () => {
 
   test("SESSION_EXPIRED, unknown, if the id's session or answer is gone", async () => {
     const it = await opened();
-    const gone = errorOf(run(it, "x", { requestId: "@77.1" }));
+    const gone = rejectionOf(run(it, "x", { requestId: "@77.1" }));
     it.gateway.deliverAll();
     expect(await gone).toMatchObject({ code: "SESSION_EXPIRED", outcome: "unknown", requestId: "@77.1" });
-    const early = errorOf(run(it, "x", { requestId: "@1.9", timeoutMs: 1000 }));
+    const early = rejectionOf(run(it, "x", { requestId: "@1.9", timeoutMs: 1000 }));
     it.gateway.deliverAll();
     it.clock.advance(1500);
     expect(await early).toMatchObject({ code: "TIMEOUT", outcome: "unknown", requestId: "@1.9" });
@@ -270,7 +271,7 @@ describe("time-outs, aborts and retries by request id", () => {
 
   test("an abandoned command does not hold up those behind it", async () => {
     const it = await opened();
-    const lost = errorOf(run(it, "lost", { timeoutMs: 50 }));
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 50 }));
     const kept = run(it, "kept");
     it.clock.tick();
     it.gateway.lose();
@@ -283,7 +284,7 @@ describe("time-outs, aborts and retries by request id", () => {
 
   test("aborted before the call: nothing is sent", async () => {
     const it = await opened();
-    const aborted = await errorOf(run(it, "x", { signal: AbortSignal.abort() }));
+    const aborted = await rejectionOf(run(it, "x", { signal: AbortSignal.abort() }));
     expect(aborted).toMatchObject({ code: "ABORTED", outcome: "notDone" });
     it.clock.tick();
     expect(it.gateway.inFlight).toHaveLength(0);
@@ -292,7 +293,7 @@ describe("time-outs, aborts and retries by request id", () => {
   test("aborted before its batch was sent: nothing is sent", async () => {
     const it = await opened();
     const controller = new AbortController();
-    const aborted = errorOf(run(it, "x", { signal: controller.signal }));
+    const aborted = rejectionOf(run(it, "x", { signal: controller.signal }));
     controller.abort();
     expect(await aborted).toMatchObject({ code: "ABORTED", outcome: "notDone" });
     it.clock.tick();
@@ -302,7 +303,7 @@ describe("time-outs, aborts and retries by request id", () => {
   test("aborted after it was sent: the outcome is unknown", async () => {
     const it = await opened();
     const controller = new AbortController();
-    const aborted = errorOf(run(it, "x", { signal: controller.signal }));
+    const aborted = rejectionOf(run(it, "x", { signal: controller.signal }));
     it.clock.tick();
     controller.abort();
     expect(await aborted).toMatchObject({ code: "ABORTED", outcome: "unknown", requestId: "@1.2" });
@@ -323,7 +324,7 @@ describe("time-outs, aborts and retries by request id", () => {
         expect.objectContaining({ code: "BAD_OPTION", outcome: "notDone" }),
       );
     }
-    const huge = await errorOf(run(it, "x".repeat(1024 * 1024)));
+    const huge = await rejectionOf(run(it, "x".repeat(1024 * 1024)));
     expect(huge).toMatchObject({ code: "TOO_LARGE", outcome: "notDone" });
     it.clock.tick();
     expect(it.gateway.inFlight).toHaveLength(0);

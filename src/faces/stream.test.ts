@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { rejectionOf } from "../../test/support/rejection-of.ts";
 import type { Refusal } from "../core/boundary.ts";
 import { stampEntry, encodeCommand, type EntryKind } from "../core/entry.ts";
 import { QuorateError } from "../core/errors.ts";
@@ -25,16 +26,6 @@ function world() {
   const kinds = { config: map<number>() };
   const log = new LogHandle<typeof kinds>({ client, name: "fake", mechanism: "raft", kinds, isMember: true });
   return { clock, gateway, client, log };
-}
-
-async function errorOf(promise: Promise<unknown>): Promise<QuorateError> {
-  try {
-    await promise;
-  } catch (error) {
-    if (error instanceof QuorateError) return error;
-    throw error;
-  }
-  throw new Error("it resolved, and should not have");
 }
 
 /** Encodes the change of one key of a map. */
@@ -108,7 +99,7 @@ describe("a map's watch", () => {
 
   test("COMPACTED if the history is gone, with the index to continue from", async () => {
     const { gateway, log } = world();
-    const next = errorOf(log.state.config.watch("", { from: 1 })[Symbol.asyncIterator]().next());
+    const next = rejectionOf(log.state.config.watch("", { from: 1 })[Symbol.asyncIterator]().next());
     gateway.changePolls[0]?.done({ kind: "compacted", earliest: 50 });
     const error = await next;
     expect(error).toMatchObject({ code: "COMPACTED", outcome: "notDone" });
@@ -264,7 +255,7 @@ describe("a map's watch", () => {
 
   test("a change that can't be read is a PROTOCOL error, and `from` must be an index", async () => {
     const { gateway, log } = world();
-    const next = errorOf(log.state.config.watch("", { from: 1 })[Symbol.asyncIterator]().next());
+    const next = rejectionOf(log.state.config.watch("", { from: 1 })[Symbol.asyncIterator]().next());
     gateway.changePolls[0]?.done({
       kind: "changes",
       changes: [{ index: 1, bytes: Uint8Array.of(9) }],
@@ -367,7 +358,7 @@ describe("decided entries", () => {
 
   test("COMPACTED if the requested entries are gone, with the index to continue from", async () => {
     const { gateway, log } = world();
-    const next = errorOf(log.entries({ from: 5000 })[Symbol.asyncIterator]().next());
+    const next = rejectionOf(log.entries({ from: 5000 })[Symbol.asyncIterator]().next());
     gateway.entryPolls.splice(0)[0]?.done({ kind: "compacted", earliest: 6000 });
     const error = await next;
     expect(error).toMatchObject({ code: "COMPACTED", outcome: "notDone" });
@@ -418,7 +409,7 @@ describe("questions", () => {
     ["silence", undefined, "TIMEOUT"],
   ])("until the time-out, with %s: nothing was done in any case", async (_, refusal, code) => {
     const { clock, gateway, log } = world();
-    const answer = errorOf(log.state.config.get("k", { timeoutMs: 100 }));
+    const answer = rejectionOf(log.state.config.get("k", { timeoutMs: 100 }));
     for (let round = 0; round < 12; round++) {
       const asked = refusal === undefined ? undefined : gateway.queries.splice(0)[0];
       if (refusal !== undefined) asked?.done({ kind: "refused", refusal });
@@ -432,20 +423,20 @@ describe("questions", () => {
   test("`local` is passed on, an abort cancels the request, a closed handle sends none", async () => {
     const { gateway, log } = world();
     const controller = new AbortController();
-    const answer = errorOf(log.state.config.get("k", { at: "local", signal: controller.signal }));
+    const answer = rejectionOf(log.state.config.get("k", { at: "local", signal: controller.signal }));
     expect(gateway.queries).toMatchObject([{ at: "local" }]);
     controller.abort();
     expect(await answer).toMatchObject({ code: "ABORTED", outcome: "notDone" });
     expect(gateway.queries).toHaveLength(0);
     await log.close();
-    expect(await errorOf(log.state.config.get("k"))).toMatchObject({ code: "CLOSED" });
+    expect(await rejectionOf(log.state.config.get("k"))).toMatchObject({ code: "CLOSED" });
     expect(gateway.queries).toHaveLength(0);
   });
 
   test("REJECTED with the machine's message; BAD_OPTION for an unknown state; PROTOCOL for a malformed answer", async () => {
     const { gateway, log } = world();
     const asked = (bytes: Uint8Array): Promise<QuorateError> => {
-      const answer = errorOf(log.state.config.get("k"));
+      const answer = rejectionOf(log.state.config.get("k"));
       gateway.queries.splice(0)[0]?.done({ kind: "reply", bytes });
       return answer;
     };

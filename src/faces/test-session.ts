@@ -1,6 +1,5 @@
 /** A session client over a gateway and a clock that the test drives. */
 import type { ProgressState } from "../core/decision.ts";
-import { QuorateError } from "../core/errors.ts";
 import { checkCall, type Call } from "./options.ts";
 import { writeBytes } from "./pending-command.ts";
 import { LastSeen } from "./last-seen.ts";
@@ -79,16 +78,6 @@ export function runTracked(
     progressed: (state: ProgressState) => void seen.push(state),
   };
   return { answer: session.run(command, new TextEncoder().encode(text), checkCall(call)), seen };
-}
-
-export async function errorOf(promise: Promise<unknown>): Promise<QuorateError> {
-  try {
-    await promise;
-  } catch (error) {
-    if (error instanceof QuorateError) return error;
-    throw error;
-  }
-  throw new Error("it resolved, and should not have");
 }
 
 export const texts = (applied: readonly Applied[]): string[] => applied.map(({ text }) => text);

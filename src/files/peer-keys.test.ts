@@ -110,7 +110,7 @@ describe("a peer's key", () => {
     expect(later.admit(b, key(3))).toBeDefined();
   });
 
-  test("pitfall 26: R28: is the one that the group says, whoever saw the old one go: a snapshot tells as much as the log", () => {
+  test("pitfall 26: R28: is the one that the group says, even if the agent never saw the old one go: a snapshot tells as much as the log", () => {
     const keys = open();
     keys.decided(main, index(0), membersOf([a, b, c]));
     keys.admit(b, key(1));

@@ -425,7 +425,7 @@ describe("invalid bytes", () => {
       encodeMembers(unknownMembers),
       concatBytes([good, Uint8Array.of(0)]),
       good.subarray(1),
-      encodeText("whoever"),
+      encodeText("no members"),
     ];
     const entryOf = (payload: Uint8Array): Run => {
       const header = { kind: "members", session: 0, sequence: 0, unsettled: 0 } as const;

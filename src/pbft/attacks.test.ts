@@ -4,7 +4,7 @@
 import { describe, expect, test } from "vitest";
 import { entryTime, limits, type Sequence } from "../core/index.ts";
 import type { Batch } from "./messages.ts";
-import { patienceMs, TestMember } from "./test-member.ts";
+import { TestMember, viewChangeTimeoutMs } from "./test-member.ts";
 
 const clockDifference = limits.clockDifferenceMsMax * 1000;
 
@@ -136,7 +136,7 @@ describe("members in view changes to different views", () => {
     const { messages } = member;
     member.receive(0, messages.viewChange(0, 3)).receive(2, messages.viewChange(2, 2));
     expect([member.core.role, member.core.view]).toEqual(["candidate", 2]);
-    member.advance(4 * patienceMs[1]);
+    member.advance(4 * viewChangeTimeoutMs);
     expect(member.core.view, "the highest of the views").toBe(3);
   });
 

@@ -5,7 +5,7 @@
 import { describe, expect, test } from "vitest";
 import { never, type AgentId, type Sequence, type Term } from "../core/index.ts";
 import type { Decision } from "./messages.ts";
-import { patienceMs, statusMs, TestMember } from "./test-member.ts";
+import { statusMs, TestMember, viewChangeTimeoutMs } from "./test-member.ts";
 import { status } from "./test-messages.ts";
 
 const at = (sequence: number): Sequence => sequence as Sequence;
@@ -28,7 +28,7 @@ describe("a member that lacks decisions", () => {
     expect(member.sentOf("decisionsRequest", 2)).toEqual([{ kind: "decisionsRequest", after: 1 }]);
   });
 
-  test("B11: executes only batches that a quorum committed, whoever sends them", () => {
+  test("B11: executes only batches that a quorum committed, no matter who sends them", () => {
     const member = TestMember.woken();
     const { messages } = member;
     const batch = member.batch("x");
@@ -86,7 +86,7 @@ describe("a member that waits for another member's request", () => {
     const member = TestMember.woken();
     const request = member.messages.request(3, "x");
     member.receive(3, { kind: "request", request }).clearSent();
-    member.advance(patienceMs[1] + statusMs);
+    member.advance(viewChangeTimeoutMs + statusMs);
     for (const place of member.others)
       expect(member.sentOf("request", place)).toEqual([{ kind: "request", request }]);
   });
@@ -98,7 +98,7 @@ describe("a member that waits for its own request", () => {
     primary.propose("x");
     primary.settle();
     const [proposed] = primary.sentOf("prePrepare");
-    primary.clearSent().advance(patienceMs[1] + statusMs);
+    primary.clearSent().advance(viewChangeTimeoutMs + statusMs);
     for (const place of primary.others)
       expect(primary.sentOf("request", place)).toEqual([
         { kind: "request", request: proposed!.batch.requests[0] },
@@ -110,7 +110,7 @@ describe("a member that waits for its own request", () => {
     member.wake();
     member.propose("x");
     // Nothing is written meanwhile.
-    for (let passed = 0; passed <= patienceMs[1] + statusMs; passed += statusMs) {
+    for (let passed = 0; passed <= viewChangeTimeoutMs + statusMs; passed += statusMs) {
       member.timeMs += statusMs;
       member.wake();
     }

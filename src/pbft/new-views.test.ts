@@ -12,7 +12,7 @@ import type {
   SignedViewChange,
   ViewChange,
 } from "./messages.ts";
-import { patienceMs, TestMember } from "./test-member.ts";
+import { TestMember, viewChangeTimeoutMs } from "./test-member.ts";
 
 /**
  * Two members send these view changes. The real member, the primary of that view, has nothing prepared, and starts the
@@ -180,7 +180,7 @@ describe("a backup in a new view", () => {
     member
       .receive(3, { kind: "request", request })
       .receive(0, messages.prePrepare(1, member.batch([request])));
-    member.advance(patienceMs[1] - 50);
+    member.advance(viewChangeTimeoutMs - 50);
     for (const place of [2, 3]) member.receive(place, messages.viewChange(place, 2));
     expect(member.sentOf("prePrepare")).toMatchObject([
       { view: 2, sequence: 1, batch: { requests: [request] } },

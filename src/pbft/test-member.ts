@@ -58,7 +58,8 @@ export interface MemberOptions {
   readonly messages?: MessageFactory;
 }
 
-export const patienceMs = [100, 200] as const;
+const forwardAfterMs = 100;
+export const viewChangeTimeoutMs = 200;
 export const statusMs = 30;
 
 export class TestMember {
@@ -110,7 +111,7 @@ export class TestMember {
         cryptography: this.messages.secrets.of(self),
         startsBehind: this.#options.startsBehind,
         prng: new Prng(7),
-        patienceMs,
+        patienceMs: [forwardAfterMs, viewChangeTimeoutMs],
         statusMs,
         limits: { checkpointSequences: 4, snapshotLogBytes: 1, ...this.#options.limits },
       },

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "vitest";
 import type { AgentId, Sequence, Term } from "../core/index.ts";
-import { patienceMs, TestMember } from "./test-member.ts";
+import { TestMember, viewChangeTimeoutMs } from "./test-member.ts";
 import { status } from "./test-messages.ts";
 
 const view = (number: number): Term => number as Term;
@@ -21,7 +21,7 @@ const viewOf = ({ core }: TestMember): string => `${core.role === "candidate" ? 
 
 describe("a member that waits too long", () => {
   test("B12: complains, but keeps voting in its view", () => {
-    const member = waiting().advance(patienceMs[1] - 1);
+    const member = waiting().advance(viewChangeTimeoutMs - 1);
     expect(member.sentOf("status").some(({ complains }) => complains)).toBe(false);
     member.advance(60_000);
     expect(member.sentOf("status").at(-1)).toMatchObject({ complains: true, isActive: true, view: 1 });
@@ -31,7 +31,7 @@ describe("a member that waits too long", () => {
   });
 
   test("leaves the view once f + 1 members complain", () => {
-    const member = waiting().advance(patienceMs[1] + 100);
+    const member = waiting().advance(viewChangeTimeoutMs + 100);
     member.receive(2, complaint);
     expect(viewOf(member)).toBe("left 2");
     expect(member.sentOf("viewChange")).toHaveLength(1);
@@ -49,7 +49,7 @@ describe("a member that waits too long", () => {
   });
 
   test("withdraws its complaint once something is executed", () => {
-    const member = waiting().advance(patienceMs[1] + 100);
+    const member = waiting().advance(viewChangeTimeoutMs + 100);
     const batch = member.batch([member.messages.request(3, "x", 1)]);
     member.decide(1, batch).clearSent().advance(60);
     member.receive(3, status({ asks: true }));
@@ -73,7 +73,7 @@ describe("a member that waits too long", () => {
     const member = waiting();
     member.timeMs += 60_000;
     member.wake();
-    member.advance(patienceMs[1] - 20);
+    member.advance(viewChangeTimeoutMs - 20);
     expect(member.sentOf("status").some(({ complains }) => complains)).toBe(false);
   });
 });
@@ -162,7 +162,7 @@ describe("during a view change", () => {
       times.push(member.timeMs - since);
       for (const place of [0, 2]) member.receive(place, member.messages.viewChange(place, next, unproven));
     }
-    const expected = times.map((_, position) => patienceMs[1] * 2 ** Math.min(position + 1, 7));
+    const expected = times.map((_, position) => viewChangeTimeoutMs * 2 ** Math.min(position + 1, 7));
     for (const [position, time] of times.entries()) {
       expect(Math.abs(time - expected[position]!), `${times.join(" ")}`).toBeLessThanOrEqual(20);
     }
@@ -193,7 +193,7 @@ describe("during a view change", () => {
     member
       .receive(2, messages.newView(3, changes))
       .clearSent()
-      .advance(10 * patienceMs[1]);
+      .advance(10 * viewChangeTimeoutMs);
     expect([viewOf(member), member.texts]).toEqual(["in 3", ["x"]]);
     expect(member.sentOf("status").some(({ complains }) => complains)).toBe(false);
   });

@@ -9,7 +9,7 @@ import {
   limits,
   MalformedError,
 } from "../core/index.ts";
-import { FrameReader, frameHead, inPieces } from "./pieces.ts";
+import { PieceReader, frameHead, inPieces } from "./pieces.ts";
 import { type Slab, Slabs } from "./slabs.ts";
 import { compareKeys, KeyOrder } from "./key-order.ts";
 
@@ -155,7 +155,7 @@ describe("pieces", () => {
     fc.assert(
       fc.property(parts, fc.integer({ min: 1, max: 40 }), (frames, pieceBytes) => {
         const stream = frames.flatMap((bytes) => [frameHead(bytes.byteLength), bytes]);
-        const reader = new FrameReader(recut(inPieces(concatBytes(stream)), pieceBytes));
+        const reader = new PieceReader(recut(inPieces(concatBytes(stream)), pieceBytes));
         expect(frames.map(() => reader.frame())).toEqual(frames);
         reader.end();
       }),
@@ -175,20 +175,20 @@ describe("pieces", () => {
   });
 
   it("that end too early are rejected, whatever length they claim", () => {
-    expect(() => new FrameReader([]).frame()).toThrow(MalformedError);
-    expect(() => new FrameReader([Uint8Array.of(4, 0, 0)]).frame()).toThrow("ends in the middle");
-    expect(() => new FrameReader([frameHead(0xffff_ffff), Uint8Array.of(1)]).frame()).toThrow(
+    expect(() => new PieceReader([]).frame()).toThrow(MalformedError);
+    expect(() => new PieceReader([Uint8Array.of(4, 0, 0)]).frame()).toThrow("ends in the middle");
+    expect(() => new PieceReader([frameHead(0xffff_ffff), Uint8Array.of(1)]).frame()).toThrow(
       "ends in the middle",
     );
   });
 
   it("with extra bytes are rejected, except for empty pieces", () => {
-    const reader = new FrameReader([frameHead(1), Uint8Array.of(1), new Uint8Array(0), Uint8Array.of(2)]);
+    const reader = new PieceReader([frameHead(1), Uint8Array.of(1), new Uint8Array(0), Uint8Array.of(2)]);
     reader.frame();
     expect(() => {
       reader.end();
     }).toThrow("left over");
-    const clean = new FrameReader([frameHead(0), new Uint8Array(0)]);
+    const clean = new PieceReader([frameHead(0), new Uint8Array(0)]);
     clean.frame();
     clean.end();
   });

@@ -25,7 +25,7 @@ import {
 } from "./calls.ts";
 import { digestOf } from "./hash.ts";
 import { canonicalJson, checkedJson, decodeJson, encodeJson, type Json, plainJson } from "../core/json.ts";
-import { FrameReader, inPieces } from "./pieces.ts";
+import { PieceReader, inPieces } from "./pieces.ts";
 import { changeAtomically, readOnly } from "./undo.ts";
 import { checkMachine } from "./check-machine.ts";
 import { validateArgument } from "./schemas.ts";
@@ -182,7 +182,7 @@ class PlainMachine implements CallMachine {
 
   // oxlint-disable-next-line require-yield -- JSON is parsed as a whole
   *restoring(pieces: Iterable<Uint8Array>): Steps<RestoredState> {
-    const reader = new FrameReader(pieces);
+    const reader = new PieceReader(pieces);
     const { version, index, time } = decode(headLayout, reader.frame());
     const definition = this.#definitionFor(version);
     const old = decodeJson(reader.frame());

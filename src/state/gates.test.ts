@@ -305,7 +305,7 @@ class World {
 }
 
 describe("an action that many participants want to run", () => {
-  it("S21, S23: runs at most once, whoever fails, comes late or resolves it", () => {
+  it("S21, S23: runs at most once, despite failures, late callers and resolutions", () => {
     const step = fc.tuple(
       fc.constantFrom("ann", "bob", "cyd"),
       fc.constantFrom("enter", "enter", "act", "finish", "doubt", "withdraw", "look"),

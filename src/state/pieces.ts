@@ -18,7 +18,7 @@ export function frameHead(byteLength: number): Uint8Array {
 }
 
 /** Reads frames from pieces, wherever they were cut. Throws {@link MalformedError} if the pieces end too early. */
-export class FrameReader {
+export class PieceReader {
   /** Holds what was found last, from the offset that `find` returned. */
   bytes: Uint8Array = new Uint8Array(0);
   readonly #pieces: Iterator<Uint8Array>;

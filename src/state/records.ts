@@ -29,7 +29,7 @@ import { KeyIndex } from "./key-index.ts";
 import { compareKeys, KeyOrder } from "./key-order.ts";
 import type { HashKey } from "./keyed-hash.ts";
 import { checkRecord, keyEnd, keyStart, recordKey } from "./map-record.ts";
-import { FrameReader } from "./pieces.ts";
+import { PieceReader } from "./pieces.ts";
 import { type Slab, Slabs } from "./slabs.ts";
 
 export interface VersionedRecord {
@@ -331,7 +331,7 @@ function* snapshotPieces(
 
 /** Reads the records of a snapshot. Throws `MalformedError`. */
 export function* readRecords(pieces: Iterable<Uint8Array>, hashKey: HashKey): Steps<Records> {
-  const reader = new FrameReader(pieces);
+  const reader = new PieceReader(pieces);
   const head = new ByteReader(reader.take(headBytes));
   const changedAt = head.uint53();
   const size = head.uint53();

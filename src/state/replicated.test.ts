@@ -194,7 +194,7 @@ describe("commands", () => {
   it("of internal kinds have no answer", () => {
     const log = withMap();
     expect(log.append("noop", 0, 0, new Uint8Array(0))).toHaveLength(0);
-    expect(log.append("members", 0, 0, encodeText("whoever"))).toHaveLength(0);
+    expect(log.append("members", 0, 0, encodeText("no members"))).toHaveLength(0);
     expect(log.state.applied).toBe(2);
   });
 
@@ -205,8 +205,8 @@ describe("commands", () => {
     const log = new StateLog({ counter: machineOf(here), other: new Counter() });
     log.append("noop", 0, 0, new Uint8Array(0));
     log.open(1);
-    log.append("members", 0, 0, encodeText("whoever"));
-    log.append("forcedMembers", 0, 0, encodeText("whoever"));
+    log.append("members", 0, 0, encodeText("no members"));
+    log.append("forcedMembers", 0, 0, encodeText("no members"));
     expect(here).toEqual([1_700_000_000_001, 1_700_000_000_006]);
     applyAll(new ReplicatedState({ counter: machineOf(there) }), concatBytes(log.entries));
     expect(there).toEqual(here);

@@ -53,7 +53,7 @@ import { decodeQuestion, EnvelopeCursor, questionStart } from "./envelope.ts";
 import { accessMachine, grantParts } from "./grants.ts";
 import { digestOf, emptyHash, hashRange, hashView } from "./hash.ts";
 import { Machines, type NamedMachine, rangeOf } from "./machines.ts";
-import { FrameReader } from "./pieces.ts";
+import { PieceReader } from "./pieces.ts";
 import { proposalsMachine } from "./proposals.ts";
 import { RequestIds, requestLayout, type RequestRecord } from "./request-ids.ts";
 import { sessionLayout, Sessions } from "./sessions.ts";
@@ -231,7 +231,7 @@ export class ReplicatedState {
    * old state, if the pieces are not a complete snapshot of these machines or not of the `expected` state.
    */
   *restoring(pieces: Iterable<Uint8Array>, expected?: ExpectedState): Steps<void> {
-    const reader = new FrameReader(pieces);
+    const reader = new PieceReader(pieces);
     const head = readHead(reader);
     if (expected !== undefined) {
       const isIt = head.applied === expected.index && equalBytes(head.digest, expected.digest);
@@ -444,7 +444,7 @@ export class ReplicatedState {
 
   /** Reads all machines before any is replaced, so that a failure changes nothing. */
   *#restoringMachines(
-    reader: FrameReader,
+    reader: PieceReader,
     head: SnapshotHead,
     sessions: Sessions,
     requestIds: RequestIds,

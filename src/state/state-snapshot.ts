@@ -18,7 +18,7 @@ import {
   writeRules,
 } from "../core/index.ts";
 import { bytes as bytesLayout, decode, encode, struct, text, uint32, type Layout } from "../log/layout.ts";
-import { FrameReader, frameHead } from "./pieces.ts";
+import { PieceReader, frameHead } from "./pieces.ts";
 import { requestLayout, type RequestRecord } from "./request-ids.ts";
 import { sessionLayout, type FrozenSession } from "./sessions.ts";
 
@@ -89,7 +89,7 @@ function* frame(bytes: Uint8Array): Generator<Uint8Array, void, undefined> {
 }
 
 /** Throws {@link MalformedError}. */
-export function readHead(reader: FrameReader): SnapshotHead {
+export function readHead(reader: PieceReader): SnapshotHead {
   const head = new ByteReader(reader.frame());
   if (head.uint32() !== magic) throw new MalformedError("these are not the bytes of a snapshot");
   const form = head.uint8();
@@ -111,7 +111,7 @@ export function readHead(reader: FrameReader): SnapshotHead {
  * A machine's own pieces, up to the empty frame. The iterator has no `return`, so a machine that stops early does not
  * end it, and we can detect unread pieces.
  */
-export function machinePieces(reader: FrameReader): IterableIterator<Uint8Array> {
+export function machinePieces(reader: PieceReader): IterableIterator<Uint8Array> {
   let ended = false;
   return {
     [Symbol.iterator]() {
@@ -135,7 +135,7 @@ export interface StateReport extends Omit<SnapshotHead, "machines"> {
  * is invalid.
  */
 export function* inspectingSnapshot(pieces: Iterable<Uint8Array>): Steps<StateReport> {
-  const reader = new FrameReader(pieces);
+  const reader = new PieceReader(pieces);
   const head = readHead(reader);
   for (let left = head.sessions + head.requests; left > 0; left--) {
     reader.frame();

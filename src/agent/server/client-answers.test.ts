@@ -40,8 +40,8 @@ function handedIn(group: FakeGroup): number[] {
   );
 }
 
-/** Hundreds of megabytes pass through here: on a machine that is busy that takes its time. */
-const patienceMs = 18_000;
+/** Hundreds of megabytes pass through here, which takes long on a busy machine. */
+const timeoutMs = 18_000;
 
 /** Decides whatever is handed to the group, as it comes, until that many are. */
 async function decideThrough(group: FakeGroup, last: number, answer: Uint8Array): Promise<void> {
@@ -55,7 +55,7 @@ async function decideThrough(group: FakeGroup, last: number, answer: Uint8Array)
       return decided >= last;
     },
     "everything is handed in",
-    patienceMs,
+    timeoutMs,
   );
 }
 

@@ -1,5 +1,5 @@
 /**
- * Goal: whatever old copies of disks are restored, and whoever is elected by them, no active member disagrees with its leader
+ * Goal: even if old copies of disks are restored and elect a leader, no active member disagrees with its leader
  * (R99). Method: random runs in which members also get back older records. Commits may be lost by that, but in the end all
  * members that have not stopped agree on what is committed.
  */

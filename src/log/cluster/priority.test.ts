@@ -36,13 +36,13 @@ describe("after the leader fails", () => {
     for (let seed = 1; seed <= 20; seed++) {
       const cluster = started([50, 100, 10, 50, 10], { seed });
       for (const number of [1, 2]) cluster.crash(cluster.agent(number));
-      const polled: number[] = [];
+      const preVoteTimes: number[] = [];
       cluster.onSent = ({ message }) => {
-        if (message.kind === kindOf.preVoteRequestOf) polled.push(cluster.now.monotonic);
+        if (message.kind === kindOf.preVoteRequestOf) preVoteTimes.push(cluster.now.monotonic);
       };
       const before = cluster.now.monotonic;
       cluster.run(3 * electionTimeoutMaxMs);
-      expect(polled[0]! - before).toBeLessThanOrEqual(2 * electionTimeoutMaxMs * 1000);
+      expect(preVoteTimes[0]! - before).toBeLessThanOrEqual(2 * electionTimeoutMaxMs * 1000);
       expect(cluster.leader, `seed ${seed}`).toBeDefined();
     }
   });

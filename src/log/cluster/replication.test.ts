@@ -133,7 +133,7 @@ describe("without faults", () => {
     expect(cluster.agent(3).core.commitIndex).toBe(2);
   });
 
-  test("logged time never falls, whatever the clocks say, and whoever leads", () => {
+  test("logged time never falls, with any clocks and any leader", () => {
     const cluster = started();
     cluster.propose(cluster.agent(1), "x");
     cluster.settle();

@@ -127,7 +127,7 @@ describe("possible successors", () => {
     expect(cluster.transfer(cluster.agent(2), 3)).toEqual({ kind: "notLeader", leader: "a1" });
   });
 
-  test("one transfer at a time, to whomever", () => {
+  test("only one transfer runs at a time, even to different members", () => {
     const cluster = handingOver();
     for (const to of [1, 2, 3, undefined]) expect(cluster.transfer(cluster.agent(1), to)).toEqual(busy);
   });

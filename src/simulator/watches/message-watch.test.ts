@@ -45,16 +45,16 @@ it("a leader of an earlier term does not count", () => {
 });
 
 it("an agent rejects pre-votes for a log older than its own", () => {
-  const poll = (lastIndex: number, lastTerm: number): void => {
+  const preVote = (lastIndex: number, lastTerm: number): void => {
     const watch = watchOf();
     const request = { term: term(4), lastIndex: logIndex(lastIndex), lastTerm: term(lastTerm) };
     watch.beforeInput({ kind: "preVoteRequest", ...request }, 3);
     watch.sent(support, 3);
   };
-  expect(() => poll(6, 2)).toThrow(
+  expect(() => preVote(6, 2)).toThrow(
     "a, with entry 7 of term 2, would vote for a log that ends with 6 of term 2",
   );
-  expect(() => poll(9, 1)).toThrow("ends with 9 of term 1");
-  poll(7, 2);
-  poll(1, 3);
+  expect(() => preVote(9, 1)).toThrow("ends with 9 of term 1");
+  preVote(7, 2);
+  preVote(1, 3);
 });

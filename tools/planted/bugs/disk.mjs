@@ -223,7 +223,7 @@ export const diskBugs = [
     unseen: "links and keys are the real agents' own",
     test: "src/files/peer-keys.test.ts",
     title:
-      "pitfall 26: R28: is the one that the group says, whoever saw the old one go: a snapshot tells as much as the log",
+      "pitfall 26: R28: is the one that the group says, even if the agent never saw the old one go: a snapshot tells as much as the log",
   },
   {
     pitfall: 26,
