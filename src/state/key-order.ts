@@ -23,7 +23,7 @@ export class KeyOrder {
   readonly #compare: CompareKeyOf;
   /** Invariant: no leaf is empty, and keys ascend within and across leaves. */
   readonly #leaves: Leaf[] = [];
-  /** What the last search found. The next key often follows it: in a snapshot, a log or a counter. */
+  /** What the last search found. The next key often follows it: in a log or a counter. */
   #leaf = 0;
   #position = 0;
   #age = 0;
@@ -34,15 +34,19 @@ export class KeyOrder {
 
   /** The key must be new. */
   add(slot: number, bytes: Uint8Array, from: number, to: number): void {
-    if (this.#leaves.length === 0) {
-      this.#leaves.push({ slots: [slot], age: this.#age });
-      return;
-    }
+    if (this.#leaves.length === 0) return this.append(slot);
     const at = this.#leafOf(bytes, from, to);
     const { slots } = this.#ownLeaf(at);
     if (this.#compare(slots.at(-1)!, bytes, from, to) < 0) slots.push(slot);
     else slots.splice(this.#positionIn(slots, bytes, from, to), 0, slot);
     if (slots.length > leafSlotsMax) this.#split(at);
+  }
+
+  /** Like `add`, without a search: the slot's key must be behind all others. */
+  append(slot: number): void {
+    const at = this.#leaves.length - 1;
+    if (at >= 0 && this.#leaves[at]!.slots.length < leafSlotsMax) this.#ownLeaf(at).slots.push(slot);
+    else this.#leaves.push({ slots: [slot], age: this.#age });
   }
 
   /** The key must have this slot. */

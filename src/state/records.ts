@@ -111,8 +111,9 @@ export class Records {
   set(record: Uint8Array, version: number): void {
     const end = keyEnd(record);
     const found = this.#index.find(record, keyStart, end);
-    const slot = found < 0 ? this.#add(record, keyStart, end) : found;
-    if (found >= 0) this.#release(slot);
+    const slot = found < 0 ? this.#newSlot(record, keyStart, end) : found;
+    if (found < 0) this.#order.add(slot, record, keyStart, end);
+    else this.#release(slot);
     const slab = this.#slabs.roomFor(record.length);
     this.#put(slot, slab, slab.add(slot, record), record.length, version);
     this.#compactSlabs();
@@ -127,7 +128,8 @@ export class Records {
     const end = keyEnd(bytes, from);
     if (!this.#order.isBehindAll(bytes, from + keyStart, end))
       throw new MalformedError("a snapshot's keys do not rise");
-    const slot = this.#add(bytes, from + keyStart, end);
+    const slot = this.#newSlot(bytes, from + keyStart, end);
+    this.#order.append(slot);
     const slab = this.#slabs.slabOf(bytes);
     slab.use(slot, byteLength);
     this.#put(slot, slab, from, byteLength, version);
@@ -254,11 +256,10 @@ export class Records {
   }
 
   /** Gives the key, which is `bytes[from … to)`, a slot. Throws `MalformedError` if it is not text. */
-  #add(bytes: Uint8Array, from: number, to: number): number {
+  #newSlot(bytes: Uint8Array, from: number, to: number): number {
     requireText(bytes, from, to);
     const slot = this.#free.pop() ?? this.#slots++;
     this.#index.add(slot, bytes, from, to);
-    this.#order.add(slot, bytes, from, to);
     return slot;
   }
 
