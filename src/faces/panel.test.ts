@@ -51,7 +51,8 @@ describe("a panel", () => {
     const vote = async (answer: string) =>
       createPanel({ choices: ["+1", "-1"], voters: { a: says(answer) } }).ask("?");
     expect(await vote("-1")).toMatchObject({ choice: "-1" });
-    expect(await vote("-1.")).toMatchObject({ abstained: 1 });
+    expect(await vote("-1.")).toMatchObject({ choice: "-1" });
+    expect(await vote("1")).toMatchObject({ abstained: 1 });
   });
 
   it("takes what is late, unreadable or thrown as an abstention with a reason", async () => {
@@ -105,6 +106,24 @@ describe("a panel", () => {
     expect(await ask(says("dunno"))).toMatchObject({ kind: "undecided", isOtherwise: false });
   });
 
+  it.each([
+    [["merge", "reject"], ' **"Merge".**\n', "merge"],
+    [["merge", "reject"], "- „merge“!", "merge"],
+    [["C", "C++"], "c++.", "C++"],
+    [["👍", "reject"], "👍", "👍"],
+    [["merge", "reject"], "❌ merge", undefined],
+    [["👍", "reject"], "👎", undefined],
+    [["?", "reject"], "...", undefined],
+    [["👍", "reject"], "", undefined],
+    [["0", "1"], "-1", undefined],
+    [["0", "1"], ".1", undefined],
+    [["C", "Go"], "C#", undefined],
+    [["yes", "yes?"], "Yes", undefined],
+  ])("with the choices %j, takes the answer %j for %j", async (offered, answer, choice) => {
+    const outcome = await createPanel({ choices: offered, voters: { a: says(answer) } }).ask("?");
+    expect(outcome).toMatchObject(choice === undefined ? { abstained: 1 } : { choice });
+  });
+
   it("counts weights", async () => {
     const voters = { a: says("reject"), b: says("merge"), c: says("merge") };
     const outcome = await createPanel({ choices, voters, weights: { a: 3 } }).ask("?");
@@ -122,6 +141,7 @@ describe("a panel", () => {
     [{ voters: {} }, "a vote needs at least one voter"],
     [{ choices: ["merge"] }, "a vote needs at least two choices"],
     [{ voters: { a: "merge" } }, 'The voter a is "merge"'],
+    [{ weights: { b: 3 } }, 'There is a weight for "b", which is no voter'],
     [{ chioces: [] }, "There is no option"],
   ])("is refused with %j", (changes, message) => {
     const options = { choices, voters: { a: says("merge") }, ...changes } as unknown as PanelOptions;

@@ -23,7 +23,7 @@ import { asGiven, checker, checkSignal, checkTimeoutMs, type Checks } from "./op
 /** What a voter is asked. `signal` aborts when its time is over, or when the call is aborted. */
 export interface PanelQuestion {
   readonly question: string;
-  /** In an order of each voter's own, since voters tend to the first. */
+  /** Shuffled for each voter, to counter position bias. */
   readonly choices: readonly string[];
   readonly signal: AbortSignal;
 }
@@ -53,7 +53,7 @@ export type PanelOutcome = Outcome & {
   readonly saved: number;
   /** Why voters abstained. */
   readonly reasons: Readonly<Record<string, string>>;
-  /** The outcome comes from the one that was asked `otherwise`. */
+  /** The fallback voter (`otherwise`) decided. */
   readonly isOtherwise: boolean;
 };
 
@@ -87,6 +87,9 @@ export function createPanel(options: PanelOptions): Panel {
     otherwise,
     ...checked
   } = checkPanel(options);
+  const stranger = [...given.keys()].find((name) => !voters.has(name));
+  if (stranger !== undefined)
+    throw badOption(`There is a weight for ${shown(stranger)}, which is no voter.`, "Check its spelling.");
   const question: Choice = { choices, rule };
   const weights = new Map([...voters.keys()].map((name) => [name, (given.get(name) ?? 1) as number]));
   const quorum = (checked.quorum ?? usualQuorum(weights)) as number;
@@ -122,7 +125,7 @@ class Poll {
   readonly #parts: PollParts;
   readonly #ballots = new Map<string, Ballot>();
   readonly #reasons = new Map<string, string>();
-  /** The ballot of the one that was asked because the panel came to nothing. */
+  /** The ballot of the fallback voter. */
   #last: Ballot | undefined;
 
   constructor(parts: PollParts) {
@@ -202,17 +205,19 @@ class Poll {
   }
 }
 
-/**
- * A text counts only if it is one of the choices, but for case, quotes and punctuation around it: "I would not merge" names
- * a choice, too.
- */
+/** What may stand around a choice: quotes, brackets, emphasis, a bullet, a full stop. Other symbols matter, as in -1 or C++. */
+const before = /^(?:[-#>]+\s|[\s"'`*_\p{Ps}\p{Pi}\p{Pf}])+/u;
+const after = /[\s"'`*_\p{Pe}\p{Pi}\p{Pf}\p{Terminal_Punctuation}]+$/u;
+
+const bare = (text: string): string => text.replace(before, "").replace(after, "").toLowerCase();
+
+/** The whole answer must be a choice, in any case. To search in it would count "I would not merge" as "merge". */
 function ballotFrom(answer: unknown, choices: readonly string[]): Ballot {
   if (isRecord(answer)) return answer as Ballot;
   const said = String(answer);
-  const bare = (text: string): string =>
-    text.replaceAll(/^[^\p{L}\p{N}]+|[^\p{L}\p{N}]+$/gu, "").toLowerCase();
-  const [choice, another] = choices.filter((one) => one === said || bare(one) === bare(said));
   if (choices.includes(said)) return { choice: said };
+  const word = bare(said);
+  const [choice, another] = choices.filter((one) => word !== "" && bare(one) === word);
   if (choice !== undefined && another === undefined) return { choice };
   throw new Error(`the answer is ${shown(answer)}, which is none of the choices`);
 }
