@@ -121,6 +121,16 @@ describe("the network within one process", () => {
     expect(again.log).toContain("a: hello");
   });
 
+  test("a connection stays down while it is cut, even if an agent restarts", () => {
+    const { network, steps, agents } = three();
+    network.setConnected("a", "b", false);
+    agents[1].port.close();
+    const again = new Agent(network, "b", steps);
+    steps.run();
+    expect(again.log).toEqual(["c up"]);
+    expect(agents[0].log).toEqual(["b down"]);
+  });
+
   test("a connection that is cut loses messages both ways until it is mended", () => {
     const { network, steps, agents } = three();
     const [a, b, c] = agents;

@@ -47,7 +47,7 @@ export class MemoryNetwork {
     }
     const station: Station = { id, scheduler, events, inbox: [], scheduled: false, gone: false };
     this.#stations.set(id, station);
-    for (const other of this.#stations.values()) if (other !== station) this.#announce(station, other, true);
+    this.#announceToConnected(station, true);
     return {
       send: (to, group, _channel, message) => this.#send(station, to, { group, message }),
       pulse: (to) => this.#send(station, to, undefined),
@@ -88,7 +88,13 @@ export class MemoryNetwork {
     station.gone = true;
     station.inbox = [];
     this.#stations.delete(station.id);
-    for (const other of this.#stations.values()) this.#announce(station, other, false);
+    this.#announceToConnected(station, false);
+  }
+
+  #announceToConnected(station: Station, up: boolean): void {
+    for (const other of this.#stations.values())
+      if (other !== station && !this.#cuts.has(pairName(station.id, other.id)))
+        this.#announce(station, other, up);
   }
 
   #announce(one: Station, other: Station, up: boolean): void {
