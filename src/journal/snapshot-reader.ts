@@ -65,7 +65,8 @@ export class SnapshotReader {
       contents = this.#format.contents(contents, piece.checksum);
       yield piece.bytes;
     }
-    if (contents !== this.snapshot.contents) throw new MalformedError("a snapshot's pieces are not its own");
+    if (contents !== this.snapshot.contents)
+      throw new MalformedError("the pieces do not match the snapshot's checksum");
   }
 
   close(): void {
@@ -106,13 +107,16 @@ export function openSnapshotFile(
     if (error instanceof DiskError && error.code === "ENOENT") return { kind: "missing" };
     throw error;
   }
-  const found = decodeHeader((byteLength) => {
-    const bytes = new Uint8Array(byteLength);
-    return bytes.subarray(0, file.read(0, bytes));
-  }, checksum);
-  if (found.kind === "found")
-    return { kind: "found", reader: new SnapshotReader(found.snapshot, file, checksum, onClose) };
-  const bytes = file.byteLength();
-  file.close();
-  return { ...found, bytes };
+  let reader: SnapshotReader | undefined;
+  try {
+    const found = decodeHeader((byteLength) => {
+      const bytes = new Uint8Array(byteLength);
+      return bytes.subarray(0, file.read(0, bytes));
+    }, checksum);
+    if (found.kind !== "found") return { ...found, bytes: file.byteLength() };
+    reader = new SnapshotReader(found.snapshot, file, checksum, onClose);
+    return { kind: "found", reader };
+  } finally {
+    if (reader === undefined) file.close();
+  }
 }
