@@ -9,12 +9,14 @@ export async function askForBallot(
   { name, question, choices = [], number }: MotionState,
   context: CommandContext,
 ): Promise<readonly string[]> {
-  if (process.stdin.isTTY !== true || !context.printers.err.isTerminal)
-    throw usageFailure("There is no choice.", `Name one of: ${choices.join(", ")}.`);
   const range =
     number === undefined
       ? ""
       : ` (${number.min} to ${number.max}${number.unit === undefined ? "" : ` ${number.unit}`})`;
+  if (process.stdin.isTTY !== true || !context.printers.err.isTerminal) {
+    const hint = number === undefined ? `Name one of: ${choices.join(", ")}.` : `Give a number${range}.`;
+    throw usageFailure("No choice was given.", hint);
+  }
   const words = await askInTerminal({ question, choices, range, signal: context.interrupts });
   if (words === undefined || words.length === 0)
     throw interruption(`Nothing was cast on ${shownText(name)}.`, "Vote again.");
