@@ -25,10 +25,10 @@ export function openBackup(path: string): SnapshotReader {
     const found = openSnapshotFile(disk, basename(at), checksum, () => disk?.close());
     if (found.kind === "missing") throw missing(path);
     if (found.kind === "otherVersion") throw otherVersion(path, found.version);
-    if (found.kind === "damaged") throw damaged(`${path} is no backup, or its beginning`);
+    if (found.kind === "damaged") throw damaged(`${path} is not a backup, or its header`);
     const { reader } = found;
-    if (reader.surplusBytes < 0) throw damaged(`${path} was cut short, or what is left of it`);
-    if (reader.surplusBytes > 0) throw damaged(`${path} has something behind its end, so it`);
+    if (reader.surplusBytes < 0) throw damaged(`${path} is truncated, so it`);
+    if (reader.surplusBytes > 0) throw damaged(`${path} has extra bytes at its end, so it`);
     return reader;
   } catch (error) {
     disk?.close();

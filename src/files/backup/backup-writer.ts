@@ -28,7 +28,6 @@ import type { SnapshotPiece } from "../../journal/snapshot-reader.ts";
 import { checksum } from "../../platform/checksum.ts";
 import { unusable } from "../access.ts";
 import { syncFolder } from "../durable-file.ts";
-import { damaged } from "./backup-file.ts";
 
 /** Throws `DATA_EXISTS` if `path` exists. */
 export function refuseExisting(path: string): void {
@@ -49,7 +48,7 @@ export class BackupWriter {
 
   /** Throws `DENIED`, `DISK_FULL`, and `DATA_CORRUPT` if the snapshot's description is invalid. */
   constructor(path: string, snapshot: FiledSnapshot) {
-    if (!isAcceptable(snapshot)) throw damaged("What the agent says of its snapshot");
+    if (!isAcceptable(snapshot)) throw damagedOnTheWay("Its description");
     this.#path = resolve(path);
     this.temporary = `${this.#path}.part-${randomBytes(4).toString("hex")}`;
     this.#snapshot = snapshot;
@@ -70,7 +69,7 @@ export class BackupWriter {
       number < pieceCount(this.#snapshot) &&
       bytes.length === pieceLength(this.#snapshot, number) &&
       this.#format.checksum(number, bytes) === given;
-    if (!isRight) throw damaged(`Piece ${number} that came`);
+    if (!isRight) throw damagedOnTheWay(`Piece ${number}`);
     this.#pieces += 1;
     this.#contents = this.#format.contents(this.#contents, given);
     const head = new Uint8Array(4);
@@ -83,12 +82,12 @@ export class BackupWriter {
   complete(): void {
     const { contents } = this.#snapshot;
     if (this.#pieces !== pieceCount(this.#snapshot) || this.#contents !== contents)
-      throw damaged("What came");
+      throw damagedOnTheWay("Its end");
     this.#attempt(() => fdatasyncSync(this.#file));
     this.#close();
   }
 
-  /** Renames the file. `keep`: throws `DATA_EXISTS` instead of replacing an existing file. */
+  /** Gives the file its final name. If a file has that name, we replace it, or keep it and throw `DATA_EXISTS`. */
   keep(existing: "keep" | "replace"): void {
     this.#attempt(() => {
       if (existing === "replace") renameSync(this.temporary, this.#path);
@@ -136,6 +135,14 @@ function renameNew(from: string, to: string): void {
     return;
   }
   unlinkSync(from);
+}
+
+function damagedOnTheWay(part: string): QuorateError {
+  return notDone(
+    "DATA_CORRUPT",
+    `The snapshot from the agent is damaged. ${part} does not pass its check.`,
+    "Run the backup again, perhaps with another agent. No file was written.",
+  );
 }
 
 function exists(path: string): QuorateError {
