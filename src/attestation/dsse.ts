@@ -18,7 +18,7 @@ export type Envelope = {
   readonly signatures: readonly { readonly keyid?: string; readonly sig: string }[];
 };
 
-/** A thing. Only its hash identifies it; the name is for people. */
+/** The artifact that a statement is about. Only its hash identifies it; the name is for people. */
 export type Subject = { readonly name: string; readonly sha256: string };
 
 export type JsonObject = { readonly [field: string]: Json };

@@ -75,7 +75,7 @@ export async function runChild(options: ChildOptions): Promise<number> {
     end("SIGTERM");
     killing = setTimeout(end, until?.graceMs, "SIGKILL");
   };
-  // The terminal sends SIGINT to the program as well, and npm forwards it again: we pass on only the first.
+  // Forward SIGINT only to a child in its own process group. Any other gets it from the terminal.
   const passOn = (name: NodeJS.Signals): void => {
     if (isGroup || name !== "SIGINT") end(name);
     else suspender?.resume();
@@ -150,7 +150,7 @@ function signalTo(child: ChildProcess, isGroup: boolean, signal: NodeJS.Signals)
   }
 }
 
-/** Tells a command which leases and gates it runs under: it would wait for ever for what is held until it has ended. */
+/** Tells a command which leases and gates it runs under: a nested command must not deadlock on them. */
 const withinVariable = "QUORATE_WITHIN";
 
 type Kind = "lease" | "gate";

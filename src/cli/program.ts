@@ -1,4 +1,4 @@
-/** Defines all commands, and runs one command line. */
+/** Runs one command line. `all-commands.ts` lists the commands. */
 import { Command, CommanderError } from "commander";
 
 import { programVersion } from "../platform/program-version.ts";

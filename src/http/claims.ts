@@ -1,6 +1,6 @@
 /**
- * What clients hold by HTTP: leases, gates and tasks. A request is over at once, so each of them carries the claim under which the group knows the
- * client: any agent can answer the next one, and to repeat one does no harm.
+ * What clients hold by HTTP: leases, gates and tasks. HTTP is stateless, so each request carries a claim, an id of the holder.
+ * Any agent can answer the next request, and a retry does no harm.
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,8 +18,11 @@ export const claiming: {
   readonly ttl: Part<number>;
   readonly wait: Part<number | undefined>;
 } = {
-  claim: optional(claim, "Your own name for what you take. Without: a new one, which is in the answer."),
-  ttl: withDefault(time, "30s", "It ends so long after it was last renewed."),
+  claim: optional(
+    claim,
+    "An id that identifies you as the holder. Default: a random one, returned in the answer.",
+  ),
+  ttl: withDefault(time, "30s", "Time to live, counted from the last renewal."),
   wait: optional(time, "How long to wait until it is free. Default: not at all"),
 };
 

@@ -1,6 +1,6 @@
 /**
  * The complete state of one member of a group. The functions that change it are in one file for each task: election,
- * leadership, replication, following, committing, proposals, reads.
+ * leadership, replication, following, proposals, reads.
  */
 import {
   assert,
@@ -207,7 +207,7 @@ export class LogState extends MemberState<LogProtocol> {
   votedFor: AgentId | undefined;
   /** It votes only for logs that reach this entry (R97). Undefined for founders, and for a new agent without a log. */
   votesFrom: LogEnd | undefined;
-  /** The length of its vote pledges, now or before a restart. 0: it never pledged. */
+  /** How long it promises to vote for no other candidate (for leader leases), now or before a restart. 0: it never did. */
   pledge = 0 as Micros;
   /** Where the state starts after a restart. Its index only rises. The log starts there or earlier. */
   base: BaseRecord;
@@ -235,10 +235,10 @@ export class LogState extends MemberState<LogProtocol> {
   comparedThrough = 0 as LogIndex;
   /** Memory for the leader's runs. */
   readonly slab: Slab = new Slab();
-
-  // ── time ──
   /** The record being written contains an entry that changes the rules. */
   hasNewRules = false;
+
+  // ── time ──
   /** When the election timer was last reset: by a leader's message, a vote granted or a new campaign. */
   timerStartedAt = 0 as Micros;
   electionTimeout = 0 as Micros;
@@ -248,9 +248,9 @@ export class LogState extends MemberState<LogProtocol> {
   retainedAfter = 0 as LogIndex;
   /** Pre-votes started since it last heard a leader. */
   attempts = 0;
-  /** Without a leader, another agent can not win an election without this one, so this one may have to lead (R45). */
+  /** There is no leader, and another candidate may be unable to win. So this agent may have to campaign (R45). */
   isNeededAsLeader = false;
-  /** When it last transferred leadership to a preferred voter, and how often in a row it soon led again. */
+  /** When it last transferred leadership to a preferred voter, and how many transfers in a row soon came back to it. */
   handedOverAt: Micros | undefined;
   failedHandOvers = 0;
   /** Consecutive pre-votes since a quorum of voters was last heard from. */

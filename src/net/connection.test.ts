@@ -83,7 +83,7 @@ describe("a connection", () => {
     expect(reads).toBe(1);
   });
 
-  test("hands at most 256 KiB over to a socket that does not take it; the rest waits where it can be overtaken", async () => {
+  test("hands at most 256 KiB to a blocked socket; the rest stays in the queue", async () => {
     const [one, , , b] = await ends();
     b.pause();
     const chunk = encodeFrame("message", "g", new Uint8Array(0), [new Uint8Array(64 * 1024)]);
@@ -100,7 +100,7 @@ describe("a connection", () => {
     await until(() => one.drains > 0, "and that is told");
   });
 
-  test("memory is written to again only once the kernel has what was in it", async () => {
+  test("reuses a send buffer only after the kernel has taken its bytes", async () => {
     const [a, b] = await socketPair();
     b.pause();
     const writer = new FrameWriter();
@@ -157,7 +157,7 @@ describe("a connection", () => {
     expect(place).toBeLessThan(200);
   });
 
-  test("asked again and again by somebody who does not read, it keeps one answer, not all of them", async () => {
+  test("does not queue a pong for each ping of a peer that does not read", async () => {
     const [a, b] = await socketPair();
     const one = new End(a);
     b.pause();
@@ -176,7 +176,7 @@ describe("a connection", () => {
     expect(bytes).toBe(5 * message.byteLength + ping.length);
   });
 
-  test("over TLS it says as well when what was sent has left, so that its memory is used again", async () => {
+  test("reports completed writes over TLS too, so that buffers are reused", async () => {
     const keys = await TestKeys.make("a");
     const { options, context } = new Credentials(join(keys.folder, "a.pem"));
     const server = createServer(options, (socket) => void socket.resume());
@@ -201,7 +201,7 @@ describe("a connection", () => {
     expect(one.unsentBytes).toBe(0);
   });
 
-  test("a question before any hello is none", async () => {
+  test("a ping before the handshake goes to the handler like any other frame", async () => {
     const [a, b] = await socketPair();
     const frames: string[] = [];
     const handler = { frame: ({ kind }: Frame) => void frames.push(kind), closed: () => {} };
@@ -232,7 +232,7 @@ describe("a connection", () => {
     expect(one.frames).toEqual([]);
   });
 
-  test("is not given up for the silence of a time in which this process itself stood still", async () => {
+  test("does not time out because this process was paused", async () => {
     const [one] = await ends();
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
     onTestFinished(() => void vi.useRealTimers());
@@ -250,7 +250,7 @@ describe("a connection", () => {
     expect(one.connection.isClosed).toBe(true);
   });
 
-  test("that is silent is asked, and given up when nothing comes back", async () => {
+  test("pings when idle, and closes if the peer does not answer", async () => {
     const [one, other] = await ends();
     one.connection.keepAlive(20, 100);
     await pause(250);
@@ -264,7 +264,7 @@ describe("a connection", () => {
     expect(other.ends).toEqual([]);
   });
 
-  test("on which somebody waits for a word is asked once, and given up when none comes back in time", async () => {
+  test("sends one ping when data is expected, and closes if nothing arrives in time", async () => {
     const [one] = await ends();
     one.connection.expectData(100);
     const [a, b] = await socketPair();
@@ -319,7 +319,7 @@ describe("a connection", () => {
     expect(one.malformed).toBe(false);
   });
 
-  test("closing is told once, later, and nothing is written or read after", async () => {
+  test("reports closing once, asynchronously, and neither writes nor reads afterwards", async () => {
     const [one, other] = await ends();
     one.send(small(1));
     await until(() => other.frames.length === 1, "it arrives");
@@ -334,7 +334,7 @@ describe("a connection", () => {
     expect(other.frames).toHaveLength(1);
   });
 
-  test("the last words get through", async () => {
+  test("delivers its final frame before it closes", async () => {
     const [one, other] = await ends();
     one.connection.end(small(7).parts, "refused");
     await until(() => other.ends.length > 0, "the other side sees the end");

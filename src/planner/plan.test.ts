@@ -1,4 +1,4 @@
-/** Goal: plans are the best answer, and what they say would change them does. Method: known profiles, and random stakes. */
+/** Goal: plans are optimal, and each suggested change has the stated effect. Method: known profiles, and random stakes. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { atLeastErr } from "./chances.ts";

@@ -135,7 +135,7 @@ class PlainMachine implements CallMachine {
     this.#box = { state: initialState(definition) };
   }
 
-  /** The number of the common rules does not tell which version an older group follows, so we use the oldest. */
+  /** An older group's rules number says nothing about a custom machine's version, so we use the oldest. */
   versionAt(): number {
     return this.#definitions.at(-1)!.version;
   }

@@ -55,7 +55,7 @@ describe.skipIf(missing !== undefined)("a cluster to break", { timeout: 120_000 
     );
   });
 
-  test("docs/cluster.html has it, too; if not, npm run pictures renews it", async () => {
+  test("docs/cluster.html gives the same run (npm run pictures renews it)", async () => {
     await using place = new Workplace();
     const page = await calm(`${file}#seed=7`);
     expect(await page.locator("#hash").innerText()).toBe(await hashInNode(place, ["--seed", "7"]));

@@ -92,7 +92,7 @@ describe("an incoming message", () => {
     );
   });
 
-  test("is rejected if it is compressed again and again", () => {
+  test("is rejected if compound messages are nested too deeply", () => {
     const nested = Array.from({ length: 9 }).reduce<Uint8Array>(
       (inner) => Uint8Array.from([kinds.compound, 1, inner.length >> 8, inner.length & 0xff, ...inner]),
       Uint8Array.of(kinds.nack, 0x80),
@@ -101,7 +101,7 @@ describe("an incoming message", () => {
   });
 });
 
-test("a stream carries the full state, with suspects and their accusers", () => {
+test("a stream carries the full state, and its receiver becomes the accuser of a dead member", () => {
   const [me, other, third] = [aCard("me"), aCard("other", 4), aCard("third")];
   const doubt = { ...third, kind: "dead", by: other.member, incarnation: 2, card: third } as const;
   const exchange = {

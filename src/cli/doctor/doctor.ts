@@ -45,7 +45,7 @@ export function doctorCommand(context: CommandContext): Command {
   });
 }
 
-/** Hooks let edits pass if no agent runs, so nothing else would tell. */
+/** Hooks allow every edit when no agent runs, so only doctor can warn of that. */
 async function hookFindings(
   { data, agent }: DoctorOptions,
   { io }: CommandContext,
@@ -80,7 +80,7 @@ async function examine(options: DoctorOptions, timeoutMs: number, tell: Tell): P
   tell("asking the agents");
   const { places, others } = placesOf(options, folders);
   const isHere = (id: string): boolean => folders.some((folder) => folder.id === id);
-  // Also agents whose folder should be here: their problems are already listed above.
+  // An agent counts as local even if its folder is missing, so that it is not reported twice.
   const views = (await queryAgents(places, timeoutMs, { others })).map((view) =>
     isHere(view.id) ? { ...view, isLocal: true } : view,
   );

@@ -24,7 +24,7 @@ export interface OutOptions extends ConnectionOptions {
 
 type Fetch = (log: OpenLog["log"], call: ReadCall) => Promise<Uint8Array>;
 
-/** Agents sign the same only while they are at the same entry, so we may have to ask again. */
+/** Signatures merge only if the agents are at the same log index, so we may have to ask again. */
 const roundsMax = 10;
 
 export function withOut(command: Command): Command {
@@ -93,7 +93,7 @@ async function fromEachAgent(
       await using group = await (isHere
         ? openLog(options, context, id)
         : openLog({ ...options, agent: [address], pin: true }, context));
-      // Its own copy: a read through the log would move the entry as of which the others answer.
+      // Read locally: a read through the log would advance the index at which the others sign.
       return await fetch(group.log, { ...group.call, at: "local" });
     }),
   );

@@ -75,7 +75,7 @@ export class TourRun {
     throw claimFailed(`The leader did not change within ${duration(electionMsMax)}.`);
   }
 
-  /** Waits for a leader after `term`, and tells it. `retried`: the calls that had lost the one before, at `sinceMs`. */
+  /** Waits for a leader after `term`, and reports it. `sinceMs`: when the old one was lost. `retried`: the calls that were retried. */
   async nextLeader(
     log: OpenLog,
     term: number,

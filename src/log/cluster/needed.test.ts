@@ -151,9 +151,6 @@ describe.runIf(mechanism === "paxos")("the leader in Multi-Paxos", () => {
       expect(cluster.leader?.id, `seed ${seed}`).toBe("a3");
       expect(texts(cluster.agent(3).committed)).toEqual(["x"]);
     }
-    expect([...firstLeaders].toSorted(), "the first to start a pre-vote after both have").toEqual([
-      "a2",
-      "a3",
-    ]);
+    expect([...firstLeaders].toSorted(), "either survivor may be elected first").toEqual(["a2", "a3"]);
   });
 });

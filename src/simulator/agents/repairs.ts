@@ -50,7 +50,10 @@ export class Repairs {
     });
   }
 
-  /** A leader accepts a change that is already in force only once that is committed. So we ask twice: accepted both times, and with no change in progress in between, the members are committed. */
+  /**
+   * A leader accepts a repeated change only after it is committed. So we ask twice: if it accepts both times, with no change in
+   * progress in between, the configuration is committed.
+   */
   #ask(agent: SimulatedAgent, repair: Repair): void {
     const leaders = this.#stage.agents.filter((each) => each.condition === "running" && each.leads());
     if (leaders.length === 0) return;

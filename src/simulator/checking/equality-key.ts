@@ -1,6 +1,6 @@
 /** Finds equal inputs and outputs. */
 
-/** Returns equal keys for equal plain data. Anything else is only equal to itself. */
+/** Returns equal keys for equal plain data with the same order of properties. Anything else is only equal to itself. */
 export function equalityKey(value: unknown): unknown {
   return textOf(value) ?? value;
 }

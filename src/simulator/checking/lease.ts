@@ -22,7 +22,7 @@ export type LeaseOutput =
 export interface LeaseState {
   /** The highest token that a client knows of. */
   readonly token: number;
-  /** `unknown`: by a client that never got the answer. This may end at any time. */
+  /** `unknown`: an unanswered acquire may hold the lease, which may expire at any time. */
   readonly held: "no" | "yes" | "unknown";
 }
 

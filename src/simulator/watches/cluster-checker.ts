@@ -1,6 +1,6 @@
 /**
  * Checks the invariants across all agents of a group after every input of every core (Ongaro and Ousterhout, "In Search of an
- * Understandable Consensus Algorithm", 2014, figure 3). Each check has constant cost: we compare a log where it grows, a leader
+ * Understandable Consensus Algorithm", 2014, figure 3). The checks are incremental: we compare a log where it grows, a leader
  * when it is elected, and a commit index when it advances.
  */
 import type { Role } from "../../core/boundary.ts";
