@@ -89,10 +89,10 @@ class Series {
     return `${this.#name}-${new Date().toISOString().replaceAll(":", "-")}.snapshot`;
   }
 
-  /** 0 if there is none. If the clock was set back since, the newest counts as just taken. */
+  /** 0 if there is none. Ignores files dated in the future: after the clock was set back, they would hold up every backup. */
   newestMs(): number {
-    const [newest] = this.#files("");
-    return newest === undefined ? 0 : Math.min(timeOf(newest.slice(this.#name.length + 1)), Date.now());
+    const times = this.#files("").map((file) => timeOf(file.slice(this.#name.length + 1)));
+    return times.find((ms) => ms <= Date.now()) ?? 0;
   }
 
   /** Removes all but `taken` and the newest others, and what a killed process left half written before. */
