@@ -6,9 +6,14 @@ import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
+import { temporaryFolder } from "../../test/support/runtime.ts";
+import { agentId } from "../core/ids.ts";
+import { allCommands } from "./all-commands.ts";
+import { createClusterFolder } from "./cluster/cluster-folder.ts";
+import { run } from "./program.ts";
 import { launchdPlist, type Service, systemdUnit } from "./service.ts";
 
 const dataFolder = `/srv/it's 100% "mine" & <$HOME> é/a`;
@@ -29,6 +34,20 @@ test("systemd accepts the unit, and % and $ stay what they are", ({ skip }) => {
   skip(error !== undefined, "systemd-analyze is not there");
   expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
 });
+
+test.skipIf(process.platform === "win32").each(["--keys k.pem", "--keys=k.pem"])(
+  "the unit has an absolute path for %s, since a service runs in another folder",
+  async (options) => {
+    const folder = join(temporaryFolder(), "fleet");
+    await createClusterFolder(folder, [{ id: agentId("a"), address: "127.0.0.1:7400" }]);
+    let unit = "";
+    const out = { write: (text: string) => (unit += text) };
+    const io = { out, err: { write: () => {} }, environment: {} };
+    const argv = ["service", "--data", folder, "--", ...options.split(" ")];
+    await run(argv, allCommands, io, new AbortController().signal);
+    expect(unit).toContain(resolve("k.pem"));
+  },
+);
 
 /** The property list as launchd sees it; undefined if Python is not there. */
 function readBack(service: Service): { readonly ProgramArguments: readonly string[] } | undefined {

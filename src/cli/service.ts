@@ -93,7 +93,9 @@ function agentOptions(given: readonly string[], context: CommandContext): readon
   if (wrong !== undefined)
     throw usageFailure(`${wrong} is not an option of quorate agent.`, "See quorate agent --help.");
   // A service runs in another folder.
-  return given.map((text, at) => (given[at - 1] === "--keys" ? resolve(text) : text));
+  return given
+    .flatMap((text) => /^(--keys)=(.*)$/s.exec(text)?.slice(1) ?? text)
+    .map((text, at, words) => (words[at - 1] === "--keys" ? resolve(text) : text));
 }
 
 function serviceOf(dataFolder: string, options: readonly string[]): Service {
