@@ -24,7 +24,8 @@ export async function readPastVotes(file: string): Promise<readonly PastVote[]> 
     const rows = "cells" in record ? record.cells : record.value;
     return (Array.isArray(rows) ? rows : [rows]).map((row) => pastVote(Object(row) as Row, record.line));
   });
-  if (past.length === 0) throw refusal("BAD_FILE", "The file has no votes.", hint);
+  if (past.every(({ said }) => Object.keys(said).length === 0))
+    throw refusal("BAD_FILE", "The file has no votes.", hint);
   return past;
 }
 
@@ -36,13 +37,13 @@ const isNamed =
     wanted.includes(name.trim().toLowerCase());
 
 function pastVote(row: Row, line: number): PastVote {
-  const { said = {}, ...cells } = row;
+  const { said, ...cells } = row;
   const names = Object.keys(cells);
   const right = names.find(isNamed(rightNames));
   if (right === undefined || textIn(cells[right]) === "")
     throw refusal("BAD_FILE", `Line ${line} does not say what was right.`, hint);
   const voters = names.filter((name) => name !== right && !isNamed(otherNames)(name));
-  const answers = [...voters.map((name) => [name, cells[name]] as const), ...Object.entries(said as object)];
+  const answers = [...voters.map((name) => [name, cells[name]] as const), ...Object.entries(said ?? {})];
   const given = answers.map(([name, answer]) => [name, textIn(answer)] as const);
   return {
     right: textIn(cells[right]),
