@@ -225,9 +225,12 @@ function notCounted(
 }
 
 /** Words as a voter writes them: a number, a choice, several, or a ranking with `=` between equals. */
-function ballotFrom({ choices, rule }: MotionState, words: readonly string[]): Ballot {
+export function ballotFrom({ choices, rule }: MotionState, words: readonly string[]): Ballot {
   const [only = ""] = words;
-  if (choices === undefined) return { number: Number(only) };
+  if (choices === undefined) {
+    if (words.length === 1 && only.trim() !== "") return { number: Number(only) };
+    throw usageFailure("This vote asks for one number.", "Write it without spaces, like 1500.");
+  }
   if (rule === "approval") return { choices: words };
   if (rule !== "schulze" && words.length === 1) return { choice: only };
   return { ranking: words.map((place) => (choices.includes(place) ? place : place.split("="))) };
