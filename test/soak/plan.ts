@@ -54,7 +54,7 @@ export function drawPlan(seed: number, durationMs: number, prng: Prng): Plan {
   const used = kinds.filter((kind) => prng.chance(0.6) || kind === "powerFailure");
   const gapMs = prng.pick([400, 1000, 2500]);
   const faults: Fault[] = [];
-  for (let atMs = 1500; atMs < durationMs - calmMs && used.length > 0; atMs += prng.exponential(gapMs)) {
+  for (let atMs = 1500; atMs < durationMs - calmMs; atMs += prng.exponential(gapMs)) {
     // We use fewer blackouts, since they hide the effects of other faults.
     const kind = prng.pick(used);
     if (kind === "blackout" && prng.chance(0.7)) continue;
