@@ -1,5 +1,5 @@
 /**
- * What all gateways have in common: their listeners, and questions that go through one method. A way into a group has to bring `ask`.
+ * Base class of all gateways: keeps the listeners, and sends every request through the subclass's `ask`.
  */
 import type { Refusal } from "../core/boundary.ts";
 import type { ProgressState } from "../core/decision.ts";
@@ -45,7 +45,7 @@ export abstract class AskingGateway implements Gateway {
   abstract problem(): QuorateError | undefined;
   abstract close(): void;
 
-  /** `done` is called at most once, later, and not after it was taken back. */
+  /** `done` is called at most once, later, and never after a cancel. */
   abstract ask<Kind extends GatewayRequest>(
     kind: Kind,
     question: Questions[Kind],

@@ -97,7 +97,7 @@ describe("answers to clients", () => {
   });
 
   test.each([[{}], [{ onlyAsLeader: true }], [{ tracked: true }], [{ onlyAsLeader: true, tracked: true }]])(
-    "how commands are handed in, %j, comes back as it was",
+    "the propose options %j come back as they were",
     (options) => {
       const { onlyAsLeader = false, tracked = false } = options as ProposeOptions;
       expect(wire.readProposeFlags(wire.proposeFlags(options))).toEqual({ onlyAsLeader, tracked });
@@ -113,7 +113,7 @@ describe("answers to clients", () => {
     expect(found).toEqual(progressStates.map((state, at) => [2 ** 52, at, state]));
   });
 
-  test("history or entries that are gone come back as that", () => {
+  test("a `compacted` answer comes back as it was", () => {
     const gone = { kind: "compacted", earliest: 9 } as const;
     for (const kind of ["changes", "entries", "certificate"] as const) expect(told(kind, gone)).toEqual(gone);
   });
@@ -125,7 +125,7 @@ describe("answers to clients", () => {
     },
   );
 
-  test("changes that are too many are cut between two indices, and asked on from there", () => {
+  test("too many changes are cut between two indices, and the rest follows in the next answer", () => {
     const large = new Uint8Array(300_000);
     const changes = [1, 2, 2, 3, 3, 4].map((index) => ({ index, bytes: large }));
     const answer = told("changes", { kind: "changes", changes, through: 9 });
@@ -146,11 +146,11 @@ describe("answers to clients", () => {
     { kind: "opened", snapshot },
     { kind: "nothing" },
     { kind: "failed", why: "the disk is full" },
-  ])("of a backup comes back as it was: $kind", (answer) => {
+  ])("a backup answer comes back as it was: $kind", (answer) => {
     expect(told("backup", answer)).toEqual(answer);
   });
 
-  test("a piece of a backup comes back as it was, and that there is none", () => {
+  test("a backup piece, or null, comes back as it was", () => {
     for (const piece of [{ bytes: Uint8Array.of(1, 2), checksum: 7 }, null])
       expect(told("backupPiece", piece)).toEqual(piece);
   });
@@ -228,7 +228,7 @@ describe("what is malformed is refused", () => {
       () => readAnswer("entries", Uint8Array.of(0, 0, 0, 0, 0, 7), run),
     ],
     [
-      "entries that are gone, and some all the same",
+      "a `compacted` answer with entries",
       () => readAnswer("entries", Uint8Array.of(1, 9, 0, 0, 0, 0, 0, 0, 0), run),
     ],
     ["a backup of an unknown kind", () => decodeQuestion("backup", Uint8Array.of(9, 0, 0, 0, 2))],
@@ -241,12 +241,9 @@ describe("what is malformed is refused", () => {
     ["a piece without a checksum", () => readAnswer("backupPiece", Uint8Array.of(0, 1), Uint8Array.of(1))],
     ["a status that is no object", () => decode(wire.statusReport, Buffer.from("7"))],
     ["a status without agents", () => decode(wire.statusReport, Buffer.from("{}"))],
+    ["a status with a null agent", () => decode(wire.statusReport, Buffer.from('{"agents":[null]}'))],
     [
-      "a status with an agent that is none",
-      () => decode(wire.statusReport, Buffer.from('{"agents":[null]}')),
-    ],
-    [
-      "a status with an agent whose name is none",
+      "a status with an invalid agent name",
       () => decode(wire.statusReport, Buffer.from('{"agents":[{"id":"../a","address":"b:1"}]}')),
     ],
     [
@@ -282,7 +279,7 @@ describe("the handshake", () => {
     expect(decodeHello(longer)).toEqual(hello);
   });
 
-  test("wants the magic, a known role, and a name of a peer", () => {
+  test("requires the magic bytes, a known role, and a valid name", () => {
     const bytes = encodeHello(hello);
     expect(() => decodeHello(Uint8Array.from(bytes, (byte, at) => (at === 0 ? 0 : byte)))).toThrow("magic");
     expect(() => decodeHello(Uint8Array.from(bytes, (byte, at) => (at === 12 ? 9 : byte)))).toThrow(

@@ -1,6 +1,6 @@
 /**
- * What clients and agents say to each other, as heads of frames. `docs/wire.md` has the layouts; the golden vectors in
- * `test/vectors` hold them in place.
+ * The messages between clients and agents, as frame heads. `docs/wire.md` has the layouts; the golden vectors in
+ * `test/vectors` pin them.
  *
  * Requests carry a number that the client chooses, 1 to 2^32 − 1, not in use in this connection at that moment; the
  * answer brings it back. `propose` has none: its answers name session and sequence.
@@ -106,7 +106,7 @@ export function readProgress(
 
 // ── status ──
 
-/** What an agent says of a group and of the agents that it knows; as JSON, since it is rare and read by people too. */
+/** An agent's report on a group and on the agents that it knows. JSON, since it is rare and people read it too. */
 export interface StatusReport {
   readonly agent: string;
   /** Absent where the frame names no group. */
@@ -114,7 +114,7 @@ export interface StatusReport {
   /** The groups hosted there. */
   readonly groups: readonly string[];
   readonly agents: readonly AgentAddress[];
-  /** The highest version of the wire that it speaks; absent: the first, whose program says nothing of what follows here. */
+  /** Its highest wire version. Absent in version 1, which sends none of the fields below. */
   readonly wireVersionMax?: number;
   readonly links?: readonly LinkReport[];
   /** In hexadecimal digits. */
@@ -124,17 +124,17 @@ export interface StatusReport {
   readonly node?: string;
   /** The agent's wall clock as it says this, in milliseconds since 1970. */
   readonly wallMs?: number;
-  /** Of its journal; absent before the first. */
+  /** Sync times of its journal; absent before the first sync. */
   readonly syncs?: SyncReport;
-  /** A sync of its journal has been under way for so long; absent up to `limits.syncMsMax`. */
+  /** How long the current journal sync has been running; absent up to `limits.syncMsMax`. */
   readonly diskHangsMs?: number;
 }
 
-/** How an agent stands with one of its peers. */
+/** The state of an agent's link to one peer. */
 export interface LinkReport {
   readonly id: string;
   readonly up: boolean;
-  /** Of the wire; absent while nothing can be said to that peer. */
+  /** The wire version; absent without a control connection. */
   readonly version?: number;
 }
 
@@ -154,7 +154,7 @@ function isAgent(value: unknown): boolean {
   return isRecord(value) && isAgentId(value["id"]) && typeof value["address"] === "string";
 }
 
-/** Why a request (0: commands) has no answer of its own kind. */
+/** Why a request failed. Request number 0 stands for commands. */
 export const failures = ["unknownGroup", "overloaded", "closed"] as const;
 /** Or why the client's role does not allow it. Only groups with roles say that. */
 export type Failure = (typeof failures)[number] | { readonly denied: string };

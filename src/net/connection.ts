@@ -15,20 +15,20 @@ import { describeError } from "../platform/logger.ts";
 export interface FrameSource {
   /** The next pieces, about `bytesMax` bytes but at least one frame; empty when there is nothing. */
   take(bytesMax: number): readonly Uint8Array[];
-  /** The kernel has all that was taken: its memory may be used again. */
+  /** The kernel has all bytes that `take` returned: their buffers may be reused. */
   left?(): void;
 }
 
 export interface ConnectionHandler {
-  /** Throws `MalformedError` where the frame makes no sense here: the connection is then closed. */
+  /** Throws `MalformedError` on an unexpected frame, which closes the connection. */
   frame(frame: Frame): void;
-  /** Called once, never from inside a call of the connection's. `malformed`: the other side broke the protocol. */
+  /** Called once, always asynchronously. `malformed`: the other side broke the protocol. */
   closed(reason: string, malformed: boolean): void;
-  /** All that was handed over has left. */
+  /** The socket's send buffer is empty. */
   drained?(): void;
 }
 
-/** While we do not read from the other side, we can't see its pings. So we tell it often enough that we are here. */
+/** While reading is paused we can't see pings, so we send a pong at this interval. */
 const assuranceMs = limits.clientSilenceMsMax / 3;
 /** How long the other side has to read our last frame before we close the socket. */
 const farewellMs = 1000;
@@ -47,13 +47,13 @@ export class Connection {
   #handler: ConnectionHandler;
   #closed = false;
   #isGreeted = false;
-  /** Whether this side is there: asked with what is being read. */
+  /** The chunk that is being read held a ping. */
   #wasAsked = false;
   #urgent: Uint8Array[] = [];
   #heardAtMs = performance.now();
   #keepAlive: NodeJS.Timeout | undefined;
   #assurance: NodeJS.Timeout | undefined;
-  /** The other side has to send something before that time. */
+  /** The timeout of `expectData`. */
   #awaited: NodeJS.Timeout | undefined;
   /** Over TLS, the kernel has the bytes only some time after they were written. */
   readonly #written = (): void => {
@@ -93,7 +93,7 @@ export class Connection {
     return this.#socket.bytesWritten - this.#socket.writableLength;
   }
 
-  /** The handshake is over: from now on frames go there, may be so long, and what is to be sent comes from `source`. */
+  /** Ends the handshake: switches to the handler, frame size limit and source for normal traffic. */
   use(handler: ConnectionHandler, frameBytesMax: number, source: FrameSource): void {
     this.#isGreeted = true;
     this.#handler = handler;
@@ -101,7 +101,7 @@ export class Connection {
     this.#source = source;
   }
 
-  /** Hands over what waits, as far as the socket may take more. */
+  /** Writes queued frames until the socket's buffer is full. */
   flush(): void {
     while (!this.#closed) {
       const room = limits.socketBufferBytesMax - this.#socket.writableLength;
@@ -115,7 +115,7 @@ export class Connection {
     }
   }
 
-  /** For the few frames of the connection itself: handshake, ping, pong. Overtakes what waits. */
+  /** For the few frames of the connection itself: handshake, ping, pong. Overtakes queued frames. */
   sendAtOnce(parts: readonly Uint8Array[]): void {
     this.#urgent.push(...parts);
     this.flush();
@@ -153,20 +153,20 @@ export class Connection {
         this.close(`it was silent for ${silentMsMax} ms`);
         return;
       }
-      // A little less, since timers are not exact; much less, and both sides would ask.
+      // 0.9 allows for inexact timers. With much less, both sides would ping.
       if (nowMs - this.#heardAtMs > everyMs * 0.9) this.sendAtOnce([pingFrame]);
       askLater();
     };
     const askLater = (): void => {
       const leftMs = everyMs - (performance.now() % everyMs);
-      // A timer that comes just before its moment has not missed it.
+      // Skip a multiple that is near: this timer may have fired just before it.
       this.#keepAlive = setTimeout(ask, leftMs < everyMs / 2 ? leftMs + everyMs : leftMs).unref();
     };
     askLater();
   }
 
   /**
-   * Pings the other side, and closes the connection if nothing comes back for so long. Connections that are often silent call this with
+   * Pings the other side, and closes the connection if nothing arrives in time. Connections that are often silent call this with
    * each message: then it pings once in that time, and not at all while nothing is sent.
    */
   expectData(withinMs: number): void {
@@ -176,12 +176,12 @@ export class Connection {
       this.#awaited = undefined;
       if (this.#heardAtMs < askedAtMs) this.close(`it was silent for ${withinMs} ms`);
     };
-    // If this process was suspended, the answer has arrived and is read in between.
+    // After a suspension the pong may be waiting in the socket: `setImmediate` lets us read it first.
     this.#awaited = setTimeout(() => setImmediate(look), withinMs).unref();
     this.sendAtOnce([pingFrame]);
   }
 
-  /** Sends what is given last, then closes. */
+  /** Sends `parts` as the last bytes, then closes. */
   end(parts: readonly Uint8Array[], reason: string): void {
     if (this.#closed) return;
     this.#socket.end(Buffer.concat(parts));
@@ -198,7 +198,7 @@ export class Connection {
     clearInterval(this.#assurance);
     clearTimeout(this.#awaited);
     this.#urgent = [];
-    // Half-closed by `end`, the socket has something to say; it is given a moment for that.
+    // After `end`, let the socket send its last bytes first.
     if (this.#socket.writableEnded) this.#socket.destroySoon();
     else this.#socket.destroy();
     const handler = this.#handler;
@@ -209,13 +209,13 @@ export class Connection {
     if (this.#closed) return;
     this.#heardAtMs = performance.now();
     try {
-      // A plain array: what is cut from a Buffer is a Buffer again, slower, and its `slice` does not copy.
+      // Use a plain array: views of a Buffer are Buffers, which are slower and whose `slice` does not copy.
       const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
       this.#reader.push(plain, this.#take);
       if (this.#wasAsked) this.#assure();
       this.#wasAsked = false;
     } catch (error) {
-      // A name that is none is malformed too; anything else is a bug here, and must not pass for the other side's mistake.
+      // An invalid name (`QuorateError`) is malformed too. Any other error is our bug, not the other side's.
       if (!(error instanceof MalformedError || error instanceof QuorateError)) throw error;
       this.close(error.message, true);
     }
@@ -228,7 +228,7 @@ export class Connection {
     return !this.#closed;
   }
 
-  /** Data that is on its way proves the same. */
+  /** Sends a pong, unless unsent data will prove that we are alive. */
   #assure(): void {
     if (this.#urgent.length === 0 && this.#socket.writableLength === 0) this.sendAtOnce([pongFrame]);
   }
@@ -252,7 +252,7 @@ export class Connection {
   }
 }
 
-/** Neighbours that are small are copied into one; a large piece stays as it is. */
+/** Concatenates adjacent small pieces. Large ones are not copied. */
 function gather(pieces: readonly Uint8Array[]): Uint8Array[] {
   const chunks: Uint8Array[] = [];
   for (let first = 0; first < pieces.length;) {

@@ -1,9 +1,9 @@
-/** Members that don't answer: one has another history of its group than the others, or another state after the same entries. */
+/** Messages for a member that has stopped answering because its history, or its state, differs from the others'. */
 import type { Contradiction, EntryName } from "../core/boundary.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import type { GroupStatus } from "./gateway.ts";
 
-/** How the other history shows. */
+/** The evidence of the conflicting history. */
 export function describeContradiction(self: string, contradiction: Contradiction): string {
   const { from, term, decided } = contradiction;
   const known = `${self} knows what was decided up to entry ${decided.index}`;
@@ -20,7 +20,7 @@ function named({ term, time }: EntryName): string {
   return `of term ${term}${written}`;
 }
 
-/** What to do about it; `agent`: how to talk to the one that has stopped. */
+/** Advice for the operator. `agent` is the address of the one that has stopped. */
 export function afterContradiction(agent: string): string {
   return (
     "Most likely an old copy of a data folder was put back, and members with it lost decisions that this one still has. " +
@@ -29,7 +29,7 @@ export function afterContradiction(agent: string): string {
   );
 }
 
-/** How another state shows. */
+/** The evidence of the differing state. */
 export function describeDivergence(self: string, index: number): string {
   return `the state of ${self} is not that of the others, after the same entries up to ${index}`;
 }
@@ -38,7 +38,7 @@ export const afterDivergence: string =
   "A state machine is not deterministic, memory is damaged, or the agents run with different `state` or programs. " +
   'What to do: docs/operations.md, "Two states".';
 
-/** Why a member does not answer for its group; undefined where it does. Of several states only the leader's answers, and with PBFT only that of a quorum. */
+/** Why a member does not answer for its group; undefined if it does. If states differ, the leader's counts (PBFT: a quorum's). */
 export function problemOf({
   group,
   self,

@@ -27,7 +27,7 @@ import { deniedError } from "./gateway.ts";
 export interface DialOptions {
   /** A Unix socket's path, or where an agent listens. */
   readonly to: string | HostPort;
-  /** With these, an address is talked to over TLS; without, only one of this machine is talked to. */
+  /** With credentials, TCP connections use TLS. Without, only this machine may be dialled. */
   readonly credentials?: Credentials | undefined;
   readonly hello: Omit<Hello, "versionMin" | "versionMax">;
   /** Speak no version above this one. Default: the newest. */
@@ -86,7 +86,7 @@ export function dial(options: DialOptions): Connection {
   return connection;
 }
 
-/** What an error says of the other side; undefined where it says only that nothing came of the connection. */
+/** Explains a permission or TLS error; undefined for an ordinary connection failure. */
 function explained(
   to: string | HostPort,
   socket: Socket,
@@ -97,12 +97,12 @@ function explained(
       "Allow Unix sockets in the sandbox, run this outside of it, or use the tools of `quorate mcp`.";
     return notDone("DENIED", `A sandbox or firewall forbids connecting to ${target(to)}.`, hint, error);
   }
-  // An agent of another user runs, and says so.
+  // The socket belongs to another user's agent.
   if (typeof to === "string") return isDenial(error) ? denied(to, error) : undefined;
   return socket instanceof TLSSocket ? withoutTrust(target(to), error) : undefined;
 }
 
-/** Without keys, only this machine is talked to. A name may stand for an address elsewhere, whatever it looks like. */
+/** Without keys we dial only this machine. Any name may resolve to a remote address, so we check the lookup too. */
 function keepWithinReach(socket: Socket, to: HostPort, fail: (error: QuorateError) => void): void {
   const check = (host: string): void => {
     const at = { host, port: to.port };
@@ -127,7 +127,7 @@ function socketTo(to: string | HostPort, credentials: Credentials | undefined): 
   const { host, port } = to;
   if (credentials === undefined)
     return isWithinReach(to, undefined) ? connect({ host, port, lookup: lookUp }) : new Socket();
-  // An agent is known by its name, wherever it listens: that is looked at when it says welcome.
+  // An agent's identity is its name, not its host: `greeted` checks it against the welcome.
   const checkServerIdentity = (): undefined => undefined;
   // We set this explicitly. Otherwise NODE_TLS_REJECT_UNAUTHORIZED, set for another purpose, would turn the check off.
   const rejectUnauthorized = true;
@@ -138,12 +138,12 @@ function socketTo(to: string | HostPort, credentials: Credentials | undefined): 
     secureContext: credentials.context,
     checkServerIdentity,
     rejectUnauthorized,
-    // Any will do: see `Entrance`.
+    // The server needs a name to pick its context: see `Entrance`.
     servername: dialledName,
   });
 }
 
-/** What went wrong before there was TLS, or with a certificate; undefined for what goes wrong with every connection. */
+/** Explains a failed TLS handshake or a rejected certificate; undefined for a plain network error. */
 function withoutTrust(where: string, error: NodeJS.ErrnoException): QuorateError | undefined {
   const isOfNetwork = error.syscall !== undefined || error.code?.startsWith("ERR_SOCKET") === true;
   if (isOfNetwork) return undefined;
@@ -172,7 +172,7 @@ function withoutTrust(where: string, error: NodeJS.ErrnoException): QuorateError
   );
 }
 
-/** The first frame back. Throws where it is not a welcome from the agent that is meant. */
+/** Handles the first frame. Throws unless it is a welcome from the expected agent. */
 function greeted(frame: Frame, options: DialOptions, connection: Connection, socket: Socket): void {
   const { to, hello, versionMax = wireVersionMax } = options;
   if (frame.kind === "refuse") {
@@ -209,7 +209,7 @@ function target(to: string | HostPort): string {
   return typeof to === "string" ? to : formatAddress(to);
 }
 
-/** What the system says when nothing comes of a connection, in words. */
+/** The system's error codes for a failed connection, in words. */
 const systemReasons: Readonly<Record<string, string>> = {
   ECONNREFUSED: "nothing listens there",
   EHOSTUNREACH: "no way leads there",

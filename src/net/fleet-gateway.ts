@@ -9,6 +9,6 @@ export type FleetDone = (answer: FleetAnswer) => void;
 export interface FleetGateway {
   /** `done` is called at most once, later; never once it was cancelled. */
   ask(request: FleetRequest, done: FleetDone): Cancel;
-  /** Has the agent join values as a program says. Absent where the agent is another process. */
+  /** Registers a kind of value with its own join function. Absent if the agent is another process. */
   learn?(kind: ValueKind): void;
 }

@@ -1,4 +1,4 @@
-/** What programs ask an agent of its fleet, over a client's connection or within the process. As JSON: it is small, rare, and read by people too. */
+/** Requests about the fleet, over a client's connection or in process. JSON, since they are small, rare, and read by people. */
 import { isRecord } from "../core/arguments.ts";
 import { MalformedError } from "../core/errors.ts";
 import { decodeJson, type Json } from "../core/json.ts";
@@ -7,20 +7,20 @@ import { encodeText } from "../core/text.ts";
 import type { Layout } from "../log/layout.ts";
 import { fits, type SeenBy, type Status, type ValueChange } from "../gossip/index.ts";
 
-/** What is in a request beside a value. */
+/** Room for the parts of a request other than the value. */
 const requestRestBytesMax = 8192;
 
-/** How far a caller has seen the changes that an agent reports. Each agent counts them itself, and starts again in each of its lives. */
+/** A cursor into the changes that an agent reports. Each agent numbers them itself, and starts over when it restarts. */
 export interface Mark {
-  /** That life of that agent. */
+  /** Identifies the agent and its generation. */
   readonly of: string;
   readonly revision: number;
 }
 
 export type FleetRequest =
-  /** Who is there, and how this agent is. Answered as soon as the members have changed since then; by default at once. */
+  /** The members, and this agent's health. With `since`, answered once the members have changed; without, at once. */
   | { readonly kind: "fleet"; readonly since?: Mark | undefined }
-  /** Answered once so many have seen it. */
+  /** Answered once the members that `seenBy` asks for have the write. */
   | {
       readonly kind: "change";
       readonly key: string;
@@ -33,14 +33,14 @@ export type FleetRequest =
    * deleted keys are included.
    */
   | { readonly kind: "watch"; readonly prefix: string; readonly since?: Mark | undefined }
-  /** Answered once this agent has what was written then. */
+  /** Answered once this agent has the write with that version. */
   | { readonly kind: "await"; readonly version: string };
 
 export interface FleetMember {
   readonly id: string;
   readonly address: string;
   readonly status: Status;
-  /** Since it is no longer simply alive. */
+  /** How long it has had a status other than `alive`. */
   readonly forMs?: number;
 }
 
@@ -50,10 +50,10 @@ export interface FleetReport {
   readonly revision: number;
   /** All that it knows, itself included, by name. */
   readonly members: readonly FleetMember[];
-  /** 0: it is well; up to 7: it hears answers late, and mistrusts its own judgement. */
+  /** 0 is healthy. Rises to 7 while answers arrive late, which lengthens its probe timeouts. */
   readonly healthScore: number;
   readonly suspects: number;
-  /** Pieces of news that it still tells, and since when the oldest of them. */
+  /** How many rumours it still spreads, and the age of the oldest. */
   readonly rumours: number;
   readonly rumourAgeMs: number;
   /** How long ago it last met an agent with the same values. */
@@ -65,7 +65,7 @@ export interface FleetReport {
 
 export interface SharedChange {
   readonly key: string;
-  /** Absent: there is none any more. */
+  /** Absent: the key has no value any more. */
   readonly value?: Json;
 }
 
@@ -76,13 +76,13 @@ export type FleetAnswer =
   | { readonly kind: "value"; readonly value?: Json }
   | { readonly kind: "changes"; readonly changes: readonly SharedChange[]; readonly through: Mark }
   | { readonly kind: "there" }
-  /** The agent's ledger holds no more. Nothing was changed. */
+  /** The agent's ledger is full. Nothing was changed. */
   | { readonly kind: "full" }
-  /** The version is none, or the key can't be changed so. */
+  /** The version is invalid, or the change does not fit the key. */
   | { readonly kind: "refused"; readonly why: string }
-  /** What there is to tell is longer than an answer can be. */
+  /** The answer exceeds `limits.replyBytesMax`. */
   | { readonly kind: "tooLarge"; readonly byteLength: number }
-  /** Too much was asked at a time. Nothing was changed. */
+  /** Too many requests at once. Nothing was changed. */
   | { readonly kind: "busy" }
   /** The client's role does not allow it. */
   | { readonly kind: "denied"; readonly why: string }
@@ -98,12 +98,12 @@ export function roleFor({ kind }: FleetRequest): "none" | "read" | "write" {
   return kind === "change" ? "write" : "read";
 }
 
-/** All that is in them was checked to be plain where it came in. */
+/** Their values were checked to be plain JSON when they came in. */
 function encode(message: FleetRequest | FleetAnswer): Uint8Array {
   return encodeText(JSON.stringify(message));
 }
 
-/** Whether it is longer than all that one agent may share. */
+/** Whether the request is larger than a whole ledger may be. */
 export function isTooLong(request: FleetRequest): boolean {
   return encode(request).length > limits.ledgerBytesMax + requestRestBytesMax;
 }

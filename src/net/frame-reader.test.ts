@@ -45,7 +45,7 @@ function readAll(pieces: readonly Uint8Array[]): Frame[] {
   return found;
 }
 
-/** The frames up to the first thing that is refused; any other error than a refusal comes through. */
+/** The frames before the first malformed one. Other errors are thrown. */
 function readUntilRefused(pieces: readonly Uint8Array[]): Frame[] {
   const reader = new FrameReader(frameBytesMax);
   const found: Frame[] = [];

@@ -1,6 +1,6 @@
 /**
- * Cuts the bytes of one connection into frames, however they were fragmented. A frame that lies whole in the bytes
- * that arrived is passed on as views of them; only one that spans several arrivals is put together in memory of its own.
+ * Cuts the bytes of one connection into frames, however they were fragmented. A frame within one chunk is passed on
+ * as views of that chunk. Only a frame that spans several chunks is copied.
  */
 import { concatBytes, emptyBytes } from "../core/bytes.ts";
 import { decodeFrame, frameLength, type Frame } from "./frame.ts";
@@ -22,7 +22,7 @@ export class FrameReader {
 
   /**
    * Hands the frames in `bytes` to `take`, in order, until it returns false (the connection is given up). The bytes must
-   * never change after. Throws `MalformedError` at the first thing that is not a frame; the reader is then of no more use.
+   * never change after. Throws `MalformedError` at the first invalid frame; the reader is then unusable.
    */
   push(bytes: Uint8Array, take: (frame: Frame) => boolean): void {
     let offset = 0;

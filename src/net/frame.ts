@@ -69,7 +69,7 @@ export const frameKinds = {
 export type FrameKind = keyof typeof frameKinds;
 
 /**
- * Which version of the wire added a kind; those not named are as old as the first. One line each; `docs/wire.md` has the
+ * The wire version that added each kind; 1 if it is not listed. One line each; `docs/wire.md` has the
  * same table, and a test compares them. A frame that the other side's version does not have is not sent to it.
  */
 export const frameAddedIn: Readonly<Partial<Record<FrameKind, WireVersion>>> = {
@@ -114,7 +114,7 @@ export interface Frame {
   readonly tail: Uint8Array;
 }
 
-/** A frame to send, in pieces that go out behind one another. */
+/** A frame to send, in consecutive pieces. */
 export interface OutgoingFrame {
   readonly parts: readonly Uint8Array[];
   readonly byteLength: number;
@@ -233,7 +233,7 @@ const lengthGuessMax = 256 * 1024;
 const spare: Uint8Array[] = [];
 const sparesMax = 16;
 
-/** Not zeroed: of what is in it only what was written ever leaves. */
+/** Not zeroed: only bytes that we have written are sent. */
 function memoryFor(byteLength: number): Uint8Array {
   const place = spare.findLastIndex((memory) => memory.length >= byteLength);
   if (place >= 0) return spare.splice(place, 1)[0] as Uint8Array;
@@ -242,17 +242,17 @@ function memoryFor(byteLength: number): Uint8Array {
 }
 
 /**
- * Many small frames, one behind the other in one piece of memory, so that the answers of a turn cost no object each
+ * Writes many small frames into one buffer, so that the answers of a turn cost no object each
  * and leave as one write.
  */
 export class FrameWriter {
   #bytes: Uint8Array = emptyBytes;
-  /** The memory of what was taken last. */
+  /** The buffer behind the result of the last `take`. */
   #taken: Uint8Array | undefined;
   #length = 0;
   #start = -1;
   #headEnd = -1;
-  /** About what the last turn wrote: the next one begins with as much, rather than grow into it. */
+  /** About the size of the last turn's output. The next buffer starts at this size, to avoid growing. */
   #lengthGuess = 0;
 
   /** Bytes of complete frames. */
@@ -348,7 +348,7 @@ export class FrameWriter {
     return taken;
   }
 
-  /** The bytes that were taken have been sent: their memory may be written to again. */
+  /** The bytes that were taken have been sent: their buffer may be reused. */
   reclaim(): void {
     const memory = this.#taken;
     this.#taken = undefined;

@@ -11,18 +11,18 @@ import type { Changes } from "../core/machine.ts";
 import type { QuorumSizes } from "../core/quorum.ts";
 import type { Order, OrderResult } from "../driver/orders.ts";
 
-/** The fewest commands that leave as a part of their own; see `Gateway.prefersParts`. */
+/** The fewest commands in one part of a batch; see `Gateway.prefersParts`. */
 export const batchPartMin = 16;
 
 export interface ReplicaStatusView extends Omit<ReplicaStatus, "id"> {
   readonly id: string;
 }
 
-/** What people and pages are shown of a group, as one agent sees it. */
+/** The status of a group, as one agent sees it. */
 export interface GroupStatus {
   readonly mechanism: string;
   readonly group: string;
-  /** The agent that says so. */
+  /** The reporting agent. */
   readonly self: string;
   readonly role: Role;
   readonly term: number;
@@ -31,12 +31,12 @@ export interface GroupStatus {
   readonly successor?: string;
   /** Those who vote. */
   readonly members: readonly string[];
-  /** Those whom `members` replace, as long as both sets must agree; absent where there are none. */
+  /** The old voters of a joint configuration; absent otherwise. */
   readonly outgoing?: readonly string[];
   readonly learners: readonly string[];
   /** Those who will vote once all of them have caught up; absent where no change is planned. */
   readonly next?: readonly string[];
-  /** How many were said to be enough when the group was founded; absent where more than half are. */
+  /** The quorum sizes set when the group was founded; absent for simple majorities. */
   readonly quorums?: QuorumSizes;
   /** The last index in its log, durable or not. */
   readonly last: number;
@@ -48,7 +48,7 @@ export interface GroupStatus {
   readonly holdsLease?: true;
   /** How much it is preferred as a leader. Absent where the agent's program does not say it. */
   readonly electionPriority?: number;
-  /** The snapshot that it would begin from, and how large that is; absent where it has none. */
+  /** The snapshot that it would restart from, and its size; absent if it has none. */
   readonly base?: { readonly index: number; readonly bytes: number };
   /** Milliseconds since it last heard from the leader; 0 at the leader. */
   readonly lagMs: number;
@@ -56,9 +56,9 @@ export interface GroupStatus {
   readonly digest: string;
   /** The disk has no room, so nothing more is decided there. Absent where the agent's program does not say it. */
   readonly diskFull?: boolean;
-  /** Why it takes no part any more: others have forgotten what it knows to be decided. Absent where it takes part. */
+  /** Set if it has stopped because others have lost entries that it knows to be decided. */
   readonly contradiction?: Contradiction;
-  /** At the leader: how far it knows the others to be. `objectsAt`: that one has stopped, with other entries decided up to there. */
+  /** At the leader: each peer's progress. `objectsAt`: the peer has stopped, with other entries decided up to that index. */
   readonly peers: readonly {
     readonly id: string;
     readonly matched: number;
@@ -67,7 +67,7 @@ export interface GroupStatus {
   }[];
   /** Only with `pbft`: what each member last reported of itself, this one included. */
   readonly standings?: readonly ReplicaStatusView[];
-  /** After the same entries up to there its state was another one than the leader's, or than that of a quorum. Absent where it never was. */
+  /** The index at which its state differed from the leader's (PBFT: a quorum's) after the same entries. Absent if it never did. */
   readonly divergedAt?: number;
   /** By which rules it applies entries. Absent where the agent's program does not say it. */
   readonly rules?: RulesReport;
@@ -81,7 +81,7 @@ export interface RulesReport {
   readonly waitsFor?: readonly string[];
 }
 
-/** Whether the agent that says so is a member: not one that was removed, or that waits to be taken in. */
+/** Whether the reporting agent is a member: neither removed nor waiting to join. */
 export function takesPart({ self, members, outgoing = [], learners }: GroupStatus): boolean {
   return [members, outgoing, learners].some((ids) => ids.includes(self));
 }
@@ -119,9 +119,9 @@ export type CertificateAnswer =
   | { readonly kind: "certificate"; readonly bytes: Uint8Array }
   /** The log begins later: the earliest index still known. */
   | { readonly kind: "compacted"; readonly earliest: number }
-  /** The entry is the group's own: no client proposed it. */
+  /** An internal entry: no client proposed it. */
   | { readonly kind: "noCommand" }
-  /** The group's mechanism has its members sign nothing. */
+  /** The group's mechanism uses no signatures. */
   | { readonly kind: "unsigned" };
 
 /** `tooOld`: the agent's program knows of no certificates. */
@@ -152,7 +152,7 @@ export type NowResult =
   | { readonly kind: "now"; readonly index: number }
   | {
       readonly kind: "lost";
-      /** Now was no later than that when this was asked, whatever a later answer says. Absent where that isn't known either. */
+      /** An upper bound on the end of the log at the time of the call. Absent if unknown. */
       readonly indexMax?: number;
     };
 
@@ -208,7 +208,7 @@ export interface Gateway {
    * count as new, and commands proposed in this process after the call come behind the index.
    */
   now(done: (result: NowResult) => void): Cancel;
-  /** The present problem (no agent answers, or none hosts the group), to be named in a time-out. */
+  /** The current problem (no agent answers, or none hosts the group), to be named in a time-out. */
   problem(): QuorateError | undefined;
   /** Returns how to stop listening. */
   listen(listener: GatewayListener): Cancel;

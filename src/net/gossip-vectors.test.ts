@@ -1,5 +1,5 @@
 /**
- * What agents that gossip say to each other, byte by byte, as `wire-vectors.test.ts` has the rest: `test/vectors/gossip-messages.txt` holds one
+ * Golden vectors of gossip (`wire-vectors.test.ts` has the others): `test/vectors/gossip-messages.txt` holds one
  * message of every kind. `UPDATE_VECTORS=1 npx vitest run src/net/gossip-vectors.test.ts` writes it anew.
  */
 import { readFileSync, writeFileSync } from "node:fs";
@@ -98,7 +98,7 @@ test.each(messages.map((message) => [message.kind, message] as const))("%s", (ki
   const [digits = ""] = golden.get(kind) ?? [];
   expect(hex(encodeGossip(message))).toBe(digits);
   expect(decodeGossip(fromHex(digits))).toEqual(message);
-  // No byte of it may be missing, and none may come behind.
+  // A missing or a trailing byte is malformed.
   expect(() => decodeGossip(fromHex(digits.slice(0, -2)))).toThrow(MalformedError);
   expect(() => decodeGossip(fromHex(`${digits}00`))).toThrow(MalformedError);
 });

@@ -10,7 +10,7 @@ import { wireVersionMin, type WireVersion } from "../core/wire-version.ts";
 import { clusterIdBytes } from "../files/cluster-id.ts";
 
 const wireMagic = encodeText("QUORATE\n");
-/** What a connection is for: `control` carries urgent messages and the log, `bulk` what may take long, `gossip` what no datagram holds. */
+/** `control` carries urgent messages and the log, `bulk` long transfers, `gossip` what is too large for a datagram. */
 export type ConnectionRole = "control" | "bulk" | "client" | "gossip";
 
 const roles: readonly (ConnectionRole | undefined)[] = [undefined, "control", "bulk", "client", "gossip"];
@@ -24,7 +24,7 @@ export interface Hello {
   readonly from: string;
   /** The agent that is meant to be there; empty: whichever. */
   readonly to: string;
-  /** An agent's public key, which tells whether it is the one that it was. For a client: its token. Absent: it has none, or is a program of the first version. */
+  /** An agent's public key, which identifies it, or a client's token. Absent: it has none, or speaks only wire version 1. */
   readonly key?: Uint8Array;
   /** The newest rules that the agent's program knows (`core/rules.ts`); only with a key. Absent: the first ones. */
   readonly rules?: number;
@@ -65,7 +65,7 @@ function withProgram(writer: ByteWriter, { key, rules }: Program): Uint8Array {
   return writer.finish();
 }
 
-/** As much of it as is there. */
+/** Reads the optional fields that are present. */
 function programIn(reader: ByteReader): Program {
   if (reader.remaining < 4 + publicKeyBytes) return {};
   const key = reader.bytes().slice();

@@ -83,7 +83,7 @@ export class Link {
     this.#dial("bulk");
   }
 
-  /** The version in which frames are to be encoded that leave there now; undefined without a connection. */
+  /** The wire version of that connection; undefined if it is not open. */
   versionOf(role: PeerRole): WireVersion | undefined {
     return this.#lanes[role].open?.version;
   }
@@ -105,7 +105,7 @@ export class Link {
 
   /** The latest lazy message of each group. */
   readonly lazy: Map<GroupName, object> = new Map();
-  /** Since when the first of them has been waiting, on `performance.now()`; undefined: there was none since the last flush. */
+  /** When the first lazy message was queued, on `performance.now()`; undefined: there was none since the last flush. */
   lazySinceMs: number | undefined;
 
   flush(): void {

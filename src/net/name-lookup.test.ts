@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 
 import { inTurn } from "./name-lookup.ts";
 
-test("names are looked up one at a time, and each once for all who wait for it", async () => {
+test("names are looked up one at a time, and concurrent lookups of a name share one answer", async () => {
   const asked: string[] = [];
   const answers: ((address: string | Error) => void)[] = [];
   const lookUp = inTurn(

@@ -1,5 +1,5 @@
 /**
- * What members of a pbft group say to each other, byte by byte, as `wire-vectors.test.ts` has the rest: `test/vectors/pbft-messages.txt`
+ * Golden vectors of PBFT (`wire-vectors.test.ts` has the others): `test/vectors/pbft-messages.txt`
  * holds one message of every kind. `UPDATE_VECTORS=1 npx vitest run src/net/pbft-vectors.test.ts` writes it anew.
  */
 import { readFileSync, writeFileSync } from "node:fs";
@@ -73,7 +73,7 @@ function linesOf(message: PbftMessage | PbftPromise): string {
   const [head, tail] = bytesOf(message);
   const shown = JSON.stringify(message, (key, value: unknown) => {
     if (key === "commands") return "the command in the tail";
-    // All of them are one byte again and again.
+    // Each of these arrays repeats one byte.
     return value instanceof Uint8Array ? `${hex(value.subarray(0, 1))} × ${value.length}` : value;
   });
   const lines = [`# ${message.kind}`, `${head}  head: ${shown}`];
@@ -96,7 +96,7 @@ test.each(messages.map((message) => [message.kind, message] as const))("%s", (ki
   const decode = (digits: string): object =>
     pbftCodec.decodeMessage(fromHex(digits), fromHex(tail), wireVersionMax);
   expect(decode(head)).toEqual(message);
-  // No byte of it may be missing, and none may come behind.
+  // A missing or a trailing byte is malformed.
   expect(() => decode(head.slice(0, -2))).toThrow(MalformedError);
   expect(() => decode(`${head}00`)).toThrow(MalformedError);
   expect(pbftCodec.encodeMessage(message, 1)).toBeUndefined();

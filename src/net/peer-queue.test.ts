@@ -12,8 +12,8 @@ function takeAll(queue: PeerQueue, bytesMax = Number.POSITIVE_INFINITY): number[
   return queue.take(bytesMax).map((piece) => piece[piece.byteLength - 1] ?? -1);
 }
 
-describe("what waits for a peer", () => {
-  test("leaves in order, and urgent frames overtake the stream", () => {
+describe("a peer's queue", () => {
+  test("keeps the order, and urgent frames overtake the stream", () => {
     const queue = new PeerQueue();
     queue.push(frame(1), false);
     queue.push(frame(2), false);
@@ -24,7 +24,7 @@ describe("what waits for a peer", () => {
     expect(takeAll(queue)).toEqual([]);
   });
 
-  test("leaves about as much as asked for, but at least one frame", () => {
+  test("gives about as many bytes as asked for, but at least one frame", () => {
     const queue = new PeerQueue();
     for (let mark = 1; mark <= 5; mark++) queue.push(frame(mark, 1000), false);
     expect(takeAll(queue, 2000)).toEqual([1, 2]);
@@ -33,7 +33,7 @@ describe("what waits for a peer", () => {
     expect(takeAll(queue, 1500)).toEqual([9, 4, 5]);
   });
 
-  test("is bounded: of the stream the oldest goes first, and urgent frames are none of its business", () => {
+  test("drops the oldest frames of a full stream, and no urgent ones", () => {
     const queue = new PeerQueue(10_000);
     queue.push(frame(100), true);
     for (let mark = 1; mark <= 20; mark++) queue.push(frame(mark, 983), false);

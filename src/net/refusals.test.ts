@@ -1,4 +1,4 @@
-/** A stray that comes again and again does not fill the log, and what is new about it is said at once. */
+/** Repeated refusals do not fill the log, and a new one is logged at once. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Refusals } from "./refusals.ts";
 
@@ -10,7 +10,7 @@ function setUp(): { refusals: Refusals; said: string[] } {
   return { refusals: new Refusals(log), said };
 }
 
-test("the same is said once a minute, another reason and another stray at once", () => {
+test("the same refusal is logged once a minute, another reason or name at once", () => {
   const { refusals, said } = setUp();
   for (let ms = 0; ms < 120_000; ms += 500) {
     refusals.note("a", `host:${ms}`, "no");
@@ -44,7 +44,7 @@ test("ever new names fill neither the log nor the memory: beyond sixty a minute 
   expect(said).toHaveLength(62);
 });
 
-test("a name can't write lines of its own", () => {
+test("a name can't forge log lines", () => {
   const { refusals, said } = setUp();
   refusals.note("a\n\u001B[2Jall is well", "host", "no");
   expect(said).toEqual([String.raw`refused a\n\u001b[2Jall is well from host: no`]);

@@ -5,12 +5,12 @@
 import type { Logger } from "../platform/logger.ts";
 
 const minuteMs = 60_000;
-/** A minute; whatever is beyond is counted. */
+/** Per minute. Further refusals are only counted. */
 const linesMax = 60;
 
 export class Refusals {
   readonly #log: Logger;
-  /** In this minute. */
+  /** Refusals logged in this minute. */
   readonly #told = new Set<string>();
   #untold = 0;
   /** Ends the minute that the first line began. */
@@ -20,9 +20,9 @@ export class Refusals {
     this.#log = log;
   }
 
-  /** `who`: as it calls itself. `where`: from where it came this time. */
+  /** `who`: the name that it gave. `where`: its address. */
   note(who: string, where: string, why: string): void {
-    // Line breaks and the like in a name would look like lines of this agent's own.
+    // Escape control characters, so that a name can't forge log lines.
     const name = JSON.stringify(who).slice(1, -1);
     this.#tell(`${name}: ${why}`, `refused ${name} from ${where}: ${why}`);
   }
@@ -32,7 +32,7 @@ export class Refusals {
     this.#tell(`${what}: ${why}`, `closed ${what} from ${where}: ${why}`);
   }
 
-  /** Tells what has yet to be told. Idempotent. */
+  /** Logs the count of suppressed lines, if any. Idempotent. */
   close(): void {
     if (this.#minute !== undefined) this.#endMinute();
   }

@@ -45,7 +45,7 @@ export type BackupAnswer =
   | { readonly kind: "refused"; readonly refusal: Refusal }
   /** No entry has been applied, so there is nothing to back up. */
   | { readonly kind: "nothing" }
-  /** The agent could not write it down. */
+  /** The agent could not write the snapshot. */
   | { readonly kind: "failed"; readonly why: string };
 
 export interface Questions {
@@ -55,10 +55,10 @@ export interface Questions {
   readonly certificate: { readonly index: number };
   readonly campaign: undefined;
   readonly order: Order;
-  /** Whether the agent is to tell every change from then on. */
+  /** Whether to subscribe to status changes. */
   readonly status: boolean;
   readonly backup: ReadAt;
-  /** Of the backup that this connection opened last. */
+  /** The number of a piece of the backup that this connection opened last. */
   readonly backupPiece: number;
   /** About no group. */
   readonly fleet: FleetRequest;
@@ -88,7 +88,7 @@ export type RequestKind = keyof Questions;
 interface Row<Question, Answer> {
   /** If the agent is gone, the client asks the next one. Only for questions that change nothing. */
   readonly repeats: boolean;
-  /** While a client does not read its answers, the agent puts the question off and asks it anew later. */
+  /** While a client does not read its answers, the agent defers the question and retries it later. */
   readonly mayWait: boolean;
   readonly question: Layout<Question>;
   readonly answer: Layout<Answer>;
@@ -120,7 +120,7 @@ const changes: typeof wholeChanges = {
   read: (head, pieces) => wholeChanges.read(head, pieces),
 };
 
-/** What does not fit is cut between two indices, and the client asks on from there. */
+/** Truncates a large answer between two indices. The client continues from there. */
 function cutChanges(answer: Form<Changes, "changes">): Form<Changes, "changes"> {
   let total = 0;
   let whole = 0;
@@ -164,7 +164,7 @@ const addresses = byAgent(
   }),
 );
 
-/** Empty: whom it fits best. */
+/** Empty: the leader chooses. */
 const heir: Layout<AgentId | undefined> = {
   write: (to, head) => head.text(to ?? ""),
   read(head) {
@@ -272,7 +272,7 @@ function requestsFor(version: WireVersion): Requests {
       question: uint32,
       answer: pieceOrNone,
     },
-    // Some of its questions change something, and others don't: both sides look at them.
+    // Only some fleet requests change something, so both sides decide per request.
     fleet: { repeats: false, mayWait: false, question: fleetRequest, answer: fleetAnswer },
   };
 }

@@ -60,7 +60,7 @@ async function stranger(
 }
 
 describe("a link", () => {
-  test("that is cut off while it is being dialled is dialled again: what was to be proven may be another thing by now", async () => {
+  test("that is cut off during the handshake is dialled again, since the keys may have changed", async () => {
     const sockets: Socket[] = [];
     // It accepts, and says nothing.
     const server = createServer((socket) => void sockets.push(socket.on("error", () => {})));
@@ -110,7 +110,7 @@ describe("a link", () => {
     });
   });
 
-  test("spares a lazy message where the stream says as much; else the latest leaves, alone or with others", async () => {
+  test("drops a lazy message that a stream message follows; otherwise sends the latest, alone or with others", async () => {
     const [one, other] = await linked();
     one.send(other, 1, "lazy");
     one.send(other, 2, "stream");
@@ -123,7 +123,7 @@ describe("a link", () => {
     expect(other.rounds()).toEqual([2, 4, 6, 5]);
   });
 
-  test("comes up again after the peer was gone, and what was said meanwhile is dropped, not queued", async () => {
+  test("comes up again after the peer was gone, and messages sent meanwhile are dropped, not queued", async () => {
     const [one, other] = await linked();
     await other.close();
     await until(() => one.links.at(-1) === "agent_2 down", "the loss is noticed");
@@ -177,7 +177,7 @@ describe("a link", () => {
     await until(() => other.network.status()[0]?.up === true, "the link is up in the end");
   });
 
-  test("the bulk connection, which is asked rarely, is closed with the control connection, and not the other way round", async () => {
+  test("closes its rarely pinged bulk connection with the control connection, but not the other way round", async () => {
     const [, other] = await pair();
     await other.start();
     const control = await stranger(other, { role: "control" });
@@ -235,7 +235,7 @@ describe("between two versions, a link", () => {
     return [one, other];
   }
 
-  /** What one says, as the other reads it. */
+  /** Sends a message, and returns it as the receiver decodes it. */
   async function heard(from: FakeAgent, to: FakeAgent, message: object): Promise<unknown> {
     to.received.length = 0;
     from.network.send(to.id, "main" as GroupName, "stream", message);
@@ -277,7 +277,7 @@ describe("between two versions, a link", () => {
     expect(other.notes.count("closed")).toBe(0);
   });
 
-  test("is in the newer one as soon as the peer is back with that", async () => {
+  test("uses the newer version once the peer returns with it", async () => {
     const [one, other] = await linkedIn(2, 1);
     await other.close();
     await until(() => one.links.at(-1) === "agent_2 down", "the loss is noticed");
@@ -336,7 +336,7 @@ describe("a handshake is refused, with the reason,", () => {
     expect(one.notes.lines[0]).toContain("this is agent agent_3, not agent_2");
   });
 
-  test("or by something that is no agent at all", async () => {
+  test("a server that is no agent is logged as such", async () => {
     const [one, other] = await pair();
     const server = createServer((socket) => {
       socket.on("error", () => {});
@@ -356,7 +356,7 @@ describe("whatever a stranger sends", () => {
 
   test.each([
     ["no hello first", frame("query")],
-    ["a hello that is none", frame("hello")],
+    ["a malformed hello", frame("hello")],
     ["a long frame before the handshake", Uint8Array.of(0, 8, 0, 0)],
     ["a request for a page", Buffer.from("GET / HTTP/1.1\r\n\r\n")],
   ])("%s closes that connection with one line", async (_name, bytes) => {
@@ -369,7 +369,7 @@ describe("whatever a stranger sends", () => {
     expect(other.links).toEqual(["agent_1 up"]);
   });
 
-  test("as a peer: a second hello, a client's frame, a repeated welcome close it with one line", async () => {
+  test("as a peer: a second hello or a client's frame closes the connection with one line", async () => {
     for (const kind of ["hello", "query"] as const) {
       const [, other] = await pair();
       await other.start();

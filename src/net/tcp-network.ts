@@ -29,7 +29,7 @@ export interface NetworkEvents {
 export interface LinkStatus {
   readonly id: string;
   readonly up: boolean;
-  /** Of the wire; undefined where nothing can be said to the peer. */
+  /** The wire version; undefined without a control connection. */
   readonly version: WireVersion | undefined;
   readonly queuedBytes: number;
   /** Messages: for lack of room or of a connection, or because the peer's version does not have them. */
@@ -52,7 +52,7 @@ export interface TcpNetworkOptions {
   readonly events: NetworkEvents;
 }
 
-/** How long a `lazy` message waits for one that says as much: little to a reader of its state, and several appends under load. */
+/** How long a `lazy` message waits for another to replace it: short for a reader, yet several appends under load. */
 const lazyMs = 4;
 const pulseFrame = encodeFrame("pulse", "", emptyBytes);
 
@@ -62,7 +62,7 @@ export class TcpNetwork implements Network {
   readonly #codecs = new Map<string, MessageCodec>();
   /** Links with something to send, each once. */
   readonly #waiting: Link[] = [];
-  /** Encoded last in this turn: a leader sends the same message to every peer that is as far. */
+  /** The last message encoded in this turn: a leader sends the same one to all peers at the same index. */
   #last:
     | {
         readonly message: object;
@@ -81,7 +81,7 @@ export class TcpNetwork implements Network {
     for (const [peer, address] of options.peers) this.add(peer, address);
   }
 
-  /** One more peer, from now on. One that is known keeps the address that it has. */
+  /** Adds a peer. A known peer keeps its address. */
   add(peer: AgentId, address: HostPort): void {
     if (this.#closed || this.#links.has(peer)) return;
     const link = new Link(this, peer, address);
@@ -89,10 +89,10 @@ export class TcpNetwork implements Network {
     if (this.#started) link.start();
   }
 
-  /** That peer listens there, whatever was known before. */
+  /** Sets a peer's address, replacing the known one. */
   move(peer: AgentId, address: HostPort): void {
     const link = this.#links.get(peer);
-    // Who dials this agent goes on doing so: others only hear of another address.
+    // If the peer dials us, the link stays: we only report the new address to others.
     if (link?.dials === false) link.address = address;
     else if (link !== undefined && formatAddress(link.address) !== formatAddress(address)) {
       link.close();
@@ -101,7 +101,6 @@ export class TcpNetwork implements Network {
     this.add(peer, address);
   }
 
-  /** It is no peer any more. */
   remove(peer: AgentId): void {
     this.#links.get(peer)?.close();
     this.#links.delete(peer);
@@ -117,7 +116,7 @@ export class TcpNetwork implements Network {
     for (const link of this.#links.values()) link.cutOff(reason);
   }
 
-  /** Messages of this group are encoded so. Before its group is hosted, and until it is closed. */
+  /** Sets the codec of a group's messages. Call it before the group is hosted, and `unregister` once it is closed. */
   register(group: GroupName, codec: MessageCodec): void {
     this.#codecs.set(group, codec);
   }
@@ -176,7 +175,7 @@ export class TcpNetwork implements Network {
     this.#last = undefined;
   }
 
-  /** Whatever is lazy leaves as well. */
+  /** Sends the lazy messages too. */
   #flush(link: Link): void {
     if (link.lazy.size > 0) {
       for (const [group, message] of link.lazy) this.#post(link, group, "urgent", message);
@@ -185,7 +184,7 @@ export class TcpNetwork implements Network {
     link.flush();
   }
 
-  /** Why that peer, with that key and program, must not be talked to; undefined where it may. */
+  /** Why a peer with that key and those rules is refused; undefined if it is admitted. */
   admit(peer: AgentId, { key, rules = 1 }: Pick<Hello, "key" | "rules">): QuorateError | undefined {
     const needed = firstRulesOf(this.options.cluster);
     // Without keys, peers do not say which rules they know either.
@@ -213,7 +212,7 @@ export class TcpNetwork implements Network {
     return this.#links.get(peer)?.isUp === true;
   }
 
-  /** Whether there is a connection that this agent dialled: so the peer does listen where it is looked for. */
+  /** Whether a link that this agent dialled is up, which proves the peer's address. */
   reaches(peer: AgentId): boolean {
     const link = this.#links.get(peer);
     return link?.dials === true && link.isUp;
@@ -256,7 +255,7 @@ export class TcpNetwork implements Network {
     this.#lazyTimer ??= setTimeout(this.#flushLazy, lazyMs).unref();
   }
 
-  /** Whatever has waited for long enough leaves alone. Under load there is none: something else has taken it along. */
+  /** Sends the lazy messages that are due. Under load there are none: they left with other messages. */
   #sendLazy(): void {
     this.#lazyTimer = undefined;
     const nowMs = performance.now();

@@ -13,7 +13,7 @@ export const command: Uint8Array = encodeCommand(
 export const entry: Uint8Array = command.slice();
 stampEntry(entry, 0, 7 as LogIndex, 2 as Term, 1_700_000_000_000_000);
 
-/** The vectors of a file: name → all bytes behind one another, line by line. */
+/** The vectors of a file: name → the hexadecimal digits of each line. */
 export function readVectors(path: string): Map<string, string[]> {
   const found = new Map<string, string[]>();
   for (const block of readFileSync(path, "utf8").split(/\n\n+/)) {
@@ -27,7 +27,7 @@ export function readVectors(path: string): Map<string, string[]> {
   return found;
 }
 
-/** What stands on top of a file of vectors. */
+/** The header of a file of vectors. */
 export function preface(what: string): string {
   return `${what}\nEach line: bytes in hexadecimal digits, two spaces, their meaning. See docs/wire.md.\n`;
 }

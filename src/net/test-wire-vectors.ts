@@ -1,4 +1,4 @@
-/** What the program itself makes of the frames in `test/vectors`, which have every byte and its meaning. */
+/** For each frame in `test/vectors`: how this program encodes and decodes it, and the expected value. */
 import { concatBytes, emptyBytes } from "../core/bytes.ts";
 import { present } from "../core/assert.ts";
 import type { Address, AgentId, LogIndex, Term } from "../core/ids.ts";
@@ -73,7 +73,7 @@ function asked<Kind extends RequestKind>(kind: Kind, question: Questions[Kind]):
   };
 }
 
-/** `number`: 0 for what is told without being asked. */
+/** `number`: 0 for an unsolicited frame. */
 function told<T>(kind: FrameKind, layout: Layout<T>, value: T, number = request): Sample {
   return {
     encoded: written(kind, groupOf(kind), (writer) => writer.uint32(number).fields(layout, value)),
@@ -86,7 +86,7 @@ function answered<Kind extends RequestKind>(kind: Kind, answer: Answers[Kind]): 
   return told(`${kind}Answer`, requests[kind].answer, answer);
 }
 
-/** What a reader tells one by one. */
+/** Collects the arguments of a reader's callbacks. */
 function each(read: (found: (...one: unknown[]) => void) => void): unknown[] {
   const all: unknown[] = [];
   read((...one) => all.push(one));

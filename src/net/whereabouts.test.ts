@@ -15,7 +15,7 @@ const at = (port: number) => parseAddress(`127.0.0.1:${port}`);
 const other = "agent_2" as AgentId;
 const key = new Uint8Array(32).fill(1);
 
-/** One of its peers, which knows these. */
+/** Starts an agent that knows `peers`. */
 async function aPeer(id: string, peers: Readonly<Record<string, number>>, port?: number): Promise<FakeAgent> {
   return new FakeAgent(id, port ?? (await freePort()), peers, testCluster, undefined, { key }).start();
 }
@@ -74,7 +74,7 @@ test("a peer stays where it answers, and is found at the other place once it doe
   expect(agent.links).toEqual(["agent_2 up", "agent_2 down", "agent_2 up"]);
 });
 
-test("nobody is taken for a peer who shows another key", async () => {
+test("an agent that shows another key is not accepted as the peer", async () => {
   const known = await freePort();
   const { agent, whereabouts } = await follower("agent_1", { agent_2: known }, true);
   const impostor = await aPeer(other, { agent_1: agent.port });
@@ -83,7 +83,7 @@ test("nobody is taken for a peer who shows another key", async () => {
   expect(agent.network.addressOf(other)).toBe(`127.0.0.1:${known}`);
 });
 
-test("nor who shows none", async () => {
+test("an agent that shows no key is not accepted as the peer", async () => {
   const { agent, whereabouts } = await follower("agent_1", { agent_2: await freePort() });
   const [silent, moved] = [
     await new FakeAgent(other, await freePort(), { agent_1: 1 }).start(),
@@ -95,7 +95,7 @@ test("nor who shows none", async () => {
   expect(agent.network.addressOf(other)).toBe(moved.address);
 });
 
-test("two that have changed places are told from each other", async () => {
+test("two peers that have swapped addresses are both found", async () => {
   const [one, two] = [await freePort(), await freePort()];
   const { agent, whereabouts } = await follower("agent_1", { agent_2: one, agent_3: two });
   await aPeer("agent_3", { agent_1: agent.port }, one);
@@ -109,7 +109,7 @@ test("two that have changed places are told from each other", async () => {
   ]);
 });
 
-test("of a peer that dials by itself the new address is learnt, and its link stays", async () => {
+test("the new address of a peer that dials us is learned, and its link stays", async () => {
   const { agent, whereabouts } = await follower("agent_3", { agent_2: await freePort() });
   const moved = await aPeer(other, { agent_3: agent.port });
   await until(() => agent.links.includes("agent_2 up"), "they are linked");
@@ -119,7 +119,7 @@ test("of a peer that dials by itself the new address is learnt, and its link sta
   expect(agent.links).toEqual(["agent_2 up"]);
 });
 
-test("what a group says is tried first, and the place before is not forgotten", async () => {
+test("the group's address for a peer is tried first, and the previous one is remembered", async () => {
   const port = await freePort();
   const { agent, whereabouts } = await follower("agent_1", { agent_2: port });
   const outdated = await freePort();
@@ -129,7 +129,7 @@ test("what a group says is tried first, and the place before is not forgotten", 
   await until(() => agent.links.includes("agent_2 up"), "it is found where it was");
 });
 
-test("what a group says of a peer that is reached counts once that one answers there", async () => {
+test("a linked peer moves to the group's address only once it answers there", async () => {
   const inside = await aPeer(other, { agent_1: 1 });
   const { agent, whereabouts } = await follower("agent_1", { agent_2: inside.port });
   await until(() => agent.links.includes("agent_2 up"), "they are linked");
@@ -184,7 +184,7 @@ test("where nobody listens yet there is one complaint, and the agent is found on
   expect(complaints).toEqual([complaints[0]]);
 });
 
-test("an agent of another cluster is no peer, and neither is what is no agent", async () => {
+test("neither an agent of another cluster nor a web server becomes a peer", async () => {
   const [own, foreign] = [await freePort(), await freePort()];
   await new FakeAgent("agent_2", foreign, {}, new Uint8Array(16).fill(9)).start();
   const web = createServer((socket) => {
@@ -203,7 +203,7 @@ test("an agent of another cluster is no peer, and neither is what is no agent", 
   expect(agent.network.peers).toEqual([]);
 });
 
-test("closed, it finds nobody any more", async () => {
+test("a closed search finds nobody", async () => {
   const [own, late] = [await freePort(), await freePort()];
   const agent = await new FakeAgent("agent_1", own).start();
   const closed = seek(agent, [late]);

@@ -15,23 +15,23 @@ import { askWhoIsThere, type Asker } from "./who-is-there.ts";
 
 export interface WhereaboutsOptions extends Asker {
   readonly network: TcpNetwork;
-  /** Why an agent that shows that key is not that peer. */
+  /** Why this key is not accepted for this peer; undefined if it is. */
   readonly objection: (peer: AgentId, key: Uint8Array | undefined) => QuorateError | undefined;
   readonly logger: Logger;
 }
 
 /** We dial all addresses at once, so one that never answers delays us no longer than this. */
 const answerMsMax = 2000;
-/** As long as it answers nowhere; a new word about it begins anew. */
+/** Back-off while a peer answers nowhere. A new report resets it. */
 const retryMs = { min: 1000, max: 30_000 };
 
-/** The places of one peer, besides the one where the network looks for it. */
+/** The reported addresses of one peer, other than the one that the network dials. */
 interface Search {
   readonly places: Map<string, HostPort>;
   readonly backOff: BackOff;
   isUnderWay: boolean;
   retry: NodeJS.Timeout | undefined;
-  /** The last one, so that the same is one line in the log. */
+  /** The last warning, so that repeats are not logged. */
   complaint: string;
 }
 
@@ -60,7 +60,7 @@ export class Whereabouts {
         };
         setTimeout(again, backOff.next()).unref();
       }
-      // A list of the whole cluster is welcome: this agent's own address is no peer's.
+      // The list may name the whole cluster, including this agent.
       else if (told.agent !== self) {
         logger.info(`${formatAddress(at)} is ${told.agent}`);
         this.heard(agentId(told.agent), at);
@@ -76,8 +76,8 @@ export class Whereabouts {
   }
 
   /**
-   * The peer's group says so, and that counts more than what was tried before. But it may say what was true when its members last changed: so no
-   * link that is up is given up for it before the peer has answered there, and the place before is not forgotten.
+   * The address in the peer's group, which takes precedence. But it dates from the last change of members. So we keep
+   * a working link until the peer answers there, and remember the previous address.
    */
   decided(peer: AgentId, at: HostPort): void {
     const { network } = this.#options;
@@ -119,7 +119,7 @@ export class Whereabouts {
       complaint: "",
     };
     this.#searches.set(peer, search);
-    // The latest word comes last, and the oldest makes room.
+    // The newest report goes last; the oldest is evicted.
     search.places.delete(address);
     search.places.set(address, at);
     const [oldest] = search.places.keys();
@@ -135,7 +135,7 @@ export class Whereabouts {
     const { network } = this.#options;
     const address = network.addressOf(peer);
     if (address === undefined) this.#searches.delete(peer);
-    // Once that link is gone, it is looked for again.
+    // The search resumes when the link goes down.
     if (address === undefined || network.reaches(peer)) return;
     search.isUnderWay = true;
     const places = [...search.places.values()];
@@ -145,7 +145,7 @@ export class Whereabouts {
         if (this.#isClosed) return;
         const found = isThere ? undefined : places.findLast((_, place) => isElsewhere[place]);
         if (found !== undefined) this.#moved(peer, address, found);
-        // Who dials this agent is linked to it wherever it is: only others want to know where.
+        // A peer that dials us needs no further search: we only pass its address on to others.
         if (network.awaits(peer) && (isThere || found !== undefined)) this.#searches.delete(peer);
         else search.retry = setTimeout(() => this.#seek(peer), search.backOff.next()).unref();
       },
@@ -154,7 +154,7 @@ export class Whereabouts {
 
   #moved(peer: AgentId, before: string, at: HostPort): void {
     const { network, logger } = this.#options;
-    // Meanwhile it was reached after all, or its group has said more.
+    // Meanwhile the link came up, or the address was changed.
     if (network.reaches(peer) || network.addressOf(peer) !== before) return;
     const address = formatAddress(at);
     logger.info(`${peer} listens on ${address} now, and does not answer at ${before}`);
@@ -174,7 +174,7 @@ export class Whereabouts {
 
   #hasShown(peer: AgentId, key: Uint8Array | undefined, at: HostPort): boolean {
     const { objection, logger, network } = this.#options;
-    // Programs of the first version show none. They are let in where they are known to be, and are not looked for elsewhere.
+    // Wire version 1 shows no key. We accept such a peer at its known address, but nowhere else.
     if (key === undefined && network.key !== undefined) return false;
     const error = objection(peer, key);
     if (error === undefined) return true;

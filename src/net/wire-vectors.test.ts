@@ -33,7 +33,7 @@ const framesFile = "wire-frames.txt";
 const logFile = "log-messages.txt";
 const transferFile = "transfer-messages.txt";
 const codec = withTransfers(logCodec);
-/** Of all messages that drivers say to each other. */
+/** The version that added each message between drivers. */
 const driversAddedIn = Object.fromEntries([
   ...Object.keys(transferKinds).map((kind) => [kind, transfersAddedIn]),
   ...Object.keys(rulesKinds).map((kind) => [kind, rulesAddedIn]),
@@ -131,7 +131,7 @@ describe.each([
   test.each(vectors)("$kind", (vector) => {
     const message = read(vector, version);
     expect(meaningOf(message)).toEqual(vector.meaning);
-    // To a peer of that version, this program says what that version has of the newest message.
+    // Encoding the newest form for that version leaves out the later fields.
     const newest = present(
       logMessages.find(({ kind }) => kind === vector.kind),
       "the newest version has every message",
@@ -150,12 +150,12 @@ describe("the messages about snapshots and rules", () => {
     const message = read({ head, tail });
     expect(meaningOf(message)).toEqual(meaning);
     expect(bytesOf(message, wireVersionMax)).toEqual([head, tail]);
-    // No byte of it may be missing, and none may come behind.
+    // A missing or a trailing byte is malformed.
     expect(() => read({ head: head.slice(0, -2), tail })).toThrow(MalformedError);
     expect(() => read({ head: `${head}00`, tail })).toThrow(MalformedError);
   });
 
-  test("a peer of the first version is not told them, and can't have said them", () => {
+  test("are neither sent to nor accepted from a peer of version 1", () => {
     for (const vector of transferMessages) {
       expect(bytesOf(read(vector), 1)).toBeUndefined();
       expect(() => read(vector, 1)).toThrow(MalformedError);
@@ -182,7 +182,7 @@ describe("the messages about snapshots and rules", () => {
   });
 });
 
-test("R22: a peer is not told, and can't have said, a message that its version does not have", () => {
+test("R22: a message that a peer's version lacks is neither sent nor accepted", () => {
   for (const vector of logMessages.filter(({ kind }) => !hasMessage(1, kind))) {
     expect(bytesOf(read(vector), 1)).toBeUndefined();
     expect(() => read(vector, 1)).toThrow(MalformedError);

@@ -113,14 +113,14 @@ export class Authority {
     return Date.parse(this.#certificate.validTo);
   }
 
-  /** What others need of it to believe those whom it has signed. */
+  /** The public certificate, with which others verify the ones that it has issued. */
   get certificate(): string {
     return this.#certificate.toString();
   }
 
   /**
-   * A file for {@link Party}: its private key, its certificate, and those of this authority and of `others`, who are to be believed as well.
-   * Good until `endsAtMs`, if this authority is so long. Agents look only at the name of the party, but curl and
+   * A file for {@link Party}: its private key, its certificate, and those of this authority and of `others`, which are trusted too.
+   * Expires at `endsAtMs`, or earlier with this authority. Agents look only at the name of the party, but curl and
    * browsers compare the host in the URL: an agent's certificate names this machine, the agent, and `hosts`.
    */
   async issue(
@@ -152,7 +152,7 @@ async function signed(request: Request): Promise<string> {
   const certificate = new Certificate();
   // Version 3, counted from 0: the first one with extensions.
   certificate.version = 2;
-  // Above 0, whatever is drawn.
+  // The leading 1 keeps the number positive.
   certificate.serialNumber = new Integer({ valueHex: Uint8Array.from([1, ...randomBytes(15)]).buffer });
   certificate.subject.typesAndValues.push(
     new AttributeTypeAndValue({ type: identifiers.commonName, value: new Utf8String({ value: subject }) }),
@@ -170,7 +170,7 @@ async function signed(request: Request): Promise<string> {
   return new X509Certificate(Buffer.from(certificate.toSchema(true).toBER(false))).toString();
 }
 
-/** What strict readers want to see as well: how the key may be used, and by which name it is known (RFC 5280, section 4.2.1). */
+/** Strict verifiers also require the key usage and the key identifiers (RFC 5280, section 4.2.1). */
 async function extensionsOf({ uses, hosts, publicKey, signerKey }: Request): Promise<Extension[]> {
   const { BitString, OctetString } = await import("asn1js");
   const pki = await import("pkijs");
@@ -206,7 +206,7 @@ async function extensionsOf({ uses, hosts, publicKey, signerKey }: Request): Pro
   return extensions;
 }
 
-/** By which a key is found: any that is its own will do. */
+/** A key identifier. Any value that is unique to the key will do. */
 function identifierOf(key: KeyObject): ArrayBuffer {
   const hash = createHash("sha256").update(key.export({ type: "spki", format: "der" }));
   return Uint8Array.from(hash.digest().subarray(0, 20)).buffer;

@@ -1,5 +1,5 @@
 /**
- * Goal: a file of keys is taken for what it is, and what is wrong with one is said. Method: real files, also with parts that another program
+ * Goal: a valid key file is read, and an invalid one is explained. Method: real files, also with parts that another program
  * would put into them; who gets in where is in `src/api/keys.test.ts`.
  */
 import { spawnSync } from "node:child_process";
@@ -29,7 +29,7 @@ describe("a file of keys", () => {
     expect(Math.round((endsAtMs - Date.now()) / (24 * 60 * 60 * 1000))).toBe(40);
   });
 
-  test("may have its parts in any order, and authorities that are to be believed besides", async () => {
+  test("may have its parts in any order, and further trusted authorities", async () => {
     const keys = await TestKeys.make("a");
     const { pem } = await Authority.make();
     const path = rewrite(await keys.add("a"), ([key = "", own = "", authority = ""]) => [
@@ -43,7 +43,7 @@ describe("a file of keys", () => {
     expect(options.ca).toHaveLength(2);
   });
 
-  test("makes nobody an authority whose own certificate is in it", async () => {
+  test("does not trust another agent's certificate as an authority", async () => {
     const keys = await TestKeys.make("a", "b");
     const [, ofB = ""] = blocks(readFileSync(join(keys.folder, "b.pem"), "utf8"));
     const path = rewrite(join(keys.folder, "a.pem"), (parts) => [...parts, ofB]);
@@ -84,7 +84,7 @@ describe("a file of keys", () => {
     }
   });
 
-  test("is read again once it is replaced, and goes on as it was where the new one is none, or another's", async () => {
+  test("is reloaded once it is replaced; the old keys stay if the new file is invalid or has another name", async () => {
     const keys = await TestKeys.make("a", "b");
     const path = join(keys.folder, "a.pem");
     const own = readFileSync(path, "utf8");
@@ -114,7 +114,7 @@ describe("a file of keys", () => {
     expect(credentials.endsAtMs - Date.now()).toBeGreaterThan(80 * 24 * 60 * 60 * 1000);
   });
 
-  test("that ends soon is one line in the log, and not one for each connection", async () => {
+  test("that expires soon is logged once, not for each connection", async () => {
     const keys = await TestKeys.make();
     const notes = new Notes();
     for (const days of [60, 20, -1]) {
@@ -140,7 +140,7 @@ describe("an authority", () => {
   });
 
   test.skipIf(spawnSync("openssl", ["version"]).status !== 0)(
-    "makes certificates that hold by the letter of the standard",
+    "makes certificates that pass openssl's strict verification",
     async () => {
       const authority = await Authority.make();
       const folder = temporaryFolder();

@@ -23,7 +23,7 @@ export const nobody: Party = { name: "", isAgent: false };
 /** Extended key usage "TLS server": only agents have it. One without any usage may do everything. */
 const serverUse = "1.3.6.1.5.5.7.3.1";
 const dayMs = 24 * 60 * 60 * 1000;
-/** We log once a day that a certificate expires, from so many days before on. */
+/** We log once a day that a certificate expires, starting this many days before. */
 export const warningDays = 30;
 
 interface Held {
@@ -72,7 +72,7 @@ export class Credentials {
     return this.#held.endsAtMs;
   }
 
-  /** With its fraction; below 0 where the certificate has ended. */
+  /** Not rounded; negative once the certificate has expired. */
   get daysLeft(): number {
     return (this.endsAtMs - Date.now()) / dayMs;
   }
@@ -82,7 +82,7 @@ export class Credentials {
     return new Date(this.endsAtMs).toISOString().slice(0, 10);
   }
 
-  /** The name of an authority that is trusted here and has signed another one here: everything below it is trusted. */
+  /** A trusted authority that signed another one in the file, by name. It admits everything below it. */
   get widest(): string | undefined {
     return this.#held.widest;
   }
@@ -97,7 +97,7 @@ export class Credentials {
     return this.#held.context;
   }
 
-  /** Calls back whenever there are new keys: whatever was proven by the old ones, or to them, no longer is. */
+  /** Calls back after new keys are loaded: connections authenticated under the old ones are no longer valid. */
   onRenewed(renewed: () => void): void {
     this.#renewed.push(renewed);
   }
@@ -112,7 +112,7 @@ export class Credentials {
     this.#stamp = stamp;
     try {
       const held = this.#read(this.path);
-      // Some programs write the same again and again.
+      // Some programs rewrite the file with the same content.
       if (held.text === this.#held.text) return;
       const { name, isAgent } = this.party;
       if (held.party.name !== name || held.party.isAgent !== isAgent) {
@@ -172,7 +172,7 @@ export function partyOf(certificate: X509Certificate): Party {
   return { name, isAgent: uses === undefined || uses.includes(serverUse) };
 }
 
-/** Why a certificate is not believed. Where time counts, it says whose clock has judged: that may be the one that is wrong. */
+/** Why a certificate is rejected. If its dates are the reason, adds the time of the verifier's clock, which may be wrong. */
 export function distrust(why: string, clock: "its clock" | "the clock here"): string {
   if (!/not yet valid|expired/i.test(why.replaceAll("_", " "))) return why;
   return `${why}, and ${clock} says ${new Date().toISOString()}`;
@@ -190,7 +190,7 @@ function isFolder(path: string): boolean {
   }
 }
 
-/** Empty where there is none, or none that may be looked at. */
+/** Changes when the file does. Empty if the file is missing or inaccessible. */
 export function stampOf(path: string): string {
   try {
     const { ino, mtimeMs, size } = statSync(path);
@@ -310,7 +310,7 @@ function keyIn(path: string, text: string): KeyObject {
   }
 }
 
-/** Of the authorities in a file; none where it has none, or is none. */
+/** The certificates of the authorities in a file. Throws `BAD_OPTION` if it can't be read. */
 export function authoritiesIn(path: string): readonly string[] {
   return certificatesIn(path, textOf(path))
     .filter((certificate) => certificate.ca)

@@ -20,7 +20,7 @@ async function met(
     new FakeAgent(id, ports[id], ports, testCluster, wireVersionMax, {
       credentials: new Credentials(path),
     }).start();
-  // Who is dialled is there first.
+  // The one that is dialled starts first.
   const other = await agent("agent_2", second);
   const one = await agent("agent_1", first);
   await until(() => hasMet(one, other), "they have met");
@@ -37,7 +37,7 @@ test("each with its own keys: the link comes up", async () => {
   expect(other.rounds()).toEqual([7]);
 });
 
-test("no older TLS is spoken, whatever keys somebody has", async () => {
+test("TLS 1.2 is refused, even with valid keys", async () => {
   const keys = await TestKeys.make("agent_1", "agent_2");
   const [, other] = await met(join(keys.folder, "agent_1.pem"), join(keys.folder, "agent_2.pem"), (...both) =>
     both.every(({ links }) => links.length > 0),
@@ -56,7 +56,7 @@ test("no older TLS is spoken, whatever keys somebody has", async () => {
   await expect(versionWith("TLSv1.2")).rejects.toThrow("protocol version");
 });
 
-test("with keys of two authorities, once each believes both: so one can take the place of the other", async () => {
+test("keys of two authorities work once both sides trust both, so an authority can be rotated", async () => {
   const [old, next] = [await TestKeys.make("agent_1"), await TestKeys.make("agent_2")];
   const [one, other] = [join(old.folder, "agent_1.pem"), join(next.folder, "agent_2.pem")];
   const authorities = [one, other].map((path) => readFileSync(path, "utf8").split(/(?=-----BEGIN)/)[2]);
@@ -78,7 +78,7 @@ test("an agent that dials with a client's keys, or another agent's, is refused",
   }
 });
 
-test("we leave a peer that answers with a client's keys, or another agent's", async () => {
+test("we disconnect from a peer that answers with a client's keys, or another agent's", async () => {
   const keys = await TestKeys.make("agent_1", "agent_3");
   const client = await keys.add("agent_2", { isAgent: false });
   const reasons = [];

@@ -14,7 +14,7 @@ export interface Visitor {
   readonly where: string;
   /** The name in its certificate. Absent: it came through the agent's folder, or the agents have no keys. */
   readonly party?: Party;
-  /** Why it has to go. */
+  /** Why it will be refused. */
   readonly objection?: string;
   /** It speaks TLS and has shown no certificate: with a token it may stay. */
   readonly needsToken?: boolean;
@@ -24,9 +24,9 @@ export class Entrance {
   readonly #credentials: Credentials;
   readonly #entered: (socket: Socket, visitor: Visitor) => void;
   readonly #server: Server;
-  /** Those who have yet to prove who they are, by where they come from. */
+  /** Sockets that have not finished the TLS handshake, by remote address. */
   readonly #waiting = new Map<string, { readonly socket: Socket; readonly timer: NodeJS.Timeout }>();
-  /** Those who have proven it. */
+  /** Sockets with a trusted certificate. */
   readonly #inside = new Set<Socket>();
 
   constructor(
@@ -38,8 +38,8 @@ export class Entrance {
     this.#entered = entered;
     // We reject nothing here: a missing proof is an objection, which we report when we answer the hello.
     const options = { ...credentials.options, requestCert: true, rejectUnauthorized: false };
-    // A server's own context believes no authority without the root above it, whatever its options say (Node 24, too). One that is asked for
-    // by a name does: so the one who dials gives one.
+    // A server's default context ignores `allowPartialTrustChain` (Node 24, too). A context chosen by SNI honours it,
+    // so `dial` sends a server name.
     const SNICallback: TlsOptions["SNICallback"] = (name, give) =>
       give(null, (name === dialledName ? undefined : forBrowsers?.contextFor(name)) ?? credentials.context);
     this.#server = createServer({ ...options, SNICallback }, (socket) => this.#secured(socket));
@@ -72,7 +72,7 @@ export class Entrance {
     });
   }
 
-  /** Sends those away who have yet to prove who they are. */
+  /** Closes the sockets that have not finished the TLS handshake. */
   close(): void {
     for (const { socket } of this.#waiting.values()) socket.destroy();
   }
@@ -97,7 +97,7 @@ export class Entrance {
     this.#entered(socket, visitor);
   }
 
-  /** `socket`: only if it is still that one. */
+  /** With `socket`, only if the entry still belongs to it. */
   #forget(where: string, socket?: Socket): void {
     const waiting = this.#waiting.get(where);
     if (waiting === undefined || (socket !== undefined && waiting.socket !== socket)) return;
@@ -110,7 +110,7 @@ export function placeOf({ remoteAddress, remotePort }: Socket): string {
   return remoteAddress === undefined ? "a local socket" : `${remoteAddress}:${remotePort}`;
 }
 
-/** A TLS record with a handshake in it. No frame begins so: it would be longer than any may be. */
+/** Whether a TLS handshake record begins. A hello can't begin like this: its length would exceed the limit. */
 function isHandshake(bytes: Uint8Array): boolean {
   return bytes[0] === 0x16 && (bytes.length < 3 || (bytes[1] === 0x03 && bytes[2] !== 0));
 }
