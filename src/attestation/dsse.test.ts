@@ -26,7 +26,7 @@ describe("DSSE", () => {
     expect(signedBytes("é", encodeText("中"))).toEqual(encodeText("DSSEv1 2 é 3 中"));
   });
 
-  it("verifies an envelope that in-toto has published, and refuses it as none of our statements", () => {
+  it("verifies an envelope that in-toto has published, but refuses its content, which is not ours", () => {
     const { key, envelope } = publishedByInToto();
     const signed = readSigned(nodeVerifier, { key, envelope });
     expect(() => contentOf(signed.envelope)).toThrow(MalformedError);

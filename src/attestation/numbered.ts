@@ -1,6 +1,6 @@
 /**
- * Statements and ballots carry a number, so that their signers can change their minds. Of one name's, the highest counts. Two different
- * ones with that number count as neither, and are kept: they prove that the signer said both (S48).
+ * Statements and ballots carry a number, so that their signers can change their minds. For each name, the highest number
+ * counts. If two differ and share that number, neither counts, and both are kept as proof of equivocation (S48).
  */
 import type { VerifierOf } from "../core/cryptography.ts";
 import { MalformedError } from "../core/index.ts";
@@ -16,7 +16,7 @@ import {
   wholeIn,
 } from "./dsse.ts";
 
-/** The last word of one name. `signed` has two if they contradict each other. */
+/** The latest statement or ballot of one name. `signed` has two if they contradict each other. */
 export type LastWord = { readonly by: string; readonly number: number; readonly signed: readonly Signed[] };
 
 /** The name and the number in what was signed. Throws `MalformedError`. */
@@ -25,7 +25,7 @@ export function wordOf(signed: Signed): LastWord {
   return { by: textIn("by", by), number: wholeIn("number", number), signed: [signed] };
 }
 
-/** The last word once `word` has come. It is `before` itself if nothing changes. */
+/** Merges `word` into what is known of its name. Returns `before` itself if nothing changes. */
 export function withWord(before: LastWord | undefined, word: LastWord): LastWord {
   if (before === undefined || word.number > before.number) return word;
   const isRepeat = before.signed.some(
@@ -36,8 +36,8 @@ export function withWord(before: LastWord | undefined, word: LastWord): LastWord
 }
 
 /**
- * Checks the last words in a certificate: all signatures, that they are of this type and about this subject, and that each name and each
- * key occurs for one name only. Throws `MalformedError`.
+ * Checks the statements or ballots in a certificate: their signatures, `isMeant`, that no name occurs twice, and that no key
+ * signs for two names. Throws `MalformedError`.
  */
 export function readWords(
   verifierOf: VerifierOf,

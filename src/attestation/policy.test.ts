@@ -1,4 +1,4 @@
-/** Goal: a policy means the same on a line and as JSON, and says truly what is missing. Method: random policies, against all sets of names. */
+/** Goal: a policy means the same on a line and as JSON, and reports correctly what is missing. Method: random policies, against all sets of names. */
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { MalformedError } from "../core/index.ts";

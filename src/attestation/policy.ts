@@ -4,7 +4,7 @@ import type { Json } from "../core/json.ts";
 import { listIn, objectIn, strictJson } from "./dsse.ts";
 import { encodeText } from "../core/text.ts";
 
-/** At least so many of these names and inner policies. Each name may occur once. */
+/** Met if at least `atLeast` of these names and inner policies are. Each name may occur once. */
 export type Policy = { readonly atLeast: number; readonly of: readonly (string | Policy)[] };
 
 const depthMax = 4;
@@ -72,7 +72,7 @@ export function namesIn({ of }: Policy): readonly string[] {
   return of.flatMap((part) => (typeof part === "string" ? [part] : namesIn(part)));
 }
 
-/** What is still to be met, once these have affirmed. Undefined: nothing. */
+/** The part of the policy that `affirmers` leave unmet; undefined if they meet it. */
 export function remainder({ atLeast, of }: Policy, affirmers: ReadonlySet<string>): Policy | undefined {
   const open = of.flatMap((part) =>
     typeof part === "string" ? (affirmers.has(part) ? [] : part) : (remainder(part, affirmers) ?? []),

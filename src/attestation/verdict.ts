@@ -17,7 +17,7 @@ import {
 import type { LastWord } from "./numbered.ts";
 import { fewestFor, namesIn, type Policy, policyText, remainder } from "./policy.ts";
 
-/** Something that can be affirmed or denied of a thing, like `says: "is free of malware"`. */
+/** A claim about a subject that can be affirmed or denied, like `says: "is free of malware"`. */
 export type About = { readonly subject: Subject; readonly says: string };
 
 export type Statement = About & {
@@ -78,9 +78,9 @@ export type Verdict = {
   /** Who could still help to meet the policy, and how many of them it takes at least. Empty and 0 if it is met. */
   readonly from: readonly string[];
   readonly needed: number;
-  /** In a sentence. */
+  /** The reason, in words. */
   readonly because: string;
-  /** Of each name in the policy. */
+  /** One for each name in the policy. */
   readonly stands: readonly Stand[];
 };
 

@@ -1,6 +1,6 @@
 /**
  * Goal: one agent does its part to keep the fleet together, and is quiet when there is nothing to say. Method: one
- * agent, whose peers say only what the test does. `test/fleet` has whole fleets.
+ * agent, whose peers say only what the test does. `src/simulator/fleet` has whole fleets.
  */
 import { describe, expect, test } from "vitest";
 import { agentId, limits, type Address, type AgentId } from "../core/index.ts";
@@ -66,7 +66,7 @@ describe("an agent that joins", () => {
     expect([[], [b]].map(askedWhileThere)).toEqual([true, false]);
   });
 
-  test("does not take a long idle time alone for a suspension", () => {
+  test("does not mistake a long idle time for a suspension", () => {
     const agent = new SteppedAgent({ seeds: [addressOf("a")] });
     agent.hear("a", exchangeFrom(aCard("a")));
     agent.runTo(60_000, () => agent.changes.includes("failed"));
@@ -232,7 +232,7 @@ describe("an agent", () => {
     expect(Math.max(...sizes)).toBeGreaterThan(limits.newsBytesMax * 0.95);
   });
 
-  test("does not answer a ping to another agent that used its address", () => {
+  test("does not answer a ping for an agent that had its address before", () => {
     const agent = new SteppedAgent({ known: cardsOf(2) });
     const ping = { kind: "ping", sequence: 5, versions: 0, isOverStream: false, news: [] } as const;
     agent.hear("n0", { ...ping, to: agentId("before-me") });

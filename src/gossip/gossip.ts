@@ -196,7 +196,7 @@ export class Gossip implements Core<GossipProtocol> {
     return sequence;
   }
 
-  /** Emits a `seen` event once that many members have this agent's ledger up to `sequence`. */
+  /** Emits a `seen` event once a majority, or all members, have this agent's ledger up to `sequence`. */
   awaitReceipts(sequence: number, by: SeenBy, now: Now, out: Outbox<GossipProtocol>): void {
     this.#begin(now, out);
     const { own } = this.values;
@@ -411,7 +411,7 @@ export class Gossip implements Core<GossipProtocol> {
 
   #begin(now: Now, out: Outbox<GossipProtocol>): void {
     this.#sender.useOutbox(out);
-    // Whichever input comes first after a suspension notices it. What was due before the last input was handled then.
+    // Any input can detect a suspension. Lateness counts from the last input at most, so no delay is counted twice.
     const late = now.monotonic - Math.max(this.deadline, this.#lastInputAt);
     this.#lastInputAt = now.monotonic;
     if (late > lateMicrosMax) this.#extendTimeouts(late);

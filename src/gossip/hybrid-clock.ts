@@ -15,7 +15,7 @@ export function stampAt(wall: Micros): number {
   return Math.min(latestStamp, stamp);
 }
 
-/** False if the counter is in use: then the timestamp follows another one, and not a clock. */
+/** False if the counter is not 0: then the timestamp was derived from another one, not read from a clock. */
 export function isOfClock(stamp: number): boolean {
   return stamp % countsPerMs === 0;
 }

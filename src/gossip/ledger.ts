@@ -8,7 +8,7 @@ import { Newest, type Numbered } from "./newest.ts";
 
 /** `sequence` numbers the writer's entries: 1, 2, 3 … */
 export interface Entry extends Numbered {
-  /** Undefined: the writer has withdrawn the entry, since the other ledgers say enough. */
+  /** Undefined: the writer has withdrawn the entry, which the value no longer depends on. */
   readonly content: Uint8Array | undefined;
 }
 

@@ -319,7 +319,7 @@ describe("an agent", () => {
     expect(table.hear(aCard("me", { incarnation: 1 }))).toBe("known");
   });
 
-  test("that has announced to leave does not take it back", () => {
+  test("that has announced that it leaves does not take it back", () => {
     const table = new Table([aCard("a")]);
     const mine = table.membership.card;
     table.membership.leave();

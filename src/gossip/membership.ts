@@ -42,7 +42,7 @@ export interface MembershipOptions {
  */
 export type HearResult = "news" | "known" | "stale" | "refuted";
 
-/** So many newer claims under our name may come from an earlier life. Further ones come from another agent. */
+/** Up to this many newer claims under our name may come from an earlier life. Further ones come from another agent. */
 const nameConflictsMax = 2;
 const conflictPauseMs = 10_000;
 
@@ -200,7 +200,7 @@ export class Membership {
       const isHere = claim.address === this.card.address;
       if (isHere && order === 0 && equalBytes(claim.metadata, this.card.metadata)) return "known";
       if (!isHere && this.#pausesRefuting(now)) return "known";
-      // This life never said so. It was an earlier life, or another agent uses the name.
+      // This life never made that claim: an earlier life did, or another agent uses the name.
       if (!isHere || order > 0) this.#noteNameConflict(claim.address, now);
     } else {
       // Peers did not hear this agent, so it may be slow itself (Lifeguard).

@@ -72,7 +72,7 @@ describe("a probe", () => {
     expect(agent.changes).not.toContain("suspected");
   });
 
-  test("lowers the agent's own health only by the number of silent helpers", () => {
+  test("that fails raises the agent's health score by the number of silent helpers", () => {
     const scoreAfter = (nacks: number): number => {
       const { agent, ping, sentAtMs } = probing(5);
       agent.runTo(sentAtMs + 900);
@@ -84,7 +84,7 @@ describe("a probe", () => {
     expect([0, 1, 2, 3].map(scoreAfter)).toEqual([3, 2, 1, 0]);
   });
 
-  test("lasts longer if the agent's own health is low", () => {
+  test("lasts longer if the agent's health score is high", () => {
     const { agent, sentAtMs } = probing(1);
     agent.core.health.change(2);
     agent.runTo(sentAtMs + 1000);

@@ -17,7 +17,7 @@ interface Probe {
   readonly target: Incarnation;
   readonly address: Address;
   readonly sequence: number;
-  /** First the indirect probes start, then the probe fails. */
+  /** When the indirect probes start; after that, equal to `endsAt`. */
   nextStepAt: Micros;
   endsAt: Micros;
   /** Helpers without a `nack`; at least 1 once they are asked. If they are silent, this agent may be cut off. */

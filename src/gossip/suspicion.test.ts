@@ -47,7 +47,7 @@ describe("the suspicion timeout", () => {
     [100, 2000],
     [500, 2698],
     [1000, 3000],
-  ])("grows with the fleet: with %i agents the factor counts for %i ms each", (thereCount, ms) => {
+  ])("grows with the fleet: with %i agents its minimum is the factor times %i ms", (thereCount, ms) => {
     const timings = { ...gossipProfiles.lan, suspicionFactor: 3 };
     expect(suspicionBounds(timings, thereCount).minMs / 3).toBeCloseTo(ms, 9);
   });

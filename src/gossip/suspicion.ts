@@ -6,7 +6,7 @@ import { never, type AgentId, type Micros } from "../core/index.ts";
 import type { GossipTimings } from "./timings.ts";
 
 export interface SuspicionBounds {
-  /** With so many confirmations, the timeout is `minMs`. */
+  /** With this many confirmations, the timeout is `minMs`. */
   readonly confirmations: number;
   readonly minMs: number;
   readonly maxMs: number;
@@ -24,7 +24,7 @@ export function suspicionBounds(timings: GossipTimings, thereCount: number): Sus
   return { confirmations, minMs, maxMs: suspicionMaxFactor * minMs };
 }
 
-/** The timeout after so many confirmations. */
+/** The timeout after `confirmed` confirmations. */
 export function suspicionMs(confirmed: number, { confirmations, minMs, maxMs }: SuspicionBounds): number {
   if (confirmations < 1) return minMs;
   const share = Math.log(confirmed + 1) / Math.log(confirmations + 1);

@@ -21,7 +21,7 @@ export interface GossipTimings {
   readonly suspicionMaxFactor: number;
   /** Between two full exchanges with a random member. Large fleets exchange less often. */
   readonly exchangeIntervalMs: number;
-  /** For so long rumours are also sent to a dead member: if it is alive, it can refute them. */
+  /** How long rumours are still sent to a dead member: if it is alive, it can refute them. */
   readonly gossipToDeadMs: number;
   /** Between two attempts to reach a dead member or a seed. */
   readonly reconnectIntervalMs: number;

@@ -33,7 +33,7 @@ export interface ValuesOptions {
   readonly kinds: readonly Kind[];
   /** We drop what an unknown writer wrote. */
   readonly presenceOf: (writer: AgentId) => Presence;
-  /** Of a member that is there, or of this agent; otherwise undefined. */
+  /** The generation of a live or suspect member, or of this agent; otherwise undefined. */
   readonly generationOf: (writer: AgentId) => number | undefined;
   /** Passes on what a ledger gained after `from`. */
   readonly tell: (ledger: Ledger, from: number) => void;
@@ -45,7 +45,7 @@ export interface ValuesOptions {
 
 /** A write that a later one replaced is withdrawn after this time, when all agents have the later one. */
 const settledMs = 60 * 60 * 1000;
-/** With the generation of an earlier ledger of the same writer: up to where this ledger repeats it. */
+/** Followed by the generation of the writer's earlier ledger. The entry says up to which sequence that one was copied. */
 const copiedLifePrefix = "life:";
 
 interface Joined {
@@ -61,7 +61,7 @@ export class Values {
   readonly #options: ValuesOptions;
   readonly #kinds = new Map<string, Kind>();
   readonly #joined = new Map<string, Joined>();
-  /** By key: since when our own entry, or the record of its withdrawal, is no longer needed. */
+  /** By key: when our own entry, or the record of its withdrawal, stopped being needed. */
   readonly #redundantSince = new Map<string, Micros>();
   /** Keys whose last write ends (G13), and whether it had ended when we last looked. */
   readonly #ending = new Map<string, boolean>();
@@ -88,7 +88,7 @@ export class Values {
     return `${this.#options.self}#${this.#life().toString(36)}`;
   }
 
-  /** Of this agent's life, as its peers know it. */
+  /** This agent's generation in the membership, which is not that of its ledger. */
   get generation(): number {
     return this.#options.generationOf(this.#options.self)!;
   }
@@ -114,7 +114,7 @@ export class Values {
     return during !== undefined && during !== this.#options.generationOf(writer);
   }
 
-  /** Keys whose value has ended since the last call, or is back with a writer that was taken for dead. */
+  /** Keys whose value has ended since the last call, or is back because its writer refuted being dead. */
   takeTurned(wall: Micros): readonly string[] {
     const turned: string[] = [];
     this.nextEndMs = Number.POSITIVE_INFINITY;
@@ -340,7 +340,7 @@ export class Values {
 
   /**
    * The ledgers of a member that is gone will be forgotten. If other members have written the same key, the first of
-   * them by name copies its entry before: otherwise a sum would shrink, or a deleted value would come back.
+   * them by name copies its entry in time: otherwise a sum would shrink, or a deleted value would come back.
    */
   #copyFromGone(own: Ledger, now: Micros): void {
     const isThere = ({ writer }: Ledger): boolean => this.#options.presenceOf(writer) === "there";

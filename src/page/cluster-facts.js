@@ -1,4 +1,4 @@
-/** One moment in words: each agent's state and why, what a mechanism has paid, and how a run has ended. */
+/** One moment in words: each agent's state and why, each mechanism's delay and disagreement, and how a run ended. */
 import { invariants, isFault, traceSentence } from "../simulator/stories/index.js";
 import { labelsOf } from "./cluster-ring.js";
 import { html } from "./html.js";
@@ -58,7 +58,10 @@ export function agentTable(film, time, chosen, choose) {
     <p class="lines">${told}</p>`;
 }
 
-/** A core changes only at an input: a message, which the trace has right before, or else a timer, a sync or a client. @param {Film} film @param {TraceLine} change */
+/**
+ * The input behind a change: the message just before it in the trace, or else a timer, a sync or a client.
+ * @param {Film} film @param {TraceLine} change
+ */
 function causeOf(film, change) {
   if (isFault(change) || ["start", "ask", "told", "value"].includes(change.name)) return "";
   const same = film.between(change.time - 1, change.time);
@@ -72,7 +75,7 @@ function causeOf(film, change) {
     : ", after a time-out or an operator's order";
 }
 
-/** What each request has waited, and for how long agents disagreed. @param {Film} film @param {number} time */
+/** How long each request has waited, and for how long agents disagreed. @param {Film} film @param {number} time */
 export function score(film, time) {
   const asked = film
     .before(time, 6, ({ name }) => name === "ask")

@@ -1,4 +1,4 @@
-/** What the page plays, and at which moment it stands. The link holds all that decides the run. */
+/** The player: which run the page shows, and at which time. The link determines the run. */
 import { Screening } from "../simulator/stories/index.js";
 import { stories } from "./cluster-stories.js";
 
@@ -14,7 +14,7 @@ export const mechanisms = /** @type {const} */ ({
 const aheadMicros = 500_000;
 /** So that one frame stays short. */
 const stepsPerFrame = 3000;
-/** A longer story is played on as the viewer gets there. */
+/** How much of a story is simulated in advance. The rest is simulated while it plays. */
 const storyMicrosMax = 20_000_000;
 
 const usualSpeed = 0.1;
@@ -31,13 +31,13 @@ export const player = {
   speed: usualSpeed,
   span: 1_000_000,
   isPlaying: false,
-  /** A run with an end is played to it before it is shown. */
+  /** A finite run is simulated to its end before it is shown. */
   isLoading: false,
   chosen: "",
   problem: "",
 };
 
-/** The story or seed of the address, from its beginning. */
+/** Loads the story or seed in the page's address, and rewinds. */
 export function open() {
   const link = new URLSearchParams(location.hash.slice(1));
   const name = link.get("story") ?? (location.hash.length < 2 ? "majority" : undefined);
@@ -58,7 +58,7 @@ export function open() {
   });
 }
 
-/** A seed or scenario as `quorate sim` plays it, and not a story that goes on. @param {URLSearchParams} link */
+/** Whether it is a finite run, as in `quorate sim`, and not an open-ended story. @param {URLSearchParams} link */
 export function hasEnd(link) {
   return link.has("ends") || !link.has("text");
 }
@@ -85,13 +85,13 @@ export function goTo(time) {
   if (player.time < Math.round(time)) player.isPlaying = false;
 }
 
-/** Goes on by so much real time. Returns whether there is something new to show. @param {number} ms */
+/** Advances by `ms` of real time. Returns whether there is something new to show. @param {number} ms */
 export function advance(ms) {
   const { screenings, isLoading, isPlaying } = player;
   const behind = screenings.filter(
     (each) => !each.playTo(isLoading ? Infinity : player.time + aheadMicros, stepsPerFrame),
   );
-  // What is violated names its agent first.
+  // A violation's detail names the offending agent first.
   const [accused] =
     /\b(?:agent-|[a-z])\d+\b/.exec(JSON.stringify(screenings[0]?.end?.["detail"] ?? "")) ?? [];
   if (isLoading && accused !== undefined && screenings[0]?.film.agents.has(accused)) player.chosen = accused;

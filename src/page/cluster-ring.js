@@ -16,7 +16,7 @@ export function purposeOf(kind) {
   return /heartbeat|ping|ack$|status|hibernat|rules|read/i.test(kind) ? "other" : "data";
 }
 
-/** What there is to say of an agent, apart from its value. @param {AgentView} agent @param {number} time */
+/** An agent's role and faults. @param {AgentView} agent @param {number} time */
 export function labelsOf({ condition, role, isSlow, isLiar, diskHangsUntil = 0 }, time) {
   if (condition === "down") return ["down"];
   const flags = {

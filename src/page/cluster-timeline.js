@@ -3,7 +3,7 @@ import { isFault } from "../simulator/stories/index.js";
 import { lostMicros, purposeOf } from "./cluster-ring.js";
 
 /** @typedef {import("../simulator/stories/index.js").Screening} Screening */
-/** The moment stands at `nowShare` of the width, which shows `span` microseconds. @typedef {{ time: number, span: number }} Window */
+/** `time` is drawn at `nowShare` of the width, which shows `span` microseconds. @typedef {{ time: number, span: number }} Window */
 
 const nowShare = 0.8;
 const [left, top] = [62, 34];
@@ -68,7 +68,7 @@ export function drawTimeline(canvas, screening, window) {
 class Picture {
   /** By row: labels left of this would overlap. @type {Map<string, number>} */
   #freeFrom = new Map();
-  /** Of the rows, to be written over the messages. @type {[string, number, number][]} */
+  /** Row labels, drawn on top of the messages. @type {[string, number, number][]} */
   labels = [];
 
   /** @param {HTMLCanvasElement} canvas @param {readonly string[]} names @param {Window} window */

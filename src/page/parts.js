@@ -15,14 +15,14 @@ export function text(written) {
   return html`<bdi>${visible(written)}</bdi>`;
 }
 
-/** Each text in it by itself, so that one in Hebrew or Arabic can't reorder its neighbours. @param {unknown} value */
+/** JSON with each string isolated, so that one in Hebrew or Arabic can't reorder its neighbours. @param {unknown} value */
 function json(value) {
   return JSON.stringify(value)
     .split(/("(?:[^"\\]|\\.)*")/)
     .map((piece, at) => (at % 2 === 0 ? piece : text(piece)));
 }
 
-/** All of a value, as JSON: a text has quotes, so "42" is not 42. @param {unknown} value */
+/** A whole value, as JSON: strings keep their quotes, so "42" is not 42. @param {unknown} value */
 export function exactly(value) {
   const isRecord = typeof value === "object" && value !== null && !Array.isArray(value);
   const entries = isRecord ? Object.entries(value) : [];

@@ -2,7 +2,7 @@
 
 /** @typedef {import("../http/overview-route.ts").Overview} Overview */
 /**
- * A question to the person before anything is changed. It keeps what it showed when it opened, so a request that changes, or a list
+ * A confirmation dialog. It keeps what it showed when it opened, so a request that changes, or a list
  * that moves, can't redirect a click. `act` resolves to what happened.
  * @typedef {{ title: string, body: unknown, yes: string, act: (form: FormData) => Promise<string> }} Question
  */

@@ -47,7 +47,7 @@ export function sealsOn(
   );
 }
 
-/** The names whose keys the verifier does not have. Throws `MalformedError` if one that it has did not sign with them. */
+/** Signers whose keys the verifier lacks. Throws `MalformedError` if a known name or key signed with an unexpected key or name. */
 export function unknownSigners(words: readonly LastWord[], { clients }: TrustedKeys): readonly string[] {
   for (const { by, signed } of words) {
     for (const { key } of signed) {

@@ -56,7 +56,7 @@ export function decodeProofFile(bytes: Uint8Array, wanted: ProofKind): ProofFile
   };
 }
 
-/** Checks a file of members that someone trusts: `judge` checks the proof. */
+/** Checks that the file names the trusted `members`, then lets `judge` check the proof. */
 export function verified<Verdict>(
   kind: ProofKind,
   bytes: Uint8Array,

@@ -1,4 +1,4 @@
-/** Reads what agents have signed, checks all in it that clients have signed, and says what that proves. All throw `MalformedError`. */
+/** Reads a record that agents signed, checks the clients' signatures in it, and says what it proves. All throw `MalformedError`. */
 import {
   type Content,
   type JsonObject,
@@ -30,7 +30,7 @@ interface Given {
   readonly verifierOf: VerifierOf;
   readonly keys: TrustedKeys;
   readonly content: Content;
-  /** The verifier's own. */
+  /** The verifier's own policy, which must be met too. */
   readonly policy?: Policy | string | undefined;
 }
 
@@ -41,14 +41,14 @@ export interface Findings {
 
 export interface StatementsProof {
   readonly of: "statements";
-  /** Its name is what the client that asked for the certificate has called it. */
+  /** Its name was chosen by the client that asked for the certificate. */
   readonly subject: Subject;
   readonly says: string;
   readonly policy: Policy;
   readonly asOf: AsOf;
-  /** Of each name in the policy, also those that deny. */
+  /** One for each name in the policy, including those that deny. */
   readonly stands: readonly Stand[];
-  /** From then on so many statements have expired that the policy is not met. Absent: never. */
+  /** When so many statements have expired that the policy is no longer met. Absent: never. */
   readonly untilMs?: number;
 }
 
@@ -215,7 +215,7 @@ export function motionIn(given: Given): MotionProof & Findings {
   };
 }
 
-/** A field with JSON as a text, whose hash is the subject's. */
+/** Parses a field that holds JSON text, after checking it against the subject's hash. */
 function hashedJson({ verifierOf, content }: Given, field: keyof JsonObject & string): Json {
   const bytes = encodeText(textIn(field, content.predicate[field]));
   if (sha256Of(verifierOf, bytes) !== content.subject.sha256)

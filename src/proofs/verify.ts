@@ -20,7 +20,7 @@ import {
 export interface VerifyOptions {
   /** From someone you trust: a file of `quorate attest keys`, or the `cluster.json` of a PBFT cluster. */
   readonly keys: Uint8Array;
-  /** It must be about this hash: of the thing that its statements are about; without any, of an action's arguments or of a motion. */
+  /** The expected hash of the statements' subject. Without statements: of the action's arguments, or of the motion. */
   readonly sha256?: string | undefined;
   /** It must certify statements that say this. */
   readonly says?: string | undefined;
@@ -103,7 +103,7 @@ const readers = new Map<
   ["motion", motionIn],
 ]);
 
-/** `statements`: those that the certificate is of, or on which its action ran. */
+/** `statements`: those that it certifies, or that allowed its action to run. */
 function requireExpected(
   own: string,
   statements: StatementsProof | undefined,
@@ -135,7 +135,7 @@ function decisionIn(
   };
 }
 
-/** One certificate with the signatures of all those that say the same as the first. A group of PBFT needs several. Throws `MalformedError`. */
+/** Merges the signatures of all certificates with the first one's payload. PBFT needs several. Throws `MalformedError`. */
 export function mergeCertificates(certificates: readonly Uint8Array[]): Uint8Array {
   const [first, ...others] = certificates.map((bytes) => readEnvelope(strictJson(bytes)));
   if (first === undefined) throw new MalformedError("there is no certificate");
