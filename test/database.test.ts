@@ -81,7 +81,7 @@ describe("files", () => {
     for (const size of [10, 4, 100, 2, 5, 2, 25])
       for (let at = 0; at < 100; at += size) files.write(file, at, new Uint8Array(size).fill(1, 0, 2));
     await files.writer.release();
-    // Of 160 parts. Fewer than 64 may wait for others, until the next load.
+    // 160 parts were written. Up to 63 replaced ones may stay until the next load.
     expect(engine.rows.length).toBeLessThan(1 + 4 + 64);
     using copy = new LocalCopy();
     await (await StoredFiles.load(await take(engine), copy.path)).writer.release();
@@ -138,7 +138,7 @@ describe("a writer", () => {
     vi.spyOn(nodeFaceClock, "passedMs").mockImplementation(() => clock.ms + clock.sleptMs);
     const engine = new MemoryEngine();
     const [taking, watch] = [take(engine), new HeadWatch(engine)];
-    // The answer takes long.
+    // The database answers late.
     clock.ms = 1000;
     const writer = await taking;
     await watch.look();
@@ -156,7 +156,7 @@ describe("a writer", () => {
     writer.close();
   });
 
-  it("E3: counts by a shorter lease from when it sends it", async () => {
+  it("E3: stops holding the lease as soon as it sends the release", async () => {
     const writer = await take(new MemoryEngine());
     const releasing = writer.release();
     expect(writer.holds).toBe(false);
@@ -180,7 +180,7 @@ describe("a writer", () => {
   });
 });
 
-it("E5: a database that went back in time is stopped, also for those that remember nothing", async () => {
+it("E5: a database that went back in time is refused, even by a new replica that never saw it", async () => {
   const engine = new MemoryEngine();
   const [writer, watch] = [await take(engine), new HeadWatch(engine)];
   const yesterday = engine.stored;

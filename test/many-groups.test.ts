@@ -1,7 +1,7 @@
 /**
- * Goal: many groups on few agents start, sleep, lose an agent and get it back without one storm; once they sleep, they cost
- * what one pulse per pair of agents costs. Method: the real driver and cores in simulated time, where each message costs
- * its sender and its receiver time; once as on a machine of one's own, once as on one that has far too much to do.
+ * Goal: many groups on few agents start, sleep, lose an agent and get it back without a message storm; asleep, they cost
+ * only one pulse per pair of agents. Method: the real driver and cores in simulated time, where each message costs
+ * its sender and its receiver time; once on an idle machine, once on an overloaded one.
  */
 import { describe, expect, test } from "vitest";
 import type { HostedGroup } from "../src/driver/hosted.ts";
@@ -10,10 +10,10 @@ import { BusyCluster } from "./support/busy-agents.ts";
 const ids = ["a", "b", "c", "d"];
 const groupCount = 250;
 const pairsOfAgents = (ids.length * (ids.length - 1)) / 2;
-/** One for each longest election time-out. */
+/** One pulse per maximum election timeout. */
 const pulsesPerSecond = 1000 / 300;
 
-/** Every fifth group is on all agents, the others leave one out, each another. */
+/** Every fifth group is on all agents. Each of the others leaves out one agent, in turn. */
 const plans = Array.from({ length: groupCount }, (_, at) => ({
   name: `group-${at + 1}`,
   members: ids.filter((id) => id !== ids[at % (ids.length + 1)]),
@@ -26,11 +26,11 @@ function count(world: BusyCluster, fits: (group: HostedGroup) => boolean): numbe
   return world.agents.reduce((sum, agent) => sum + agent.groups.filter(fits).length, 0);
 }
 
-/** Asked every 50 ms: it ends at the first group that is awake, as each answer takes a whole status. */
+/** Polled every 50 ms. Stops at the first group that is awake, since each check builds a whole status. */
 const allSleep = (world: BusyCluster): boolean => world.agents.every((agent) => agent.groups.every(sleeps));
 const allAreLed = (world: BusyCluster): boolean => count(world, leads) === groupCount;
 
-/** Messages while it happens, pulses left out. */
+/** The number of messages during `what`, without pulses. */
 function messagesDuring(world: BusyCluster, what: () => void): number {
   const before = world.messages - world.pulses;
   what();
@@ -52,9 +52,9 @@ function leftAlone(): BusyCluster {
 }
 
 describe.each([
-  { machine: "a machine of one's own", messageMicros: 30, seconds: { start: 3, failover: 1.5, back: 3 } },
+  { machine: "an idle machine", messageMicros: 30, seconds: { start: 3, failover: 1.5, back: 3 } },
   {
-    machine: "a machine that has too much to do",
+    machine: "an overloaded machine",
     messageMicros: 300,
     seconds: { start: 6, failover: 3, back: 6 },
   },
@@ -68,7 +68,7 @@ describe.each([
     expect(messages / groupCount).toBeLessThan(30);
   });
 
-  test("D50: then one pulse per pair of agents, each way, is all that is said", () => {
+  test("D50: then one pulse per pair of agents, each way, is all the traffic", () => {
     const pulses = world.pulses;
     expect(messagesDuring(world, () => world.runFor(10))).toBe(0);
     const perSecond = (world.pulses - pulses) / 10;
@@ -97,7 +97,7 @@ describe.each([
     expect(world.agents.map((agent) => agent.groups.filter(leads).length)).toEqual(leaders);
   });
 
-  test("D51: an agent falls silent, and no link says so: its groups have other leaders soon", () => {
+  test("D51: an agent falls silent while its links stay up: its groups have other leaders soon", () => {
     world.agent("b").kill("silently");
     world.secondsUntil(seconds.failover + 2.5, () => allAreLed(world));
     expect(count(world, sleeps)).toBeGreaterThan(groupCount);
@@ -105,7 +105,7 @@ describe.each([
 });
 
 describe("when one of four agents is left", () => {
-  test("R96: it asks ever less whether others are back, and once they are, everything is as soon as it ever was", () => {
+  test("R96: it backs off its pre-votes, yet elects leaders as fast as ever once the others are back", () => {
     const world = leftAlone();
     world.runFor(10);
     const messages = messagesDuring(world, () => world.runFor(10));
@@ -119,7 +119,7 @@ describe("when one of four agents is left", () => {
 });
 
 describe("when only two of four agents are left", () => {
-  test("D53: a group that somebody uses is led soon, though most of those before it find no majority", () => {
+  test("D53: a group in use gets a leader soon, though most groups queued before it have no majority", () => {
     const world = leftAlone();
     world.runFor(2);
     world.agent("c").start();

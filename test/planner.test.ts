@@ -10,7 +10,7 @@ import {
 import { Prng } from "../src/core/prng.ts";
 import { usualMeasured } from "../src/planner/stakes.ts";
 
-/** The risks that so many drawn proposals show, if each passes with as many yeses as planned. */
+/** The risks measured on `count` random proposals, each of which passes at the planned threshold. */
 function drawnRisks(count: number): Compared {
   const [choice, prng] = [planned({ judgement }, usualMeasured), new Prng(1)];
   const passes = (_: unknown, number: number): boolean =>
@@ -18,7 +18,7 @@ function drawnRisks(count: number): Compared {
   return risksBeside(choice, Array.from({ length: count }, passes));
 }
 
-/** A few decisions say little of a risk. So a group must pass just the drawn proposals that should, and we draw many more without it. */
+/** A few decisions can't measure a risk. So we check that a group passes the right proposals, and draw many more without it. */
 function opinions(mechanism: "voting" | "attestation"): Compared {
   const compared = simulatedOpinions(mechanism, 40);
   expect(compared).toMatchObject(drawnRisks(80));
@@ -35,7 +35,7 @@ test.each<[string, () => Compared]>([
   ["attestations", () => opinions("attestation")],
 ])("the planner predicts times, messages and risks of %s", (name, compare) => {
   for (const [figure, [predicted, found]] of Object.entries(compare())) {
-    // These few runs say little of the slowest percent. The planner leaves out that gossip also travels on pings, and that the two writes of
+    // So few runs give only a rough p99. The planner ignores that gossip also travels on pings, and that the two writes of
     // answers overlap a little.
     const isRough = figure === "p99 ms" || (/gossip|votes|attestations/.test(name) && figure === "p50 ms");
     const isClose = Math.abs(found - predicted) <= predicted * (isRough ? 0.3 : 0.07);

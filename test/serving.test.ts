@@ -1,4 +1,4 @@
-/** Goal: the placement of `examples/serving` keeps its promises. Method: its commands in any order, with agents that come late or never. */
+/** Goal: the placement of `examples/serving` keeps its invariants. Method: its commands in any order, with agents that come late or never. */
 import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -39,7 +39,7 @@ function fleet() {
   return { state, renewAs, settle, vote };
 }
 
-test("never two loads of one model, never more bytes than there are, and all models are served in the end", () => {
+test("never two loads of one model, never more than an agent's memory, and all models are served in the end", () => {
   const steps = fc.array(fc.tuple(fc.nat(6), fc.nat(2), fc.nat(400)), { maxLength: 80 });
   fc.assert(
     fc.property(steps, (drawn) => {
@@ -61,7 +61,7 @@ test("never two loads of one model, never more bytes than there are, and all mod
   );
 });
 
-test("an agent that was silent loses its tokens, but not if the whole group was", () => {
+test("a silent agent loses its tokens, unless the whole group was silent", () => {
   const { state, renewAs, settle } = fleet();
   settle("a", "b", "c");
   const before = structuredClone(state.copies);

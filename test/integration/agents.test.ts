@@ -1,4 +1,4 @@
-/** Three agents in their own processes, under load while they fail. Whatever a client got acknowledged must be in every agent's log exactly once. */
+/** Three agents in their own processes, under load while they fail. Every acknowledged value must be in every agent's log exactly once. */
 import { describe, expect, test } from "vitest";
 import type { TestSession } from "../support/commands.ts";
 import { expectEverythingOnce, Load, ProcessCluster } from "../support/process-cluster.ts";
@@ -120,7 +120,7 @@ describe("three agents in processes of their own", { timeout: 60_000 }, () => {
     await expectEverythingOnce(cluster, [load]);
   });
 
-  test("stop at SIGTERM with exit code 0, and leave no files behind", async () => {
+  test("stop at SIGTERM with exit code 0, and write nothing to stderr", async () => {
     const cluster = await new ProcessCluster().start();
     await (await cluster.session()).decide("something");
     await Promise.all(cluster.members.map(async ({ child }) => child.kill("SIGTERM")));

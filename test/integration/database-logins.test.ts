@@ -40,11 +40,11 @@ describe.skipIf(missing !== undefined)("a database", { timeout: 120_000 }, () =>
   });
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-  test("etcd takes a password or a certificate, and a replica logs in again when its token has ended", async () => {
+  test("etcd takes a password or a certificate, and a replica logs in again when its token is revoked", async () => {
     const [plain, secure, peer] = await Promise.all(
       [0, 1, 2].map(async () => `127.0.0.1:${await freePort()}`),
     );
-    // In this file etcd takes nothing but certificates.
+    // etcd's trust file may hold only certificates.
     const certificates = readFileSync(pem("server"), "utf8").match(
       /-+BEGIN CERTIFICATE[^]*?END CERTIFICATE-+/g,
     );
@@ -105,7 +105,7 @@ describe.skipIf(missing !== undefined)("a database", { timeout: 120_000 }, () =>
     await using agent = await Agent.start({ id: "a", dataDir: `etcd://ann:p%40ss@${plain}`, logger });
     const { map } = agent.group().state;
     await map.put("k", 1, slow);
-    // To set a password ends the user's tokens.
+    // Setting a password revokes the user's tokens.
     const { token } = await admin("authenticate", { name: "root", password: "p@ss" });
     await admin("user/changepw", { name: "ann", password: "p@ss" }, token);
     await map.put("k", 2, slow);

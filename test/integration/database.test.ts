@@ -118,7 +118,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     await using agent = await Agent.start({ id: "a", dataDir: urls.Postgres() });
     const { map } = agent.group().state;
     await map.put("k", 1, slow);
-    // Each look at the clock finds that the machine has slept.
+    // Each clock reading jumps ahead, as if the machine had slept.
     let ms = nodeFaceClock.passedMs();
     const sleeping = vi.spyOn(nodeFaceClock, "passedMs").mockImplementation(() => (ms += 10_000));
     await expect(
@@ -127,7 +127,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     expect((await map.get("k", slow))?.value).toBe(1);
   });
 
-  test("E6: that is put back from yesterday stops, and goes on with higher versions and tokens once the operator says so", async () => {
+  test("E6: that is rolled back stops, and after `recover --force` continues with higher versions and tokens", async () => {
     await using place = new Workplace();
     const dataDir = urls.Postgres();
     const errors: Error[] = [];
@@ -188,7 +188,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     ["put k 1", "SIGKILL"],
     ["put k 1", "SIGSTOP"],
     ["gossip members", "SIGKILL"],
-  ] as const)("has `%s` wait for the takeover after %s", async (command, signal) => {
+  ] as const)("makes `%s` wait for the takeover after %s", async (command, signal) => {
     await using place = new Workplace();
     const environment = { QUORATE_DATA: `"${urls.Postgres()}"` };
     const first = place.start(["up", "--json"], environment);
@@ -211,7 +211,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     await expect(Agent.start({ id: "b", dataDir })).rejects.toThrow("is served with keys");
   });
 
-  test("in Postgres is written while the agent goes on with its turn", async () => {
+  test("in Postgres commits even while the event loop is blocked", async () => {
     const engine = await openEngine(`${postgres.url}?folder=meanwhile`);
     const writer = (await Writer.take(engine, undefined, {}))!;
     writer.close();
@@ -245,7 +245,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     expect(await map.put("k", 1, slow)).toBeGreaterThan(0);
   });
 
-  test("needs no rights but to its two tables, which the page for operators has", async () => {
+  test("needs rights only to its two tables, as docs/database.md grants them", async () => {
     const page = readFileSync(join(root, "docs/database.md"), "utf8");
     expect(page).toContain(schema);
     await postgres.query(
@@ -281,7 +281,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     expect(await map.get("0", slow)).toBeDefined();
   });
 
-  // The last kills a member of etcd for good.
+  // This test comes last, since it kills a member of etcd for good.
   test.each<[string, () => Database]>([
     [
       "Postgres",

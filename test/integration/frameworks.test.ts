@@ -69,7 +69,7 @@ test.runIf(existsSync(join(folder, "node_modules"))).for(["ai", "langchain", "op
     for (const answer of await Promise.all([ask(1, 900, "late"), ask(1, 900, "reworded")]))
       expect(answer).toContain("receipt-0");
     expect(await ask(1, 901, "late")).toContain("other arguments");
-    // A killed process is in doubt only after ten seconds, so one framework shows that.
+    // A killed process is in doubt only after ten seconds, so only one framework tests that.
     await ask(2, 900, framework === "ai" ? "die" : "throw");
     expect(await ask(2, 900, "again")).toContain("may have taken effect");
     expect(await ask(2, 900, "again", "look")).toContain("receipt-1");

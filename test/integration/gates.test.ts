@@ -17,7 +17,7 @@ async function world() {
   const host = await connect({ agents, name: "next" });
   onTestFinished(async () => host.close());
   const file = (gate: string): string => join(folder, gate);
-  /** The process that did it, for each time. */
+  /** The name of the process behind each run of the action. */
   const done = (gate: string): string[] => {
     return existsSync(file(gate)) ? readFileSync(file(gate), "utf8").trim().split("\n") : [];
   };

@@ -1,6 +1,6 @@
 /**
  * Goal: curl, Python and browsers use agents with keys as they use any HTTPS server, and nobody acts in another's name. Method: an agent with keys; the
- * commands of the guide, as they stand there except for the address; and Node's own client.
+ * commands of the guide, unchanged except for the address; and Node's own client.
  */
 import { execFile, spawnSync } from "node:child_process";
 import { readFileSync, symlinkSync } from "node:fs";
@@ -59,7 +59,7 @@ test.each([
   for (const host of ["127.0.0.1", "localhost"]) {
     const here = script.replace("https://127.0.0.1:7400", url.replace("127.0.0.1", host));
     const [file = "", ...words] = commandOf(here);
-    // No proxy that this machine may have.
+    // Pass on no proxy settings.
     const { stdout } = await run(file, words, {
       cwd: folder,
       env: { PATH: process.env["PATH"] },
@@ -91,7 +91,7 @@ test("a client acts in the name in its certificate, and in no other", async () =
   expect(await as("ann", "GET", "/v1/leases/deploy")).toMatchObject({ holders: [{ holder: "bob" }] });
 });
 
-test("who has no certificate, or one of strangers, or speaks no TLS, hears why it is refused", async () => {
+test("a client without a certificate, with an untrusted one, or without TLS is told why it is refused", async () => {
   const { url, keys } = await securedAgent();
   const ca = readFileSync(join(keys.folder, "a.pem"));
   const strange = readFileSync(await (await TestKeys.make()).add("ann", { isAgent: false }));

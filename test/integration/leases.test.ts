@@ -1,6 +1,6 @@
 /**
  * Goal: a resource protected by a lease and its tokens is never written by a former holder, whichever process is suspended or killed, and
- * all waiting clients get their turn. Method: holders in their own processes that believe too long in their lease, and a resource that
+ * all waiting clients get their turn. Method: holders in their own processes that keep writing after their lease ends, and a resource that
  * checks tokens. Afterwards the group's answers are compared with the model of a lease.
  */
 import { createServer } from "node:http";

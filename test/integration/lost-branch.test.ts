@@ -58,7 +58,7 @@ class Cluster {
     return this.#running.get(id)?.hub("main")?.status()?.contradiction;
   }
 
-  /** Connects only through these agents. */
+  /** Writes the keys, with a client that knows only that agent's address. */
   async put(through: Id, ...keys: readonly string[]): Promise<void> {
     const host = await connect({ agents: [this.addressOf(through)], timeoutMs: 10_000 });
     const group = host.group("main", { mechanism: "raft", state: { map: map<string>() } });
@@ -68,7 +68,7 @@ class Cluster {
 }
 
 test(
-  "a member that has what others forgot stops, over restarts, too; the others go on, and it can be saved",
+  "a member with decisions that the others lost stays stopped across restarts and can be backed up; the others go on",
   { timeout: 60_000 },
   async () => {
     const cluster = await new Cluster().prepare();

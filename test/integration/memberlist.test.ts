@@ -94,7 +94,7 @@ describe.skipIf(missing !== undefined)("among serf agents", { concurrent: true, 
     await one.sees("ours failed");
     using back = await member(one, { listen, tags: { life: "second" } });
     await one.sees("ours alive");
-    await until(async () => (await one.command("members")).includes("life=second"), "its answer has changed");
+    await until(async () => (await one.command("members")).includes("life=second"), "serf sees its new tag");
     expect(statusesOf(back)).toEqual(["one alive", "ours alive"]);
   });
 
@@ -190,6 +190,6 @@ test.skipIf(missing !== undefined)("among alertmanagers it is one of the peers u
   }
 });
 
-test.runIf(missing !== undefined)("the programs are not here", (context) => {
+test.runIf(missing !== undefined)("serf or the alertmanager is not installed", (context) => {
   context.skip(missing);
 });

@@ -1,5 +1,5 @@
 /**
- * Goal: Prometheus reads what agents say of themselves, and the dashboard and the alerts work with it. Method: the real program scrapes agents of this
+ * Goal: Prometheus reads the agents' metrics, and the dashboard and the alerts work with them. Method: the real program scrapes agents of this
  * process on loopback, and its `promtool` checks the rest.
  */
 import { execFileSync } from "node:child_process";
@@ -52,7 +52,7 @@ async function agents(): Promise<readonly string[]> {
   return peers.map(({ address }) => address);
 }
 
-/** Leaves something behind for each metric. */
+/** Uses the cluster, so that each metric has a value. */
 async function use(addresses: readonly string[]): Promise<void> {
   const host = await connect({ agents: addresses, timeoutMs: 10_000 });
   onTestFinished(async () => host.close());
@@ -108,7 +108,7 @@ describe.skipIf(missing !== undefined)("with Prometheus", { timeout: 60_000 }, (
   test("each alert fires when something is wrong, and none otherwise", () => {
     const labels = 'job="quorate",instance="a"';
     const ofGroup = `${labels},group="main"`;
-    /** What is measured when all is well, and when it is not, for two hours. */
+    /** Each series for two hours: its healthy values, and its faulty ones. */
     const series = [
       [`up{${labels}}`, "1x120", "0x120"],
       [`quorate_has_leader{${ofGroup}}`, "1x120", "0x120"],

@@ -92,23 +92,20 @@ describe.runIf(canUnshare)("a folder that containers share", { timeout: 60_000 }
     expect((await onHost(places)).said).toBe("open");
   });
 
-  test.each(releases)(
-    "is one process's also where the other one's program is that of %s",
-    async (release) => {
-      const places = sharedFolder();
-      const script = holdLockOf(release, places);
-      const { said, holder } = await onHost(places);
-      expect(said).toBe("open");
-      expect((await inContainer(places, { script })).said).toBe("DATA_LOCKED");
-      await holder.kill("SIGKILL");
-      // After a kill, only the current program can open the folder. When it closes, it releases it for the old program, too.
-      (await DataFolder.open(join(places.host, "agent_1"))).close();
-      const { said: next } = await inContainer(places, { script });
-      expect(next).toBe("open");
-      expect((await onHost(places)).said).toBe("DATA_LOCKED");
-      expect((await inContainer(places)).said).toBe("DATA_LOCKED");
-    },
-  );
+  test.each(releases)("belongs to one process even if the other one runs release %s", async (release) => {
+    const places = sharedFolder();
+    const script = holdLockOf(release, places);
+    const { said, holder } = await onHost(places);
+    expect(said).toBe("open");
+    expect((await inContainer(places, { script })).said).toBe("DATA_LOCKED");
+    await holder.kill("SIGKILL");
+    // After a kill, only the current program can open the folder. When it closes, it releases it for the old program, too.
+    (await DataFolder.open(join(places.host, "agent_1"))).close();
+    const { said: next } = await inContainer(places, { script });
+    expect(next).toBe("open");
+    expect((await onHost(places)).said).toBe("DATA_LOCKED");
+    expect((await inContainer(places)).said).toBe("DATA_LOCKED");
+  });
 
   test("is free for another kernel only after its holder was silent for ten seconds", async () => {
     const places = sharedFolder();

@@ -8,7 +8,7 @@ import { ensureBuilt, root } from "../cli/harness.ts";
 import { environmentOfUser } from "../support/environment.ts";
 
 test.runIf(process.platform === "linux" && process.arch === "x64")(
-  "five models that add are better together than most of them, and at least four of five hardly err",
+  "the majority of five models adds better than add3 alone, and four that agree are right over 99 % of the time",
   () => {
     ensureBuilt();
     const folder = mkdtempSync(join(tmpdir(), "quorate-panel-"));

@@ -38,7 +38,7 @@ describe("pbft agents in processes of their own", { timeout: 120_000 }, () => {
     await expectEverythingOnce(cluster, [load]);
   });
 
-  test("send a member that was away for long a snapshot that others have, too", async () => {
+  test("bring a member up to date with a snapshot after a long absence", async () => {
     const cluster = await new ProcessCluster({
       ...options,
       snapshotLogBytes: 1024 * 1024,

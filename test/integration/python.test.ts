@@ -1,6 +1,6 @@
 /**
- * Goal: programs in Python are as safe as others, with `examples/quorate.py` alone. Method: they run in a folder with three agents, of which one is
- * killed, and are killed and stopped themselves.
+ * Goal: programs in Python are as safe as others, with `examples/quorate.py` alone. Method: they use three agents, of which
+ * we kill one. We also kill and suspend the programs.
  */
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -73,7 +73,7 @@ test("an action runs once, though two processes ask for it, and one that failed 
   expect(await outputOf(doubt)).toBe("CONFLICT notDone inDoubt");
 });
 
-test("the lock of a killed or stopped holder is free after its time, and the stopped one learns of it", async () => {
+test("the lock of a killed or stopped holder is free after its TTL, and the stopped one learns of it", async () => {
   const hold = (name: string): Running =>
     python(
       `with q.lock('${name}', ttl=1) as lease:`,

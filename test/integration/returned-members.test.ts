@@ -105,7 +105,7 @@ describe("a member that has come back with a new disk", { timeout: 60_000 }, () 
     expect(cluster.isLinked("agent_3", "agent_2")).toBe(false);
   });
 
-  test("is known to a member that was away, even if the returned one leads and no other one can tell", async () => {
+  test("is known to a member that was away, even if the returned one leads and so no other leader can announce its key", async () => {
     const cluster = await new Cluster().start();
     const group = await cluster.client();
     await group.state.map.put("k", "before");

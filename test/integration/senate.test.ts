@@ -25,7 +25,7 @@ const script = `
   write.csv(cbind(s109$vote.data[c("result", "yeatotal", "naytotal")], said), row.names = FALSE)`;
 
 interface RollCall {
-  /** By the rule that the matter asked for, and the vice president's vote at a tie. */
+  /** The official result, with supermajority rules and the vice president's tie-break. */
   readonly hasPassed: boolean;
   readonly yes: number;
   readonly no: number;
@@ -60,7 +60,7 @@ const missing = await missingPackage(["r-cran-pscl"]);
 describe.skipIf(missing !== undefined)(`the Senate ${missing ?? ""}`, { timeout: 60_000 }, () => {
   const calls = missing === undefined ? rollCalls() : [];
 
-  it("comes to the published counts and, where a majority was enough, results", () => {
+  it("reproduces the published counts, and the results that needed a simple majority", () => {
     expect(calls).toHaveLength(645);
     const others = calls.filter((call) => {
       const { electorate, ballots } = votersOf(call);

@@ -27,7 +27,7 @@ test.runIf(process.platform === "linux" && process.arch === "x64")(
     expect(lines).toMatch(/And God said unto .*\n {2}an embedding of 128 numbers/);
     expect(lines).toMatch(/vote for [2-4] replicas of kjv[^]*kill -9[^]*07\+35=042, by \w, after/);
     expect(lines.match(/through \w: 07\+35=042/g)).toHaveLength(2);
-    // The library would end the process.
+    // Given a file that is no model, the library itself would end the process.
     await expect(loadLlama({ name: "x", bytes: 1, file: join(root, "README.md") })).rejects.toThrow(
       "cannot load",
     );
@@ -68,7 +68,7 @@ test("passes a request on to another server, also without a quorum", async () =>
   }
 });
 
-test("an answer that is passed on arrives whole at a slow client, or breaks off, or leaves the request for another", async () => {
+test("a forwarded answer arrives whole or fails visibly; a misdirected or aborted request can go elsewhere", async () => {
   const large = "x".repeat(20e6);
   const asked: ServerResponse[] = [];
   const other = createServer(({ url }, response) => {

@@ -110,7 +110,7 @@ describe("three agents in processes of their own", { timeout: 120_000 }, () => {
     const host = await connect({ agents: [one.address, two.address] });
     onTestFinished(async () => host.close());
     const log = host.group("main", { mechanism: "raft" });
-    // A new agent leads, and the followers that would not understand it are named.
+    // An upgraded agent leads. Its refusals name the follower that still runs the old version.
     await three.child.kill("SIGTERM");
     await cluster.restart(three, 1);
     await expectVersions(one, { agent_2: wireVersionMax, agent_3: 1 });

@@ -25,7 +25,7 @@ describe("LIMITS.md", () => {
     expect(limits).toMatchObject(Object.fromEntries(rows));
   });
 
-  it("names only errors that there are", () => {
+  it("names only error codes that exist", () => {
     for (const [, code = ""] of page.matchAll(/`([A-Z]+(?:_[A-Z]+)+)`/g))
       expect(Object.keys(errorCodes)).toContain(code);
   });

@@ -33,7 +33,7 @@ const tested = new Set([
 ]);
 
 describe("docs/pitfalls.md", () => {
-  it("has all, each once, in order", () => {
+  it("numbers its pitfalls from 1 to 77, in order", () => {
     const there = pitfalls.map(([number]) => Number(number));
     expect(there).toEqual(Array.from({ length: 77 }, (_, position) => position + 1));
   });

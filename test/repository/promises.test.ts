@@ -90,7 +90,7 @@ describe("the compiler", () => {
     expect(refused).toContain(file);
   });
 
-  it("refuses nothing else, so that the refusals mean what they say", () => {
+  it("refuses nothing else, so the refusals come from the planted statements", () => {
     expect([...refused].toSorted()).toEqual(
       planted
         .filter(([, , compiles]) => !compiles)

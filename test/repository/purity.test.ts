@@ -13,9 +13,9 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 interface Planted {
   readonly file: string;
   readonly text: string;
-  /** What the linter says, or nothing where it has no say. */
+  /** The expected lint rule; absent if the linter accepts the file. */
   readonly lint?: string;
-  /** What the compiler says; nothing where its types allow it. */
+  /** Part of the expected compiler error; absent if none is expected. */
   readonly compiler?: string;
 }
 

@@ -1,4 +1,4 @@
-/** Goal: docs/simulation.md tells the whole language. Method: its tables are compared with those that stories are read by. */
+/** Goal: docs/simulation.md documents the whole scenario language. Method: its tables are compared with the parser's. */
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { commands, end, repeat } from "../../src/simulator/scenarios/commands.ts";

@@ -70,7 +70,7 @@ test("invariants and the code that keeps them are compared in both directions", 
   ]);
 });
 
-test("a test that a specification names and that is nowhere is missed", () => {
+test("a missing test that a specification names is reported", () => {
   const text = "# Raft\n- **R1** by `log.test.ts`, `all.test.ts` and `gone.test.ts`\n";
   const spec = { path: "src/log/SPEC.md", text };
   const there = ["src/log/log.test.ts", "test/face/all.test.ts", "src/state/gone.test.ts"];

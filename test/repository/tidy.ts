@@ -1,4 +1,4 @@
-/** The rules that no other tool keeps, as functions of a file's path and text. `tidy.test.ts` runs them. */
+/** The rules that no other tool enforces, as functions of a file's path and text. `tidy.test.ts` runs them. */
 
 export interface SourceFile {
   readonly path: string;
@@ -74,7 +74,7 @@ function checksIn({ path, text }: SourceFile): string {
     : (text.match(assertion) ?? []).join(";");
 }
 
-/** Both directions between the specifications' numbered invariants and the code that names them. */
+/** Finds invariants that no test or assertion names, and names in the code that no specification has. */
 export function unkeptInvariants(files: readonly SourceFile[]): string[] {
   const found: string[] = [];
   const specified = new Map<string, string>();

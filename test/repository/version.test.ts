@@ -1,4 +1,4 @@
-/** Goal: what a program says of its version is true. Method: compare it with the package. */
+/** Goal: the program reports the right version. Method: compare it with the package. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { programVersion } from "../../src/platform/program-version.ts";

@@ -80,7 +80,7 @@ export class Record {
   }
 }
 
-/** Retries, since agents take a moment to start. Returns undefined once `isInVain` does. */
+/** Retries, since agents take a moment to start. Returns undefined once `isGivenUp` is true. */
 export async function connectWithRetries(
   options: ConnectOptions,
   isGivenUp: () => boolean,

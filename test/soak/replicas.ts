@@ -111,7 +111,7 @@ function faultsOf(
     async ({ links }: Replica) => {
       for (const link of links) link.change(direction, { isHeld: true });
       await sleep(ms);
-      // With the answer held back, this leaves a commit unclear.
+      // Cutting the link while the answer is held leaves the outcome of a commit unknown.
       for (const link of direction === "back" ? links : []) link.cut();
       for (const link of links) link.change(direction, { isHeld: false });
     };

@@ -1,4 +1,4 @@
-/** Real cores in the words of the models. This is the only file here that knows the sources. */
+/** Adapts real cores to the steps and messages of the models. */
 import { isDeepStrictEqual } from "node:util";
 import { assert, present, truncateRun, type LogIndex, type Run, type Term } from "../../src/core/index.ts";
 import { entriesOf, type TestAgent } from "../../src/log/cluster/test-agent.ts";
@@ -13,7 +13,7 @@ import type { Cores } from "./replay.ts";
 
 export class ModelledGroup implements Cores {
   readonly #cluster: TestCluster;
-  /** All that was ever said: any of it may arrive, at any time. */
+  /** Every message ever sent: any of them may arrive at any time. */
   readonly #messages: { readonly message: Message; readonly envelope: Envelope }[] = [];
   #said: Message[] = [];
   /** What candidates have asked others for, by their tickets. The model's answers repeat the question instead. */
@@ -37,7 +37,7 @@ export class ModelledGroup implements Cores {
   take(id: string, step: Variant): void {
     const agent = this.#agent(id);
     this.#take(agent, step);
-    // The models know no journal: what a core has to read there, it has at once.
+    // The models have no journal, so a core's reads from it complete at once.
     while (agent.loads.length > 0) this.#cluster.load(agent);
   }
 
@@ -48,7 +48,7 @@ export class ModelledGroup implements Cores {
         this.#campaign(agent);
         return;
       case "Receive":
-        cluster.deliver(present(this.#find(value as Message), "what arrives was said"));
+        cluster.deliver(present(this.#find(value as Message), "a message that arrives was sent"));
         return;
       case "Sync":
         cluster.sync(agent);
@@ -80,7 +80,7 @@ export class ModelledGroup implements Cores {
       role: `${role.slice(0, 1).toUpperCase()}${role.slice(1)}`,
       term,
       votedFor,
-      // As it was written; that the core has the same, `model.test.ts` sees (R20).
+      // From the journal. `model.test.ts` checks that the core has the same log (R20).
       log: agent.log.map(entryOf),
       decided: isDown ? 0 : core.commitIndex,
     };
@@ -114,7 +114,7 @@ export class ModelledGroup implements Cores {
     return this.#messages.find(({ message }) => isDeepStrictEqual(message, wanted))?.envelope;
   }
 
-  /** The leader itself may have sent that piece, or may never do so. */
+  /** The model's leader may send any piece of its log. If the real one has not sent it, we build the message. */
   #send(agent: TestAgent, message: Message): void {
     if (this.#find(message) !== undefined) return;
     const { before, decided, entries } = message.word.value as Piece;
@@ -160,7 +160,7 @@ type WordOf<Kind extends Word["kind"]> = (
   question: Place | undefined,
 ) => Variant;
 
-/** What the models have of what is said. */
+/** Translates the kinds of messages that the models have. */
 const words: { readonly [Kind in Word["kind"]]?: WordOf<Kind> } = {
   append: (message) => ({ tag: "Append", value: pieceOf(message, message.commit) }),
   appendMatched: ({ matched }) => ({ tag: "Matched", value: matched }),
@@ -178,7 +178,7 @@ function election(tag: string, value: unknown): Variant {
   return { tag: "Election", value: { tag, value } };
 }
 
-/** In the order that the models have, as messages are compared as texts. */
+/** The fields are in the models' order, since messages are compared as JSON text. */
 function placeOf(index: number, term: number): Place {
   return { index, term };
 }

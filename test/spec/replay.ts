@@ -1,19 +1,19 @@
 /**
- * Plays the steps of a model to real cores, of whatever protocol, and compares after each of them.
+ * Replays the steps of a model on real cores of any protocol, and compares them after each step.
  *
  * What must be equal: role, term, vote, the log's terms and values, what is known to be decided, and each promise that leaves (a vote, an
- * acknowledgement, a rejection), at that very step. What a leader sends, and when, the model leaves to chance: a core may send any
- * piece of its log, and gets to hear any.
+ * acknowledgement, a rejection), at that very step. The model leaves open what a leader sends and when: a core may send,
+ * and may receive, any piece of the leader's log.
  */
 import { expect } from "vitest";
 import type { Message, Piece, Step, Variant, View } from "../../tools/spec/traces.mjs";
 
-/** Real cores, in the words of the model. */
+/** Real cores, in the model's terms. */
 export interface Cores {
   /** A member takes the step. */
   take(id: string, step: Variant): void;
   view(id: string): View;
-  /** What the cores have said since this was last asked. */
+  /** The messages that the cores have sent since the last call. */
   said(): readonly Message[];
 }
 
@@ -38,7 +38,7 @@ function compare({ id, step, after, said }: Step, cores: Cores): void {
   expect(pieces).toEqual(pieces.map((piece) => cut(after, piece)));
 }
 
-/** What a member's log has in the place of that piece. */
+/** The same range, taken from the member's log. */
 function cut({ log, decided }: View, piece: Piece): Piece {
   const { index } = piece.before;
   return {
@@ -48,7 +48,7 @@ function cut({ log, decided }: View, piece: Piece): Piece {
   };
 }
 
-/** The model has sets: it knows no order, and nothing twice. */
+/** Sorted and without duplicates, since the model has sets. */
 function inOrder(messages: readonly Message[]): string[] {
   return [...new Set(messages.map((message) => JSON.stringify(message)))].toSorted();
 }

@@ -1,6 +1,6 @@
 /**
- * Goal: the models that are checked in `spec` are of these protocols, and not of others. Method: runs of a model are played to real
- * cores, message by message, crash by crash, and after each step both must have come to the same. The runs here were recorded;
+ * Goal: the models in `spec` describe these implementations. Method: we replay runs of a model on real cores,
+ * message by message and crash by crash. After each step, both must match. The runs here were recorded;
  * `npm run spec` has new ones.
  */
 import { readFileSync } from "node:fs";
@@ -23,11 +23,8 @@ const models: Readonly<Record<typeof mechanism, readonly [string, ClusterOptions
   ],
 };
 
-test.each(models[mechanism])(
-  "real cores come to the same as the model %s, step by step",
-  (model, options) => {
-    const traces = unpacked(readFileSync(`${folder}/${model}-traces.jsonl.gz`)) as Step[][];
-    for (const [at, steps] of someOf(traces).entries())
-      replay(`run ${at + 1}`, steps, new ModelledGroup(options));
-  },
-);
+test.each(models[mechanism])("real cores match the model %s, step by step", (model, options) => {
+  const traces = unpacked(readFileSync(`${folder}/${model}-traces.jsonl.gz`)) as Step[][];
+  for (const [at, steps] of someOf(traces).entries())
+    replay(`run ${at + 1}`, steps, new ModelledGroup(options));
+});

@@ -20,7 +20,7 @@ export class MemoryEngine implements Engine {
   readonly limits: Engine["limits"] = { bytes: 100_000, operations: 5 };
   stored: Head | undefined;
   rows: Part[] = [];
-  /** What becomes of the next transactions. */
+  /** Faults for the next transactions, in order. */
   readonly fates: ("lost" | "answerLost")[] = [];
 
   async head(): Promise<Head | undefined> {
@@ -77,7 +77,7 @@ export class DatabasePlace {
     const before = this.#opened;
     before?.writer.close();
     let writer: Writer | undefined;
-    // The last transaction of the one before may still arrive.
+    // The previous writer's last transaction may still commit.
     while (writer === undefined) writer = await Writer.take(this.#engine, await this.#engine.head(), {});
     const folder = mkdtempSync(join(this.#folder, "copy-"));
     mkdirSync(join(folder, "journal"));
@@ -95,7 +95,7 @@ export class DatabasePlace {
   }
 }
 
-/** `open`: an engine with a folder that is new. */
+/** `open` returns an engine with an empty data folder. */
 export function journalIn(open: () => Promise<Engine>): JournalSubject {
   return {
     seeds: 1,

@@ -30,7 +30,7 @@ export async function missingPackage(names: readonly (keyof typeof proofs)[]): P
   if (missing.length === 0) return undefined;
   if (process.getuid?.() !== 0 || !(await succeeds("apt-get", "--version")))
     return `${missing.join(" and ")}: not installed, and only root with apt can change that`;
-  // Once installed, these would run for good, with settings of their own.
+  // Without a policy-rc.d, apt would start these as system services.
   const server = missing.find((name) =>
     ["prometheus", "postgresql", "pgbouncer", "etcd-server"].includes(name),
   );

@@ -1,4 +1,4 @@
-/** Real programs of others, as processes of the test on loopback. */
+/** Serf, Alertmanager and Prometheus, as child processes on loopback. */
 import { execFile, spawn, type ChildProcess } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -188,7 +188,7 @@ export class Prometheus extends Program {
     return (await this.#ask<{ result: readonly Found[] }>(`query?query=${encodeURIComponent(query)}`)).result;
   }
 
-  /** Of each alert, why its rule could not be evaluated; empty if it could. */
+  /** By alert: the error from evaluating its rule; empty if there was none. */
   async alerts(): Promise<Readonly<Record<string, string>>> {
     const { groups } = await this.#ask<{
       groups: readonly { rules: readonly { name: string; lastError?: string }[] }[];

@@ -8,7 +8,7 @@ import { afterAll, afterEach, beforeAll, expect } from "vitest";
 import { startChromium } from "./chromium.ts";
 
 const axeSource = readFileSync(createRequire(import.meta.url).resolve("axe-core"), "utf8");
-/** Errors of all pages, and their requests to other places. */
+/** Errors of all pages, and their requests to other origins. */
 const troubles: string[] = [];
 let browser: Browser;
 
@@ -48,7 +48,7 @@ export const shows = async (page: Page, text: string | RegExp): Promise<void> =>
 export const press = async (page: Page, name: string): Promise<void> =>
   page.getByRole("button", { name, exact: true }).click();
 
-/** Nothing that a checker for accessibility minds, no markup of users, and nothing wider than the screen. */
+/** Expects no accessibility violations, no markup injected by users, and no horizontal overflow. */
 export async function expectSound(page: Page): Promise<void> {
   await page.evaluate(axeSource);
   const { violations } = await page.evaluate<axe.AxeResults>("axe.run()");

@@ -95,7 +95,7 @@ export class FileRecorder {
       length: number,
       at: number,
     ): number => real.readSync(descriptor, into, from, this.#part(length), at);
-    // These write as Node does it.
+    // Like Node's own, this loops until all bytes are written.
     const write = (to: string | number, data: Data, flags: string, mode?: number): void => {
       const descriptor = typeof to === "number" ? to : fs.openSync(to, flags, mode);
       const open = this.#open.get(descriptor);

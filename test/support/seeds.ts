@@ -1,6 +1,6 @@
 /**
- * How much chance tests play. Continuous integration sets `QUORATE_SEEDS=all` unless its machine is slow. `npm test` plays the first quarter of the
- * seeds, to be quick.
+ * How many seeds randomized tests run. Continuous integration sets `QUORATE_SEEDS=all` unless its machine is slow.
+ * `npm test` runs the first quarter of the seeds, to be quick.
  */
 export const playsAllSeeds: boolean = process.env["QUORATE_SEEDS"] === "all";
 

@@ -27,13 +27,13 @@ export class Dictionary {
   readonly words = new MessageFactory(4);
   /** Everybody's clock. */
   timeMs = 1000;
-  /** All that was ever said, by the model's words for it. */
+  /** Every message so far, keyed by its form in the model. */
   readonly #promises = new Map<string, Told>();
   readonly #signatures = new Set<string>();
-  /** By number and name; and names by number and digest. */
+  /** Batches by sequence number and name; below, their names by sequence number and digest. */
   readonly #batches = new Map<string, Batch>();
   readonly #names = new Map<string, number>();
-  /** Of states; and states by their digests. */
+  /** Digests by state; below, states by digest. */
   readonly #digests = new Map<string, Uint8Array>();
   readonly #states = new Map<string, State>();
 
@@ -102,7 +102,9 @@ export class Dictionary {
       choices[sequence] = { view: before, batch: this.nameOf(sequence, digest) };
     }
     const isFirst = stable.sequence === 0;
-    const state = isFirst ? [] : present(this.#states.get(String(stable.digest)), "somebody was there");
+    const state = isFirst
+      ? []
+      : present(this.#states.get(String(stable.digest)), "a member has reached that checkpoint");
     return { view, stable: state, prepared: choices };
   }
 
@@ -113,7 +115,7 @@ export class Dictionary {
     return { changes, proposed: proposed.map((signature, at) => this.#signed(view, first + at, signature)) };
   }
 
-  /** A new view has only signatures: everybody knows what has to be signed. */
+  /** Finds the batch behind a signature: a new view carries only the signatures of its pre-prepares. */
   #signed(view: number, number: number, signature: Uint8Array): number {
     const isSigned = (batch: Batch): boolean =>
       String(this.words.prePrepare(number, batch, view).signature) === String(signature);
@@ -126,7 +128,7 @@ export class Dictionary {
 
   // ── to the members ──
 
-  /** As it was said; or, if it is the liar's, as it could be. */
+  /** The real message behind one of the model. The liar's messages are made up here. */
   write(said: Said): Told {
     const known = this.#promises.get(textOf(said));
     if (known !== undefined) return known;
@@ -213,7 +215,7 @@ export class Dictionary {
   }
 }
 
-/** The same for the same words, in whatever order their fields stand. */
+/** JSON with sorted keys. */
 export function textOf(words: unknown): string {
   return JSON.stringify(words, (_, value: unknown) =>
     typeof value === "object" && value !== null && !Array.isArray(value)

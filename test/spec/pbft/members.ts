@@ -13,7 +13,7 @@ import { TestMember, type AnyMessage as Message } from "../../../src/pbft/test-m
 import { status } from "../../../src/pbft/test-messages.ts";
 import { Dictionary, type Told } from "./dictionary.ts";
 
-/** All others bind nobody, and the model leaves them out. */
+/** The kinds of messages that bind their sender. The model leaves out all others. */
 const promises: ReadonlySet<string> = new Set<Told["kind"]>([
   "prePrepare",
   "prepare",
@@ -29,7 +29,7 @@ export class ModelledMembers {
   readonly #dictionary = new Dictionary();
   readonly #members = new Map<string, TestMember>();
 
-  /** Gives what the member says then, and nobody has said before. */
+  /** Takes a step. Returns the new messages that the member sends. */
   take({ id, step: { tag, value }, said }: MemberStep): readonly Said[] {
     const member = this.#members.get(id) ?? this.#begin(id);
     member.clearSent();
@@ -68,7 +68,7 @@ export class ModelledMembers {
     member.receive(member.others[0]!, { kind: "decisions", decisions: [decision] });
   }
 
-  /** The model knows no missing batch: what a member asks for, it has at once. */
+  /** No batch is ever missing in the model, so we answer each request for one at once. */
   #answer(member: TestMember): void {
     for (const { sequence, digest } of member.sentOf("batchRequest")) {
       const batch = this.#dictionary.batch(sequence, this.#dictionary.nameOf(sequence, digest));
@@ -76,7 +76,7 @@ export class ModelledMembers {
     }
   }
 
-  /** A primary of the model has always something to propose; a real one is asked for as much. */
+  /** The model's primary always has something to propose. We give the real one as many commands. */
   #supply(member: TestMember, count: number): void {
     const proposed = (): number => this.#news(member).filter(({ kind }) => kind === "prePrepare").length;
     for (let wanted = count - proposed(); wanted > 0; wanted--) {
@@ -103,7 +103,7 @@ export class ModelledMembers {
     };
   }
 
-  /** The last one for each number behind the stable checkpoint. */
+  /** The last choice for each sequence number after the stable checkpoint. */
   #choices(said: readonly Pick<PreparedProof, "sequence" | "view" | "digest">[], stable: number): Choices {
     const newest = new Map(said.map((choice) => [choice.sequence, choice]));
     const choices: Record<number, Choice> = {};
@@ -125,7 +125,7 @@ function isPromise(message: Message): message is Told {
   return promises.has(message.kind);
 }
 
-/** A primary resigns. Another member has to wait for something for too long, and somebody with it; or for the next view to begin. */
+/** Forces a view change. A primary resigns, a backup times out while a peer complains too, and a candidate just times out. */
 function leave(member: TestMember): void {
   const { core } = member;
   const { view, role } = core;

@@ -1,6 +1,6 @@
 /**
- * Goal: the model of PBFT that is checked in `spec` is of this protocol, and of no other. Method: runs of the model are played to real
- * members, with all that the liar says. After each step both must have come to the same, and have said the same. The runs here were
+ * Goal: the PBFT model in `spec` describes this implementation. Method: we replay runs of the model on real members,
+ * including the liar's messages. After each step, states and sent messages must match. The runs here were
  * recorded; `npm run spec` has new ones.
  */
 import { readFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import { someOf } from "../../support/seeds.ts";
 
 const folder = process.env["QUORATE_TRACES"] ?? fileURLToPath(new URL("../../vectors", import.meta.url));
 
-test("real members of a PBFT group come to the same as the model, step by step", () => {
+test("real members of a PBFT group match the model, step by step", () => {
   const traces = unpacked(readFileSync(`${folder}/pbft-traces.jsonl.gz`)) as MemberStep[][];
   for (const [at, steps] of someOf(traces).entries()) replay(`run ${at + 1}`, steps);
 });
