@@ -9,10 +9,9 @@ import { encodeGossip } from "./codec.ts";
 import { keyOf, lastKind } from "./kinds.ts";
 import type { Exchange, Rumour } from "./messages.ts";
 import { saidAfter, type ValueChange } from "./operations.ts";
-import { aCard, accuse, addressOf, SteppedAgent, at } from "./test-members.ts";
+import { aCard, accuse, addressOf, cardsOf, SteppedAgent, at } from "./test-members.ts";
 import { gossipProfiles } from "./timings.ts";
 
-const cardsOf = (count: number): Card[] => Array.from({ length: count }, (_, place) => aCard(`n${place}`));
 const note = (topic: string, size = 0): Rumour => ({ kind: "note", topic, bytes: new Uint8Array(size) });
 const exchangeFrom = (from: Card, more: Partial<Exchange> = {}): Exchange => ({
   kind: "exchange",

@@ -7,7 +7,7 @@ import { Health } from "./health.ts";
 import { Membership } from "./membership.ts";
 import type { Exchange, GossipMessage, MemberChange } from "./messages.ts";
 import { Sender } from "./sender.ts";
-import { aCard, accuse, addressOf, at } from "./test-members.ts";
+import { aCard, accuse, addressOf, at, cardsOf } from "./test-members.ts";
 import { gossipProfiles } from "./timings.ts";
 
 const timings = gossipProfiles.lan;
@@ -75,8 +75,6 @@ class Table extends Sender {
     return this.changes.map(({ change, card }) => `${card.member} ${change}`);
   }
 }
-
-const fleet = (count: number) => Array.from({ length: count }, (_, place) => aCard(`n${place}`));
 
 describe("claims about peers", () => {
   test("G1: lead to the same result in every order, and if repeated", () => {
@@ -185,7 +183,7 @@ describe("claims about peers", () => {
   });
 
   test("give a suspect more time in a large fleet, where only live members count", () => {
-    const living = fleet(9);
+    const living = cardsOf(9);
     const gone = Array.from({ length: 990 }, (_, place) => aCard(`gone${place}`));
     const secondsUntilDead = (table: Table) => {
       const [suspect] = living;
@@ -201,7 +199,7 @@ describe("claims about peers", () => {
   });
 
   test("give a suspect more time after this agent was suspended", () => {
-    const [a] = fleet(1);
+    const [a] = cardsOf(1);
     const table = new Table([a!]);
     table.hear(accuse(a!, "suspect", "b"));
     table.membership.postpone(10_000_000);
@@ -224,7 +222,7 @@ describe("the state of a peer", () => {
   });
 
   test("does not count as a further accuser when it repeats a suspicion", () => {
-    const cards = fleet(9);
+    const cards = cardsOf(9);
     const [a, ...others] = cards;
     const table = new Table(cards);
     const doubt = { ...accuse(a!, "suspect", "n8"), card: a! };
@@ -277,7 +275,7 @@ describe("the state of a peer", () => {
   });
 
   test("agrees with ours about live members after a merge in both directions", () => {
-    const cards = fleet(20);
+    const cards = cardsOf(20);
     const [left, right] = [new Table(cards.slice(0, 12), aCard("l")), new Table(cards.slice(8), aCard("r"))];
     left.hear(accuse(cards[9]!, "suspect", "n1"));
     right.hear(aCard("n10", { incarnation: 3 }));

@@ -7,13 +7,12 @@ import { agentId, limits } from "../core/index.ts";
 import type { Card } from "./claims.ts";
 import { encodeGossip } from "./codec.ts";
 import type { Ping } from "./messages.ts";
-import { aCard, accuse, addressOf, SteppedAgent } from "./test-members.ts";
+import { aCard, accuse, addressOf, cardsOf, SteppedAgent } from "./test-members.ts";
 import { gossipProfiles } from "./timings.ts";
 
 const noNews = { news: [] };
 /** No regular probes during a test, but the usual timeouts. */
 const slowProbes = { ...gossipProfiles.lan, probeIntervalMs: 1_000_000 };
-const cardsOf = (count: number): Card[] => Array.from({ length: count }, (_, place) => aCard(`n${place}`));
 
 /** An agent that has just sent its first probe. */
 function probing(count: number): { agent: SteppedAgent; target: string; ping: Ping; sentAtMs: number } {

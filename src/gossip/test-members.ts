@@ -32,6 +32,11 @@ export function aCard(name: string, more: Partial<Omit<Card, "kind" | "member">>
   };
 }
 
+/** Members named `n0`, `n1` … */
+export function cardsOf(count: number): Card[] {
+  return Array.from({ length: count }, (_, place) => aCard(`n${place}`));
+}
+
 /** An accusation by `by` against the owner of the card. */
 export function accuse(
   { member, generation, incarnation }: Card,

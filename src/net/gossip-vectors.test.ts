@@ -5,6 +5,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, test } from "vitest";
+import { fromHex } from "../core/byte-text.ts";
 import { MalformedError } from "../core/errors.ts";
 import type { Address, AgentId } from "../core/ids.ts";
 import { encodeText } from "../core/text.ts";
@@ -92,7 +93,6 @@ if (updates) {
 }
 
 const golden = readVectors(file);
-const fromHex = (digits: string): Uint8Array => new Uint8Array(Buffer.from(digits, "hex"));
 
 test.each(messages.map((message) => [message.kind, message] as const))("%s", (kind, message) => {
   const [digits = ""] = golden.get(kind) ?? [];

@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, test } from "vitest";
 import { concatBytes } from "../core/bytes.ts";
+import { fromHex } from "../core/byte-text.ts";
 import { MalformedError } from "../core/errors.ts";
 import type { Sequence, Term } from "../core/ids.ts";
 import { wireVersionMax } from "../core/wire-version.ts";
@@ -88,7 +89,6 @@ if (updates) {
 }
 
 const golden = readVectors(file);
-const fromHex = (digits: string): Uint8Array => new Uint8Array(Buffer.from(digits, "hex"));
 
 test.each(messages.map((message) => [message.kind, message] as const))("%s", (kind, message) => {
   const [head = "", tail = ""] = golden.get(kind) ?? [];

@@ -11,6 +11,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { present } from "../core/assert.ts";
 import { concatBytes } from "../core/bytes.ts";
+import { fromHex } from "../core/byte-text.ts";
 import { MalformedError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { wireVersionMax, type WireVersion } from "../core/wire-version.ts";
@@ -78,8 +79,6 @@ function meaningOf(message: Message): unknown {
   });
   return JSON.parse(shown);
 }
-
-const fromHex = (digits: string): Uint8Array => new Uint8Array(Buffer.from(digits, "hex"));
 
 function read({ head, tail }: Pick<Vector, "head" | "tail">, version: WireVersion = wireVersionMax): Message {
   return codec.decodeMessage(fromHex(head), fromHex(tail), version) as Message;
