@@ -65,7 +65,7 @@ function tokenCommand(context: CommandContext): Command {
     const { log, call } = group;
     const token = await log.access.newToken(name, options.role, { ...call, prefixes: grant.prefixes });
     context.result({ ...grant, token }, [token]);
-    // Not for scripts, which take the token from the output.
+    // Scripts only need the token, so they get no advice.
     if (context.json || !context.printers.out.isTerminal) return;
     context.printers.err.line(
       `It is shown only once. Use it as QUORATE_ACCESS_TOKEN, or by HTTP as "Authorization: Bearer TOKEN".`,
@@ -111,7 +111,7 @@ function withRole(command: Command): Command {
     .option("--everywhere", "lift the prefixes that the name had");
 }
 
-/** Refuses to lift prefixes unasked: to give a lower role would then show more than before. */
+/** Drops a name's prefixes only with `--everywhere` or the role admin: otherwise a lower role could expose more keys. */
 async function grantOf(
   { log, call }: OpenLog,
   name: string,

@@ -1,4 +1,4 @@
-/** Waits until the agents of a folder serve. If they have no leader, says which members are missing, as far as can be seen from here. */
+/** Waits until the agents of a folder serve. If they elect no leader, says which members can't be reached from here. */
 import { QuorateError } from "../core/errors.ts";
 import { rowsOf } from "./cluster/agents-table.ts";
 import type { RunningCluster } from "./cluster/running-cluster.ts";
@@ -24,7 +24,7 @@ interface Leaderless {
   readonly isOfOthers: boolean;
 }
 
-/** Resolves once a leader has answered, or too late. Rejects with errors that explain themselves, also after Ctrl-C. */
+/** Resolves with the leader, or after a timeout with the reason why there is none. Rejects at Ctrl-C and other errors. */
 export async function awaitLeader(
   running: RunningCluster,
   context: CommandContext,

@@ -1,4 +1,4 @@
-/** `quorate backup FOLDER --every 1d --keep 7`: a backup now and then, of which the newest are kept. */
+/** `quorate backup FOLDER --every 1d --keep 7`: takes backups on a schedule, and keeps the newest. */
 import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
@@ -15,17 +15,17 @@ export interface SeriesOptions {
   readonly keep: number | undefined;
 }
 
-/** What the series needs to know of a group, and how it is backed up. */
+/** A group to back up. */
 export interface Source {
-  /** Another group's or cluster's files have other names, so they may be in the same folder. */
+  /** Prefix of the file names. It differs by group and cluster, so several can share a folder. */
   readonly name: string;
   readonly backUpTo: (file: string) => Promise<BackupReport>;
 }
 
 const retryMs = 10_000;
-/** A machine that slept looks at its clock so soon. */
+/** How often to check the wall clock, so that a backup follows soon after the machine wakes up. */
 const lookMs = 60_000;
-/** At the start, only these errors are waited out. Any other is a mistake of the caller, who still watches. */
+/** Errors that are retried even at the start. Any other is the user's mistake, and the user is still there to see it. */
 const passing: ReadonlySet<string> = new Set(["CANNOT_CONNECT", "NO_QUORUM", "TIMEOUT", "OVERLOADED"]);
 
 /** Takes backups until Ctrl-C, or a single one without `everyMs`. `find` is called anew each time, because agents come and go. */
@@ -48,7 +48,7 @@ export async function backUpInto(
       // oxlint-disable-next-line no-await-in-loop -- one backup after the other
       const { name, backUpTo } = await find();
       const files = new Series(folder, name);
-      // After a restart, the series goes on where it was.
+      // After a restart, the schedule continues from the newest file.
       dueMs = everyMs === undefined ? 0 : files.newestMs() + everyMs;
       if (dueMs <= Date.now()) {
         const file = files.next();
@@ -95,7 +95,7 @@ class Series {
     return times.find((ms) => ms <= Date.now()) ?? 0;
   }
 
-  /** Removes all but `taken` and the newest others, and what a killed process left half written before. */
+  /** Keeps `taken` and the newest others, `keep` in all. Also removes older partial files, left by a killed process. */
   prune(taken: string, keep: number = Infinity): void {
     const old = this.#files("")
       .filter((file) => file !== taken)
@@ -119,7 +119,7 @@ function timeOf(text: string): number {
   return Date.parse(text.replace(/T(\d\d)-(\d\d)-(.*)\.snapshot$/, "T$1:$2:$3"));
 }
 
-/** By the wall clock, which also goes on while the machine sleeps. */
+/** Waits by the wall clock, which keeps running while the machine sleeps. */
 async function untilClock(atMs: number, signal: AbortSignal): Promise<void> {
   while (!signal.aborted && Date.now() < atMs) {
     // oxlint-disable-next-line no-await-in-loop -- one look after the other

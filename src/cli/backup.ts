@@ -56,7 +56,7 @@ export function backupCommand(context: CommandContext): Command {
   });
 }
 
-/** Rejects if no agent answers, and for a group that has no backups. */
+/** Rejects if no agent answers, or if the group uses pbft. */
 async function sourceOf(options: BackupOptions, context: CommandContext): Promise<Source> {
   const { group, timeout: timeoutMs } = options;
   const reach = reachOf(options);

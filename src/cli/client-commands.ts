@@ -1,4 +1,4 @@
-/** Commands that people and scripts start often, to talk to running agents. They are built into one file of their own. */
+/** The most used commands that talk to running agents. They have their own bundle, to start faster. */
 import type { Commands } from "./program.ts";
 
 export const clientCommands: Commands = {

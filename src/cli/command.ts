@@ -7,7 +7,7 @@ import { type CommandIo, printersFor } from "./terminal/printer.ts";
 
 const showCursor = "\u001B[?25h";
 
-/** `commands`: those that the command line may name. Ends the process. */
+/** `commands`: the available ones. Exits the process at the end. */
 export function runInProcess(commands: CommandsByTitle): void {
   // The reader of our output is gone (`quorate watch k | head -1`), so we stop. If another program's output goes through stdout, that
   // program's own listener decides.

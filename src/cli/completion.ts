@@ -1,4 +1,4 @@
-/** Prints a script that completes commands and options in a shell. It is made from the program itself. */
+/** Prints a shell completion script, generated from the command definitions. */
 import { Argument, type Command } from "commander";
 
 import type { CommandContext } from "./context.ts";
@@ -41,7 +41,7 @@ function placesIn(command: Command, lines: readonly string[]): readonly [Place, 
   return [{ lines, next }, ...further];
 }
 
-/** Also for zsh, which can do what bash does. */
+/** Also works in zsh, through `bashcompinit`. */
 function bashScript([program, ...places]: readonly [Place, ...Place[]]): string {
   const cases = places.map(
     ({ lines, next }) =>

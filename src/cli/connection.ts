@@ -26,12 +26,12 @@ interface GroupOptions extends ConnectionOptions {
   readonly as?: string;
   /** Stay with the first agent that answers. */
   readonly pin?: true;
-  /** Instead of that of the environment. */
+  /** Overrides the token in the environment. */
   readonly token?: string;
   readonly signingKey?: string;
 }
 
-/** Makes `run` the action of `command`, which gets the options of a connection, and hands it the open group. */
+/** Adds the connection options to `command`, and makes `run` its action. `run` gets the open group. */
 export function useGroup<Values extends readonly unknown[]>(
   context: CommandContext,
   command: Command,
@@ -43,7 +43,7 @@ export function useGroup<Values extends readonly unknown[]>(
   });
 }
 
-/** Like `useGroup`, for approvals and ballots. Without `--as`, they are given in the name that the client proves. */
+/** Like `useGroup`, for approvals and ballots. Without `--as`, uses the name of the client's token or certificate. */
 export function useGroupAsPerson<Values extends readonly unknown[]>(
   context: CommandContext,
   command: Command,
@@ -60,7 +60,7 @@ export function useGroupAsPerson<Values extends readonly unknown[]>(
   });
 }
 
-/** In a group that has no roles yet, because an agent runs an earlier program, every client is an admin. */
+/** A group has no roles while one of its agents runs an earlier release. Until then every client is an admin. */
 export async function rightsIn({ log, call }: OpenLog): Promise<OwnRights> {
   try {
     return await log.access.me({ ...call, at: "local" });

@@ -52,7 +52,7 @@ export class CommandContext {
     return new LiveRegion(printer, printer.isTerminal && !this.json);
   }
 
-  /** The value of what somebody typed; with `--text`, the text itself. The next result says why, if it is not what it looks like. */
+  /** Parses a typed value; with `--text`, keeps it as text. If the outcome may surprise, the next result has a note. */
   valueFrom(text: string, options: { readonly text?: true } = {}): Json {
     if (options.text === true) return text;
     const { value, note } = valueFromText(text);
@@ -60,7 +60,7 @@ export class CommandContext {
     return value;
   }
 
-  /** Tells people something beside the next result, and programs in its `note`. */
+  /** Adds a note to the next result: on stderr, or as `note` in JSON. */
   note(text: string): void {
     this.#notes.push(text);
   }

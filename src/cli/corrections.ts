@@ -1,10 +1,10 @@
-/** Says what a command line with an unknown word may have meant. */
+/** Suggests corrections for unknown commands and options. */
 import { type Command, CommanderError } from "commander";
 
 import { nearest } from "../core/nearest.ts";
 import { usageFailure } from "./failure.ts";
 
-/** Commands of other programs, and what does the same here. */
+/** Commands of other programs, and their equivalents here. */
 const foreignCommands: Readonly<Record<string, string>> = {
   start: "up",
   stop: "down",
@@ -18,7 +18,7 @@ const foreignCommands: Readonly<Record<string, string>> = {
   remove: "delete",
 };
 
-/** Options of other programs, and what does the same for a command that has it. */
+/** Options of other programs, and their equivalents here. Suggested only if the command has that option. */
 const foreignOptions: Readonly<Record<string, string>> = {
   "--host": "--agent",
   "--server": "--agent",
@@ -31,7 +31,7 @@ const foreignOptions: Readonly<Record<string, string>> = {
   "--daemon": "--detach",
 };
 
-/** Explains an unknown command or option by what may have been meant. Undefined for every other error. */
+/** An error with a suggestion, for an unknown command or option. Undefined for every other error. */
 export function corrected(error: unknown, program: Command, argv: readonly string[]): Error | undefined {
   if (!(error instanceof CommanderError)) return undefined;
   const [, word = ""] = /'([^'=]*)/.exec(error.message) ?? [];

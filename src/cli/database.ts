@@ -77,7 +77,7 @@ export async function restoreToDatabase(url: string, fill: Fill): Promise<string
   });
 }
 
-/** After the database went back in time: goes on at numbers that the lost future can't have used (E6). */
+/** Recovers a database that lost transactions. Continues at numbers that the lost ones can't have used (E6). */
 export async function recoverDatabase(url: string, force: boolean, context: CommandContext): Promise<void> {
   await withEngine(url, async (engine, head) => {
     if (head === undefined)
@@ -122,12 +122,12 @@ async function asWriter(
   use: (writer: Writer) => Promise<void>,
 ): Promise<void> {
   await sleep(head?.leaseMs ?? 0);
-  // No folder has had a takeover each millisecond since 1970, or a transaction each microsecond.
+  // Above all earlier numbers: no folder has had a takeover per millisecond since 1970, or a transaction per microsecond.
   const numbers = {
     epoch: Math.max(Date.now(), (head?.epoch ?? 0) + 1),
     number: Math.max(Date.now() * 1000, (head?.number ?? 0) + 1),
   };
-  // Reading a state blocks this process, and a replica that took over meanwhile would serve the old data.
+  // A long lease: loading a state blocks this process, and a replica that took over meanwhile would serve the old data.
   const writer = await Writer.take(engine, head, {
     ...numbers,
     replica: `a command at ${hostname()}`,

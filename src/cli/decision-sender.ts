@@ -60,7 +60,7 @@ export class DecisionSender {
   }
 
   /**
-   * Sends all of them, and never rejects. After the first failure it sends no more and waits for those in flight: after one time-out,
+   * Sends all of them; rejects only if reading them fails. After a failed call it only waits for those in flight: after one time-out,
    * each of the others would probably time out as well.
    */
   async run(signal: AbortSignal): Promise<void> {

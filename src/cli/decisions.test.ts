@@ -41,7 +41,7 @@ describe("a file of decisions", () => {
     ]);
   });
 
-  test("any other line is a decision as a whole, and its id counts too", async () => {
+  test("any other line is proposed whole, and its id is the request id, too", async () => {
     const decisions = await decisionsOf(
       '{"id":"d-1","pay":5}\n\n"plain"\n[1,2]\n{"pay":6}\n{"id":"x","value":1,"why":2}',
     );
@@ -111,7 +111,7 @@ describe("a file of decisions", () => {
     );
   });
 
-  test("a number alone, and one that would change, are treated as if they were typed", async () => {
+  test("bare and imprecise numbers are treated as on the command line", async () => {
     const file = join(folder, "n.jsonl");
     writeFileSync(file, '1.10\n{"price":1.10}\n1.0\n');
     const decisions = await readDecisions(file);
@@ -123,7 +123,7 @@ describe("a file of decisions", () => {
     expect(error.hint).toContain('"1212121212121212121"');
   });
 
-  test("what is wrong in a line is named", async () => {
+  test("the error names the mistake in a line", async () => {
     const faults = {
       '{"id":"b"},': "a comma too many",
       '{"id":"b"} // the second': "a comment",
@@ -147,7 +147,7 @@ describe("a file of decisions", () => {
     ["in a line", `{"id":"a"}\n{"id":"b","value":"${"long ".repeat(100)}}\n{"id":"c"}\n`],
     ["in an array", `[{"id":"a"},\n{"id":"b","value":"${"long ".repeat(100)}},\n{"id":"c"}]\n`],
     ["among many escaped ones", `{"id":"a"}\n{"id":"b","value":"${'\\"'.repeat(400_000)}}\n`],
-  ])("a quote that does not end is named %s, however long the text behind it is", async (_where, content) => {
+  ])("an unterminated string is reported %s, however long it is", async (_where, content) => {
     expect((await errorOf(content)).message).toMatch(/^Line 2 .* a quote that does not end/);
   });
 
@@ -271,7 +271,7 @@ describe("on disk", () => {
     expect(pieces).toBeLessThan(12);
   });
 
-  test("a file that changes after it was checked is not said to be undecided", async () => {
+  test("a file that changes after the check gives an unknown outcome", async () => {
     const path = join(folder, "d.jsonl");
     writeFileSync(path, "1\n2\n");
     const decisions = await readDecisions(path);
@@ -279,7 +279,7 @@ describe("on disk", () => {
     expect(() => [...decisions]).toThrow(expect.objectContaining({ outcome: "unknown" }) as Error);
   });
 
-  test("a folder is refused by name", async () => {
+  test("a folder is refused, and the error names it", async () => {
     await expect(readDecisions(folder)).rejects.toMatchObject({ code: "EISDIR", path: folder });
   });
 

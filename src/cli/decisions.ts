@@ -1,6 +1,6 @@
 /**
- * Reads files of decisions, best with an `id` and a `value` each. The id becomes the request id, so that the same file can be proposed again
- * without deciding anything twice. Any other value is a decision as a whole; if it is an object with an `id`, that is its request id, too.
+ * Reads files of decisions, ideally an `id` and a `value` each. The id becomes the request id, so that a file can be proposed again
+ * without deciding anything twice. Any other value is proposed whole; if it has an `id`, that is its request id, too.
  */
 import { closeSync, createReadStream, openSync, readSync } from "node:fs";
 import { stat } from "node:fs/promises";
@@ -29,7 +29,7 @@ export interface FileDecision {
 const fileHint = "Write one JSON value a line, as in examples/decisions.jsonl.";
 /** Maximum length of a proposer's name. */
 const proposerBytesMax = 64;
-/** The most that a command takes besides its value. */
+/** Maximum size of an entry apart from its value. */
 const overheadBytes: number =
   entryHeaderBytes +
   encodeCommandEnvelope({
@@ -43,7 +43,7 @@ const overheadBytes: number =
 export interface DecisionFile extends Iterable<FileDecision> {
   readonly length: number;
   readonly withoutId: number;
-  /** What people should know about how values are kept. */
+  /** A warning for the user, if a value is stored in a way that may surprise. */
   readonly note: string | undefined;
 }
 
@@ -95,13 +95,13 @@ export async function readDecisions(path: string, options: DecisionFileOptions =
   return { length, withoutId, note, [Symbol.iterator]: () => again(read(), name) };
 }
 
-/** Programs write a list of many values on one line, too. */
+/** Warns if the only value is an array: it may be meant as many values. */
 function aboutList({ value }: FileDecision): string | undefined {
   if (!Array.isArray(value) || value.length < 2) return undefined;
   return `The file has one value, a list of ${value.length}. If each of them is meant, write each on a line of its own.`;
 }
 
-/** A file that was correct can only have an error if it was changed. By then, decisions may have been sent. */
+/** The file was checked, so an error now means that it has changed. Some decisions may be sent already. */
 function* again(decisions: Iterable<FileDecision>, name: string): Generator<FileDecision, void, undefined> {
   try {
     yield* decisions;
@@ -115,7 +115,7 @@ function* again(decisions: Iterable<FileDecision>, name: string): Generator<File
   }
 }
 
-/** The path of a file that can be read again, or all that comes from a stream. */
+/** The path of a regular file, which can be read twice; otherwise the stream's whole content. */
 async function sourceOf(path: string, name: string): Promise<string | Uint8Array> {
   if (path !== "-") {
     const about = await stat(path);
@@ -173,7 +173,7 @@ function* decisionsIn(
   }
 }
 
-/** A cell is read like a value that is typed. */
+/** Parses each cell like a value on the command line. */
 function fromCells(cells: Readonly<Record<string, string>>, line: number, name: string): FileDecision {
   const notes: string[] = [];
   const entries = Object.entries(cells).map(([column, cell]) => {
@@ -194,7 +194,7 @@ function fromCells(cells: Readonly<Record<string, string>>, line: number, name: 
   return { line, id: idOf(row, line, name), value: valueOf(row), note: notes[0] };
 }
 
-/** Nobody can put quotes around a cell, so a number that would change is kept as a text. */
+/** A cell can't mark a number as a string, so one that would lose precision is kept as text. */
 function valueOfCell(text: string): GivenValue {
   try {
     return valueFromText(text);
@@ -209,7 +209,7 @@ function checkId(id: string, line: number, name: string, lineOfId: Map<string, n
     throw badLine(name, line, `has the id ${JSON.stringify(id)} of line ${earlier}`, "Use each id once.");
   }
   lineOfId.set(id, line);
-  // Beyond that, the group finds out.
+  // Remember only the latest ids; the group detects older duplicates.
   if (lineOfId.size > limits.decisionIdsMax) lineOfId.delete(lineOfId.keys().next().value!);
 }
 

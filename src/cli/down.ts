@@ -12,7 +12,7 @@ import { nearestFolder, newCommand } from "./options.ts";
 import { clusterFolder } from "./places.ts";
 import { withProgress } from "./progress.ts";
 
-/** The process that locks a folder: an agent its own, `quorate up` that of all agents. */
+/** The holder of a folder's lock: an agent for its data folder, or `quorate up` for the folder above. */
 interface Running {
   readonly name: string;
   readonly holder: LockHolder;

@@ -87,7 +87,7 @@ function ruleLine(rule: GateRule | CertificateRule): string {
   return `${shownText(gates)} needs ${needed} of ${approvers.map(shownText).join(", ")}`;
 }
 
-/** A rule protects nothing while every program on the machine is an admin, and may approve under any name. */
+/** The first rule also demotes local clients: as admins, they could approve under any name. */
 async function setRule(
   rule: GateRule | CertificateRule,
   group: OpenLog,
@@ -125,7 +125,7 @@ async function setRule(
     `  QUORATE_ACCESS_TOKEN=${token}`,
     `Keep it where your bots can't read it. With it, let people in: quorate login NAME, or quorate access token NAME --role write`,
   ];
-  // First, so that the token is not lost if this command ends in between.
+  // Print the token first, so that it is not lost if this command dies after the demotion.
   context.result({ ...rule, ...(token !== undefined && { admin: { name, token } }) }, [
     ruleLine(rule),
     ...(token === undefined

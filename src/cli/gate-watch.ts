@@ -1,4 +1,4 @@
-/** `quorate gates --watch`: tells people of each request for approval. */
+/** `quorate gates --watch`: announces each request for approval. */
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { QuorateError } from "../core/errors.ts";
@@ -10,7 +10,7 @@ import { exactText, shownText } from "./values.ts";
 
 const attemptsMax = 3;
 const retryMs = 1000;
-/** A command that hangs must not keep people from hearing of later requests. */
+/** A command that hangs must not block later requests. */
 const commandMsMax = 60_000;
 
 /** Prints each request, and runs `command` for it unless that is empty. Ends at Ctrl-C. */
@@ -32,7 +32,7 @@ export async function watchRequests(
         );
       return;
     } catch (error) {
-      // A new watch begins with all that wait, so no request is lost.
+      // A new watch starts with all pending requests, so none is lost.
       if (!(error instanceof QuorateError) || !["COMPACTED", "NO_QUORUM", "TIMEOUT"].includes(error.code))
         throw error;
       context.printers.err.line(`${error.message} Watching anew.`);
@@ -48,12 +48,12 @@ async function tell(
 ): Promise<void> {
   const { name, by, missing } = request;
   const args = exactText(request.args);
-  // Ours comes first, and what the bot wrote is in quotes: it can't imitate the link, or begin a command of `mail`.
+  // Our text comes first, and the bot's is quoted, so it can't fake the link or start a `mail` escape command.
   const asker = `${exactText(by)}${request.isProven ? "" : " (name not proven)"}`;
   const line = `Approve or refuse at ${link} (${missing.map(shownText).join(", ")}): ${exactText(name)} with ${args}, asked by ${asker}`;
   context.result({ ...request, link }, [line]);
   if (command.length === 0) return;
-  // Linux starts no program with a variable of 128 KiB.
+  // Linux refuses to start a program with an environment variable of 128 KiB.
   const environment = {
     QUORATE_GATE: name,
     QUORATE_ARGS: args.slice(0, 20_000),

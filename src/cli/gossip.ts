@@ -176,7 +176,7 @@ function watchCommand(context: CommandContext): Command {
   });
 }
 
-/** Makes `run` the action of `command`, which gets the options of a connection, and hands it the shared values. */
+/** Adds the connection options to `command`, and makes `run` its action. `run` gets the shared values. */
 function useValues<Given extends readonly unknown[]>(
   context: CommandContext,
   command: Command,

@@ -1,4 +1,4 @@
-/** Lets commands take the URL of a database where they take a folder. */
+/** Lets commands accept a database URL instead of a folder. */
 import type { Command } from "commander";
 
 import { isDatabaseUrl } from "../database/url.ts";
@@ -27,7 +27,7 @@ export async function findInDatabase(
   Object.assign(options, { database: url, agent: [finder.address] });
 }
 
-/** A required `--data` may be left out where QUORATE_DATA names a database: its password should not show in the list of processes. */
+/** Makes a required `--data` optional if QUORATE_DATA is a database URL, to keep its password out of the process list. */
 export function withDatabaseDefault(command: Command): Command {
   const url = process.env["QUORATE_DATA"];
   return isDatabaseUrl(url) ? command.setOptionValue("data", url) : command;

@@ -70,7 +70,7 @@ without the lease.`,
           QUORATE_TOKEN: String(token),
           QUORATE_PLACE: String(place),
         },
-        // The signal comes when a tenth of the lease time is left; we use half of that for a clean end.
+        // The signal aborts when a tenth of the TTL is left; the command gets half of that to exit cleanly.
         until: { signal: held.signal, graceMs: options.ttl / 20 },
         suspender: held.suspender,
         output: context.json ? process.stderr : process.stdout,
@@ -106,7 +106,7 @@ async function acquire(
   const above = tokensAbove("lease", name);
   if (above.length > 0) {
     const { holders } = await leases.get(name, { timeoutMs: timeout, signal: context.interrupts });
-    // Another holder would make room.
+    // With any other holder, a place may still become free.
     if (holders.length > 0 && holders.every(({ token }) => above.includes(token))) {
       throw refusal(
         "BUSY",
@@ -200,7 +200,7 @@ export function leaseLines(leases: readonly LeaseState[], paint: Paint): readonl
   if (leases.length === 0) return ["No lease is held."];
   const nowMs = Date.now();
   const rows = leases.flatMap(({ name, places, holders, waiting }) => {
-    // The last holder's time is over, and the next grant is about to be decided.
+    // The last lease has expired, and the next grant is about to be decided.
     if (holders.length === 0) return [[shownText(name), "(none)", "", "", "", count(waiting)]];
     return holders.map(({ holder, token, place, sinceMs, untilMs }) => [
       shownText(name) + (places === 1 ? "" : ` (${place + 1} of ${places})`),

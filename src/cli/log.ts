@@ -15,7 +15,7 @@ interface LogOptions {
   readonly all?: true;
 }
 
-/** Clients send these all the time, to keep what they hold or to have the time noticed. */
+/** Routine commands: clients send them to renew what they hold, or to advance the logged time. */
 const routine: ReadonlySet<string> = new Set(["renew", "extend", "tick", "look"]);
 
 export function logCommand(context: CommandContext): Command {
@@ -35,7 +35,7 @@ export function logCommand(context: CommandContext): Command {
       (all === true || !routine.has(name)) &&
       (prefix === "" || names.some((each) => each.startsWith(prefix))) &&
       (by === undefined || by === proposer || by === proven);
-    // The log ends where the group is now, not where some agent is.
+    // Catch up first: the agent may lag behind the group.
     await unlessEnded(log.ready(call));
     let count = 0;
     for await (const logged of log.history({ from, follow, signal: call.signal })) {

@@ -1,15 +1,15 @@
 /** Reads the open tasks of a list in Markdown. */
 interface Item {
   readonly indent: number;
-  /** Undefined without a box. */
+  /** Undefined without a checkbox. */
   readonly isOpen: boolean | undefined;
   readonly heading: string;
-  /** The item that it is below, if that is no task itself. */
+  /** The enclosing item, whose first line is put before this one's text. */
   readonly parent: Item | undefined;
   readonly lines: string[];
 }
 
-/** Each with what is indented below it. If any item has a box, only those with an empty box count. */
+/** Each task includes the lines indented below it. If any item has a checkbox, only unchecked items count. */
 export function listItems(markdown: string): readonly string[] {
   const all = itemsIn(markdown);
   const wanted = all.some(({ isOpen }) => isOpen !== undefined) ? true : undefined;
@@ -60,7 +60,7 @@ function itemOf(line: string, heading: string, before: Item | undefined): Item |
   };
 }
 
-/** What is below an open item is a part of it. */
+/** A nested item is a task of its own only if it has a checkbox and the item above it is not an open task. */
 function isOwnTask({ indent, isOpen }: Item, before: Item | undefined): boolean {
   return before === undefined || indent <= before.indent || (isOpen !== undefined && before.isOpen !== true);
 }

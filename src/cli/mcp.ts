@@ -63,7 +63,7 @@ async function openOrStart(options: McpOptions, context: CommandContext): Promis
       throw notDone("CANNOT_CONNECT", message, `Tell the user: ${hint}`);
   }
   const { upDetached } = await import("./up-detached.ts");
-  // The output belongs to the protocol.
+  // Stdout carries the MCP messages, so print nothing there.
   const silent = new CommandContext(
     { ...context.io, out: new Writable({ write: (_bytes, _encoding, done) => done() }) },
     context.interrupts,

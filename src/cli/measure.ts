@@ -31,11 +31,11 @@ export async function measureAgents(options: ConnectionOptions, context: Command
   const sync = syncs[syncs.length >> 1];
   if (sync === undefined)
     throw refusal("NOT_READY", "No agent has timed a sync yet.", "Write something first.");
-  // The first half is for the compiler.
+  // Drop the first half as JIT warm-up.
   const [own, far] = [times.local, times.linearizable].map((all) =>
     syncReport(Float64Array.from(all.slice(all.length >> 1))),
   ) as [SyncReport, SyncReport];
-  // A linearizable read adds a round trip among the agents to ours. With one agent ours is all there is, and PBFT adds signatures.
+  // A linearizable read adds one round trip between agents. With one agent, or with PBFT's signatures, use our own round trip.
   const isSigned = views.some(({ groups }) => groups.get(groupDefault)?.mechanism === "pbft");
   const between = (of: "medianMs" | "p99Ms"): number =>
     isSigned ? own[of] : Math.max(own[of], far[of] - own[of]);

@@ -38,7 +38,7 @@ interface Member {
 
 interface Change {
   readonly members: MemberRoles;
-  /** Of agents that are new to the group. */
+  /** Addresses of the agents that are new to the group. */
   readonly addresses: Readonly<Record<string, string>>;
   /** New agents on this machine, which are created and started first. */
   readonly here?: readonly string[];

@@ -116,7 +116,7 @@ async function refuseWithin(gates: GateFace, name: string, call: Call): Promise<
   );
 }
 
-/** Rejects at Ctrl-C while the result of the command is stored. While the command runs, Ctrl-C is for the command. */
+/** Rejects at Ctrl-C if the command has exited and its result is being stored. Before that, the command handles Ctrl-C. */
 async function interruptedAfter(run: Run, { interrupts }: CommandContext): Promise<never> {
   await untilInterrupted(interrupts);
   if (run.exitCode === undefined) return new Promise(() => {});
@@ -127,7 +127,7 @@ async function interruptedAfter(run: Run, { interrupts }: CommandContext): Promi
   );
 }
 
-/** After a second of waiting, says what for. */
+/** Says what the call waits for: approvals, or another run. */
 async function showWaitReason(
   gates: GateFace,
   name: string,

@@ -14,10 +14,10 @@ import { usageFailure } from "./failure.ts";
 /** The group that `up` and `agent` run. */
 export const groupDefault = "main";
 
-/** The default of `--data`, in the words of the help. */
+/** The default of `--data`, as the help shows it. */
 export const nearestFolder = "QUORATE_DATA, or the nearest .quorate";
 
-/** Whether the command looks for agents near the current folder unless it is told where they are. */
+/** Whether the command will use the nearest agents, because it has that default and got neither `--data` nor `--agent`. */
 export function usesNearest(command: Command): boolean {
   const { data, agent = [] } = command.opts<{ readonly data?: string; readonly agent?: readonly string[] }>();
   const isDefault = command.options.some(

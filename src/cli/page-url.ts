@@ -1,4 +1,4 @@
-/** Where browsers find an agent's page. */
+/** Finds the URL of an agent's page. */
 import { type Command, InvalidArgumentError } from "commander";
 
 import type { AgentPlace } from "../client/diagnosis/agent-place.ts";

@@ -110,7 +110,7 @@ export function dataHint(folder: string): string {
   return resolve(folder) === findDataFolder() ? "" : ` --data ${shellQuoted(folder)}`;
 }
 
-/** Starts these agents, wherever their folders are. `up` finds only those whose folder has their name. */
+/** The command that starts these agents. `up` finds only agents whose folder is named after them. */
 export function startCommand(agents: readonly Pick<AgentPlace, "id" | "dataFolder">[]): string {
   const [{ id, dataFolder } = {}] = agents;
   if (dataFolder === undefined) return "quorate up --detach";
@@ -146,7 +146,7 @@ export function placeOf(
 ): AgentPlace {
   if (isElsewhere === true) return remotePlace(id, address, credentials);
   const target = findSocketPath(dataFolder, agentSocketName);
-  // On Windows, named pipes are not files: only connecting tells.
+  // On Windows, named pipes are not files, so we only find out by connecting.
   const isLikely = process.platform === "win32" || existsSync(target);
   return { id, address, target, credentials, isLikely, dataFolder, note: lost?.message ?? "" };
 }

@@ -1,4 +1,4 @@
-/** `quorate plan`: which mechanism a decision deserves. */
+/** `quorate plan`: recommends a mechanism for a decision. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 
 import { timeFrom } from "../core/time-text.ts";
@@ -105,7 +105,7 @@ function stakesOf(options: PlanOptions): Stakes {
   };
 }
 
-/** The five questions. Flags that were given stay. */
+/** Asks the five questions. Flags that were given override the answers. */
 async function ask(options: PlanOptions, context: CommandContext): Promise<PlanOptions> {
   if (process.stdin.isTTY !== true || !context.printers.err.isTerminal)
     throw usageFailure(
@@ -184,7 +184,7 @@ function answerLines(planned: Plan): string[] {
   ];
 }
 
-/** A comma could part thousands or decimals, so we refuse it. */
+/** A comma could separate thousands or decimals, so we refuse it. */
 function cost(text: string): number {
   if (/^(never|inf(inity)?)$/i.test(text)) return Infinity;
   if (/^(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i.test(text)) return Number(text);

@@ -7,7 +7,7 @@ import { byteSize } from "../platform/numbers.ts";
 const silentMs = 2000;
 const redrawMs = 200;
 
-/** Sets the progress message. A function is asked each time that the message is drawn. */
+/** Sets the progress message. A function is called at each redraw. */
 export type Tell = (what: string | (() => string)) => void;
 
 /** Shows the progress messages of `work`: on stderr, so that the result can be piped, and only on a terminal. */

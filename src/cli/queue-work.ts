@@ -79,7 +79,7 @@ seen, or make sure that doing it twice does no harm. To do several tasks at a ti
       if (task === undefined) throw noTask(queue);
       const exitCode = await run(task);
       if (exitCode === exitCodes.ok) await task.acknowledge();
-      // After an interruption, leaving the group gives the task back, which is no failed attempt.
+      // After an interruption, closing the connection returns the task without using up an attempt.
       else if (!context.interrupts.aborted) await task.giveBack({ reason: endedWith(exitCode) });
       return exitCode;
     },
@@ -102,7 +102,7 @@ async function runFor(
       QUORATE_TOKEN: String(token),
     },
     input: text,
-    // The signal comes when a tenth of the time is left; we use half of that for a clean end.
+    // The signal aborts when a tenth of the TTL is left; the command gets half of that to exit cleanly.
     until: { signal, graceMs: ttlMs / 20 },
   });
 }

@@ -65,7 +65,7 @@ function listCommand(context: CommandContext): Command {
     const queues = await Promise.all(
       all.map(async (queue): Promise<ShownQueue> => {
         if (queue.blocked === 0) return queue;
-        // An agent of the first release can't say it.
+        // Agents of the first release don't support this query.
         const blockedTasks = await log.state.queues.blocked(queue.name, call).catch(() => []);
         return { ...queue, blockedTasks };
       }),
@@ -147,7 +147,7 @@ function enqueueCommand(context: CommandContext): Command {
   });
 }
 
-/** Under an old request id, the task may be over by now. If nobody can say it, the answer still counts. */
+/** With a repeated request id, the task may be done already. If the lookup fails, assume that it is in the queue. */
 async function placeOf({ log, call }: OpenLog, queue: string, id: number): Promise<"in" | "dead" | "over"> {
   try {
     const place = await log.state.queues.find(queue, id, call);

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * What `quorate` starts. It is built into one CommonJS file with the most used commands, which Node loads 50 ms sooner than the modules of `main.ts`,
- * which has all.
+ * The entry point of `quorate`. It is bundled with the most used commands into one CommonJS file, which loads 50 ms faster than
+ * `main.ts`. All other commands go through `main.ts`.
  */
 import { programVersion } from "../platform/program-version.ts";
 import { unsupportedNodeMessage } from "../platform/supported-node.ts";

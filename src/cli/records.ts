@@ -1,6 +1,6 @@
 /**
- * Reads many values from one text as people have them: JSON lines, a JSON array over several lines, or a table (CSV) with a header. Holds one
- * line at a time, but tables as a whole.
+ * Reads many values from a text: JSON lines, a JSON array over several lines, or a table (CSV) with a header. Keeps one line or
+ * array element in memory at a time, but a table as a whole.
  */
 import Papa from "papaparse";
 
@@ -11,7 +11,7 @@ import type { Json } from "../state/index.ts";
 import { tooLong } from "./text-lines.ts";
 import { faultIn, faultWords, type GivenValue, shownText, valueFromJson } from "./values.ts";
 
-/** A value of JSON, or the cells of a row by the names above them. The first line is 1. */
+/** A JSON value, or the cells of a row by column name. The first line is 1. */
 type FileRecord = { readonly line: number } & (
   | GivenValue
   | { readonly cells: Readonly<Record<string, string>> }
@@ -22,18 +22,18 @@ interface RecordOptions {
   readonly name: string;
   /** Finds the header, since there may be a title above it. By default, it is the first row with several cells. */
   readonly isHeader?: (cells: readonly string[]) => boolean;
-  /** The error for a line; `what` goes on after "Line 7". */
+  /** Creates the error for a line; `what` follows "Line 7". */
   readonly fail: (line: number, what: string, hint: string) => Error;
 }
 
 type Records = Generator<FileRecord, void, undefined>;
 
-/** Throws what `fail` makes of a line, and `TOO_LARGE` if too much has to be held. */
+/** Throws the error of `fail` for a bad line, and `TOO_LARGE` if too much would be in memory. */
 export function* recordsIn(given: Iterable<string>, options: RecordOptions): Records {
   const lines = withoutFences(given);
   let line = 0;
   let isArray: boolean | undefined;
-  // Of an array, what has begun and not ended.
+  // The lines of an unfinished array element.
   let held = "";
   let heldSince = 0;
   let depth = 0;
@@ -52,7 +52,7 @@ export function* recordsIn(given: Iterable<string>, options: RecordOptions): Rec
     held += `${isFirst ? text.replace("[", "") : text}\n`;
     depth += depthOf(text);
     if (held.length > limits.decisionFileBytesMax) throw tooLong(options.name);
-    // One bracket is that of the array. People put commas at both ends of a line.
+    // Depth 1 is the array itself. A comma may come at either end of a line.
     if (depth > 1) continue;
     const elements = held
       .trim()
@@ -76,11 +76,11 @@ function* withoutFences(lines: Iterable<string>): Generator<string, void, undefi
   }
 }
 
-/** Whether a file that begins with this line is a table: it is no JSON, and not meant as such. */
+/** Whether a file with this first line is a table: the line is not JSON, and does not look like broken JSON. */
 function isInTable(first: string): boolean {
   if (/^\s*(?:[[{#]|\/[/*])/.test(first)) return false;
   try {
-    // For JSON, tabs between cells would be blanks.
+    // JSON would take tabs between cells for whitespace.
     JSON.parse(first.replaceAll("\t", ";").replace(/,\s*$/, ""));
     return false;
   } catch {
@@ -112,16 +112,16 @@ function depthOf(text: string): number {
 
 function* rowsOf(lines: readonly string[], firstLine: number, options: RecordOptions): Records {
   const { fail, isHeader = (cells) => cells.filter((cell) => cell.trim() !== "").length > 1 } = options;
-  // A title without cells would keep Papa from finding out what is between them.
+  // Skip a title: it would keep Papa from detecting the delimiter.
   const top = lines.findIndex((line) => /[,;|\t]/.test(line));
   if (top < 0) parsed(lines[0]!, firstLine, options);
   const text = lines.slice(top).join("\n");
   const { delimiter } = Papa.parse(text, { preview: 1, skipEmptyLines: "greedy" }).meta;
   let next = firstLine + top;
   let header: readonly string[] | undefined;
-  /** The header has a blank behind each delimiter, so those in the rows are no part of the cells either. */
+  /** If the header has a space after each delimiter, leading spaces in the rows are trimmed, too. */
   let isSpaced = false;
-  // Blank lines count, so that each row knows its line.
+  // Keep blank lines, so that line numbers stay right.
   for (const cells of Papa.parse<string[]>(text, { delimiter, newline: "\n" }).data) {
     const line = next;
     next += 1 + newlinesIn(cells.join(""));

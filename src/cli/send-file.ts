@@ -1,4 +1,4 @@
-/** Has all values of a file decided, shows the progress, and reports what became of them. */
+/** Proposes all values of a file, shows the progress, and reports the outcomes. */
 import { QuorateError } from "../core/errors.ts";
 import type { Json } from "../state/index.ts";
 import type { OpenLog } from "./connection.ts";

@@ -22,7 +22,7 @@ function running(...command: readonly string[]): Service {
   return { id: "a", dataFolder, command, user: "root" };
 }
 
-test("systemd accepts the unit, and % and $ stay what they are", ({ skip }) => {
+test("systemd accepts the unit, and % and $ are escaped", ({ skip }) => {
   const unit = systemdUnit(running(process.execPath, "agent", "--data", dataFolder));
   expect(unit).toContain(`"--data" "/srv/it's 100%% \\"mine\\" & <$$HOME> é/a"\n`);
   expect(unit).toContain("\nRestartPreventExitStatus=1\n");

@@ -31,7 +31,7 @@ export interface Service {
   readonly user: string;
 }
 
-/** A file for a service manager, and the commands that make it known there. */
+/** A file for a service manager, and the commands that register it. */
 interface Installation {
   readonly file: string;
   readonly text: string;
@@ -40,7 +40,7 @@ interface Installation {
 }
 
 const restartSeconds = 5;
-/** It hands over its leadership and syncs its journal, mostly within a second. Killed, it loses nothing that it acknowledged. */
+/** An agent hands over leadership and syncs its journal, mostly within a second. A kill loses nothing that it acknowledged. */
 const stopSeconds = 10;
 /** More than its clients, peers and files need. */
 const filesMax = 65_536;
@@ -108,7 +108,7 @@ function serviceOf(dataFolder: string, options: readonly string[]): Service {
   };
 }
 
-/** An agent can only use files of its own user, who may be another one than root, who installs it. */
+/** The agent must run as the owner of its folder, not as root, who installs the unit. */
 function ownerOf(path: string): string {
   const uid = String(statSync(path).uid);
   try {
@@ -181,7 +181,7 @@ WantedBy=multi-user.target
 `;
 }
 
-/** launchd knows no exit codes that prevent a restart, only success: so a shell turns that one into success. It passes on SIGTERM. */
+/** launchd skips the restart only after exit code 0, so this wrapper turns exit code 1 into 0. It forwards SIGTERM. */
 const untilHopeless = `trap 'kill $!' TERM
 "$@" &
 wait $!; code=$?

@@ -77,7 +77,7 @@ async function watch(look: () => Promise<readonly AgentView[]>, context: Command
       // oxlint-disable-next-line no-await-in-loop -- one look after the other
       const views = await look();
       const rows = rowsOf(views, groupDefault);
-      // Without what changes all the time: lag, idleness and peers.
+      // Ignore what changes all the time: lag, idleness and peers.
       const steady = { lagMs: 0, hibernating: false, peers: [] };
       const text = JSON.stringify(rows.map(({ status, ...row }) => ({ ...row, ...status, ...steady })));
       if (region.isLive) {

@@ -1,10 +1,10 @@
-/** Reads text as people have it: in UTF-8 or, from some Windows shells and spreadsheets, in UTF-16. */
+/** Reads text in UTF-8, or in the UTF-16 that some Windows shells and spreadsheets write. */
 import { TextDecoder } from "node:util";
 
 import { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 
-/** Decodes a text that comes in pieces, without a byte order mark. Throws `BAD_VALUE`. */
+/** Decodes a text that comes in pieces, and drops its byte order mark. Throws `BAD_VALUE`. */
 export function* textsOf(pieces: Iterable<Uint8Array>, name: string): Generator<string, void, undefined> {
   let decoder: TextDecoder | undefined;
   for (const piece of pieces) {
@@ -16,7 +16,7 @@ export function* textsOf(pieces: Iterable<Uint8Array>, name: string): Generator<
   if (decoder !== undefined) yield decoded(decoder, undefined, name);
 }
 
-/** Its lines, without their ends. Also throws `TOO_LARGE`. */
+/** Like `textsOf`, but yields lines without their line ends. Also throws `TOO_LARGE`. */
 export function* linesOf(pieces: Iterable<Uint8Array>, name: string): Generator<string, void, undefined> {
   let rest = "";
   let hasLineFeed = false;

@@ -7,11 +7,11 @@ import { type ClusterOptions, movedAside, runCluster } from "./cluster/running-c
 import type { CommandContext } from "./context.ts";
 import { dataHint } from "./places.ts";
 
-/** How long other calls may take to start the agents. */
+/** How long to wait for a concurrent `up` to start the agents. */
 const serveMsMax = 20_000;
 /** Time limit for a probe while another process is starting the agents. */
 const lookMsMax = 1000;
-/** An `up --detach` ends this soon after its agents serve; one that stays runs in the foreground. */
+/** An `up --detach` exits within this time after its agents serve. One that does not is an `up` in the foreground. */
 const letGoMsMax = 1000;
 
 /** Suggested cluster size: it tolerates one failure. */

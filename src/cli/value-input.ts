@@ -1,4 +1,4 @@
-/** Takes a value as people give it: typed, in a file, or on stdin. */
+/** Reads a value from the command line, a file, or stdin. */
 import { readFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import type { Command } from "commander";
@@ -17,8 +17,8 @@ interface InputOptions {
 export const textOption = ["--text", "always a text, also if it reads as a number or as JSON"] as const;
 
 /**
- * Adds the argument `value`, and options to read it from elsewhere. The action gets the parsed value as that argument, or none if the
- * command has a `--file` of `many` values and that is given.
+ * Adds the argument `value`, and options to read it from elsewhere. The action gets the parsed value as that argument. With
+ * `inFile: "many"` and `--file` it gets none, and reads the file itself.
  */
 export function withValue(
   context: CommandContext,
@@ -61,7 +61,7 @@ export function withValue(
     });
 }
 
-/** Without the last line end, which `quorate get` prints again. `-` is stdin. */
+/** Drops the last line end, which `quorate get` prints again. `-` is stdin. */
 async function readText(file: string): Promise<string> {
   const bytes = file === "-" ? await buffer(process.stdin) : await readFile(file);
   const text = [...textsOf([bytes], file === "-" ? "stdin" : file)].join("");

@@ -13,7 +13,7 @@ describe("values", () => {
       expect(valueFromText(text)).toEqual({ value: text });
   });
 
-  test("a number that would be printed in another way is kept as a text, and a note says so", () => {
+  test("a number that would print differently is kept as text, with a note", () => {
     for (const text of ["1.10", "1.0", "-0", "4e10", "1234e56", "1000000000000000000000"]) {
       const { value, note } = valueFromText(text);
       expect(value).toBe(text);
@@ -29,7 +29,7 @@ describe("values", () => {
     expect(valueFromText("0.10000000000000001").value).toBe("0.10000000000000001");
   });
 
-  test("a number that would become another one is refused, also within JSON", () => {
+  test("a number that would lose precision is refused, also within JSON", () => {
     const numbers = ["1234567890123456789", "9007199254740993", "0.12345678901234567890", "1e999", "1e-999"];
     for (const number of numbers) {
       for (const text of [number, ` ${number}`, `{"a":["\\"",{"b":${number}}]}`]) {

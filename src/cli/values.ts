@@ -2,7 +2,7 @@
 import { parseJson, stringOrNumber } from "../core/json-text.ts";
 import type { Json } from "../state/index.ts";
 
-/** What is stored for a text that somebody typed. */
+/** The value that is stored for a typed text. */
 export interface GivenValue {
   readonly value: Json;
   /** Why it is kept as a text, if that may surprise. */
@@ -10,8 +10,8 @@ export interface GivenValue {
 }
 
 /**
- * Parses JSON, and takes any other text as it is: `put k 7` puts a number, `put k v42` a string. So is a number that would be printed in
- * another way, like the version 1.10. Throws `BAD_VALUE` for a number that would be another one.
+ * Parses JSON, and keeps any other text as a string: `put k 7` puts a number, `put k v42` a string. A number that would print
+ * differently, like the version 1.10, stays a string, too. Throws `BAD_VALUE` for a number that would lose precision.
  */
 export function valueFromText(text: string): GivenValue {
   try {
@@ -48,9 +48,9 @@ const faults: Readonly<Record<string, string>> = {
   ",": "a comma too many at its end",
 };
 
-/** What people write that JSON lacks, and where. Undefined if it is something else. */
+/** Finds a common mistake in invalid JSON, and its position. Undefined if there is none of those. */
 export function faultIn(text: string): { readonly at: number; readonly what: string } | undefined {
-  // Zeros, since a string may hold anything.
+  // Mask strings and numbers with zeros, since a string may hold anything.
   const bare = text.replaceAll(stringOrNumber, (token, closing?: string) =>
     closing === "" ? token : "0".repeat(token.length),
   );
@@ -59,7 +59,7 @@ export function faultIn(text: string): { readonly at: number; readonly what: str
   return { at: found.index, what: faults[found[0].slice(0, 1)] ?? `the word ${found[0]} without quotes` };
 }
 
-/** Goes on after "is not JSON". */
+/** The text that follows "is not JSON". */
 export function faultWords(fault: ReturnType<typeof faultIn>): string {
   return fault === undefined ? "" : `: it has ${fault.what}`;
 }
@@ -93,7 +93,7 @@ export function shownText(value: unknown): string {
   );
 }
 
-/** A value that a person is to approve: as JSON, with all characters spelled out that can't be seen, or that reorder their neighbours. */
+/** A value for an approver to read: JSON, with invisible and bidirectional control characters escaped. */
 export function exactText(value: Json): string {
   return JSON.stringify(value).replaceAll(
     /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]/gu,

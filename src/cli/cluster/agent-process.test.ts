@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { AgentProcess } from "./agent-process.ts";
 
-/** Twice the time after which a silent agent is given up. */
+/** Twice the timeout for a silent agent. */
 const longMs = 60_000;
 
 beforeEach(() => {
@@ -33,7 +33,7 @@ function agentThat(does: string): { agent: AgentProcess; folder: string; nextCha
   return { agent, folder, nextChange };
 }
 
-test("an agent that loads a large state is waited for, as long as its process lives", async () => {
+test("there is no timeout while an agent loads its state", async () => {
   const { agent, folder, nextChange } = agentThat(`
     const { existsSync } = require("node:fs");
     process.send({ kind: "reading" });
@@ -54,7 +54,7 @@ test("an agent that loads a large state is waited for, as long as its process li
   await agent.kill();
 });
 
-test("a silent agent is given up", async () => {
+test("an agent that never reports is killed", async () => {
   const { agent } = agentThat("setInterval(() => {}, 1000);");
   const started = agent.start();
   // It may reject before the test awaits it.

@@ -11,7 +11,7 @@ import { otherPortFor } from "./free-ports.ts";
 export type AgentState = "down" | "starting" | "running";
 
 export interface AgentProcessOptions extends AgentFolder {
-  /** It may keep running without this process. It gets its own session, so that closing the terminal does not end it. */
+  /** The agent may outlive this process. It gets its own session, so that closing the terminal does not end it. */
   readonly outlives?: boolean | undefined;
   /** Replaces this program in tests. */
   readonly program?: string;
@@ -23,12 +23,12 @@ export interface AgentProcessOptions extends AgentFolder {
 
 /** A running agent, started by this process or by another. */
 export interface SeenAgent {
-  /** Undefined if it has not told its status yet. */
+  /** Undefined if it has not reported its status yet. */
   readonly status: GroupStatus | undefined;
   readonly pid: number | undefined;
 }
 
-/** What an agent tells the process that started it. When this channel closes, the parent is gone, and the agent stops unless it was let go. */
+/** An agent's messages to its parent. If the channel closes, the agent stops, unless it has received `letGo`. */
 export type AgentReport =
   /** It is loading its data, which may take long. */
   | { readonly kind: "reading" }
@@ -36,7 +36,7 @@ export type AgentReport =
   /** It can't start, or can't go on. */
   | { readonly kind: "failed"; readonly failure: Failure };
 
-/** `stop`: shut down cleanly. `letGo`: run on without a parent until a signal comes. `lie`: only for the liar of the tour, which begins then. */
+/** `stop`: shut down cleanly. `letGo`: run on without a parent until a signal comes. `lie`: the tour's liar starts lying. */
 type ParentRequest = "stop" | "letGo" | "lie";
 
 /** Undefined for messages of other programs that may have started this one. */
@@ -62,7 +62,7 @@ export class AgentProcess {
   /** Its data is not here, and it was not reached at its address. */
   readonly isElsewhere: boolean;
   address: string;
-  /** Its latest status; undefined while it is down or has not told it yet. */
+  /** Its latest status; undefined while it is down or has not reported one yet. */
   status: GroupStatus | undefined;
   /** It runs but no longer answers: it is suspended or hangs. */
   isSilent = false;
@@ -200,7 +200,7 @@ export class AgentProcess {
     this.#elsewhere = { pid: child.pid };
   }
 
-  /** Records what it tells, or that it does not run. Of a process that we started, we hear the end itself. */
+  /** Records the result of a poll; undefined: it does not run. For our own child we ignore that, since we get its exit event. */
   seen(agent: SeenAgent | undefined): void {
     const isOurs = this.#child !== undefined;
     if (agent === undefined && (isOurs || this.#elsewhere === undefined)) return;

@@ -175,7 +175,7 @@ function isLoss(error: unknown): error is QuorateError {
   return error instanceof QuorateError && isDataLoss(error);
 }
 
-/** Adds files to the new data folder of agent `id`, before the folder gets its final name. `file`: that of its cluster. */
+/** Adds files to the new data folder of agent `id`, before the folder gets its final name. `file`: its `cluster.json`. */
 export type Fill = (dataFolder: string, file: ClusterFile, id: string) => Promise<void>;
 
 const addNothing: Fill = async () => {};
@@ -200,7 +200,7 @@ export async function createAgentFolder(
   });
 }
 
-/** Creates the folder of a new cluster, completely or not at all. Rejects with `DATA_EXISTS` if it has agents already, even if they were created at the same moment. */
+/** Creates a new cluster's folder atomically. Rejects with `DATA_EXISTS` if it has agents, even from a concurrent call. */
 export async function createClusterFolder(
   folder: string,
   agents: readonly AgentAddress[],
@@ -274,7 +274,7 @@ export async function requireChangeablePorts(places: readonly AgentFolder[]): Pr
           "Leave out --port. To move an agent, remove it and let it join again: quorate members remove, quorate init --join.",
         );
     } catch (error) {
-      // This journal is lost; the other agents' journals tell.
+      // This journal is lost; the other agents' journals have the answer.
       if (!isLoss(error)) throw error;
     }
   }

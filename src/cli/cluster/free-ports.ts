@@ -28,7 +28,7 @@ const usualPorts: PortRange = { first: 10_000, last: 19_999 };
 const allPorts: PortRange = { first: 1024, last: 65_535 };
 /** The usual range for outgoing connections, for example on macOS and Windows. */
 const usualOutgoing: PortRange = { first: 49_152, last: 65_535 };
-/** After this many taken ports in a row, something else is wrong. */
+/** After this many attempts, a taken port means that something else is wrong. */
 const attemptsMax = 100;
 
 /**
@@ -42,7 +42,7 @@ export function portsToChoose(outgoing: PortRange): readonly number[] {
   return usual.length > 0 ? usual : outside(allPorts);
 }
 
-/** The system's ports for outgoing connections: Linux tells them, for others we assume the usual range. */
+/** The system's ephemeral ports. Linux reports them; elsewhere we assume the usual range. */
 function outgoingPorts(): PortRange {
   try {
     const text = readFileSync("/proc/sys/net/ipv4/ip_local_port_range", "utf8");

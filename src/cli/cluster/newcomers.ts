@@ -31,7 +31,7 @@ export interface Newcomers {
 /** An agent that just answered gives its status quickly. */
 const statusMsMax = 5000;
 
-/** The `cluster.json` for agents that join, as told by a running agent. Rejects if none answers. */
+/** Asks a running agent, and builds the `cluster.json` for agents that join. Rejects if none answers. */
 export async function fileToJoin(reach: Reach, newcomers: readonly AgentAddress[]): Promise<ClusterFile> {
   const { report, status } = await queryFirst(reach, groupDefault, statusMsMax);
   if (report.cluster === undefined) {

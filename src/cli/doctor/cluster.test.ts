@@ -33,7 +33,7 @@ describe("problems:", () => {
       ["warning: none of them answers, so their groups were not checked"],
     ],
     [
-      "none answers of those that were asked for by their addresses",
+      "none of the agents given by address answers",
       [silent("a", false)],
       ["problem: a at 127.0.0.1:7409 does not answer: No agent answers there"],
     ],
@@ -105,12 +105,12 @@ describe("problems:", () => {
       ["warning: the wall clock of b is 7.20 s behind"],
     ],
     [
-      "the clock that is off is that of an agent on this machine",
+      "the clock of an agent on this machine is off",
       [running("a"), running("b", { aheadMs: 3_600_000 }), running("c", { aheadMs: 3_600_200 })],
       ["warning: the wall clock of a is 60 min 0 s behind"],
     ],
     [
-      "the clock that is off is that of this machine, on which no agent runs",
+      "this machine's clock is off, and no agent runs on it",
       ["a", "b", "c"].map((id) => running(id, { aheadMs: -3_600_000 })),
       ["warning: the wall clock of this machine is 60 min 0 s ahead"],
     ],

@@ -98,7 +98,7 @@ export function diskFindings(of: string, { fileSystem, freeBytes, probed }: Disk
   return found.list;
 }
 
-/** `note`: which syncs were measured. `whose`: prefix that names the agent, if the heading does not. */
+/** `note`: which syncs were measured. `whose`: a prefix with the agent's name, if the heading lacks it. */
 export function findSyncTimes(found: Findings, syncs: SyncReport, note: string, whose = ""): void {
   const what = `${whose}a sync takes ${duration(syncs.medianMs)}, one in a hundred ${duration(syncs.p99Ms)} (${note})`;
   const usual = syncs.count < manySyncs ? syncs.medianMs : syncs.p99Ms;

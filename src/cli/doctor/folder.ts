@@ -159,7 +159,7 @@ async function checkProcess(
   );
 }
 
-/** The address at which others reach it, if any do: it may have moved since its cluster.json was written. */
+/** Its current address, if it has a link to another agent: it may have moved since its cluster.json was written. */
 async function reachedAt(place: FolderPlace, timeoutMs: number): Promise<string | undefined> {
   const { report } = await queryAgent(placeOf(place), timeoutMs);
   if (report === undefined || linkedAgents(report).length === 0) return undefined;
@@ -235,7 +235,7 @@ async function accepts(host: string, port: number, timeoutMs: number): Promise<b
       socket.destroy();
       resolve(does);
     };
-    // No answer means a full queue of connections: the process exists but is suspended.
+    // A timeout means that the listen backlog is full: the process exists but is suspended.
     const timer = setTimeout(() => settle(true), timeoutMs);
     socket.once("connect", () => settle(true));
     socket.once("error", () => settle(false));

@@ -53,7 +53,7 @@ test("two of four are missing: the others wait for a view that does not start", 
   expect(toDo.join(" ")).not.toContain("recover");
 });
 
-test("of five, four are needed, and not three", () => {
+test("a group of five needs four members, not three", () => {
   const five = [...members, "e"];
   const views = five.map((id) =>
     id > "c" ? silent(id) : running(id, { status: { mechanism: "pbft", members: five } }),

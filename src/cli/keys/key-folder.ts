@@ -64,7 +64,7 @@ export async function makeKeys(
     const pem = await authority.issue({ name, isAgent }, endsAtMs, others, hostsOf?.(name));
     writeFileDurably(pathOf(folder, name), pem, 0o600);
   }
-  // No secret: curl, and clients with a token, recognise the agents by it.
+  // Public: curl and clients with a token verify the agents with it.
   writeFileDurably(join(folder, `${authorityName}.crt`), [authority.certificate, ...others].join(""), 0o644);
   return {
     files: names.map((name) => describe(folder, name)),

@@ -177,7 +177,7 @@ function keyCommand(context: CommandContext): Command {
   const command = newCommand("key", "register your signing key, in place of an earlier one", [
     "quorate attest key ann.key --as ann",
   ]).argument("<file>", "an Ed25519 private key, as PEM; made if it does not exist");
-  // Before the connection opens, which signs with it.
+  // Create the key first: the connection signs with it.
   command.hook("preAction", ({ args: [file = ""] }) => {
     if (!existsSync(file)) createSigningKey(file);
     command.setOptionValue("signingKey", file);

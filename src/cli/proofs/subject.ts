@@ -1,11 +1,11 @@
-/** The thing that a statement is about, as people name it. */
+/** Parses the subject of a statement. */
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { basename } from "node:path";
 
 import type { Subject } from "../../attestation/dsse.ts";
 
-/** A file, or a hash as people have it: bare, after `sha256:`, or as a line of `sha256sum`. */
+/** A file, or a hash: bare, after `sha256:`, or as a line of `sha256sum`. */
 export async function subjectOf(given: string): Promise<Subject> {
   const [, sha256, name] = /^\s*(?:sha256[:=-])?([0-9a-f]{64})(?:\s+\*?(.*?))?\s*$/i.exec(given) ?? [];
   if (sha256 !== undefined) return { name: name || "_", sha256: sha256.toLowerCase() };

@@ -5,7 +5,7 @@ import { refusal } from "../failure.ts";
 /** Both functions take the file's text, and return the new one. Undefined: there is no file. */
 export interface FileEdit {
   readonly path: string;
-  /** For the user. */
+  /** The added lines, to show to the user. */
   readonly adds: readonly string[];
   add(text: string | undefined): string;
   remove(text: string | undefined): string | undefined;
@@ -22,7 +22,7 @@ export function propertyEdit(keys: readonly string[], value: unknown): JsonEdit 
   return { keys, value, change: (_old, isAdding) => (isAdding ? value : undefined) };
 }
 
-/** `mark`: only our item has it in its JSON. */
+/** `mark`: a text that occurs only in the JSON of our item. */
 export function listEdit(keys: readonly string[], value: unknown, mark: string): JsonEdit {
   const isOurs = (item: unknown): boolean => JSON.stringify(item).includes(mark);
   /** Somebody may have put a hook of their own into our group. */
@@ -95,7 +95,7 @@ export function tomlEdit(
     .split(".")
     .map((key) => `\\s*["']?${key}["']?\\s*`)
     .join("\\.");
-  // Up to the next other table, without the comments above that.
+  // Matches our table up to the next one, without the comments above that one.
   const ours = (below: string): RegExp =>
     new RegExp(
       `(?:^\\r?\\n)?^[ \\t]*\\[${name}${below}\\].*\\r?\\n?(?:(?:[ \\t]*(?:#.*)?\\r?\\n)*[ \\t]*[^\\s#[].*\\r?\\n?)*`,

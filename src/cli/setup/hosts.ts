@@ -24,7 +24,7 @@ export function hookScriptPath(host: HostName, environment: Environment): string
   return join(environment[variable] || join(homedir(), usual), scriptName);
 }
 
-/** All are files of the user, so they hold in each project and worktree. */
+/** Edits only the user's own settings, so they apply in every project and worktree. */
 export function editsFor(
   host: HostName,
   { server: [command, ...args], worktrees }: SetupChoice,

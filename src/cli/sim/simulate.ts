@@ -19,7 +19,7 @@ export async function simulate(context: CommandContext, options: SimOptions): Pr
   const { seed, replay, shrink } = options;
   if (options.scenario === true) return listScenarios(context);
   if (options.page === true) {
-    // It throws what is wrong with the run.
+    // Only to check the options: it throws if they are wrong.
     runnerFor(options);
     await (await import("./page.ts")).showPage(options, context);
     return exitCodes.ok;

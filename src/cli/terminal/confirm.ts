@@ -3,7 +3,7 @@ import { askLine } from "../../platform/ask-line.ts";
 import type { CommandContext } from "../context.ts";
 import { interruption, usageFailure } from "../failure.ts";
 
-/** Throws unless the person agrees. `effect`: what is said instead of the question if there is no terminal. */
+/** Throws unless the user agrees. `effect`: the error message if there is no terminal to ask at. */
 export async function confirm(
   context: CommandContext,
   effect: string,

@@ -7,7 +7,7 @@ const showCursor = "\u001B[?25h";
 
 export class LiveRegion {
   readonly #printer: Printer;
-  /** If not, it draws nothing. */
+  /** If false, `draw` does nothing. */
   readonly isLive: boolean;
   #lines: readonly string[] = [];
   #drawn = 0;

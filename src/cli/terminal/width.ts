@@ -4,7 +4,7 @@ import { stripVTControlCharacters } from "node:util";
 // oxlint-disable-next-line no-control-regex -- colours begin with the escape character
 const colourOrCharacter = /\u001B\[\d+m|./gu;
 
-/** The number of columns that a text takes. All characters that this program prints take one. */
+/** The number of columns that a text takes. Counts one per code point, also for wide characters. */
 export function visibleLength(text: string): number {
   return Array.from(stripVTControlCharacters(text)).length;
 }

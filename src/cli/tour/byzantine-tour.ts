@@ -63,7 +63,7 @@ async function tellLie(
     data: { step: "lied", agent: liarOnTour, pid: liar.pid },
   });
   const retried = sender.inFlight;
-  // The rest of a short file may already have its sequence numbers. This write does not, so the liar has a batch to lie about.
+  // The rest of a short file may have sequence numbers already. One more write gives the liar a batch to lie about.
   const written = log.log.state.map.put("tour", "half", call);
   await Promise.all([run.nextLeader(log, term, toldAtMs, retried), written]);
   return true;
@@ -109,7 +109,7 @@ async function evidenceFile({ folder, interrupts }: TourRun): Promise<string> {
   }
 }
 
-/** For the last decision. It was made without the liar, unless the file is so short that it was sent before the lie. */
+/** Certifies the last decision. It was made without the liar, unless the file is so short that it was sent before the lie. */
 async function showCertificate(run: TourRun, agents: readonly string[], members: Uint8Array): Promise<void> {
   const decision = present(run.decisions.at(-1), "a file holds a decision");
   const reach = { agents, credentials: undefined };

@@ -1,4 +1,4 @@
-/** Reads past votes as people have them: a table with a column for each voter, or JSON objects, one per line or in an array. */
+/** Reads past votes: a table with a column for each voter, or JSON objects, one per line or in an array. */
 import { readFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 

@@ -224,7 +224,7 @@ function notCounted(
   }
 }
 
-/** Words as a voter writes them: a number, a choice, several, or a ranking with `=` between equals. */
+/** Parses a voter's words: a number, a choice, several, or a ranking with `=` between ties. */
 export function ballotFrom({ choices, rule }: MotionState, words: readonly string[]): Ballot {
   const [only = ""] = words;
   if (choices === undefined) {
