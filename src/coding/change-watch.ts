@@ -15,7 +15,7 @@ interface ToolCall {
 
 export interface Change {
   readonly area: string;
-  /** Undefined if no shell or those of several sessions ran at that time. */
+  /** Undefined unless exactly one session ran a shell at that time. */
   readonly by: string | undefined;
 }
 
@@ -23,7 +23,7 @@ export class ChangeWatch {
   readonly tree: Worktree;
   /** The tool calls that are running, by their ids. */
   readonly #calls = new Map<string, ToolCall>();
-  /** For each session here: what it is told after its next tool call. */
+  /** For each session in this worktree: the notes that it gets after its next tool call. */
   readonly #notes = new Map<string, readonly string[]>();
   #seen: ReadonlyMap<string, FileStamp> | undefined;
   #looking: Promise<unknown> = Promise.resolve();
@@ -40,7 +40,7 @@ export class ChangeWatch {
     if (!this.#calls.has(id)) this.#calls.set(id, { session, sinceMs, areas });
   }
 
-  /** Hosts don't tell the end of a call that was denied or interrupted. */
+  /** Hosts don't report the end of a call that was denied or interrupted. */
   endCallsOf(session: string): void {
     for (const [id, call] of this.#calls) if (call.session === session) this.#calls.delete(id);
   }
@@ -64,7 +64,7 @@ export class ChangeWatch {
     return look;
   }
 
-  /** `session`: without, all here. */
+  /** Queues a note for `session`, or for all sessions in this worktree. */
   tell(note: string, session?: string): void {
     for (const [name, notes] of this.#notes)
       if (session === undefined || name === session) this.#notes.set(name, [...notes, note].slice(-notesMax));

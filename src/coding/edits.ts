@@ -8,11 +8,11 @@ import { inAnyWorktree, type Worktree } from "./worktree.ts";
 /** Such an area ends this long after the last edit. */
 export const editMs = 600_000;
 
-/** The intents of such areas. During an edit git may show the file as unchanged, so it is asked only afterwards. */
+/** The intents of such areas. During an edit git may show the file as unchanged, so we ask git only about `edited` ones. */
 export const editing = "edits it now";
 export const edited = "has edited it";
 
-/** Ends the edits that are committed or undone, and resolves to whether there were any. Each edit has its own token, so a newer one stays. */
+/** Releases edited files that are committed or reverted; true if there were any. Goes by token, so a newer edit stays. */
 export async function endCleanEdits(
   areas: AreaFace,
   tree: Worktree,

@@ -30,7 +30,7 @@ const editInput = v.object({
   command: v.fallback(v.string(), ""),
 });
 
-/** The files that this call edits: absolute, or from `cwd`. Codex also takes a patch as a shell command. */
+/** The files that this call edits: absolute, or relative to `cwd`. Codex may also send a patch as a shell command. */
 export function editedFiles({ tool_name: tool = "", tool_input: input }: HookEvent): readonly string[] {
   if (![...editTools, ...shellTools].includes(tool)) return [];
   const { success, output } = v.safeParse(editInput, input);
@@ -50,7 +50,7 @@ export function refusal(reason: string): object {
   return { hookSpecificOutput: { hookEventName: "PreToolUse", ...decision } };
 }
 
-/** Never says "allow": that would skip the host's own question to the user. */
+/** Never says "allow": that would skip the host's own permission prompt. */
 export function notesFor(event: HookEvent, notes: readonly string[]): object {
   if (notes.length === 0) return {};
   return {

@@ -14,9 +14,9 @@ import { takeName } from "./session-name.ts";
 import { Worktree } from "./worktree.ts";
 import { shellTools } from "./tool-names.ts";
 
-/** A session keeps its name so long after its last hook. That outlasts its edits, so the next session does not inherit them. */
+/** TTL of a session's name, from its last hook. Longer than that of its edits, so that the next session does not inherit them. */
 const nameMs = 3_600_000;
-/** Of one tool call's files, only so many are held. */
+/** Maximum number of files held for one tool call. */
 const filesMax = 100;
 const filesShownMax = 10;
 const worktreesMax = 100;
@@ -27,12 +27,12 @@ export interface HookCall {
   readonly pid: number | undefined;
   /** Also refuse a file that another session has in another worktree. */
   readonly isStrict: boolean;
-  /** The areas, as the client of this name uses them. */
+  /** Access to the areas as the client of this name. */
   readonly areasAs: (name: string) => { readonly face: AreaFace; readonly table: TableClient<AreaHolder> };
 }
 
 export class Hooks {
-  /** By the worktree's root. Lost with this agent: then the first look tells nothing. */
+  /** By worktree root. Kept only in memory: after a restart, the first look has nothing to compare with. */
   readonly #watches = new Map<string, ChangeWatch>();
 
   async answer(call: HookCall): Promise<object> {
@@ -56,7 +56,7 @@ export class Hooks {
       case "SessionStart":
         return session.afterTool();
       case "SessionEnd":
-        // After these it goes on with another id.
+        // After these, the session continues under another id.
         if (pid !== undefined && ["clear", "resume"].includes(event.reason ?? ""))
           return session.betweenTurns();
         return session.end(token);
@@ -120,7 +120,7 @@ class HookSession {
 
   async afterTool(): Promise<object> {
     const [watch, files] = [this.#watch, this.#files];
-    // If its beginning was not told, it may have run since the last look.
+    // If we missed the call's start, assume that it has run since the last look.
     if (this.#isShell || files.length > 0)
       watch.begin(this.#callId, this.#name, files.length > 0 ? files : undefined, 0);
     const [changes] = await Promise.all([watch.look(this.#callId), this.#holdEdited(this.#name, files)]);
@@ -141,7 +141,7 @@ class HookSession {
     return notesFor(this.#call.event, watch.takeNotes(this.#name));
   }
 
-  /** No edit is under way any more, also if the user has denied it. */
+  /** Between turns no edit is in progress, even one that the user denied: marks them all as finished. */
   async betweenTurns(): Promise<object> {
     this.#watch.endCallsOf(this.#name);
     const open = (await this.#editsOf(this.#name)).filter(({ intent }) => intent === editing);
@@ -149,7 +149,7 @@ class HookSession {
     return {};
   }
 
-  /** `token`: that of its name. */
+  /** `token`: that of the lease on the session's name. */
   async end(token: number): Promise<object> {
     this.#watch.endCallsOf(this.#name);
     await this.#evict(await this.#editsOf(this.#name));
@@ -157,7 +157,7 @@ class HookSession {
     return {};
   }
 
-  /** Holds the files that this session has changed, in place of its earlier edits. If another session has one, both are told. */
+  /** Holds the files that session `name` has changed, replacing its earlier holds. If another session has one, notifies both. */
   async #holdEdited(name: string, files: readonly string[]): Promise<void> {
     if (files.length === 0) return;
     const earlier = await this.#editsOf(name);
@@ -184,7 +184,7 @@ class HookSession {
     return hasEnded ? acquire(table, file, intent, editMs) : answer;
   }
 
-  /** `AreaFace.list` would write a tick first. Each hook has just renewed its name, which does the same. */
+  /** Skips the tick that `AreaFace.list` would write: each hook has just renewed its name, which advances the time, too. */
   async #holders(): Promise<readonly AreaHolder[]> {
     return this.#call.areasAs(this.#name).table.list(checkRead(undefined));
   }
@@ -199,7 +199,7 @@ class HookSession {
   }
 }
 
-/** Nobody renews it. */
+/** Takes an area without renewing it: it expires after `ttlMs`. */
 async function acquire(
   table: TableClient,
   area: string,
@@ -211,7 +211,7 @@ async function acquire(
   return (await table.commandWithClaim<AreaAnswer>("acquire", wanted, ordinaryCall)).answer;
 }
 
-/** Why it is refused; nothing if it is not. */
+/** The reasons for a refusal; empty if the area was granted. */
 function linesOf(answer: AreaAnswer): readonly string[] {
   if (answer.kind !== "busy") return [];
   if (answer.inTheWay.length === 0) return ["another agent waits for it"];

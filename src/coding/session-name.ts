@@ -14,7 +14,7 @@ const attemptsMax = 100;
 export interface SessionId {
   /** Like `claude`. */
   readonly kind: string;
-  /** As its host calls it. */
+  /** The id that its host gave it. */
   readonly id: string;
   readonly side: "hooks" | "server";
   /** The process of a host that runs only one session at a time, and gives it a new id at `/clear`. */
@@ -39,7 +39,7 @@ export async function takeName<Held>(
   const { kind, side, pid } = session;
   const intentOf = (of: SessionId["side"]): string =>
     pid === undefined ? of : `${of} of ${hostname()}:${pid}`;
-  // A server only knows its parent, which may have started the servers of other sessions, too.
+  // A server only knows its parent process, which may run other sessions' servers, too. So it links only to hooks.
   const links =
     pid === undefined ? [] : [intentOf("hooks"), ...(side === "hooks" ? [intentOf("server")] : [])];
   const [prefix, key] = [`${sessionAreas}${kind}-`, sessionKey(session)];

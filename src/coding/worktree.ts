@@ -12,7 +12,7 @@ import { limits } from "../core/limits.ts";
 
 /** A hook must answer, so we give up on git after this time. */
 const gitMsMax = 2000;
-/** With more changed files, to look at each after every tool call would take too long. */
+/** With more changed files, checking each after every tool call would take too long. */
 const changesMax = 2000;
 
 const linked = /^worktree:[^/]+\/?/;
@@ -27,10 +27,10 @@ export class Worktree {
   readonly root: string;
   /** The same for all worktrees of a repository. */
   readonly #main: string;
-  /** In front of its files' areas. Empty in the main worktree. */
+  /** Prefix of its files' areas. Empty in the main worktree. */
   readonly #prefix: string;
 
-  /** `folder`: any within it. */
+  /** `folder`: any folder in the worktree. */
   constructor(folder: string) {
     const { root, main = root, worktree } = outerProjectAt(realPath(resolve(folder)));
     this.root = root;
@@ -66,7 +66,7 @@ export class Worktree {
   async changes(): Promise<ReadonlyMap<string, FileStamp> | undefined> {
     const paths = await gitStatus(this.root, ["--ignore-submodules"]);
     if (paths === undefined || paths.length > changesMax) return undefined;
-    // A folder is another repository.
+    // Git lists a folder only if it is a nested repository.
     const stamps = paths
       .filter((path) => !path.endsWith("/"))
       .map(async (path): Promise<[string, FileStamp]> => {
@@ -89,13 +89,13 @@ function outerProjectAt(folder: string): Project {
   return outer === undefined ? project : outerProjectAt(outer);
 }
 
-/** The same path in the main worktree. */
+/** The area without its worktree prefix. */
 export function inAnyWorktree(area: string): string {
   return area.replace(linked, "") || ".";
 }
 
 async function gitStatus(cwd: string, more: readonly string[]): Promise<readonly string[] | undefined> {
-  // It takes no lock, which would make a commit fail, and starts no monitor.
+  // Take no lock, which could make a commit fail, and start no file system monitor.
   const quiet = ["--no-optional-locks", "--literal-pathspecs", "-c", "core.fsmonitor=false"];
   const status = ["status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"];
   // If a git hook has started this process, these would name its repository.
@@ -115,7 +115,7 @@ async function gitStatus(cwd: string, more: readonly string[]): Promise<readonly
   }
 }
 
-/** As far as the path exists. */
+/** Resolves symbolic links in the part of the path that exists. */
 function realPath(path: string): string {
   try {
     return realpathSync.native(path);

@@ -10,7 +10,7 @@ import { type OpenGate, type Session, ttlMs } from "./session.ts";
 import { text, tool, type Tool, type ToolContext } from "./tool.ts";
 import { oneLine } from "../faces/who.ts";
 
-/** Resolves to the gate once the model may act, or to why it may not. The action is the time until `end`. */
+/** Resolves to the gate once the model may act, or to the reason why it may not. The action lasts until `end`. */
 function begin(
   session: Session,
   name: string,

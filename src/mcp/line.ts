@@ -2,7 +2,7 @@
 import type { Lease } from "../faces/held-lease.ts";
 import type { ToolContext } from "./tool.ts";
 
-/** A model that does not ask again within this time has turned to something else. */
+/** A model that does not ask again within this time loses its place. */
 const keptMs = 60_000;
 
 interface Place<Held> {
@@ -27,7 +27,7 @@ export class Line<Held extends Lease> {
     cancelled.throwIfAborted();
     const place = this.#places.get(key) ?? this.#join(key, acquire);
     clearTimeout(place.timer);
-    // No signal ends these two: an abort makes two errors, each with its stack.
+    // Cleaned up by hand, not with an abort signal: an abort would create two errors, each with a stack trace.
     cancelled.addEventListener("abort", place.leave);
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<undefined>((resolve) => {
@@ -47,7 +47,7 @@ export class Line<Held extends Lease> {
     }
   }
 
-  /** Leaves the lines whose keys are meant. */
+  /** Leaves each line whose key matches. */
   leave(isMeant: (key: string) => boolean): void {
     for (const [key, place] of this.#places) if (isMeant(key)) place.leave();
   }
@@ -55,7 +55,7 @@ export class Line<Held extends Lease> {
   #join(key: string, acquire: (signal: AbortSignal) => Promise<Held>): Place<Held> {
     const left = new AbortController();
     const granted = acquire(left.signal);
-    // Its error is for the next call, if there is one.
+    // The next call, if any, gets the error.
     granted.catch(() => {});
     const leave = (): void => {
       clearTimeout(place.timer);

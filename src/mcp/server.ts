@@ -1,4 +1,4 @@
-/** The MCP server: serves the tools over stdio, and ends the session's holdings once its model is gone. */
+/** The MCP server: serves the tools over stdio, and releases all that the session holds once its model is gone. */
 import { randomUUID } from "node:crypto";
 import { toStandardJsonSchema } from "@valibot/to-json-schema";
 import * as v from "valibot";
@@ -22,7 +22,7 @@ export interface McpOptions {
   readonly tree: Worktree;
   readonly hasVotes: boolean;
   readonly waitMs: number;
-  /** A session without a tool call or hook for so long gives up what it holds. */
+  /** After this time without a tool call or hook, a session releases all that it holds. */
   readonly idleMs: number;
   readonly signal: AbortSignal;
 }
@@ -30,16 +30,16 @@ export interface McpOptions {
 const instructions =
   "Other agents work on this project at the same time. Call who before you plan, and take_area before you edit. If an area is taken, tell the user by whom, and choose other work.";
 
-/** Hosts leave servers behind without closing their input, so we also look whether the parent is still there. */
+/** A host may exit without closing our stdin, so we also poll for the parent process. */
 const parentLookMs = 1000;
 
-/** Runs the calls of one model. It connects at the first one, so that the list of tools comes at once. */
+/** Runs the calls of one model. Connects only at the first call, so that listing the tools is fast. */
 class Caller {
   readonly #options: McpOptions;
   #session: Promise<Session> | undefined;
   #id: string | undefined;
   #idle: Timer | undefined;
-  /** What the model has lost, and does not know yet. */
+  /** What the model has lost and has not been told about yet. */
   #lost: string[] = [];
 
   constructor(options: McpOptions) {
@@ -86,7 +86,7 @@ class Caller {
   async #explain(error: unknown): Promise<string> {
     if (!(error instanceof QuorateError)) return thrownMessage(error);
     const { open, kind } = this.#options;
-    // To open the group starts its agent, if that was stopped or killed.
+    // Opening the group restarts its agent if that was stopped or killed.
     const opened = error.code === "CANNOT_CONNECT" ? await open(kind).catch(() => undefined) : undefined;
     await opened?.[Symbol.asyncDispose]();
     return opened === undefined
@@ -110,7 +110,7 @@ class Caller {
 
   async #open(): Promise<Session> {
     const { open, kind } = this.#options;
-    // Codex tells the session's id with each call, and Claude Code in the environment.
+    // Codex sends the session id with each call; Claude Code sets it in the environment.
     const inClaude = kind === "claude" ? process.env["CLAUDE_CODE_SESSION_ID"] : undefined;
     const id = (this.#id ??= inClaude ?? randomUUID());
     const pid = inClaude === undefined ? undefined : process.ppid;
@@ -132,7 +132,7 @@ function hintFor({ code, outcome, hint }: QuorateError): string {
   return outcome === "unknown" ? "It may have taken effect: call who to find out." : hint;
 }
 
-/** The SDK would repeat each fault of the input, with its value, however long. */
+/** Reports only the first fault of the input, shortened. The SDK would list all, with their values, however long. */
 function schemaOf({ input }: Tool) {
   const schema = v.strictObject(input);
   const validate = (given: unknown) => {
@@ -148,7 +148,7 @@ function schemaOf({ input }: Tool) {
   return { "~standard": { ...toStandardJsonSchema(schema)["~standard"], validate } };
 }
 
-/** Resolves once the host is gone or `signal` aborts, and all is given back. */
+/** Resolves once the host is gone or `signal` aborts, and everything is released. */
 export async function serveMcp(options: McpOptions): Promise<void> {
   const caller = new Caller(options);
   const tools = [...workTools, ...gateTools, ...(options.hasVotes ? voteTools : [])];
@@ -190,7 +190,7 @@ function hostGone(signal: AbortSignal): Promise<void> {
       parentLookMs,
     );
     process.stdin.once("end", end).once("close", end);
-    // Otherwise the command would end at once, and hold on to everything until its time is over.
+    // Without this listener the process would exit at once, and its leases would stay until they expire.
     process.stdout.on("error", end);
     signal.addEventListener("abort", end);
   });

@@ -12,7 +12,7 @@ import { Line } from "./line.ts";
 /** Opens the group under a name. It starts agents if none runs. */
 export type Open = (name: string) => Promise<{ readonly log: Log<StandardState> } & AsyncDisposable>;
 
-/** What a killed server held is free after so long. */
+/** If the server is killed, what it held is free after this time. */
 export const ttlMs = 10_000;
 
 /** An action that the model runs behind a gate. */
@@ -31,7 +31,7 @@ export class Session {
   readonly beginning: Set<string> = new Set();
   readonly areaLine: Line<AreaLease> = new Line();
   readonly lockLine: Line<Lease> = new Line();
-  /** Its number. Once that is lost, another session may have the same name. */
+  /** The lease on its name. Once that is lost, another session may get the same name. */
   readonly #number: Lease;
   readonly #connections: readonly AsyncDisposable[];
 
@@ -57,7 +57,7 @@ export class Session {
       const { name, held } = await takeName(id, {
         list: async () => (await logOf(sessionKey(id))).state.areas.list(),
         take: async (key, area, intent) => {
-          // It outlasts all else of a killed session, so that the next one does not take that for its own.
+          // The name outlives a killed session's other leases, so that the next session does not inherit them.
           const tried = await (await logOf(key)).state.areas.tryAcquire(area, { intent, ttlMs: 2 * ttlMs });
           return tried.kind === "held" ? tried.lease : undefined;
         },
@@ -91,10 +91,10 @@ export class Session {
     ];
   }
 
-  /** Forgets what could not be renewed, and says what that is. */
+  /** Drops what could not be renewed, and returns it in words. */
   takeLost(): readonly string[] {
     const before = this.held;
-    // A lease makes its signal only on demand, and then an error when it is released.
+    // Check `remainingMs`, not `signal`: a signal is created on demand, and then costs an error at release.
     for (const lease of this.areas) if (lease.remainingMs === 0) this.areas.delete(lease);
     for (const [name, lease] of this.locks) if (lease.remainingMs === 0) this.locks.delete(name);
     for (const [id, { task, area }] of this.tasks) {
@@ -106,7 +106,7 @@ export class Session {
     return before.filter((each) => !held.includes(each));
   }
 
-  /** Areas and locks end, tasks go back, and actions that have begun are in doubt. */
+  /** Releases areas and locks, returns tasks, and leaves unfinished actions in doubt. */
   async close(): Promise<void> {
     this.areaLine.leave(() => true);
     this.lockLine.leave(() => true);

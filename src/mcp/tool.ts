@@ -15,7 +15,7 @@ export interface ToolContext {
 
 export interface Tool<Input extends v.ObjectEntries = v.ObjectEntries> {
   readonly name: string;
-  /** For the model. Each word costs in every request. */
+  /** The description for the model. Keep it short: it costs tokens in every request. */
   readonly does: string;
   readonly input: Input;
   readonly changesNothing?: true;

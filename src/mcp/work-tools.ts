@@ -26,7 +26,7 @@ const queue = v.optional(text("The list of tasks"), "tasks");
 function areasIn(tree: Worktree, given: readonly string[]): readonly string[] {
   return checkAreas(
     given.map((area) => {
-      // `checkAreas` explains patterns. A drive letter is no name.
+      // Leave patterns to `checkAreas`, which explains why it refuses them. `C:\…` is a path, not a name.
       const isName = area.includes("*") || (!isPath(area) && !isAbsolute(area));
       const path = isName ? area : /^(?:~[/\\]|$)/.test(area.trim()) ? undefined : tree.areaOf(area.trim());
       if (path !== undefined) return path;
@@ -72,7 +72,7 @@ export const workTools: readonly Tool[] = [
         );
       const endEdits = async () => endCleanEdits(face, tree, await inTheWay());
       const acquire = async (signal: AbortSignal): Promise<AreaLease> => {
-        // Nobody tells us of a commit.
+        // We are not notified of commits, so poll git.
         const looking = setInterval(() => void endEdits().catch(() => {}), gitLookMs);
         return face.acquire(wanted, { ...options, signal }).finally(() => clearInterval(looking));
       };

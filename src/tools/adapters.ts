@@ -1,4 +1,4 @@
-/** Where each framework keeps a tool's function. We go by the tool's shape, so that none of them is a dependency. */
+/** Finds and wraps a tool's function in each framework. Goes by the tool's shape, so that no framework is a dependency. */
 import { badOption, isRecord, thrownMessage } from "../core/arguments.ts";
 
 /** Runs `act` for this input, or answers without it. */
@@ -48,7 +48,7 @@ export function guarded<Tool extends object>(tool: Tool, guard: Guard): Tool {
   }) as Tool;
 }
 
-/** A tool that streams has run only at its end. Its result is what it returns, or else its last item. */
+/** Drains a streaming tool, which is only done at its end. The result is its return value, or else its last item. */
 async function resultOf(result: unknown): Promise<unknown> {
   if (!isRecord(result) || !(Symbol.asyncIterator in result)) return result;
   const items = (result as AsyncIterable<unknown, unknown>)[Symbol.asyncIterator]();

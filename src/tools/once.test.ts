@@ -6,7 +6,7 @@ import { NothingDone } from "../faces/gate-hold.ts";
 import { gates } from "../faces/state-kinds.ts";
 import { once } from "./index.ts";
 
-test("a tool runs again only if it, or look, says that nothing was done; one that streams is run to its end", async () => {
+test("a tool runs again only after NothingDone or notRun from look; a streaming tool is drained", async () => {
   await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
   const failures = [new NothingDone(), new Error("no answer")];
   let [runs, isKnown] = [0, false];

@@ -13,16 +13,16 @@ export interface OnceOptions<Input> {
   readonly bind?: ((input: Input) => unknown) | undefined;
   /**
    * Asks the service what became of a run that did not finish: `{ ran: result }`, or `"notRun"` only if it certainly never will. Without
-   * an answer the doubt stays, until a person ends it.
+   * an answer, the gate stays in doubt until a person resolves it.
    */
   readonly look?: ((input: Input) => Promise<{ readonly ran: unknown } | "notRun" | undefined>) | undefined;
-  /** Default: those of the nearest agent, as `connect()` finds it. */
+  /** Default: the gates of the nearest agent, as `connect()` finds it. */
   readonly gates?: GateFace | undefined;
 }
 
 /**
  * A copy of a tool of `ai`, `langchain` or `@openai/agents` that runs at most once per key, in all processes. Later calls get the first
- * result, as JSON has kept it. If the tool throws or its process dies, later calls fail, and tell the model to ask a person.
+ * result after a JSON round trip. If the tool throws or its process dies, later calls fail, and tell the model to ask a person.
  */
 // oxlint-disable-next-line typescript/no-explicit-any -- each framework has its own types for a tool's input
 export function once<Tool extends object, Input = any>(tool: Tool, options: OnceOptions<Input>): Tool {
