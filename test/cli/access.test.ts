@@ -12,7 +12,7 @@ import { freePort } from "../support/runtime.ts";
 import { root, Workplace } from "./harness.ts";
 
 test(
-  "a token gets in by TLS; a backup keeps the roles; an operator gets back in",
+  "a token works over TLS; a backup keeps the roles; --local-admin restores access",
   { timeout: 90_000 },
   async () => {
     await using place = new Workplace();

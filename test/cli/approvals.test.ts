@@ -1,4 +1,4 @@
-/** Goal: a bot can't pay without leave, and people hear of its requests. Method: it tries each command and request, on a real agent. */
+/** Goal: a bot can't pay without approval, and people see its requests. Method: it tries each command and request on a real agent. */
 import { existsSync, readFileSync } from "node:fs";
 import jsQR from "jsqr";
 import { expect, test } from "vitest";
@@ -28,7 +28,7 @@ async function withRule(place: Workplace) {
   return { tokens: { admin, ann, bot }, admin: as(admin), ann: as(ann), bot: as(bot), nobody: as(""), url };
 }
 
-test("a bot with a shell can't pay without leave", { timeout: 100_000 }, async () => {
+test("a bot with a shell can't pay without approval", { timeout: 100_000 }, async () => {
   await using place = new Workplace();
   const { admin, ann, bot, nobody, url } = await withRule(place);
   expect(
@@ -96,7 +96,7 @@ test("a bot with a shell can't pay without leave", { timeout: 100_000 }, async (
 });
 
 test(
-  "programs are asked, refused and let through, and a watcher hears of each request",
+  "a program's actions wait, are refused or approved, and a watcher sees each request",
   { timeout: 60_000 },
   async () => {
     await using place = new Workplace();
@@ -153,27 +153,23 @@ test(
   },
 );
 
-test(
-  "a browser that a bot has signed in before the first rule is out after it",
-  { timeout: 60_000 },
-  async () => {
-    await using place = new Workplace();
-    await place.up("--agents", "1");
-    const link = new URL(String((await place.json(["login", "ann"]))["link"]));
-    const body = JSON.stringify({ name: "ann", code: new URLSearchParams(link.hash.slice(1)).get("login") });
-    const answer = await fetch(`${link.origin}/v1/login`, {
-      method: "POST",
-      headers: { "content-type": "application/json" },
-      body,
-    });
-    const { token } = (await answer.json()) as { token: string };
-    const me = async () => place.runProcess(["access", "me"], "", { QUORATE_ACCESS_TOKEN: token });
-    expect((await me()).stdout).toContain("ann has the role write");
-    expect((await place.run(["access"])).stdout).toContain("browsers: 1");
-    await place.json(["gates", "rule", "refund:*", "--of", "ann"]);
-    expect((await me()).stderr).toContain("unknown or revoked");
-  },
-);
+test("the first rule signs out browsers that signed in before it", { timeout: 60_000 }, async () => {
+  await using place = new Workplace();
+  await place.up("--agents", "1");
+  const link = new URL(String((await place.json(["login", "ann"]))["link"]));
+  const body = JSON.stringify({ name: "ann", code: new URLSearchParams(link.hash.slice(1)).get("login") });
+  const answer = await fetch(`${link.origin}/v1/login`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body,
+  });
+  const { token } = (await answer.json()) as { token: string };
+  const me = async () => place.runProcess(["access", "me"], "", { QUORATE_ACCESS_TOKEN: token });
+  expect((await me()).stdout).toContain("ann has the role write");
+  expect((await place.run(["access"])).stdout).toContain("browsers: 1");
+  await place.json(["gates", "rule", "refund:*", "--of", "ann"]);
+  expect((await me()).stderr).toContain("unknown or revoked");
+});
 
 test("the QR code of a login has its link", { timeout: 60_000 }, async () => {
   await using place = new Workplace();

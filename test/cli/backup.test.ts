@@ -179,7 +179,7 @@ describe("backup and restore", { timeout: 60_000 }, () => {
     expectRefused(await place.run(pbft), 2, "can't start from a backup");
   });
 
-  test("what was settled after the backup is taken over from the old agents' data", async () => {
+  test("--gates-from takes later gates, tasks and request ids from the old agents' data", async () => {
     await using place = new Workplace();
     const { up } = await place.up("--agents", "2");
     expect(await place.run(["put", "k", "1"])).toMatchObject({ code: 0 });

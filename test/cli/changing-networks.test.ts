@@ -102,7 +102,7 @@ test("three agents that all get new addresses at once go on, and the doctor find
   await expect.poll(places, { timeout: 20_000 }).toEqual(wanted);
 }, 120_000);
 
-test("agents that are known by names start before the others have one, and find those whose address changes", async ({
+test("agents with host names start before the others' names resolve, and follow address changes", async ({
   skip,
 }) => {
   const why = missingForMachines();

@@ -1,4 +1,4 @@
-/** Goal: people can see which agents are up, and share values. Method: the commands with three agents of `quorate up`, one of which is suspended. */
+/** Goal: people can see which agents are up, and share values. Method: three agents of `quorate up`, one of which is stopped. */
 import { describe, expect, test } from "vitest";
 
 import { Workplace } from "./harness.ts";
@@ -12,7 +12,7 @@ interface Fleet {
 }
 
 describe("quorate gossip", { timeout: 60_000 }, () => {
-  test("values are set, read, watched and deleted; agents that left are told from those that are up", async () => {
+  test("values are set, read, watched and deleted; a stopped agent is listed as left", async () => {
     await using place = new Workplace();
     await place.up("--agents", "3");
     expect(await place.json(["gossip", "set", "gpu0", "0.7", "--seen-by", "all"])).toMatchObject({
@@ -44,7 +44,7 @@ describe("quorate gossip", { timeout: 60_000 }, () => {
     }
   });
 
-  test("an unknown command is answered with the list of commands", async () => {
+  test("a mistyped subcommand gets a suggestion", async () => {
     await using place = new Workplace();
     const { code, stderr } = await place.run(["gossip", "sett", "k", "v"]);
     expect(code).toBe(2);

@@ -131,7 +131,7 @@ export class Workplace implements AsyncDisposable {
     process.chdir(this.folder);
   }
 
-  /** Uses the current folder of this process. `within`: a command that runs it, for example on another machine. */
+  /** Starts a command in this process's current folder. `within`: a wrapper command, for example to run on another machine. */
   start(
     args: readonly string[],
     environment: Record<string, string> = {},

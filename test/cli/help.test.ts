@@ -144,7 +144,7 @@ describe("help", () => {
     expect((await quorate("help", "put")).out).toBe((await quorate("put", "--help")).out);
   });
 
-  test("a command loads no other, and is found by its own name", async () => {
+  test("only the named command is loaded, except for completion", async () => {
     const silent = { write: () => true };
     const world = { out: silent, err: silent, environment: {} };
     const context = new CommandContext(world, new AbortController().signal);
@@ -152,7 +152,7 @@ describe("help", () => {
       // oxlint-disable-next-line no-await-in-loop -- each loads what the next one needs, too
       const { commands } = await createProgram(context, ["--json", name, "status"], allCommands);
       const names = commands.map((command) => command.name());
-      // It completes the names of all.
+      // `completion` needs all commands.
       expect(names.length === 1).toBe(name !== "completion");
       expect(names).toContain(name);
     }
@@ -176,7 +176,7 @@ describe("a wrong command line", () => {
     ],
     ["an option of other programs", ["get", "k", "--host", "h"], "'--host'", "Did you mean --agent?"],
     ["the same with its value", ["up", "--nodes=3"], "'--nodes'", "Did you mean --agents?"],
-    ["a command that nothing is like", ["resolve"], "'resolve'", "--help lists the commands"],
+    ["a command without a similar one", ["resolve"], "'resolve'", "--help lists the commands"],
     ["no folder to create", ["init"], "not named", "quorate up"],
     [
       "an unknown subcommand",
@@ -198,15 +198,15 @@ describe("a wrong command line", () => {
     ],
     ["a time without its unit", ["lock", "deploy", "--wait", "3", "--", "ls"], "with its unit", "--help"],
     ["a value missing", ["put", "k"], "Missing required argument 'value'.", "--help"],
-    ["a value too many", ["get", "k", "v"], "Too many arguments", "--help"],
+    ["an excess argument", ["get", "k", "v"], "Too many arguments", "--help"],
     ["too many agents", ["up", "--agents", "9"], "from 1 to 7", "--help"],
-    ["a time that is none", ["get", "k", "--timeout", "soon"], "like 500ms, 10s, 5m or 1.5h", "--help"],
-    ["a version that is none", ["cas", "k", "latest", "v"], "whole number", "--help"],
-    ["a transaction of nothing", ["transact"], "No change is given", "--put"],
+    ["an invalid time", ["get", "k", "--timeout", "soon"], "like 500ms, 10s, 5m or 1.5h", "--help"],
+    ["an invalid version", ["cas", "k", "latest", "v"], "whole number", "--help"],
+    ["an empty transaction", ["transact"], "No change is given", "--put"],
     ["a key without a value", ["transact", "--put", "k"], 'Write "=" after the key', "--help"],
     ["a key put twice", ["transact", "--put", "k=1", "--put", "k=2"], "Give each key once", "--help"],
-    ["a version to compare that is none", ["transact", "--if", "k=v"], "whole number", "--help"],
-    ["an address that is none", ["get", "k", "--agent", "here"], "is not host:port", "127.0.0.1:7400"],
+    ["an invalid version in --if", ["transact", "--if", "k=v"], "whole number", "--help"],
+    ["an invalid address", ["get", "k", "--agent", "here"], "is not host:port", "127.0.0.1:7400"],
     ["an unknown log level", ["agent", "--data", "d", "--log-level", "loud"], "error, warn, info", "--help"],
     ["nothing to propose", ["propose"], "Missing required argument 'value'.", "--file"],
     ["two things to propose", ["propose", "v", "--file", "f"], "Both a value and a file", "one of them"],
@@ -259,7 +259,7 @@ describe("a wrong command line", () => {
     ["enqueue", "queue enqueue"],
     ["dequeue", "queue take"],
     ["remove", "delete"],
-  ])("for %s, %s is suggested, which does that", async (word, command) => {
+  ])("for %s, the existing command %s is suggested", async (word, command) => {
     expect((await quorate(word)).err).toContain(`Did you mean ${command}?`);
     expect((await quorate(...command.split(" "), "--help")).out).toContain(`Usage: quorate ${command}`);
   });

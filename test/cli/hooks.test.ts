@@ -36,7 +36,7 @@ async function project(place: Workplace, ...flags: readonly string[]) {
   for (const name of ["claude-code", "codex"])
     await place.runProcess(["setup", name, "--yes", ...flags], "", home);
   let calls = 0;
-  /** `isOwnHost`: this process stands for the session's own Claude Code. */
+  /** `isOwnHost`: this process acts as the session's Claude Code. */
   return (id: string, { cwd = place.folder, settings = ".claude/settings.json", isOwnHost = false } = {}) => {
     const { hooks } = JSON.parse(readFileSync(join(home.HOME, settings), "utf8")) as Settings;
     const send = async (name: string, more: object = {}): Promise<string> => {
@@ -121,27 +121,35 @@ test(
   },
 );
 
-test("a shell's changes are held; those of a person or of several shells are told to all", slow, async () => {
-  await using place = new Workplace();
-  const session = await project(place);
-  await place.up("--agents", "1");
-  const [ann, bob] = [session("ann"), session("bob")];
-  for (const each of [ann, bob]) await each.send("SessionStart");
+test(
+  "a session holds the files that its shell changed; changes of unknown origin are reported to all",
+  slow,
+  async () => {
+    await using place = new Workplace();
+    const session = await project(place);
+    await place.up("--agents", "1");
+    const [ann, bob] = [session("ann"), session("bob")];
+    for (const each of [ann, bob]) await each.send("SessionStart");
 
-  expect(await ann.shell(() => ann.write("a.ts"))).toBe("");
-  expect(await bob.edit("a.ts")).toContain('"deny"');
-  expect(await bob.shell(() => bob.write("a.ts"))).toContain("You have changed a.ts, but claude-1 has a.ts");
-  expect(await ann.shell(() => {})).toContain("claude-2 has changed a.ts, which you have");
+    expect(await ann.shell(() => ann.write("a.ts"))).toBe("");
+    expect(await bob.edit("a.ts")).toContain('"deny"');
+    expect(await bob.shell(() => bob.write("a.ts"))).toContain(
+      "You have changed a.ts, but claude-1 has a.ts",
+    );
+    expect(await ann.shell(() => {})).toContain("claude-2 has changed a.ts, which you have");
 
-  writeFileSync("by hand.ts", "1");
-  await sleep(50);
-  expect(await ann.shell(() => {})).toContain("Changed by a person or by one of several agents: by hand.ts.");
-  const both = await ann.shell(async () => {
-    expect(await bob.shell(() => bob.write("b.ts"))).toMatch(/by hand.ts.*b.ts/);
-  });
-  expect(both).toContain("b.ts");
-  expect((await place.runProcess(["who"])).stdout).toMatch(/^claude-1 has a.ts [^\n]*\n$/);
-});
+    writeFileSync("by hand.ts", "1");
+    await sleep(50);
+    expect(await ann.shell(() => {})).toContain(
+      "Changed by a person or by one of several agents: by hand.ts.",
+    );
+    const both = await ann.shell(async () => {
+      expect(await bob.shell(() => bob.write("b.ts"))).toMatch(/by hand.ts.*b.ts/);
+    });
+    expect(both).toContain("b.ts");
+    expect((await place.runProcess(["who"])).stdout).toMatch(/^claude-1 has a.ts [^\n]*\n$/);
+  },
+);
 
 test.for(["tell", "refuse"])("the same file in two worktrees: %s", slow, async (what) => {
   await using place = new Workplace();
@@ -188,7 +196,7 @@ test("a session's hooks and its server are one holder, also after /clear", slow,
   expect(JSON.stringify(content)).toContain("You are codex-2.");
 });
 
-test("setup asks, keeps what others wrote, and takes all back", slow, async () => {
+test("setup asks first, keeps other settings, and --remove undoes it", slow, async () => {
   await using place = new Workplace();
   const home = homeOf(place);
   const theirs = { hooks: { Stop: [{ hooks: [{ type: "command", command: "say done" }] }] }, model: "x" };
@@ -234,7 +242,7 @@ test("setup asks, keeps what others wrote, and takes all back", slow, async () =
 });
 
 test(
-  "a file has one name from within a submodule and around it; a commit ends the wait for it",
+  "a file has the same area inside and outside its submodule; a commit ends the wait for it",
   slow,
   async () => {
     await using place = new Workplace();

@@ -1,4 +1,4 @@
-/** Goal: `journal check` says whether what is on disk is sound, and finds a flipped bit. Method: one is flipped. */
+/** Goal: `journal check` says whether the data on disk is sound. Method: real journals, with a flipped bit or missing files. */
 import { readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";

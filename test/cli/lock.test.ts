@@ -69,7 +69,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     expect(await first.exited).toBe(0);
   });
 
-  test("refuses a lock within the same lock, which would wait for ever", async () => {
+  test("refuses a nested lock of the same name, which would deadlock", async () => {
     await using place = new Workplace();
     await place.up();
     const inner = `${quorate} lock other -- ${quorate} lock deploy -- echo inner`;
@@ -77,7 +77,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     expect(nested).toMatchObject({ code: 1, stdout: "", stderr: /runs under the lease deploy itself.*BUSY/ });
   });
 
-  test("lets a lock within the same lock wait for a second place, or for another holder", async () => {
+  test("lets a nested lock of the same name take a second place, or wait for another holder", async () => {
     await using place = new Workplace();
     await place.up();
     const two = ["lock", "deploy", "--places", "2", "--"];

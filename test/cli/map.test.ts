@@ -7,7 +7,7 @@ import { freePort } from "../support/runtime.ts";
 import { root, Workplace } from "./harness.ts";
 
 describe("the map in a shell", { timeout: 60_000 }, () => {
-  test("lists keys with values and versions, deletes them, and knows other words and addresses", async () => {
+  test("lists keys with values and versions, deletes them, and accepts aliases and URLs as addresses", async () => {
     await using place = new Workplace();
     const port = await freePort();
     await place.up("--port", String(port));
@@ -30,7 +30,7 @@ describe("the map in a shell", { timeout: 60_000 }, () => {
     expect(await place.run(["list"])).toEqual({ code: 0, stdout: "", stderr: "There are no such keys.\n" });
   });
 
-  test("get loads no package but commander, because each costs every call of a script its time", async () => {
+  test("get loads no package but commander, because each one slows down every call", async () => {
     await using place = new Workplace();
     await place.up("--agents", "1");
     await place.json(["put", "k", "v"]);
@@ -39,7 +39,7 @@ describe("the map in a shell", { timeout: 60_000 }, () => {
     expect([stdout, ...new Set(packages)]).toEqual(["v\n", "commander"]);
   });
 
-  test("a list longer than a page is complete, and ends when its reader has enough", async () => {
+  test("a list longer than a page is complete, and ends cleanly when its reader closes the pipe", async () => {
     await using place = new Workplace();
     await place.up();
     const keys = ["a", "b", "c", "d", "e"];

@@ -64,7 +64,7 @@ test(
     await using bob = await host(place.folder, ["--wait", "300ms", "--votes"]);
     const { tools } = await ann.client.listTools();
     expect(tools).toHaveLength(10);
-    // A token of such JSON has three characters or more.
+    // Less than 3,000 tokens, at three or more characters per token.
     expect(JSON.stringify(tools).length).toBeLessThan(3 * 3000);
 
     await ann.call("take_area", auth);

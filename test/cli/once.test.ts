@@ -136,7 +136,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
     });
   });
 
-  test("is done when its command has ended, whatever that left in the background", async () => {
+  test("is done when its command exits, even if that leaves background processes", async () => {
     await using place = new Workplace();
     await place.up();
     // The server goes on until its input ends. The output is longer than what is read at a time, and printed at the last moment.
@@ -179,7 +179,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
     expect(stderr).toBe("log has run before, by ann; of its 99999 bytes, only the first 65536 were kept\n");
   });
 
-  test("refuses an action within the same action, which would wait for ever", async () => {
+  test("refuses a nested action of the same name, which would deadlock", async () => {
     await using place = new Workplace();
     await place.up();
     const quorate = `${process.execPath} ${root}/dist/cli/quorate.cjs`;
@@ -207,7 +207,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
     expect(timesDone()).toBe(1);
   });
 
-  test("ends at the first Ctrl-C while no agent stores the result", async () => {
+  test("ends at the first Ctrl-C if no agent answers to store the result", async () => {
     await using place = new Workplace();
     const { pids } = await place.up();
     const running = place.start(["once", "refund:17", "--", "sh", "-c", "echo runs; read go; echo paid"]);

@@ -1,6 +1,6 @@
 /**
- * Goal: a person with a phone finds and answers what waits, and the page tells the truth when agents die. Method: Chromium, by clicks
- * and keys, on real agents. Every page is watched for errors and for requests to other places.
+ * Goal: a person with a phone finds and answers pending requests, and the page stays correct when agents die. Method:
+ * Chromium, by clicks and keys, on real agents. Every page is watched for errors and for requests to other origins.
  */
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -98,7 +98,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await shows(page, "To approve or vote, sign in");
   });
 
-  test("takes ballots, settles doubts and dead letters, and releases what is held, in the dark", async () => {
+  test("takes ballots, settles gates in doubt and dead letters, and releases what is held, in dark mode", async () => {
     await using place = new Workplace();
     const { linkFor, asAdmin } = await withRule(place, 1);
     await using bot = await connect({ name: markup });
@@ -160,7 +160,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     expect(await page.getByRole("listitem").count()).toBe(1);
   });
 
-  test("says who leads, why nothing is decided, and when it has lost touch", async () => {
+  test("says who leads, why nothing is decided, and when the connection is lost", async () => {
     await using place = new Workplace();
     const { linkFor, pids } = await withRule(place, 3);
     const { leader, agents } = (await place.json(["status"])) as {
@@ -193,7 +193,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await shows(page, "Lost touch with the agent.");
   });
 
-  test("is small, and finds one request among thousands, under a name taken at its word", async () => {
+  test("is small, and finds and approves one request among thousands, under an unproven name", async () => {
     await using place = new Workplace();
     await place.up("--agents", "1");
     const { url } = (await place.json(["status", "--url"])) as { url: string };

@@ -1,4 +1,4 @@
-/** Goal: everybody in a project uses the same agents, and nobody those of another project unawares. Method: real agents, and folders as git makes them. */
+/** Goal: everybody in a project uses the same agents, and is warned about another project's. Method: real agents and folders. */
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
@@ -8,7 +8,7 @@ import { temporaryFolder } from "../support/runtime.ts";
 import { Workplace } from "./harness.ts";
 
 describe("which agents a command uses", { timeout: 60_000 }, () => {
-  test("in a git worktree those of the main worktree, which `up` starts there", async () => {
+  test("in a git worktree, the agents of the main worktree; `up` starts them there", async () => {
     await using place = new Workplace();
     const worktree = temporaryFolder();
     const own = join(place.folder, ".git/worktrees/feature");
@@ -26,7 +26,7 @@ describe("which agents a command uses", { timeout: 60_000 }, () => {
     expect(await place.run(["get", "model"])).toEqual({ code: 0, stdout: "v42\n", stderr: "" });
   });
 
-  test("outside the project only with a notice; where QUORATE_DATA says, unless there is an option", async () => {
+  test("agents outside the project, with a notice; those of QUORATE_DATA, unless --data is given", async () => {
     await using place = new Workplace();
     expect(await place.run(["up", "--detach"])).toMatchObject({ code: 0 });
     const other = join(place.folder, "other/src");
@@ -59,7 +59,7 @@ describe("which agents a command uses", { timeout: 60_000 }, () => {
     expect(empty.stderr).toContain("There are no agents here");
   });
 
-  test("if none runs, the hint starts those that were meant, also in a folder with a space", async () => {
+  test("if none runs, the hint names the right start command, also for a folder with a space", async () => {
     await using place = new Workplace();
     const init = await place.run(["init", "a=127.0.0.1:7400", "--data", "my fleet"]);
     expect(init.stdout).toContain('quorate agent --data "my fleet/a"\n');

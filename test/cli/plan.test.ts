@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { Workplace } from "./harness.ts";
 
-test("quorate plan measures running agents, and refuses what can't be had or read", async () => {
+test("quorate plan measures running agents, and refuses impossible demands and invalid options", async () => {
   await using place = new Workplace();
   const stakes = ["plan", "--disagreement", "never", "--delay", "1"];
   expect(await place.run([...stakes, "--measure"])).toMatchObject({ code: 1, stderr: /quorate up/ });

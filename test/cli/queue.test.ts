@@ -46,7 +46,7 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     await worker.shows(/sent a letter/);
     await place.json(["queue", "enqueue", "mail", "another"]);
     await worker.shows(/sent another/);
-    // Ended any earlier, it gives the task back.
+    // Wait for the acknowledgement: a worker that is stopped before it returns the task.
     await expect.poll(async () => place.json(["queue"])).toMatchObject({ queues: [{ claimed: 0 }] });
     expect(await worker.end("SIGINT")).toBe(0);
     expect(await place.json(["queue"])).toEqual({ queues: [] });
@@ -61,7 +61,7 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     await using place = new Workplace();
     await place.up();
     await place.json(["queue", "enqueue", "trainings", "model-7", "--attempts", "1"]);
-    // Without `exec`, a SIGINT that comes before `sleep` has begun ends neither: dash waits for it, and it has not heard.
+    // Without `exec`, a SIGINT just before `sleep` starts ends nothing: `sleep` misses it, and dash waits for `sleep`.
     const train = ["--", "sh", "-c", 'echo "attempt $QUORATE_ATTEMPT"; exec sleep 3600'];
     for (const [signal, ...options] of [["SIGTERM"], ["SIGINT"], ["SIGTERM", "--once"]] as const) {
       const worker = place.start(["queue", "work", "trainings", ...options, ...train]);

@@ -85,7 +85,7 @@ describe("a damaged journal", { timeout: 120_000 }, () => {
     await expect(back.end()).resolves.toBe(0);
   });
 
-  test("is repaired, too, if the leader joined later, so that the agent has forgotten it but has to dial it", async () => {
+  test("is repaired, too, if the agent has to dial a leader that joined later and that it has forgotten", async () => {
     await using place = new Workplace();
     const { pids } = await place.up("--agents", "3");
     for (let at = 0; at < 8; at++) await place.json(["put", `key-${at}`, String(at)]);

@@ -34,7 +34,7 @@ describe("quorate sim --workers", { timeout: 60_000 }, () => {
     await using place = new Workplace();
     const running = place.start(["sim", "--soak", "--agents", "1", "--seconds", "1", "--workers", "2"]);
     await running.shows(/Seeds from \d+ on, 2 at a time/);
-    // By now the children send results all the time, so one is in transit when it ends.
+    // By now the children send results all the time, so one is in flight at Ctrl-C.
     await sleep(1500);
     expect(await running.end()).toBe(0);
     expect(running.stderr).not.toContain("wrong");

@@ -63,7 +63,7 @@ describe("the tour", { timeout: 90_000 }, () => {
 
   test("a second run in the same folder continues with new decisions, and Ctrl-C ends it at once", async () => {
     await using place = new Workplace();
-    // Even a single decision has a half.
+    // The half-way fault also happens with a single decision.
     writeFew(place, 1);
     const first = await place.run(["tour", "--file", "few.jsonl", "--json", "--mechanism", "paxos"]);
     expect(first.code).toBe(0);

@@ -164,7 +164,7 @@ describe("up", { timeout: 60_000 }, () => {
     expect(leftBehind(join(place.folder, ".quorate"))).toEqual([]);
   });
 
-  test("Ctrl-C during a call that did nothing has its own exit code", async () => {
+  test("Ctrl-C during a call without effect gives exit code 130", async () => {
     await using place = new Workplace();
     const { up, pids } = await place.up("--agents", "3");
     const { leader } = (await place.json(["status"])) as unknown as StatusJson;
@@ -301,7 +301,7 @@ describe("a member whose data is gone", { timeout: 60_000 }, () => {
     expect(there).not.toContain("agent_3");
   });
 
-  test("counts among the current members, not the founding ones", async () => {
+  test("counts against the quorum of the current members, not of the founding ones", async () => {
     await using place = new Workplace();
     const { up } = await place.up("--agents", "1");
     await place.json(["members", "add", "agent_2", "agent_3"]);
@@ -439,7 +439,7 @@ describe("what up refuses", { timeout: 60_000 }, () => {
     expect(stderr).toContain("ADDRESS_IN_USE");
   });
 
-  test("another number of agents than there are, or a folder with other files", async () => {
+  test("a number of agents that differs from the folder's, or a folder with other files", async () => {
     await using place = new Workplace();
     const { up } = await place.up("--agents", "1");
     await up.end();

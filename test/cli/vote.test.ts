@@ -38,7 +38,7 @@ describe("quorate vote", { timeout: 120_000 }, () => {
     },
   );
 
-  test("the leader dies at each step, and twelve processes that vote at once are twelve votes", async () => {
+  test("the leader dies at each step, and each of twelve concurrent ballots counts once", async () => {
     await using place = new Workplace();
     const start = async (): Promise<{ id: string; pid: number }[]> => {
       const { agents } = await place.json(["up", "--agents", "3", "--detach"]);
@@ -128,7 +128,7 @@ describe("quorate vote", { timeout: 120_000 }, () => {
     ).toMatch(/^c\n/);
   });
 
-  test("past votes say who errs, however their table is written", async () => {
+  test("vote worth counts each voter's errors, in every file format", async () => {
     await using place = new Workplace();
     const tables = {
       "plain.csv": "right,ann,bob\nx,x,y\ny,y,y\n",
