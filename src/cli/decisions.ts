@@ -8,7 +8,7 @@ import { setImmediate as loopTurn } from "node:timers/promises";
 
 import { emptyBytes } from "../core/bytes.ts";
 import { entryHeaderBytes } from "../core/entry.ts";
-import { QuorateError } from "../core/errors.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { utf8Length } from "../core/text.ts";
 import { encodeCommandEnvelope, encodeProposal, type Json } from "../state/index.ts";
@@ -85,7 +85,8 @@ export async function readDecisions(path: string, options: DecisionFileOptions =
       throw interruption("Interrupted before everything was checked.", "Nothing was proposed.");
     }
   }
-  if (length === 0) throw bad(`There is no decision in ${name}; nothing was proposed.`, fileHint);
+  if (length === 0)
+    throw notDone("BAD_VALUE", `There is no decision in ${name}; nothing was proposed.`, fileHint);
   const others = noteCount > 1 ? ` and ${noteCount - 1} more` : "";
   const note = first
     ? `Line ${first.line}${others}: ${first.note}`
@@ -155,7 +156,7 @@ function* piecesOf(source: string | Uint8Array): Generator<Uint8Array, void, und
 function* decisionsIn(
   lines: IterableIterator<string>,
   name: string,
-  { text: isText }: DecisionFileOptions = {},
+  { text: isText }: DecisionFileOptions,
 ): Generator<FileDecision, void, undefined> {
   if (isText === true) {
     let line = 0;
@@ -262,9 +263,5 @@ function idOf(value: Json, line: number, name: string): string | undefined {
 }
 
 function badLine(name: string, line: number, what: string, hint: string, cause?: unknown): QuorateError {
-  return bad(`Line ${line} of ${name} ${what}; nothing was proposed.`, hint, cause);
-}
-
-function bad(message: string, hint: string, cause?: unknown): QuorateError {
-  return new QuorateError("BAD_VALUE", message, { outcome: "notDone", hint, cause });
+  return notDone("BAD_VALUE", `Line ${line} of ${name} ${what}; nothing was proposed.`, hint, cause);
 }

@@ -4,10 +4,9 @@
  */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 
 import { temporaryFolder } from "../../test/support/runtime.ts";
 import { agentId } from "../core/ids.ts";
@@ -26,9 +25,7 @@ test("systemd accepts the unit, and % and $ are escaped", ({ skip }) => {
   const unit = systemdUnit(running(process.execPath, "agent", "--data", dataFolder));
   expect(unit).toContain(`"--data" "/srv/it's 100%% \\"mine\\" & <$$HOME> é/a"\n`);
   expect(unit).toContain("\nRestartPreventExitStatus=1\n");
-  const folder = mkdtempSync(join(tmpdir(), "quorate-service-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const file = join(folder, "quorate-a.service");
+  const file = join(temporaryFolder(), "quorate-a.service");
   writeFileSync(file, unit);
   const { error, status, stderr } = spawnSync("systemd-analyze", ["verify", file], { encoding: "utf8" });
   skip(error !== undefined, "systemd-analyze is not there");

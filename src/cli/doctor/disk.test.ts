@@ -1,8 +1,7 @@
 /** The disk of a data folder: measurements are plausible and leave no files, and each problem is named. */
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { readdirSync } from "node:fs";
+import { describe, expect, test } from "vitest";
+import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { diskFindings, probeDisk, type DiskProbe } from "./disk.ts";
 import { probeSyncs } from "./sync-probe.ts";
 import { issuesIn } from "./test-views.ts";
@@ -13,12 +12,6 @@ const good: DiskProbe = {
   freeBytes: 50 * 1024 * mebibyte,
   probed: { kind: "synced", syncs: { count: 64, medianMs: 0.2, p99Ms: 1.5, maxMs: 3 } },
 };
-
-function temporaryFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-doctor-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
-}
 
 test("a probe syncs a few times, and leaves no file", async () => {
   const folder = temporaryFolder();

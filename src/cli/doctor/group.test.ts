@@ -31,7 +31,6 @@ test("a group without any status gives no findings", () => {
 });
 
 describe("problems:", () => {
-  const follower = (id: string, status: Parameters<typeof running>[1]): AgentView => running(id, status);
   test.each<[name: string, views: AgentView[], ills: string[]]>([
     [
       "one voter is away",
@@ -101,7 +100,7 @@ describe("problems:", () => {
     ],
     [
       "one is in an older term, and hears no other member",
-      [running("a"), running("b"), follower("c", { status: { term: 2, lagMs: 9000 } })],
+      [running("a"), running("b"), running("c", { status: { term: 2, lagMs: 9000 } })],
       ["warning: not in term 3: c in 2", "warning: c has heard nothing from a leader for 9.00 s"],
     ],
     [

@@ -1,8 +1,8 @@
 /** The output and the exit codes of `quorate sim`. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { drawOptions, Simulation } from "../../simulator/index.ts";
 import { allCommands } from "../all-commands.ts";
 import { exitCodes } from "../failure.ts";
@@ -46,17 +46,12 @@ describe("quorate sim", () => {
   });
 
   it("writes a trace to a file, one line of JSON for each event", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-sim-"));
-    try {
-      const file = join(folder, "trace.jsonl");
-      const { code } = await sim(["--seed", "3", "--agents", "3", "--seconds", "1", "--trace", file]);
-      expect(code).toBe(exitCodes.ok);
-      const lines = readFileSync(file, "utf8").trimEnd().split("\n");
-      expect(JSON.parse(lines[0] ?? "")).toMatchObject({ name: "begin", seed: 3 });
-      expect(JSON.parse(lines.at(-1) ?? "")).toMatchObject({ name: "end" });
-    } finally {
-      rmSync(folder, { recursive: true });
-    }
+    const file = join(temporaryFolder(), "trace.jsonl");
+    const { code } = await sim(["--seed", "3", "--agents", "3", "--seconds", "1", "--trace", file]);
+    expect(code).toBe(exitCodes.ok);
+    const lines = readFileSync(file, "utf8").trimEnd().split("\n");
+    expect(JSON.parse(lines[0] ?? "")).toMatchObject({ name: "begin", seed: 3 });
+    expect(JSON.parse(lines.at(-1) ?? "")).toMatchObject({ name: "end" });
   });
 
   it("keeps standard output free for a trace that goes there", async () => {
@@ -106,24 +101,19 @@ describe("quorate sim", () => {
   });
 
   it("runs a user's scenario file, and names a line that is wrong", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-sim-"));
-    try {
-      const file = join(folder, "mine.txt");
-      writeFileSync(file, "title: Mine\nexpect a leader within 5s\n");
-      const played = await sim(["--scenario", file, "--seed", "4"]);
-      expect(played).toMatchObject({
-        code: exitCodes.ok,
-        out: expect.stringContaining("  Mine\n") as string,
-      });
-      writeFileSync(file, "title: Mine\n\n  crahs a1\n");
-      const { code, err } = await sim(["--scenario", file]);
-      expect(code).toBe(exitCodes.usage);
-      expect(err).toContain(
-        `${file}:3:3: expected a command, but this is "crahs". Did you mean "crash AGENTS"?`,
-      );
-    } finally {
-      rmSync(folder, { recursive: true });
-    }
+    const file = join(temporaryFolder(), "mine.txt");
+    writeFileSync(file, "title: Mine\nexpect a leader within 5s\n");
+    const played = await sim(["--scenario", file, "--seed", "4"]);
+    expect(played).toMatchObject({
+      code: exitCodes.ok,
+      out: expect.stringContaining("  Mine\n") as string,
+    });
+    writeFileSync(file, "title: Mine\n\n  crahs a1\n");
+    const { code, err } = await sim(["--scenario", file]);
+    expect(code).toBe(exitCodes.usage);
+    expect(err).toContain(
+      `${file}:3:3: expected a command, but this is "crahs". Did you mean "crash AGENTS"?`,
+    );
   });
 
   it("ends cleanly at Ctrl-C, with the results so far", async () => {
@@ -150,23 +140,18 @@ describe("quorate sim", () => {
   });
 
   it("replays a run from a file, and refuses other files", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-sim-"));
-    try {
-      const file = join(folder, "run.json");
-      const options = drawOptions(3, { agents: 2, seconds: 1 });
-      const { hash } = new Simulation(options, { kept: [] }).run();
-      writeFileSync(file, planText({ options, kept: [] }, undefined, hash));
-      const { code, out } = await sim(["--replay", file, "--json"]);
-      expect(code).toBe(exitCodes.ok);
-      expect(JSON.parse(out)).toMatchObject({ seed: 3, hash });
-      expect((await sim(["--replay", file])).out).not.toContain("the stored hash is");
-      writeFileSync(file, planText({ options, kept: [] }, undefined, "of another day"));
-      expect((await sim(["--replay", file])).out).toContain("the stored hash is of another day");
-      writeFileSync(file, "{}");
-      expect(await sim(["--replay", file])).toMatchObject({ code: exitCodes.usage });
-    } finally {
-      rmSync(folder, { recursive: true });
-    }
+    const file = join(temporaryFolder(), "run.json");
+    const options = drawOptions(3, { agents: 2, seconds: 1 });
+    const { hash } = new Simulation(options, { kept: [] }).run();
+    writeFileSync(file, planText({ options, kept: [] }, undefined, hash));
+    const { code, out } = await sim(["--replay", file, "--json"]);
+    expect(code).toBe(exitCodes.ok);
+    expect(JSON.parse(out)).toMatchObject({ seed: 3, hash });
+    expect((await sim(["--replay", file])).out).not.toContain("the stored hash is");
+    writeFileSync(file, planText({ options, kept: [] }, undefined, "of another day"));
+    expect((await sim(["--replay", file])).out).toContain("the stored hash is of another day");
+    writeFileSync(file, "{}");
+    expect(await sim(["--replay", file])).toMatchObject({ code: exitCodes.usage });
   });
 
   it("refuses options that exclude each other", async () => {
