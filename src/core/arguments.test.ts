@@ -31,7 +31,7 @@ describe("the description of an invalid value", () => {
     [Object.create(null), "an object"],
     [new Map(), "an object (Map)"],
     [{ constructor: "x" }, "an object"],
-  ])("%o is told as %s", (value, text) => {
+  ])("%o is shown as %s", (value, text) => {
     expect(shown(value)).toBe(text);
   });
 
@@ -77,7 +77,7 @@ describe("options", () => {
     ["namee", "name"],
     ["id", undefined],
     ["x".repeat(1_000_000), undefined],
-  ])("that are unknown get the name that was meant, if one is near", (wrong, right) => {
+  ])("that are unknown are rejected, with a suggestion if a known name is similar", (wrong, right) => {
     const all = "The options are: name, timeoutMs.";
     const hint = right === undefined ? all : `Did you mean ${right}? ${all}`;
     expect(() => readOptions(list, { [wrong]: 1 })).toThrow(

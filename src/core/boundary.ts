@@ -100,7 +100,7 @@ export interface PeerStatus {
   readonly matched: LogIndex;
   readonly mode: "probe" | "replicate" | "snapshot";
   readonly heardAt: Micros;
-  /** The peer has stopped taking part: it has decided other entries than this leader, up to this index. */
+  /** The peer has stopped: its committed entries up to this index conflict with this leader's log. */
   readonly objectsAt?: LogIndex | undefined;
 }
 
@@ -154,7 +154,7 @@ export interface LogStatus {
   readonly applied: LogIndex;
   /** Idle, fully replicated, and asleep until the next input. */
   readonly hibernating: boolean;
-  /** How much this agent is preferred as leader. */
+  /** The available member with the highest priority should lead. */
   readonly electionPriority: number;
   /** Members of the newest configuration in the log, committed or not. This one is in force. */
   readonly members: Members;
@@ -228,13 +228,13 @@ export interface LogCore<P extends Protocol> extends JournaledCore<P> {
    * it only with the signatures of all of them (`signRules`).
    */
   changeRules(payload: Uint8Array, now: Now, out: Outbox<P>): { kind: "accepted" } | Refusal;
-  /** This member's signature under the rules that it can follow. Empty where members trust each other. */
+  /** Signs the rules that this member can follow. Empty where members trust each other. */
   signRules(known: Uint8Array): Uint8Array;
   /** Leader only. Transfers leadership to that voter, or to the best one. Proposals are `busy` until the transfer ends. */
   transferLeadership(to: AgentId | undefined, now: Now, out: Outbox<P>): { kind: "accepted" } | Refusal;
   /**
-   * Reports the state machine's progress: opens the commit window (`applyBytesMax`) and releases reads. `digest`: if the run
-   * asked for it.
+   * Reports the state machine's progress: opens the commit window (`applyBytesMax`) and releases reads. Pass `digest` if the
+   * commit had `digestAfter`.
    */
   applied(through: LogIndex, digest: Uint8Array | undefined, now: Now, out: Outbox<P>): void;
   /** Answers a `load`. Undefined: the entries were compacted meanwhile, so the core sends the snapshot. */
@@ -267,7 +267,7 @@ export interface LogCore<P extends Protocol> extends JournaledCore<P> {
    *
    * 1. From now on no runs are handed out. Earlier ones may still be applied and reported.
    * 2. Once the base record is durable, a `restore` event follows. The driver drops the runs that it has not applied,
-   *    replaces the state by the snapshot (over any number of turns), and reports `applied` with just its index, and nothing
+   *    replaces the state by the snapshot (over any number of turns), and reports `applied` with the snapshot's index, and none
    *    before that. Then commits continue after that index.
    *
    * A later snapshot may arrive at any time. Its `restore` replaces one that is still running; the replaced one is not

@@ -192,7 +192,7 @@ describe("a writer and a reader", () => {
     ["uint8", -1],
     ["uint16", 65_536],
     ["uint32", 2 ** 32],
-  ] as const)("don't cut %s off at %d", (kind, value) => {
+  ] as const)("reject a %s of %d instead of truncating it", (kind, value) => {
     expect(() => new ByteWriter()[kind](value)).toThrow(AssertionError);
   });
 

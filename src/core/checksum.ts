@@ -62,7 +62,7 @@ export function crc32Range(bytes: Uint8Array, from: number, to: number, seed = 0
  * comes from the tables above, the others are built when a piece is long enough to need them.
  */
 const steps: Int32Array[] = [Int32Array.from([...t7, ...t6, ...t5, ...t4])];
-/** The existing steps cover shorter pieces. */
+/** The steps built so far cover pieces shorter than this. */
 let reachBytes = 16;
 
 function addSteps(byteLength: number): void {

@@ -46,5 +46,5 @@ export interface Cryptography {
   verify(signer: AgentId, message: Uint8Array, signature: Uint8Array): boolean;
 }
 
-/** Makes what hashes, and verifies the signatures of these public keys. Node and browsers each have their own. */
+/** Creates `hash` and `verify` for these public keys. Node and browsers each have an implementation. */
 export type VerifierOf = (keys: ReadonlyMap<AgentId, Uint8Array>) => Pick<Cryptography, "hash" | "verify">;

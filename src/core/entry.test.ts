@@ -45,7 +45,7 @@ function fromHex(hex: string): Uint8Array {
   return Uint8Array.from(hex.replaceAll(/\s/g, "").match(/../g)!, (pair) => Number.parseInt(pair, 16));
 }
 
-/** Entries 1, 2, 3 … with these terms, and payloads of `payloadBytes` bytes. */
+/** Entries from `first` on with these terms, and payloads of `payloadBytes` bytes. */
 function runOf(first: number, terms: readonly number[], payloadBytes = 3): Run {
   const entries = terms.map((number, at) => {
     const entry = encodeCommand(
@@ -252,7 +252,7 @@ describe("a run", () => {
   });
 
   it.each(["members", "forcedMembers", "rules"] as const)(
-    "is searched through for an entry of kind %s",
+    "changes the group if any of its entries is of kind %s",
     (mark) => {
       const [plain, other] = (["command", mark] as const).map((one) =>
         encodeCommand({ kind: one, session: 0, sequence: 0, unsettled: 0 }, new Uint8Array(9)),

@@ -10,12 +10,12 @@
  *     24     8  time         ┘ the logged time, in microseconds since 1970: it never falls along the log
  *     32     8  session      who asks: the index of the entry that opened the session (for `openSession`: a nonce)
  *     40     8  sequence     1, 2, 3 … in that session
- *     48     4  unsettled    the session may still ask for the answers of so many sequences up to this one
+ *     48     4  unsettled    how many sequences, up to this one, the session may still ask the answers of
  *     52     1  kind         see `entryKinds`
  *     53     3  zero
  *     56        payload
  * ```
- * A *run* is consecutive entries behind one another. Numbers are little-endian.
+ * A *run* is consecutive entries, concatenated. Numbers are little-endian.
  */
 import { assert } from "./assert.ts";
 import { readUint32, readUint53, writeUint32, writeUint53 } from "./bytes.ts";
@@ -48,7 +48,7 @@ export const entryKinds = {
 
 export type EntryKind = keyof typeof entryKinds;
 
-/** Each at the place of its number. */
+/** Indexed by the kind's number. */
 const kindNames = Object.keys(entryKinds) as readonly EntryKind[];
 const at = {
   checksum: 4,

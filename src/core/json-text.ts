@@ -1,8 +1,8 @@
-/** JSON that somebody wrote, who must get back the numbers that are in it. */
+/** Parses JSON from users, and rejects numbers that parsing would round. */
 import { notDone } from "./errors.ts";
 import type { Json } from "./json.ts";
 
-/** Throws a `SyntaxError` for what is no JSON, and `BAD_VALUE` for a number that would become another one. */
+/** Throws a `SyntaxError` for invalid JSON, and `BAD_VALUE` for a number that would overflow or lose precision. */
 export function parseJson(text: string): Json {
   const value = JSON.parse(text) as Json;
   const changed = changedNumberIn(text);
@@ -17,8 +17,8 @@ export function parseJson(text: string): Json {
 }
 
 /**
- * Matches whole strings, so that it finds no number within one. Its group is the closing quote, which may be missing: a match that could
- * fail at its end would backtrack, and take more than linear time.
+ * Matches whole strings, to skip the numbers inside them. The group captures the closing quote. That is optional, since a match
+ * that fails at its end would backtrack and take more than linear time.
  */
 export const stringOrNumber: RegExp = /"[^"\\\n]*(?:\\.[^"\\\n]*)*("?)|-?\d[\d.eE+-]*/g;
 
@@ -34,9 +34,9 @@ function changes(number: string): boolean {
   return ![String(value), value.toPrecision(17)].map(digitsOf).includes(digitsOf(number));
 }
 
-/** Without what may differ between two spellings of one number: sign, point, exponent and outer zeros. */
+/** The significant digits: no sign, point, exponent, or leading and trailing zeros. */
 function digitsOf(number: string): string {
   const digits = number.replace(/e.*/i, "").replace(".", "");
-  // Not by /0+$/, which starts anew at each zero: a long number would stop the agent for minutes.
+  // /0+$/ would take quadratic time: a long number would block the agent for minutes.
   return /[1-9](?:\d*[1-9])?/.exec(digits)?.[0] ?? "";
 }

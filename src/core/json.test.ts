@@ -58,7 +58,7 @@ describe("plain data", () => {
     ["bytes", new Uint8Array(1)],
     ["an instance of a class", new (class Account {})()],
     ["a promise", Promise.resolve(1)],
-  ])("is not %s, which JSON would change or drop without a word", (_what, value) => {
+  ])("is not %s, which JSON would silently change or drop", (_what, value) => {
     expect(() => plainJson(value)).toThrow(NotPlainError);
     expect(() => plainJson({ deep: [value] })).toThrow(NotPlainError);
     expect(() => encodeJson(value)).toThrow(

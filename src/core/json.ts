@@ -17,7 +17,7 @@ export type Json = null | boolean | number | string | readonly Json[] | { readon
 export type Plain<V> = Json | (NoFunction & { readonly [Key in keyof V]: PlainField<V[Key]> | LeftOut<V> });
 
 type NoFunction = object & { readonly [Symbol.hasInstance]?: never };
-/** `unknown` accepts all, and lets the compiler infer `number` for `{ id: 1 }`, not `1`. */
+/** `unknown` accepts anything, and lets the compiler infer `number` for `{ id: 1 }`, not `1`. */
 type PlainField<V> = [V] extends [Json] ? unknown : Plain<V>;
 /** JSON leaves out a property that is undefined, but can't leave out an array's item. */
 type LeftOut<V> = V extends readonly unknown[] ? never : undefined;

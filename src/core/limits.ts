@@ -1,8 +1,8 @@
 /**
- * All limits, each with what happens there. Sizes are in bytes, times in milliseconds. Each is said once, here.
+ * All limits, each with what happens when it is reached. Sizes are in bytes, times in milliseconds.
  *
- * `npm run limits` writes LIMITS.md from the limits that users, wire, disk or state depend on. Their comments begin with
- * whom a change matters to, as LIMITS.md explains: `agent`, `wire`, `disk`, `state`. All others only pace one agent's work.
+ * `npm run limits` writes LIMITS.md from the limits that users, wire, disk or state depend on. Their comments begin with what a
+ * change affects, as LIMITS.md explains: `agent`, `wire`, `disk`, `state`. All others only pace one agent's work.
  * `limits.test.ts` checks what has to fit into what.
  */
 const declared = {
@@ -29,7 +29,7 @@ const declared = {
   logTailBytesMax: 2_097_152, // 2 MiB
   /** Entries before the newest snapshot that stay in the journal, for followers that lag. */
   logKeptBytesMax: 16_777_216, // 16 MiB
-  /** agent: The journal keeps so many bytes of entries for a member that lags or is away, or as many as the newest snapshot has. A member further behind gets the snapshot. `logHeldBytes` lowers it for a group that an `AgentRuntime` hosts. */
+  /** agent: Bytes of entries that the journal keeps for a member that lags or is down, or the size of the newest snapshot if that is more. A member further behind gets the snapshot. `logHeldBytes` lowers it for a group that an `AgentRuntime` hosts. */
   logHeldBytesMax: 268_435_456, // 256 MiB
 
   // ── replication ──
@@ -45,7 +45,7 @@ const declared = {
   inFlightBytesMax: 4_194_304, // 4 MiB
   /** agent: How much faster one agent's clock may run than another's, in percent, for lease reads. With a larger difference, a replaced leader may answer a read from its old state. */
   clockDriftPercentMax: 10,
-  /** agent: Linearizable reads of one agent in one group that wait for the leader, in rounds. More are refused; clients retry until their timeout. */
+  /** agent: Rounds of linearizable reads that wait for the leader, per agent and group. More are refused; clients retry until their timeout. */
   readTicketsMax: 1024,
 
   // ── agreement among agents that may lie ──
@@ -55,7 +55,7 @@ const declared = {
   inFlightBatchesMax: 8,
   /** wire: Requests in one batch. A batch with more is malformed. */
   requestsPerBatchMax: 256,
-  /** state: For how many of a member's newest requests we remember whether they were executed. Half as many may be in flight; older ones count as executed. */
+  /** state: Size of the window in which a member's newest requests are deduplicated. Half as many may be in flight; older ones count as executed. */
   requestNumbersMax: 1024,
   /** agent: How far the clock of a primary may be from the clocks of replicas that accept its batches. If it is further off, they replace the primary. */
   clockDifferenceMsMax: 10_000,
@@ -105,7 +105,7 @@ const declared = {
   trackedCommandsMax: 1024,
 
   // ── sessions and state ──
-  /** state: Open sessions of one group. One more closes the one that was idle for the longest part of the log. What that one repeats is answered with `SESSION_EXPIRED`; a request id still finds the first answer. */
+  /** state: Open sessions of one group. One more closes the least recently used. Its retries get `SESSION_EXPIRED`; a request id still finds the first answer. */
   sessionsMax: 10_000,
   /** state: Commands of one session in flight, and answers kept for it. More wait at the caller, then `OVERLOADED`. */
   sessionUnsettledMax: 8192,
@@ -117,7 +117,7 @@ const declared = {
   requestIdsMax: 100_000,
   /** state: A longer request id is refused with `BAD_OPTION`. */
   requestIdBytesMax: 64,
-  /** agent: Entries without effect (repeats, rejected commands) that an agent remembers in one group. `entries` may show earlier ones as if they had one. */
+  /** agent: Entries without effect (repeats, rejected commands) that an agent remembers in one group. `entries` may show older ones as if they took effect. */
   skippedEntriesMax: 65_536,
   /** agent: A state machine's reply to one query. A larger one is refused with `REJECTED`; ask for it in parts. */
   replyBytesMax: 3_145_728, // 3 MiB
@@ -127,11 +127,11 @@ const declared = {
   mapTransactionKeysMax: 64,
   /** state: Values that a failed transaction returns for conflicting keys. `get` gives the others. */
   mapConflictBytesMax: 1_048_576, // 1 MiB
-  /** agent: Keys in one page of a range. It says that there are more. */
+  /** agent: Keys in one page of a range. A full page says whether more follow. */
   mapRangeEntriesMax: 10_000,
   /** agent: Keys and values in one page of a range or of changes, but at least one. The rest follow in the next page. */
   mapRangeBytesMax: 1_048_576, // 1 MiB
-  /** agent: Changes that a map keeps for watchers. Who asks for earlier ones gets `COMPACTED`. */
+  /** agent: Changes that a map keeps for watchers. A request for older ones gets `COMPACTED`. */
   watchHistoryMax: 65_536,
   /** agent: The same in bytes. The newest change always stays. */
   watchHistoryBytesMax: 8_388_608, // 8 MiB
@@ -139,9 +139,9 @@ const declared = {
   nameBytesMax: 255,
   /** agent: Leases, gates or tasks in one answer; fewer if they exceed `mapRangeBytesMax`. The rest follow in the next page. */
   tableRowsPerReplyMax: 1_000,
-  /** state: How long a lease lasts without renewal, and a task's claim and delay: a day. Longer: `BAD_OPTION`. */
+  /** state: Time to live of a lease or a task's claim, and a task's delay: a day. Longer: `BAD_OPTION`. */
   leaseMsMax: 86_400_000,
-  /** state: How many may hold one lease at the same time, if it is a semaphore. More: `BAD_OPTION`. */
+  /** state: Concurrent holders of a lease that is a semaphore. More: `BAD_OPTION`. */
   leasePlacesMax: 256,
   /** state: Callers that wait for one lease. One more: `OVERLOADED`. */
   leaseWaitersMax: 10_000,
@@ -155,7 +155,7 @@ const declared = {
   statementRowsMax: 3_000_000,
   /** state: A signed statement or ballot with its key, as JSON. More: `REJECTED`. */
   signedCharactersMax: 12_288,
-  /** state: A certificate that the verifier reads. Agents make none of a record above `replyBytesMax`. More: invalid. */
+  /** state: A certificate that the verifier reads. Agents certify no record larger than `replyBytesMax`. More: invalid. */
   certificateBytesMax: 8_388_608, // 8 MiB
   /** state: Pieces of evidence that one statement names. More: `REJECTED`. */
   evidenceMax: 16,
@@ -167,7 +167,7 @@ const declared = {
   refusalsMax: 8,
   /** state: Rules of gates in one state. More: `REJECTED`. */
   gateRulesMax: 100,
-  /** state: The arguments of an action that a rule wants approved, as JSON. More: `REJECTED`. */
+  /** state: The arguments of an action that needs approval under a rule, as JSON. More: `REJECTED`. */
   approvalCharactersMax: 16_384,
   /** state: Motions in one state, closed ones included. More: `REJECTED`, until some are deleted. */
   motionsMax: 100_000,
@@ -181,7 +181,7 @@ const declared = {
   intentCharactersMax: 300,
   /** state: Names with a role in one group; one with a token counts twice. More: `REJECTED`, except for revocations. */
   grantRowsMax: 100_000,
-  /** state: Who a client is, as the entry that opens its session says it. A certificate with a longer name is refused. */
+  /** state: A client's identity in the entry that opens its session. A certificate with a longer name is refused. */
   clientIdBytesMax: 512,
   /** state: Denied commands that a state remembers. The log before the oldest of them can't be read any more: `COMPACTED`. */
   denialsMax: 65_536,
@@ -205,13 +205,13 @@ const declared = {
   queueWaitersMax: 100,
   /** state: How often one task may be handed out. More: `BAD_OPTION`. */
   taskAttemptsMax: 1_000,
-  /** state: How often workers that end in good order may give back one task. From then on, each time counts as a failed attempt. */
+  /** state: How often workers that shut down cleanly may give back one task. From then on, each time counts as a failed attempt. */
   taskReturnsMax: 100,
   /** state: Tasks that one task may wait for. More: `BAD_OPTION`. */
   taskAfterMax: 100,
   /** state: Tasks that may wait for the same one. More: `REJECTED`. */
   taskWaitersMax: 1_000,
-  /** state: Claims and delays that one command ends. The next commands end the rest. */
+  /** state: Claims and delays that one command expires. The next commands expire the rest. */
   tasksDuePerCommandMax: 100,
   /** state: Nesting depth of plain data. Deeper: `BAD_VALUE`. This is far below the stack limit of any engine, which differs from agent to agent. */
   jsonDepthMax: 128,
@@ -225,11 +225,11 @@ const declared = {
   kindsOfStateMax: 1024,
 
   // ── snapshots ──
-  /** agent: Bytes applied since the last snapshot (at least that one's size, and up to half more) after which the next is taken, and the log before it dropped. */
+  /** agent: Applied bytes after which a snapshot is taken and the log compacted. The threshold is at least the last snapshot's size, plus up to half as jitter. */
   snapshotLogBytes: 33_554_432, // 32 MiB
   /** wire, disk: The unit in which a snapshot is written, sent and read. */
   snapshotPieceBytesMax: 262_144, // 256 KiB
-  /** agent: Pieces of one snapshot: 16 GiB in all. A larger one is neither taken, so the log grows, nor accepted from a peer. */
+  /** agent: Pieces of one snapshot: 16 GiB in all. A larger one is not accepted from a peer, and not taken, so the log keeps growing. */
   snapshotPiecesMax: 65_536,
   /** wire, disk: The mechanism's own data in a snapshot: term or view, members with their addresses, certificate. */
   snapshotAnchorBytesMax: 65_536, // 64 KiB
@@ -259,7 +259,7 @@ const declared = {
   runsCopiedMax: 256,
   /** Zeros written to the next segment in one step. */
   zeroedBytesMax: 262_144, // 256 KiB
-  /** How much more is read after a block that is read again. */
+  /** Read-ahead when blocks are read back from the journal. */
   readAheadBytes: 65_536, // 64 KiB
   /** With more segments, the records still needed are copied out of mostly obsolete ones. */
   segmentsKeptMax: 4,
@@ -271,7 +271,7 @@ const declared = {
   frameBytesMax: 4_194_304, // 4 MiB
   /** Bytes written to one socket but not yet accepted by the kernel. */
   socketBufferBytesMax: 262_144, // 256 KiB
-  /** agent: Bytes queued for one peer that is slow or disconnected. More: the oldest `stream` messages are dropped, and the protocol sends them again. A client that writes faster than it is read is refused as overloaded. */
+  /** agent: Bytes queued for one peer that is slow or disconnected. More: the oldest `stream` messages are dropped, and the protocol sends them again. A client that sends faster than its agent reads is refused as overloaded. */
   linkQueueBytesMax: 16_777_216, // 16 MiB
   /** agent: Unanswered requests of one client connection. Further commands are read once some are answered. Other requests are refused as overloaded. */
   clientRequestsMax: 16_384,
@@ -289,7 +289,7 @@ const declared = {
   bulkSilenceMsMax: 25_000,
   /** Alternative addresses of a peer that does not answer. */
   placesPerPeerMax: 4,
-  /** agent: A client leaves an agent that is silent for longer (stopped or hanging) for another one. */
+  /** agent: If an agent is silent for longer (stopped or hanging), its client fails over to another one. */
   clientSilenceMsMax: 1500,
   /** Urgent frames queued for one peer. They are small, so a peer with this many does not read at all. */
   urgentQueueBytesMax: 1_048_576, // 1 MiB
@@ -307,7 +307,7 @@ const declared = {
   syncMsMax: 1000,
   /** Answers that wait for one client. With more, we stop reading its commands. */
   clientUnreadBytesMax: 1_048_576, // 1 MiB
-  /** agent: A client that takes none of its answers for this long is disconnected, once 1 MiB of them waits. */
+  /** agent: A client that reads no answer for this long is disconnected, if 1 MiB of answers is waiting. */
   clientUnreadMsMax: 60_000,
   /** agent: Answers to commands that were in flight when we stopped reading a slow client. More: it is disconnected. Half of it bounds how many of its commands are in flight. */
   clientAnswersBytesMax: 67_108_864, // 64 MiB
@@ -349,7 +349,7 @@ const declared = {
   gossipStreamsMax: 256,
   /** wire: Members in one message of a state exchange. The rest follow in the next message. */
   exchangeMembersMax: 2000,
-  /** agent: Members whose shared values are kept, counted anew after each restart of one. Values of further ones are dropped. */
+  /** agent: Members whose shared values are kept; each restart of a member counts as another one. Values of further ones are dropped. */
   ledgersMax: 100_000,
   /** wire: All current shared values written by one agent. More: `OVERLOADED`. */
   ledgerBytesMax: 1_048_576, // 1 MiB
@@ -357,7 +357,7 @@ const declared = {
   sharedKeyBytesMax: 512,
   /** Shared values in one message, but at least one. The next comparison sends the rest. */
   deltasBytesMax: 1_048_576, // 1 MiB
-  /** agent: A shared value whose timestamp is further ahead of our clock counts, but does not move the clock. The log says so. */
+  /** agent: A shared value with a timestamp further ahead of our clock is accepted, but does not advance the clock. The log says so. */
   clockAheadMsMax: 60_000,
   /** agent: A datagram of a program that uses Go's memberlist, after decompression. A larger one is dropped and counted. */
   memberlistPacketBytesMax: 65_536, // 64 KiB

@@ -44,7 +44,7 @@ export type Changes =
   | {
       readonly kind: "changes";
       readonly changes: readonly MachineChange[];
-      /** Looked at up to here: ask from the next. */ readonly through: number;
+      /** Continue after this index. */ readonly through: number;
     }
   | { readonly kind: "compacted"; /** The earliest index still known. */ readonly earliest: number };
 
@@ -60,8 +60,8 @@ export interface StateMachine<Command, Answer, Question, Reply> {
   /** The newest version of its rules. Raise it when `apply` changes; the log says when the new one takes effect (`core/rules.ts`). */
   readonly version: number;
   /**
-   * The version that a group uses until its log names one, if the rules common to all kinds of state have this `number`; 0: this
-   * kind did not exist yet. `versionAt(1)` is the oldest version that the machine can follow. Absent: it knows only `version`.
+   * The default version under the common rules with this `number`, used until the log names one; 0: this kind did not exist
+   * yet. `versionAt(1)` is the oldest version that the machine can follow. Absent: it knows only `version`.
    */
   versionAt?(number: number): number;
   /** Switches to that version from the next command on. Required together with `versionAt`. */
@@ -89,15 +89,15 @@ export interface StateMachine<Command, Answer, Question, Reply> {
    */
   restoring(pieces: Iterable<Uint8Array>): Steps<RestoredState>;
   /**
-   * The state now counts as that of a later index, where the group continues. Earlier entries may have been different ones, so
-   * watchers that ask for changes from before this index must be told that these are gone. Required together with `changes`.
+   * Moves the state to a later index, where the group continues. The history before it may differ, so `changes` must report it
+   * as compacted. Required together with `changes`.
    */
   moveTo?(index: number): void;
   /** Equal states have equal digests, however they came about. Updated with each command. */
   digest(): Uint8Array;
   /**
-   * The changes from index `from` on of keys that begin with `filter`. Their bytes are as `decodeMapChange` reads them. At most `changesMax`, plus the rest
-   * of those with the same index as the last one, so that the next call can continue after it.
+   * The changes from index `from` on of keys that begin with `filter`. `decodeMapChange` decodes them. Returns at most
+   * `changesMax`, plus the remaining changes at the last index, so that the next call can continue after it.
    */
   changes?(filter: Uint8Array, from: number, changesMax: number): Changes;
 }

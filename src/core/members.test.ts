@@ -146,10 +146,10 @@ describe("a change of members", () => {
       "a b | outgoing a b c | learners c",
       "a b | learners c",
     ],
-    ["who is there already is not added again", "a b | learners c", "+a ~c", "a b | learners c"],
-    ["who was never there is not removed", "a b", "-x", "a b"],
+    ["an existing member is not added again", "a b | learners c", "+a ~c", "a b | learners c"],
+    ["removing a non-member changes nothing", "a b", "-x", "a b"],
     ["the last step for a member counts", "a b", "+c -c ~c -c", "a b"],
-    ["nothing is asked for", "a b", "", "a b"],
+    ["an empty change changes nothing", "a b", "", "a b"],
   ];
   test.each(table)("%s", (_, from, asked, ...to) => {
     expect(carryOut(read(from), change(asked)).map((members) => show(members))).toEqual(to);
@@ -229,18 +229,18 @@ describe("a change of members", () => {
 
 describe("every configuration", () => {
   test.each([
-    ["voters twice", "a a b"],
-    ["a learner without voters", " | learners a"],
-    ["a voter who learns and stays a voter", "a b | learners b"],
-    ["a voter who learns and is planned to stay", "a b c | learners b | next a b"],
-    ["a new voter who learns", "a b | outgoing a | learners b"],
+    ["a duplicate voter", "a a b"],
+    ["a learner but no voters", " | learners a"],
+    ["a voter that is also a learner, without a plan", "a b | learners b"],
+    ["a voter that is also a learner, and planned to stay a voter", "a b c | learners b | next a b"],
+    ["an incoming voter that is also a learner", "a b | outgoing a | learners b"],
     ["planned voters that are no members", "a b | next a x"],
-    ["a plan for what is", "a b | next b a"],
-    ["two sets that are one", "a b | outgoing b a"],
-    ["a plan while two sets must agree", "a b | outgoing a | next a"],
+    ["a plan with the current voters", "a b | next b a"],
+    ["a joint configuration of two equal sets", "a b | outgoing b a"],
+    ["a plan during a joint configuration", "a b | outgoing a | next a"],
     ["more voters than the limit", "a b c d e f g h"],
     ["more voters planned than the limit", "a | learners b c d e f g h | next a b c d e f g h"],
-  ])("not: %s", (_, text) => {
+  ])("is unsound with %s", (_, text) => {
     expect(isSound(read(text))).toBe(false);
   });
 
@@ -296,7 +296,7 @@ const move = fc.oneof(
 );
 
 describe("R23 R24 R28 any sequence of changes", () => {
-  test("keeps every configuration valid: majorities of neighbours share a voter, and members keep their keys", () => {
+  test("keeps every configuration valid: quorums of consecutive ones overlap, and members keep their keys", () => {
     fc.assert(
       fc.property(founding, fc.array(move, { maxLength: 12 }), (first, moves) => {
         let members = first;

@@ -17,7 +17,7 @@ export interface Members {
   readonly voters: readonly AgentId[];
   /** The voters being replaced while the configuration is joint; else empty. */
   readonly outgoing: readonly AgentId[];
-  /** Receive the log without voting. A voter or outgoing voter in this list becomes a learner when it stops voting. */
+  /** Non-voting members. A voter or outgoing voter in this list becomes a learner when it stops voting. */
   readonly learners: readonly AgentId[];
   /** The planned voters, until each of them has caught up; empty: no change is planned. Those that don't vote yet are learners. */
   readonly next: readonly AgentId[];

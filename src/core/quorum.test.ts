@@ -100,7 +100,7 @@ describe("a majority", () => {
     expect(() => majority(-1)).toThrow("whole number");
   });
 
-  it("pitfall 8: commits what the definition commits, whatever is known of whom", () => {
+  it("pitfall 8: commits the same index as brute force, also if some indices are unknown", () => {
     fc.assert(
       fc.property(situation, ({ voters, matched }) => {
         const map = mapOf(voters, matched);
@@ -110,7 +110,7 @@ describe("a majority", () => {
     );
   });
 
-  it("pitfall 8: decides a vote as soon as the votes that are out can't change it, and no sooner", () => {
+  it("pitfall 8: decides a vote as soon as the missing votes can't change it, and no sooner", () => {
     fc.assert(
       fc.property(situation, ({ voters, votes }) => {
         const map = mapOf(voters, votes);
@@ -218,7 +218,7 @@ describe("flexible quorums", () => {
     { count: 3, replicationQuorum: 4, electionQuorum: 1 },
     { count: 3, replicationQuorum: 1.5, electionQuorum: 3 },
     { count: 3, replicationQuorum: 3, electionQuorum: Number.NaN },
-  ])("are refused where a size makes no sense: %o", (sizes) => {
+  ])("are rejected if a size is out of range: %o", (sizes) => {
     expect(() => flexible(sizes)).toThrow(expect.objectContaining({ code: "BAD_OPTION" }));
   });
 

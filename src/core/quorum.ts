@@ -211,7 +211,7 @@ export function weighted(quorum: WeightedQuorum): WeightedQuorum {
   return { weights: new Map(quorum.weights), threshold };
 }
 
-/** The highest index that voters with enough weight have reached. */
+/** The highest index that voters with enough total weight have reached. */
 export function weightedCommittedIndex(quorum: WeightedQuorum, matchedOf: MatchedOf): LogIndex {
   if (quorum.weights.size === 0) return everyIndex;
   let committed = 0;

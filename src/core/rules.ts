@@ -16,7 +16,7 @@ export const rulesNumberMax = 2;
 export interface Rules {
   /** The version of everything that the kinds of state have in common, and of the kinds that come with the package. */
   readonly number: number;
-  /** The version of each kind of state, by name. Undefined: those that the members are started with, each as of `number`. */
+  /** The version of each kind of state, by name. Undefined: the members' own kinds, in the default versions for `number`. */
   readonly kinds?: ReadonlyMap<string, number> | undefined;
 }
 
@@ -52,7 +52,7 @@ export interface RulesView {
   readonly known: KnownRules;
   /** Each kind that the agent was started with. */
   readonly all: readonly KindOfState[];
-  /** The name of the kind of state that a command is for, even if this agent lacks it. Undefined if the command is for none. */
+  /** The name of the kind of state that a command is for, even if this agent lacks it. Undefined if it names none. */
   kindOf(command: Uint8Array): string | undefined;
   /** The same command, addressed to a kind of state that no agent has: it has no effect, and the same answer everywhere. */
   withoutEffect(command: Uint8Array): Uint8Array;

@@ -1,5 +1,5 @@
 /**
- * Rows are hashed into digests, so the fast writer must give the very bytes of `JSON.stringify`, with any room left. Commands
+ * Rows are hashed into digests, so the fast writer must give exactly the bytes of `JSON.stringify`, for any buffer size. Commands
  * are applied by other releases too, so the fast reader must give what `JSON.parse` gives, or nothing.
  */
 import fc from "fast-check";
@@ -35,20 +35,20 @@ test("a value is written as JSON.stringify writes it, or not at all", () => {
   );
 });
 
-test("a lease's row takes the fast way, if it has room", () => {
+test("a lease's row takes the fast path if the buffer has room", () => {
   const row = { places: 1, holdings: [{ claim: "9f.1", since: 1_798_234_000_007, ended: false }], none: [] };
   const { length } = JSON.stringify(row);
   expect(putSmallJson(row, new Uint8Array(200), 0)).toBe(length);
   expect(putSmallJson(row, new Uint8Array(length - 1), 0)).toBe(notWritten);
 });
 
-/** Read between two bytes that could go on with it. */
+/** Parses the text between two extra braces, to catch reads beyond its range. */
 function flatObjectIn(json: string): object | undefined {
   const bytes = encodeText(`{${json}}`);
   return flatObjectAt(bytes, 1, bytes.length - 1);
 }
 
-test("an object is read as JSON.parse reads it, or not at all, whatever is changed in it", () => {
+test("an object is read as JSON.parse reads it, or not at all, also after a random edit", () => {
   const key = fc.constantFrom("a", "aba", "aca", "", "1", "__proto__", "constructor", "ä");
   const fields = fc.array(fc.tuple(key, fc.oneof(fc.string({ maxLength: 4 }), power, fc.nat(12))), {
     maxLength: 4,
@@ -84,7 +84,7 @@ test.each([
   expect(flatObjectIn(json)).toBeUndefined();
 });
 
-test("a lease's command and its answer are read the fast way", () => {
+test("a lease's command and its answer are read on the fast path", () => {
   const command = { name: "deploy/eu", claim: "9f.1", ttlMs: 10_000, waitMs: 0 };
   for (const call of [command, { kind: "held", token: 1_798_234_000_007 }])
     expect(flatObjectIn(JSON.stringify(call))).toEqual(call);

@@ -1,7 +1,7 @@
 /**
  * Writes small JSON values straight into bytes, and reads the simplest of them. Commands, answers and rows of leases and queues
- * are such values, and the engine takes up to twice as long for them. Anything else is left to it: escapes, characters beyond ASCII,
- * fractions, negative numbers.
+ * are such values, and the engine takes up to twice as long for them. Anything else falls back to `JSON`: escapes, characters
+ * beyond ASCII, fractions, negative numbers.
  */
 import { decodeName, decodeText } from "./text.ts";
 
@@ -25,7 +25,7 @@ const groupRange = 10 ** groupDigits;
 
 /** Writes at `at` what `JSON.stringify` gives for plain data, in UTF-8. Returns where it ends, or {@link notWritten}. */
 export function putSmallJson(value: unknown, bytes: Uint8Array, at: number, depth = 0): number {
-  // Room for any number or word, and for the sign that follows it.
+  // Room for any number or literal, and for the delimiter after it.
   if (at + 2 * groupDigits + 2 > bytes.length) return notWritten;
   if (typeof value === "string") return putString(value, bytes, at);
   if (typeof value === "number") return putNumber(value, bytes, at);
@@ -61,7 +61,7 @@ function putObject(object: object, bytes: Uint8Array, start: number, depth: numb
   return enclose(bytes, start, at, openingBrace);
 }
 
-/** Adds the brackets. The closing one replaces the comma at `last`, and is two places behind the opening one in ASCII. */
+/** Adds the brackets. The closing one replaces the comma at `last`, and its ASCII code is the opening one's plus 2. */
 function enclose(bytes: Uint8Array, start: number, last: number, opening: number): number {
   const end = Math.max(last, start + 1);
   if (end >= bytes.length) return notWritten;
@@ -99,7 +99,7 @@ function putNumber(number: number, bytes: Uint8Array, at: number): number {
   return putDigits(number - high * groupRange, groupDigits, bytes, putDigits(high, 1, bytes, at));
 }
 
-/** Writes a number below `groupRange`, with zeros in front up to `digitsMin`. */
+/** Writes a number below `groupRange`, zero-padded to `digitsMin`. */
 function putDigits(number: number, digitsMin: number, bytes: Uint8Array, at: number): number {
   let left = number | 0;
   let digits = 1;
@@ -113,14 +113,14 @@ function putDigits(number: number, digitsMin: number, bytes: Uint8Array, at: num
   return end;
 }
 
-/** With so many digits, a number is exact at each step of reading it. */
+/** Numbers with up to this many digits parse exactly. */
 const digitsMax = 15;
-/** We may read all of an object before we give up, so it must be short. */
+/** Bounds the wasted work: we may scan a whole object before we fall back. */
 const flatBytesMax = 192;
 
 /**
  * What `JSON.parse` gives for `bytes[from … to)`, if that is an object of short texts and whole numbers without blanks. Otherwise
- * undefined. It is fast only for keys that come again and again.
+ * undefined. It is fast only for recurring keys.
  */
 export function flatObjectAt(
   bytes: Uint8Array,
@@ -147,7 +147,7 @@ export function flatObjectAt(
   return undefined;
 }
 
-/** The place behind the closing quote, which must come before `to`. */
+/** The offset after the closing quote, which must come before `to`. */
 function stringEnd(bytes: Uint8Array, start: number, to: number): number | undefined {
   let at = start + 1;
   while (at < to && standsForItself(bytes[at]!)) at += 1;
@@ -158,7 +158,7 @@ function numberEnd(bytes: Uint8Array, start: number): number | undefined {
   let at = start;
   while (bytes[at]! >= zero && bytes[at]! <= zero + 9) at += 1;
   const digits = at - start;
-  // JSON has no zeros in front.
+  // JSON forbids leading zeros.
   return digits >= 1 && digits <= (bytes[start] === zero ? 1 : digitsMax) ? at : undefined;
 }
 

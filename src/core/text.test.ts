@@ -11,7 +11,7 @@ import {
   utf8Length,
 } from "./text.ts";
 
-/** Of one to four bytes. The strings of fast-check with any character take a second of preparation. */
+/** One to four bytes in UTF-8. fast-check's own Unicode strings take a second to set up. */
 const character = fc
   .oneof(fc.nat(0x7f), fc.nat(0x7ff), fc.nat(0xffff), fc.nat(0x10_ffff))
   .filter((code) => code < 0xd800 || code > 0xdfff)
@@ -26,7 +26,7 @@ describe("text", () => {
     );
   });
 
-  it("is the same as a name, whatever names came before", () => {
+  it("is decoded correctly as a name, whatever names are cached", () => {
     const names = ["", "a", "aa", "aba", "aca", "abca", "aäa", "a\u00C3\u00A4a", "a".repeat(65), "é"];
     for (const name of names.flatMap((one) => names.flatMap((other) => [one, other]))) {
       const bytes = encodeText(`<${name}>`);
@@ -69,7 +69,7 @@ describe("text", () => {
     ["é", [0xc3, 0xa9]],
     ["€", [0xe2, 0x82, 0xac]],
     ["😀", [0xf0, 0x9f, 0x98, 0x80]],
-  ])("%j is the bytes that UTF-8 has for it", (text, bytes) => {
+  ])("%j is encoded as UTF-8", (text, bytes) => {
     expect([...encodeText(text)]).toEqual(bytes);
   });
 
@@ -81,10 +81,10 @@ describe("text", () => {
     ["a byte that never occurs", [0xff]],
     ["the end of a character without its beginning", [0x80]],
     ["the beginning of a character without its end", [0xe2, 0x82]],
-    ["a character written longer than it needs", [0xc0, 0x80]],
+    ["an overlong encoding", [0xc0, 0x80]],
     ["half of a surrogate pair", [0xed, 0xa0, 0x80]],
-    ["a character beyond the last", [0xf4, 0x90, 0x80, 0x80]],
-  ])("is refused where it holds %s", (_what, bytes) => {
+    ["a code point above U+10FFFF", [0xf4, 0x90, 0x80, 0x80]],
+  ])("is rejected if it contains %s", (_what, bytes) => {
     expect(() => decodeText(Uint8Array.from(bytes))).toThrow(MalformedError);
   });
 

@@ -1,5 +1,5 @@
 /**
- * UTF-8. Every JavaScript engine has the two classes, but TypeScript declares them only in the libraries of the browser and
+ * UTF-8. Every runtime has `TextEncoder` and `TextDecoder`, but TypeScript declares them only in the libraries of the browser and
  * of Node, which the pure folders must not use.
  */
 import { MalformedError } from "./errors.ts";
@@ -103,8 +103,8 @@ function asciiAt(bytes: Uint8Array, from: number, length: number): string | unde
 const recentNames = Array.from({ length: 256 }, () => "");
 
 /**
- * Like {@link decodeText}, for the few names that come again and again, like those of commands. We remember short ones in ASCII.
- * That spares the decoder, and the engine finds a property sooner by a string that it has seen.
+ * Like {@link decodeText}, for recurring names such as those of commands. Caches short ASCII names: that skips the decoder, and
+ * the engine looks up a property faster by a string that it has seen.
  */
 export function decodeName(bytes: Uint8Array, from: number, to: number): string {
   const length = to - from;
