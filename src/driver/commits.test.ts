@@ -5,7 +5,7 @@ import { limits } from "../core/limits.ts";
 import { runOf, World } from "./test-world.ts";
 
 describe("commits", () => {
-  it("pitfall 17: D9: are applied in order, told to the observer, and then to the core, with the digest where it asks", () => {
+  it("pitfall 17: D9: are applied in order and reported to the observer, then to the core, with the digest on request", () => {
     const world = new World().host();
     world.settle();
     world.core.onReceive = (_, out) => {

@@ -39,7 +39,7 @@ export interface DriverOptions {
   readonly onFailure: (error: Error) => void;
 }
 
-/** What all groups of an agent use of their driver. */
+/** The driver's services, shared by all its groups. */
 export interface GroupHost {
   readonly self: AgentId;
   readonly now: Now;
@@ -53,7 +53,7 @@ export interface GroupHost {
   /** Limits how many are received at the same time. */
   readonly arrivals: Slots;
   soon(task: () => void): void;
-  /** Has the next turn visit the group. */
+  /** Schedules the group for the next turn. */
   schedule(group: GroupRunner): void;
   /** The same, and starts the group if it was not started yet. */
   activate(group: GroupRunner): void;
@@ -197,8 +197,8 @@ export class Driver {
   }
 
   /**
-   * Tells a group that a peer is gone. If it hibernates and that was its leader, it has to search for another one: once few
-   * enough other groups do, and unless it woke up meanwhile or the peer is there again.
+   * Tells a group that a peer is gone. If it hibernates and that was its leader, this starts a leader search, so it waits for a
+   * free slot. It is dropped if the group wakes or the peer returns meanwhile.
    */
   #lost(group: GroupRunner, peer: AgentId, isStillLost: () => boolean): void {
     const { hibernation } = group;

@@ -12,7 +12,7 @@ test.each<[QuorumOptions, decide: number[], elect: number[]]>([
   [{ replicationQuorum: 4 }, [3, 4, 4, 4], [2, 3, 3, 4]],
   [{ electionQuorum: 4 }, [2, 2, 2, 2], [3, 4, 4, 6]],
   [{ replicationQuorum: 3, electionQuorum: 3 }, [2, 3, 3, 4], [2, 3, 3, 4]],
-])("P7: five founders with %o, when they are three, four, five and seven", (chosen, decide, elect) => {
+])("P7: quorums of five founders with %o, at three, four, five and seven voters", (chosen, decide, elect) => {
   const { quorums } = foundersOf("paxos", five, chosen);
   const counts = [3, 4, 5, 7];
   expect(counts.map((count) => quorumOf(count, quorums, "replication"))).toEqual(decide);

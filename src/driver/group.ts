@@ -90,7 +90,7 @@ export class GroupRunner implements HostedGroup, Timed {
   #durableReported: number;
   #released = 0;
   #leaderHeardAt: number;
-  /** The hibernation state that the driver knows. */
+  /** The hibernation state last reported to the driver. */
   #hibernated: Hibernation | undefined;
   #campaigns = false;
   #closed = false;
@@ -443,7 +443,7 @@ export class GroupRunner implements HostedGroup, Timed {
   }
 
   /**
-   * Reads the next part of the snapshot, which becomes the state after the last one. False: the group can't continue. Its
+   * Restores the next part of the snapshot; the last step installs the state. False: the group can't continue. Its
    * record already names the snapshot as the base, so a restart would do the same.
    */
   #restore({ snapshot, steps }: Restoring): boolean {

@@ -27,7 +27,7 @@ import type { ArrivalNews } from "./snapshot-receiver.ts";
 export type PartedEvent =
   /** The leader lacks entries that are decided here. This member has stopped, answers no peer, and keeps its data. */
   | { readonly kind: "contradicted"; readonly contradiction: Contradiction }
-  /** That member has stopped because this leader lacks entries that are decided there: up to `index`, the last one of `term`. */
+  /** That member has stopped because this leader lacks entries that are decided there. The last one has this `index` and `term`. */
   | { readonly kind: "objected"; readonly by: AgentId; readonly index: LogIndex; readonly term: Term };
 
 /** Events that every replicated log reports. */
@@ -151,7 +151,7 @@ export interface HostOptions<P extends LogProtocol> {
   /** Byzantine groups only: hashes snapshots, to distinguish different ones with the same digest. */
   readonly hashSnapshot?: (() => RunningHash) | undefined;
   /**
-   * Called after each snapshot for a factor from 1 on that delays the next one. All members apply the same entries at the
+   * Jitter: returns a factor of at least 1 for the threshold of the next snapshot. All members apply the same entries at the
    * same pace, and a disk is slow while it writes a snapshot. If all did so at once, every write would wait.
    */
   readonly snapshotPatience?: (() => number) | undefined;
@@ -178,7 +178,7 @@ export type QueryAnswer =
   | { readonly kind: "refused"; readonly refusal: Refusal };
 
 export interface AppliedRun extends Run {
-  /** The entries without effect, in ascending order, as far as the state still knows them. Usually none. */
+  /** Indices of the entries without effect, ascending, as far as the state still remembers them. Usually none. */
   readonly withoutEffect: readonly LogIndex[];
 }
 
@@ -187,7 +187,7 @@ export type Compacted = { readonly kind: "compacted"; readonly earliest: LogInde
 
 export type AppliedEntries = AppliedRun | Compacted;
 
-/** `record`: of the mechanism's own kind. */
+/** `record` has the mechanism's own record type. */
 export type HeldRecord = { readonly kind: "record"; readonly record: object } | Compacted;
 
 export interface ProposeOptions {

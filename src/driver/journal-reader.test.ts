@@ -89,7 +89,7 @@ describe("D11: entries read from records", () => {
     );
   });
 
-  it("are found in a record with any other fields", () => {
+  it("are taken from a record's field `run`, if it has one", () => {
     const entries = run(1, 1);
     expect(runOf({ kind: "entries", run: entries })).toBe(entries);
     expect(runOf({ kind: "hardState" })).toBeUndefined();

@@ -47,8 +47,8 @@ export function readRun(
 }
 
 /**
- * A record number by which every entry up to `last` was written in its current version. The core knows the records of some
- * indices only, so the next known one is the limit. If there is none, everything must be read.
+ * A record after which no entry up to `last` is replaced. The core's index of records is sparse, so we take the next record
+ * that it knows. If there is none, everything must be read.
  */
 function finalRecordFor(places: RecordPlaces, last: LogIndex): number {
   const near = places.recordOf(last) ?? Number.POSITIVE_INFINITY;

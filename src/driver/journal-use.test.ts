@@ -40,7 +40,7 @@ describe("the journal", () => {
     expect(() => world.host()).toThrow(expect.objectContaining({ code: "DATA_CORRUPT" }));
   });
 
-  it("pitfall 24: D38: a damaged group begins anew where that is asked for, and its core finds nothing", () => {
+  it("pitfall 24: D38: a damaged group starts empty on request: its core recovers no records", () => {
     const world = new World({
       prepare: (journal) => {
         journal.damaged = true;

@@ -90,7 +90,7 @@ describe("D53: leader searches", () => {
     expect(begun()).toHaveLength(atFirst);
   });
 
-  it("stop counting after a while without a leader; on a busy agent later, but not never", () => {
+  it("give up their slot after a timeout, which is longer on a busy agent", () => {
     const { searches, begun, at } = crowd(1000);
     expect(searches.deadline).toBe(at(50));
     searches.update(at(limits.searchMsMax - 1));
@@ -111,7 +111,7 @@ describe("D53: leader searches", () => {
     expect(begun().length).toBeGreaterThan(before);
   });
 
-  it("are fewer while the agent is late, and restart at the initial number after an idle time", () => {
+  it("are halved when the agent is late", () => {
     const { searches, begun, at } = crowd(1000);
     for (let round = 1; round <= 4; round++) {
       rest(begun());
@@ -141,7 +141,7 @@ describe("D53: leader searches", () => {
     expect(searches.deadline).toBe(never);
   });
 
-  it("are dropped without using a place if they are no longer necessary", () => {
+  it("are dropped without using a slot if they are no longer necessary", () => {
     const searches = new LeaderSearches();
     let asked = 0;
     for (let count = 0; count < 100; count++) {

@@ -1,9 +1,9 @@
 /**
  * Limits how many groups search for a leader at the same time. With a thousand at once (an agent starts, or is gone), the
  * agents are so busy that messages arrive too late, no election succeeds, and all of them start again. So some groups search
- * while the others wait until these have a leader and are idle. The limit adapts as in TCP (Jacobson, "Congestion Avoidance
- * and Control", 1988): one more after each success, half as many when this agent is late. All agents go through their groups
- * in the same order, so most groups start on all members at about the same time.
+ * while the others wait until these have a leader and are idle. The limit adapts as in TCP (Jacobson, "Congestion Avoidance and
+ * Control", 1988): one more after each finished search, half as many when this agent is late. All agents go through their
+ * groups in the same order, so most groups start on all members at about the same time.
  */
 import type { Hibernation } from "../core/boundary.ts";
 import { microsFromMs, never, type AgentId, type Micros } from "../core/ids.ts";
@@ -28,13 +28,13 @@ interface RunningSearch {
 }
 
 const runningMaxMin = 8;
-/** Timers are later than this only if the agent is overloaded. */
+/** A timer that fires more than this late means that the agent is overloaded. */
 const latenessMax = microsFromMs(15);
 /** How long the agent counts as busy after it was late. */
 const busyMicros = microsFromMs(500);
 /** A group that has a leader and is still awake after this time is in use. It does not count as searching. */
 const inUseMicros = microsFromMs(200);
-/** After this time, too few members are there for an election, or the agent is busy and just late. */
+/** A search without a leader gives up its slot after this time: there may be no quorum. A busy agent allows more time. */
 const searchMicrosMax = microsFromMs(limits.searchMsMax);
 const searchMicrosMaxIfBusy = 5 * searchMicrosMax;
 const checkMicros = microsFromMs(50);

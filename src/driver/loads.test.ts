@@ -51,7 +51,7 @@ describe("entries from the journal", () => {
     expect(load(world, 1, 1e6)?.last).toBe(4);
   });
 
-  it("readers of the log get applied entries from memory, from the journal, or hear that they are compacted", () => {
+  it("readers of the log get only applied entries", () => {
     const world = withRecords([runOf(1, 3)]);
     expect(world.group.entries(logIndex(1), 1e6)).toBeUndefined();
     world.core.onReceive = (_, out) => out.commits.push({ run: runOf(1, 2), digestAfter: false });
@@ -99,11 +99,11 @@ describe("entries from the journal", () => {
     };
     expect(world.group.entries(logIndex(1), 1e6)).toBeUndefined();
     expect(world.failures).toEqual([rot]);
-    expect(world.group.entries(logIndex(1), 1e6), "once is enough").toBeUndefined();
+    expect(world.group.entries(logIndex(1), 1e6), "a second read").toBeUndefined();
     expect(world.failures).toHaveLength(1);
   });
 
-  it("returned entries without effect are named, and no others: from memory and from the journal", () => {
+  it("a run lists exactly its entries without effect, whether read from memory or from the journal", () => {
     const world = withRecords([runOf(1, 6)]);
     for (const index of [2, 4, 5]) world.state.withoutEffect.add(index);
     world.core.onReceive = (_, out) => out.commits.push({ run: runOf(1, 3), digestAfter: false });

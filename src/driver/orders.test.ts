@@ -122,7 +122,7 @@ describe("orders that a member's wire version does not support", () => {
     expect(world.core.heard).toEqual(["transfer to anybody"]);
   });
 
-  it("D18: a member that is not leader says just that", () => {
+  it("D18: a member that is not leader answers `notLeader`", () => {
     const world = leading([b, 1]);
     world.core.reported = {};
     world.core.onOrder = () => ({ kind: "notLeader" });

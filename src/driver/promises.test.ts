@@ -66,7 +66,7 @@ describe("promises", () => {
     expect(world.core.heard).toEqual(["receive 1", "durable 1"]);
   });
 
-  it("D3: about recovered records wait for nothing, since these are durable", () => {
+  it("D3: do not wait for recovered records, which are durable", () => {
     const world = new World({
       prepare: (journal) => {
         journal.records.push(new TextEncoder().encode("old"));

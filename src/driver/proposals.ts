@@ -5,7 +5,7 @@ import { Queue } from "../core/queue.ts";
 
 export class Proposals {
   readonly #commands = new Queue<Uint8Array>();
-  /** In the same order: whether each must not be forwarded. */
+  /** For each command, in the same order: true if it must not be forwarded. */
   readonly #leaderOnly = new Queue<boolean>();
 
   get count(): number {

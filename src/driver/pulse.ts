@@ -2,8 +2,8 @@
  * Watches the peers of hibernating groups. Two agents that have such groups in common exchange a pulse at short intervals,
  * which replaces the heartbeats of all those groups. If a peer is silent for longer than a group allows, the group is told.
  *
- * Silence is counted from one own pulse to the next. While this agent is stopped or stalled it counts nothing, so it does
- * not mistake its own pause for the silence of others.
+ * Silence is counted in the intervals between this agent's own pulses. While this agent is stopped or stalled it counts
+ * nothing, so it does not mistake its own pause for the silence of others.
  *
  * For an idle agent, waking up is the main cost. So agents synchronise their pulses: an agent that receives one sends its
  * own if half of its interval has passed. After two intervals all agents send at the same moment.
@@ -14,7 +14,7 @@ import { never, type AgentId, type Micros } from "../core/ids.ts";
 
 /** One peer, and the hibernating groups that rely on it. */
 interface Watch<Group> {
-  /** By the longest silence that they allow. */
+  /** The groups, keyed by the longest silence that they allow. */
   readonly groups: Map<Micros, Set<Group>>;
   /** Groups that know of the current silence. */
   readonly informed: Set<Group>;

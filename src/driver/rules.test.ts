@@ -174,7 +174,7 @@ describe("newer rules", () => {
     expect(leader.rules.status.waitsFor).toEqual([]);
   });
 
-  it("D55: are tried again soon if the core refuses them, as that of a new leader does", () => {
+  it("D55: are retried soon if the core refuses them, as a new leader's core does", () => {
     const world = new World([today, today, today]);
     const { rules, changes } = world.members.get(a)!;
     world.lead(a);
@@ -187,7 +187,7 @@ describe("newer rules", () => {
     expect(changes).toHaveLength(2);
   });
 
-  it("pitfall 72: D55: wait for who is back with an earlier program: what it said before does not count", () => {
+  it("pitfall 72: D55: wait for a member that reconnects with an earlier program: its old answer does not count", () => {
     const world = new World([today, today, today]);
     const leader = world.members.get(a)!;
     world.lead(a);

@@ -22,13 +22,13 @@ import type { WireVersion } from "../core/wire-version.ts";
 import { rulesAddedIn, type RulesKnown, type RulesMessage, type RulesNews } from "./rules-messages.ts";
 
 /**
- * How long a leader waits for connected members that have not answered. Only the first use of a kind of state waits for
- * this: a member that lacks that kind, and was just slow to say so, could no longer take part.
+ * How long a leader waits for connected members that have not answered. Only the first use of a kind of state waits: it would
+ * lock out a member that lacks the kind and is just slow to say so.
  */
 const answerMicros = microsFromMs(2000);
 /** Messages about a pending change are repeated after this time, since they may get lost. */
 const repeatMicros = microsFromMs(10_000);
-/** A core takes no new rules before its first entry as leader is committed, nor during a transfer of leadership. */
+/** Retry delay: a core refuses new rules until its first entry as leader is committed, and during a leadership transfer. */
 const refusedMicros = microsFromMs(100);
 
 export interface RulesHost {
@@ -36,7 +36,7 @@ export interface RulesHost {
   readonly rules: RulesView;
   /** Members that an operator has declared lost. */
   readonly lost: readonly AgentId[];
-  /** Members may be Byzantine, so the word of a single one does not count. */
+  /** Members may be Byzantine, so a single member's claim is not trusted. */
   readonly mayLie: boolean;
   now(): Micros;
   status(): Pick<LogStatus, "role" | "leader" | "members">;
@@ -299,7 +299,7 @@ export class GroupRules {
     return missing;
   }
 
-  /** The member is disconnected, and all others have it declared lost. */
+  /** The member has not answered, and is declared lost on all other members. */
   #isLost(id: AgentId, members: readonly AgentId[]): boolean {
     const { lost } = this.#host;
     if (!lost.includes(id) || this.#answers.has(id)) return false;

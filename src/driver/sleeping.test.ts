@@ -64,7 +64,7 @@ describe("a hibernating group", () => {
     expect(world.core.heard).toEqual([`link ${peer} down`]);
   });
 
-  it("D51: after a pause of this agent, gives its peers the whole time again", () => {
+  it("D51: after a pause of this agent, does not count the pause as its peer's silence", () => {
     const world = asleep();
     world.advance(51_000);
     world.advance(101_000);

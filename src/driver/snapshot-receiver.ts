@@ -131,7 +131,7 @@ export class SnapshotReceiver {
     if (arrival.isOpen && !current.isReported) this.#reportReceiving(current);
     if (arrival.result !== undefined) this.#endFinished(current);
     else if (this.#snapshots.isLate(arrival.snapshot.index)) {
-      // The state has caught up by the log in the meantime.
+      // The state has caught up from the log meanwhile.
       arrival.end("remove");
       this.#drop();
       this.#confirm(current.from, arrival.snapshot);
@@ -192,7 +192,7 @@ export class SnapshotReceiver {
     current.repeatAt = current.heardAt + answerMicros;
   }
 
-  /** Reported here because the number of pieces on disk was unknown before. */
+  /** Reported only once the arrival is open: until then we don't know how many pieces are on disk. */
   #reportReceiving(current: Current): void {
     const { from, arrival } = current;
     const { snapshot } = arrival;

@@ -34,7 +34,7 @@ export class SnapshotSender {
   readonly #readers = new Map<LogIndex, SnapshotReader>();
   /** Files with a damaged piece. No other piece of them is sent either. */
   readonly #damaged = new Set<LogIndex>();
-  /** The first peer has waited longest. */
+  /** Round robin: the first peer has waited longest. */
   readonly #requests = new Map<AgentId, PieceRequest>();
 
   constructor(group: GroupRunner, snapshots: GroupSnapshots) {

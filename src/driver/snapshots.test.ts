@@ -19,7 +19,7 @@ function worldOf(options: ConstructorParameters<typeof World>[0] = {}): World {
   return world;
 }
 
-/** A world whose durable base is a snapshot of `entries` entries. */
+/** A world whose durable base is a snapshot at `index`. */
 function worldWithBase(index: number): World {
   const world = worldOf();
   world.apply(index);
@@ -99,7 +99,7 @@ describe("a snapshot", () => {
     expect(world.core.heard.filter((word) => word.startsWith("taken"))).toEqual(["taken 3"]);
   });
 
-  it("D30: on request during another one is a new one, since the other lacks what was applied meanwhile", () => {
+  it("D30: that is requested while an older one is being written is taken afterwards", () => {
     const world = worldOf();
     const taken: SnapshotTaken[] = [];
     world.core.onReceive = (_, out) => out.commits.push({ run: runOf(1, 10), digestAfter: false });
@@ -232,7 +232,7 @@ describe("the files of a group", () => {
       world.apply(world.group.applied + 1);
       world.group.takeSnapshot(() => {});
     };
-    // Restart at every step of taking a snapshot. The base before the last one is deleted meanwhile.
+    // Sync the journal at every step of taking a snapshot, which deletes the base before the last one.
     for (let turns = 0; turns < 12; turns++) {
       take();
       world.settle();
@@ -276,17 +276,17 @@ describe("a start", () => {
   });
 
   it.each([
-    ["is not there", (world: World, name: string) => world.snapshots.remove(name)],
+    ["is missing", (world: World, name: string) => world.snapshots.remove(name)],
     [
-      "has rotted",
+      "has a damaged piece",
       (world: World, name: string) => world.snapshots.open(name, "existing").write(100, new Uint8Array(1)),
     ],
     [
-      "has a header that has rotted",
+      "has a damaged header",
       (world: World, name: string) =>
         world.snapshots.open(name, "existing").write(20, new Uint8Array(1).fill(9)),
     ],
-  ])("D13: does not happen where the snapshot %s", (_what, spoil) => {
+  ])("D13: fails if the snapshot %s", (_what, spoil) => {
     const before = worldWithBase(5);
     spoil(before, file(5));
     const world = new World({ snapshots: before.snapshots, base: before.core.base });

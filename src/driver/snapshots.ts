@@ -139,7 +139,7 @@ export class GroupSnapshots {
     return this.sending.hasRequests || this.#hashing !== undefined;
   }
 
-  /** Also called when the state machine is at a checkpoint and continues right after this call. */
+  /** Also called at a checkpoint, before the next entry is applied. */
   takeIfDue(): void {
     if (!this.#isDue() || this.#hasOldMember()) return;
     const anchor = this.#group.core.anchor();
@@ -285,7 +285,7 @@ export class GroupSnapshots {
     return this.#hashing !== undefined;
   }
 
-  /** The state here is already that far, or about to be. */
+  /** Whether the state or the base has already reached that index. */
   isLate(index: LogIndex): boolean {
     return index <= this.#group.applied || index <= this.#base;
   }

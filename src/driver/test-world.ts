@@ -491,7 +491,7 @@ export class World {
     this.journal.callbacks.onDurable(main, recordNumber(this.journal.records.length));
   }
 
-  /** A peer sends its whole snapshot from that disk, and this agent stores it. */
+  /** A peer sends its whole snapshot from its disk, and this agent stores it. */
   arrive(from: World, index: number): void {
     const found = new SnapshotStore({
       disk: from.snapshots,
@@ -508,7 +508,7 @@ export class World {
       for (const ask of asks) {
         if (ask.kind !== "snapshotAsk") continue;
         for (let number = ask.first; number < ask.first + ask.count; number++) {
-          const piece = present(reader.piece(number), "the peer's is whole");
+          const piece = present(reader.piece(number), "the peer's snapshot is undamaged");
           this.hear({ kind: "snapshotPiece", index: snapshot.index, contents, number, ...piece });
         }
       }

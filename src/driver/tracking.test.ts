@@ -207,7 +207,7 @@ describe("D16: tracking", () => {
     expect(it.told.at(-1)).toBe(`proposed 7/${count - 1}`);
   });
 
-  test("ends for a command that went elsewhere once a later one says that its answer is known", () => {
+  test("ends for a command never seen here once a later one shows that its client has the answer", () => {
     const it = tracking();
     it.tracking.add([command(1), command(2), command(3)]);
     // This entry says that the owner may still ask for the answers of 3 and 4.

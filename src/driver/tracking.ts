@@ -117,7 +117,7 @@ export class Tracking {
    */
   #dropSettled(session: number, through: number): void {
     for (const sequence of this.#sessions.get(session)?.keys() ?? []) {
-      // They are in about this order.
+      // The map is roughly in sequence order.
       if (sequence > through) return;
       this.drop(session, sequence);
     }

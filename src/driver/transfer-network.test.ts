@@ -62,7 +62,7 @@ class Pair {
     this.#gather();
   }
 
-  /** The sender's core repeats its offer: the transfer in progress, or the newest snapshot. */
+  /** The sender's core offers its newest snapshot, unless the receiver has it. */
   want(): void {
     if (this.receiver.group.applied >= this.taken) return;
     this.sender.transfer(receiver, this.taken);
@@ -105,7 +105,7 @@ class Pair {
   check(): void {
     expect([...this.sender.failures, ...this.receiver.failures]).toEqual([]);
     expect(this.receiver.told.filter((word) => word.startsWith("failed"))).toEqual([]);
-    // The base and a file that the receiver is getting; the base and a part of the next one.
+    // The sender may have its base and the file in transfer, the receiver its base and the partial file.
     expect(this.sender.files().length).toBeLessThanOrEqual(2);
     expect(this.receiver.files().length).toBeLessThanOrEqual(2);
     // Messages in flight are limited by the requests, which are repeated once a second.

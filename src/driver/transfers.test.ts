@@ -125,7 +125,7 @@ describe("a sender", () => {
     hear(4, 1);
     hear(1, 3);
     world.settle();
-    expect(short(world.said()), "though the second question came first").toEqual(
+    expect(short(world.said()), "requests that arrive out of order").toEqual(
       [1, 2, 3, 4].map((n) => `piece 10: ${n}`),
     );
 
@@ -133,7 +133,7 @@ describe("a sender", () => {
     world.turn();
     hear(5, 1);
     world.settle();
-    expect(short(world.said()), "one that came to nothing is asked for anew").toEqual(
+    expect(short(world.said()), "a lost piece is requested again").toEqual(
       [5, 5, 6, 7, 8].map((n) => `piece 10: ${n}`),
     );
 
@@ -149,7 +149,7 @@ describe("a sender", () => {
     hear(0, 4);
     hear(4, 200);
     world.settle();
-    expect(world.said(), "never more than may be under way").toHaveLength(limits.piecesAskedMax);
+    expect(world.said(), "never more than the window").toHaveLength(limits.piecesAskedMax);
   });
 
   it("serves several peers in turn", () => {
@@ -387,7 +387,7 @@ describe("a receiver", () => {
     expect(world.files()).toEqual([]);
   });
 
-  it("tells them also if its state gets that far during the transfer", () => {
+  it("tells sender and core if its state catches up during the transfer", () => {
     const world = receiver();
     world.hear(offered);
     world.hear(pieces[0]!);
@@ -502,7 +502,7 @@ describe("a receiver", () => {
     expect(short(world.said())).toEqual(["ask 10: 0 + 4"]);
   });
 
-  it("D36: on a full disk reports it, deletes the pieces, and ignores offers for a while", () => {
+  it("D36: on a full disk reports it, deletes the pieces, and refuses offers for a while", () => {
     const disk = new (class extends MemoryDisk {
       isFull = false;
       override open(name: string, mode: "create" | "existing"): DiskFile {

@@ -75,7 +75,7 @@ describe("a turn", () => {
     expect(world.core.heard).toHaveLength(limits.inputsPerTurnMax + 2);
   });
 
-  it("D1: requests of an observer within a turn wait for the next turn", () => {
+  it("D1: a proposal reaches the core in the next turn, not inside the call", () => {
     const world = new World().host();
     world.settle();
     world.core.onReceive = (_, out) =>
