@@ -149,7 +149,7 @@ describe("the pieces on disk", () => {
     expect(kept.size).toBeGreaterThan(2);
   });
 
-  it("pitfall 24: J26: is written again: after a sync that failed, the page cache may show what no later sync would write", () => {
+  it("pitfall 24: J26: are written again, since after a failed sync they may be only in the page cache", () => {
     for (let seed = 1; seed <= 20; seed++) {
       const stage = new SnapshotStage({ seed });
       const first = stage.receive(snapshot);

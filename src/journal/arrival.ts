@@ -94,7 +94,7 @@ export class Arrival {
     return this.isOpen && this.#next === this.pieces;
   }
 
-  /** So much waits for a sync that no more pieces should be requested. */
+  /** Backpressure: too many bytes wait for a sync, so request no more pieces. */
   get isBehind(): boolean {
     return this.draft.unsyncedBytes >= 2 * limits.pieceBytesMax;
   }

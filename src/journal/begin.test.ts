@@ -101,7 +101,7 @@ describe("the first start", () => {
   })();
 
   for (const fault of ["crash", "error", "full"] as const) {
-    it(`J21, J3: finds the journal there again, whichever of its operations meets: ${fault}`, () => {
+    it(`J21, J3: leaves a usable journal, with this fault at any disk operation: ${fault}`, () => {
       const { before, after } = operationsOfStart;
       expect(after - before).toBeGreaterThan(8);
       for (let operation = before + 1; operation <= after; operation++) {

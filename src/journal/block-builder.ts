@@ -20,7 +20,7 @@ export interface BuiltRun {
   byteLength: number;
 }
 
-/** Most blocks are no longer. */
+/** Initial buffer size: most blocks fit. */
 const usualBytes = 16 * limits.sectorBytes;
 
 /** Builds a block: copies records into a buffer that is reused for the next block. */

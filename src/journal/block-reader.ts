@@ -45,14 +45,14 @@ export class BlockReader {
   #blockAt(place: BlockPlace): Uint8Array {
     if (this.#last?.place === place) return this.#last.bytes;
     let bytes = this.#readAhead(place);
-    // What was read ahead may be older than the block.
+    // The read-ahead buffer may predate the block's write.
     if (!this.#isValid(place, bytes)) bytes = read(place.segment, place.at, place.length);
     if (!this.#isValid(place, bytes)) throw damagedBlock(place);
     this.#last = { place, bytes };
     return bytes;
   }
 
-  /** Without the block if the disk can't read what follows it. */
+  /** The block, from the read-ahead buffer. Empty if the larger read fails: the block alone may still be readable. */
   #readAhead({ segment, at, length }: BlockPlace): Uint8Array {
     let stretch = this.#ahead;
     const isIn =

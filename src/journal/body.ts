@@ -7,7 +7,7 @@ import { boolean, decode, encode, list, struct, uint32, uint53, type Layout } fr
 import { blockHeaderBytes, type BlockHeader } from "./format.ts";
 import type { Group } from "./group.ts";
 
-/** What precedes the records of a run. */
+/** The header before a run's records. */
 interface RunHeader {
   readonly name: GroupName;
   readonly copied: boolean;

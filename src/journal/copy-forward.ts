@@ -11,7 +11,7 @@ import type { Segment } from "./segment.ts";
 /** Copying pays off only if at most this part of a segment is needed. */
 const copiedPartMax = 1 / 8;
 
-/** Whether few enough records of a segment are needed, and not copied yet. `roomBytes`: the available space. */
+/** Whether a segment was not copied yet and has few enough needed records. `roomBytes`: the available space. */
 export function isWorthCopying(segment: Segment, roomBytes: number): boolean {
   const bytesMax = Math.min(roomBytes, segment.byteLength * copiedPartMax);
   return segment.liveRuns > 0 && !segment.copiedForward && segment.liveBytes <= bytesMax;

@@ -46,7 +46,7 @@ export interface DiskFile {
   close(): void;
 }
 
-/** Whether the disk has no room, which may pass, as opposed to a broken disk. */
+/** Whether the disk is full, which may be temporary, rather than broken. */
 export function isDiskFull(error: unknown): boolean {
   return error instanceof DiskError && (error.code === "ENOSPC" || error.code === "EDQUOT");
 }

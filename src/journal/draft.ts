@@ -16,7 +16,7 @@ export class Drafts {
   /** The disk is broken, so the agent must stop. */
   readonly fail: (error: unknown) => void;
   readonly #schedule: (task: () => void) => void;
-  /** Those whose file is open. */
+  /** Drafts whose file is open. */
   readonly open: Set<Draft> = new Set();
   #pending = 0;
   #isOver = false;

@@ -18,7 +18,7 @@ export class Group {
   restartsAt: number | undefined;
 
   constructor(name: GroupName) {
-    // Its length in blocks counts characters, which are ASCII.
+    // Blocks store `name.length` as the byte length, so the name must be ASCII.
     this.name = groupName(name);
   }
 

@@ -38,7 +38,7 @@ export interface JournalOptions {
   readonly onFailure: (error: Error) => void;
 }
 
-/** For journals in memory or in a database, where large segments gain nothing, and each is filled with zeros at a start. */
+/** For journals in memory or in a database: large segments gain nothing there, and zeroing one slows the start. */
 export const smallJournal: Required<Pick<JournalOptions, "segmentBytes" | "blockBytesMax">> = {
   segmentBytes: 4 * 1024 * 1024,
   blockBytesMax: 2 * limits.batchBytesMax,
@@ -239,7 +239,7 @@ export class Journal {
     return group;
   }
 
-  /** Adds a record to the last block, or to another one behind it. */
+  /** Adds a record to the last block, or to a new one if it does not fit. */
   #add(group: Group, number: number, copied: boolean, record: Encoded): void {
     let recordBytes = record.head.length;
     for (const part of record.tail) recordBytes += part.length;
@@ -254,7 +254,7 @@ export class Journal {
     this.#builders.at(-1)!.add(group, number, copied, record, recordBytes);
   }
 
-  /** Writes the next block if a flush was requested and neither a sync nor a new segment must be waited for. */
+  /** Writes the next block if a flush was requested, unless it must wait for a sync or a new segment. */
   #writeNext(): void {
     if (this.#failed || this.#syncing || this.#storeClosing || !this.#flushWanted) return;
     const builder = this.#builders[0]!;

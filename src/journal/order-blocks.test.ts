@@ -50,7 +50,7 @@ describe("the order of blocks", () => {
     expect(order({ 1: [1, 2, 3], 2: [3] })).toMatchObject({ blocks: "1 2 3", gaps: "" });
   });
 
-  it("pitfall 24: J6, J15: torn only where no block number is missing behind it", () => {
+  it("pitfall 24: J6, J15: a place is torn only if no block number is missing after it", () => {
     for (const later of complete) {
       expect(order({ 1: [1, "broken"], ...later }).found).toBe("1:1 torn");
       expect(order({ 1: [1, "blank"], ...later }).found).toBe("");
@@ -60,7 +60,7 @@ describe("the order of blocks", () => {
     }
   });
 
-  it("pitfall 24: J7, J15: corrupt only where a later block shows that numbers are missing", () => {
+  it("pitfall 24: J7, J15: a place is corrupt only if a later block shows that numbers are missing", () => {
     for (const later of incomplete) {
       expect(order({ 1: [1, "broken"], ...later }).found).toContain("1:1 corrupt");
       expect(order({ 1: [1, "blank"], ...later }).found).toContain("1:1 corrupt");

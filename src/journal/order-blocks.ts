@@ -49,7 +49,7 @@ export function orderBlocks(scans: readonly SegmentScan[]): OrderedBlocks {
         else if (!place.isBlank) findings.push({ ...place, decision: "torn" });
       }
       unclear = [];
-      // If the number occurred before, a recovery had cut the blocks from there on, and continued.
+      // A repeated number means that an earlier recovery cut the blocks from there on.
       while (lastNumber(blocks) >= number) blocks.pop();
       while (gaps.length > 0 && gaps.at(-1)! >= blocks.length) gaps.pop();
       if (number > lastNumber(blocks) + 1) gaps.push(blocks.length);

@@ -113,7 +113,7 @@ describe("a block that is corrupt in the middle", () => {
     expect(stage.next("a")).toBe(4);
   });
 
-  it("pitfall 25: J7: damages a group of which nothing later tells the last number", () => {
+  it("pitfall 25: J7: damages a group whose last record number no later block proves", () => {
     const stage = new JournalStage().open();
     story(stage, [{ quiet: ["1"], a: ["1"] }, { a: ["2"] }, { b: ["1"] }, { a: ["3"] }]);
     // The third block holds a record of b. One of `quiet` might have been in it, too.
@@ -248,7 +248,7 @@ describe("a block that is corrupt in the middle", () => {
       return stage.kill();
     };
 
-    it("pitfall 26: with its vote, though others write on until the journal says anew what each group needs", () => {
+    it("pitfall 26: including its vote, even if other groups cause a new directory to be written", () => {
       const stage = new JournalStage().open();
       stage.store("a", "vote");
       stage.beginAnew("a");
@@ -258,7 +258,7 @@ describe("a block that is corrupt in the middle", () => {
       expect(stage.recovered("a")).toEqual(["vote"]);
     });
 
-    it("whatever other groups write meanwhile, and whatever it needs itself", () => {
+    it("whatever other groups write meanwhile, and even if it releases its old records", () => {
       const stage = damaged();
       const next = stage.next("a");
       stage.journal.restart(groupName("a"));
@@ -439,7 +439,7 @@ describe("a folder with other files", () => {
     expect(stage.recovered("a")).toEqual(["1", "2"]);
   });
 
-  it("keeps files of others, and loses unfinished segments", () => {
+  it("keeps unrelated files, and deletes unfinished segments", () => {
     const stage = new JournalStage();
     stage.disk.open("notes.txt", "create");
     stage.disk.open("journal-00000007.temporary", "create");

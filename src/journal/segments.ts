@@ -40,7 +40,7 @@ export class SegmentStore {
   #obsolete: Segment[] = [];
   #free: Segment[] = [];
   #zeros: Uint8Array | undefined;
-  /** The next segment, until it is ready. Stays set on a broken disk, so that nothing else is tried. */
+  /** The next segment, while it is being prepared. Stays set on a broken disk, so that nothing else is tried. */
   #next: Draft | undefined;
   /** How much of it is filled. */
   #filledBytes = 0;

@@ -78,7 +78,7 @@ export class SnapshotWriter {
     );
   }
 
-  /** `piece`: behind space for its checksum. */
+  /** `piece` begins with space for its checksum. */
   #write(piece: Uint8Array): boolean {
     const { byteLength, contents } = this.#snapshot;
     const number = pieceCount(this.#snapshot);
@@ -109,7 +109,7 @@ export class SnapshotWriter {
   }
 }
 
-/** The same bytes in pieces of that length, each behind space for its checksum, in an array that is reused. */
+/** Re-chunks the parts into pieces of that length, each with space for its checksum in front. Reuses one buffer. */
 function* inPieces(parts: Iterable<Uint8Array>, pieceBytes: number): Generator<Uint8Array, void> {
   const piece = new Uint8Array(pieceHeadBytes + pieceBytes);
   let filled = pieceHeadBytes;

@@ -118,7 +118,7 @@ describe("a snapshot that is taken", () => {
     expect(disk.unsyncedMax).toBeLessThanOrEqual(limits.pieceBytesMax + 16 + 2000);
   });
 
-  it("replaces a file with its name: an unfinished one, or one that the group does not need", () => {
+  it("replaces an existing snapshot of the same index", () => {
     const stage = new SnapshotStage();
     stage.take(nameOf(7), stateBytes(1, 300));
     stage.take(nameOf(7), stateBytes(2, 500));

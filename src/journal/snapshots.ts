@@ -48,7 +48,7 @@ export class SnapshotStore {
 
   /**
    * Writes a snapshot in the background, from a frozen view of the state. Never calls `done` synchronously or after `close`.
-   * Replaces an existing file of that name, so this must not be needed.
+   * Deletes an existing snapshot of that index first, so the group must not need that one.
    */
   take(
     name: SnapshotName,
