@@ -1,5 +1,5 @@
 /**
- * A file that this user may not read is not a missing file. So these checks have three results: present, missing, or a
+ * An unreadable file must not be mistaken for a missing one. So these checks have three results: present, missing, or a
  * `DENIED` error that names the inaccessible path, its owner and a remedy.
  */
 import { readFileSync, statSync } from "node:fs";

@@ -25,7 +25,7 @@ export function clusterIdFrom(text: string): Uint8Array {
  * milliseconds since 1970). Ids of the first release are random, so one in four billion of them is misread.
  */
 const idMark = [0x51, 0x55, 0x4f] as const;
-/** Ids with a later time were not created here. The time in microseconds must also be valid as an index. */
+/** An id with a later time is a random one, misread. The time in microseconds must also be valid as an index. */
 const idMsMax = 2 ** 42;
 /** Added to the time if the cluster replaces another one. */
 const replacesMark = 2 ** 47;

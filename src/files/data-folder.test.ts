@@ -129,7 +129,7 @@ describe("an error of the operating system", () => {
     ["EDQUOT", "DISK_FULL", "Free some space"],
     ["EROFS", "DENIED", "permissions"],
     ["EPERM", "DENIED", "permissions"],
-  ])("%s becomes %s, with what to do", (code, expected, hint) => {
+  ])("%s becomes %s, with a hint", (code, expected, hint) => {
     const error = unusable(
       "the/folder",
       Object.assign(new Error(`${code}: so it is`), { code }),
@@ -139,7 +139,7 @@ describe("an error of the operating system", () => {
     expect(error.hint).toContain(hint);
   });
 
-  test("is translated, and other errors are returned unchanged", () => {
+  test("is the only kind that is translated: others are returned unchanged", () => {
     const own = new QuorateError("DATA_LOCKED", "", { outcome: "notDone", hint: "" });
     const bug = new Error("a bug");
     expect(unusable("x", own)).toBe(own);

@@ -87,7 +87,7 @@ function writeNewKey(path: string): Uint8Array {
   return rawPublicKey(publicKey);
 }
 
-/** Gives a folder a new key. Only for the one member of its groups: others would not know it any more. */
+/** Gives a folder a new key. Only for the sole member of its groups: peers would reject the new key. */
 export function renewKey(path: string): void {
   writeIdentity(path, { ...readIdentity(path), publicKey: writeNewKey(path) });
 }

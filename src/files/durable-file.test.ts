@@ -37,7 +37,7 @@ function ifThere<T>(look: () => T): T | undefined {
 
 // Windows can't sync a folder.
 describe.runIf(process.platform !== "win32")("a power failure at any system call, while", () => {
-  test("pitfall 25: a file is written that must be whole or not there", async () => {
+  test("pitfall 25: a file is written atomically", async () => {
     const file = (folder: string): string => join(folder, "file");
     const found = (folder: string): string | undefined => text(file(folder));
     const long = "new".repeat(2000);

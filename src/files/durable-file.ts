@@ -49,7 +49,7 @@ export function syncFolder(path: string): void {
   }
 }
 
-/** A disk that becomes full accepts a part of the bytes, and fails only at the next call. */
+/** Loops over short writes: a disk that fills up accepts some of the bytes, and fails only at the next call. */
 export function writeAll(descriptor: number, bytes: Uint8Array, offset: number): void {
   for (let written = 0; written < bytes.length;) {
     written += writeSync(descriptor, bytes, written, bytes.length - written, offset + written);

@@ -74,7 +74,7 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
     expect(leftIn(path)).toEqual(["owner.5"]);
   });
 
-  test("goes to exactly one of many processes that want it at the same time", async () => {
+  test("goes to exactly one of many concurrent callers", async () => {
     const path = temporaryFolder();
     for (let round = 0; round < 10; round++) {
       const attempts = await Promise.allSettled(
@@ -119,7 +119,7 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
     expect(leftIn(path)).toEqual(["owner.3"]);
   });
 
-  test("of a process that can't be seen counts while its socket accepts, whatever the folder's path there", async () => {
+  test("of a process in another pid namespace is held while its socket accepts connections", async () => {
     const { path, holder } = await heldFolder();
     changeOwner(path, { world: `${thisKernel()} pid:[1]`, pid: 1 });
     const error = await failure(async () => FolderLock.acquire(path));
@@ -136,7 +136,7 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
       const lock = await FolderLock.acquire(path);
       const { pid, world, socket } = readOwner(path);
       expect([pid, world]).toEqual([process.pid, expect.stringMatching(/^[0-9a-f-]{36} pid:\[\d+\]$/)]);
-      // Earlier programs check the path where they can't see the process, and take two kinds of errors for its end.
+      // If earlier programs can't see the process, they connect to this path and treat these two errors as its end.
       const [error] = (await once(connect(String(socket)), "error").catch((thrown: unknown) => [thrown])) as [
         NodeJS.ErrnoException,
       ];
@@ -145,7 +145,7 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
     },
   );
 
-  test("of a process under another kernel counts until its file was not rewritten for ten seconds", async () => {
+  test("of a process under another kernel is held until its file was not rewritten for ten seconds", async () => {
     const path = temporaryFolder();
     const owner = {
       pid: 1,

@@ -183,7 +183,7 @@ export class FolderLock {
   }
 }
 
-/** The process that held a lock when it was looked up. Later processes with the same number are not mistaken for it. */
+/** The process that held a lock when it was looked up. A later process with the same pid is not mistaken for it. */
 export class LockHolder {
   readonly pid: number;
   readonly #folder: string;
@@ -200,7 +200,7 @@ export class LockHolder {
     this.remedy = remedyFor(folder, number, owner);
   }
 
-  /** Undefined if the lock of `folder` is free. Rejects with `DENIED` if this user may not know. */
+  /** Undefined if the lock of `folder` is free. Rejects with `DENIED` if this user can't read the lock. */
   static async of(folder: string): Promise<LockHolder | undefined> {
     try {
       const number = newestIn(folder);
@@ -309,7 +309,7 @@ async function link(folder: string, owner: Owner, free: number): Promise<number>
         }
         unlinkSync(ownerPath(folder, number));
       }
-      // oxlint-disable-next-line no-await-in-loop -- until somebody has it
+      // oxlint-disable-next-line no-await-in-loop -- retries until the folder has an owner
       last = await findFree(folder);
     }
   } finally {
@@ -341,8 +341,8 @@ function linkOnce(from: string, to: string): boolean {
 
 /**
  * The socket path to store in the owner file. If earlier programs can't see the process, they check whether this path
- * exists, and take the folder if it does not, as in a container with other mounts. A path below `/dev/null` gives an error
- * that they can't interpret that way.
+ * exists, and take the folder if it does not, as in a container with other mounts. A path below `/dev/null` fails with
+ * `ENOTDIR` instead, so they leave the folder alone.
  */
 function socketFor(world: string, folder: string, name: string): string {
   return join(world === "" ? folder : "/dev/null", name);

@@ -86,7 +86,7 @@ export function isSameKernel({ kernel, world }: Owner): boolean {
   return (kernel ?? world.split(" ")[0]) === currentKernel();
 }
 
-/** For an owner whose pid is valid here. If the system hides other users' processes, we assume that it runs. */
+/** Whether an owner with a local pid still runs. If the system hides other users' processes, we assume that it runs. */
 export function isRunning({ pid, startedAt }: Owner): boolean {
   const start = startOf(pid);
   if (start !== undefined) return start === startedAt;
@@ -124,7 +124,7 @@ export async function isSilent(folder: string, number: number, forMs: number): P
   const first = stampOf(path);
   const endsAtMs = performance.now() + forMs;
   do {
-    // oxlint-disable-next-line no-await-in-loop -- it is time that tells
+    // oxlint-disable-next-line no-await-in-loop -- polls
     await setTimeout(stampMs);
     // Check after the wait, so that a process that was suspended in between still checks once more.
     if (stampOf(path) !== first) return false;

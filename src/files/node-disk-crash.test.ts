@@ -85,7 +85,7 @@ class Life {
     const { calls } = this.#recorder;
     const returned = this.words.findLast(({ kind }) => kind === "durable")!.calls - 1;
     const call = calls[returned];
-    if (call?.kind !== "synced") throw new Error("what is durable was synced just before");
+    if (call?.kind !== "synced") throw new Error("the last durability report does not follow a sync");
     calls[returned] = calls[call.begun]!;
     this.words = this.words.filter((word) => word.calls <= returned);
   }
@@ -113,7 +113,7 @@ class Life {
   }
 }
 
-test("pitfall 25: J3, J10: every promise is kept on real files, whatever call to the system the power fails after", async () => {
+test("pitfall 25: J3, J10: every promise is kept on real files, with a power failure after any system call", async () => {
   const path = temporaryFolder();
   const recorder = new FileRecorder(path);
   const life = new Life(path, recorder);
@@ -125,7 +125,7 @@ test("pitfall 25: J3, J10: every promise is kept on real files, whatever call to
     recorder.stop();
   }
   const { calls } = recorder;
-  expect(calls.filter(({ kind }) => kind === "rename").length, "segments that got a name").toBeGreaterThan(3);
+  expect(calls.filter(({ kind }) => kind === "rename").length, "renamed segments").toBeGreaterThan(3);
   for (let count = 0; count <= calls.length; count++) {
     for (let seed = 1; seed <= 3; seed++) {
       try {

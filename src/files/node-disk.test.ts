@@ -130,7 +130,7 @@ describe("the disk over node:fs", () => {
     },
   );
 
-  test("in read-only mode, reads files without write permission, and writes nothing", async () => {
+  test("in read-only mode, reads files but neither writes nor creates any", async () => {
     const path = temporaryFolder();
     const disk = new NodeDisk(path);
     disk.open("a", "create").write(0, bytes(1, 2, 3));

@@ -83,7 +83,7 @@ describe("a peer's key", () => {
     expect(keys.admit(b, undefined)).toBeUndefined();
   });
 
-  test("pitfall 26: is forgotten once every group that had the member has decided to go on without it, and not before", () => {
+  test("pitfall 26: is forgotten once every group has committed the member's removal, and not before", () => {
     const keys = open();
     keys.admit(b, key(1));
     const [joint, alone] = withoutB();
@@ -97,7 +97,7 @@ describe("a peer's key", () => {
     expect(keys.admit(b, key(1)), "the new one is the one that counts").toBeDefined();
   });
 
-  test("pitfall 26: is not forgotten again where an old decision is told again after a restart", () => {
+  test("pitfall 26: is kept when an old removal is replayed after a restart", () => {
     const keys = open();
     const [joint, alone] = withoutB();
     keys.decided(main, index(5), joint);
@@ -110,7 +110,7 @@ describe("a peer's key", () => {
     expect(later.admit(b, key(3))).toBeDefined();
   });
 
-  test("pitfall 26: R28: is the one that the group says, even if the agent never saw the old one go: a snapshot tells as much as the log", () => {
+  test("pitfall 26: R28: is the one in the group's configuration, even if a snapshot skipped the old member's removal", () => {
     const keys = open();
     keys.decided(main, index(0), membersOf([a, b, c]));
     keys.admit(b, key(1));
@@ -129,7 +129,7 @@ describe("a peer's key", () => {
     expect(open().admit(b, key(2))).toBeUndefined();
   });
 
-  test("R28: that is shown before its group defines it leaves no gap for a third one", () => {
+  test("R28: that is shown before its group defines it keeps any other key out meanwhile", () => {
     const keys = open();
     keys.decided(main, index(0), membersOf([a, b, c]));
     // This agent had never met the first b, and has not heard yet that there is a new one.
@@ -160,7 +160,7 @@ describe("a peer's key", () => {
     expect(keys.admit(b, key(2))).toBeUndefined();
   });
 
-  test("R28: must be right for every group: one that b founded has not removed it yet", () => {
+  test("R28: must match in every group: a new key is refused while another group still has the old member", () => {
     const other = groupName("other");
     const keys = open();
     keys.decided(other, index(0), membersOf([a, b]));
@@ -201,14 +201,14 @@ describe("the configurations that groups commit", () => {
     expect(waiting).toHaveLength(1);
   });
 
-  test("are not written if the members are the same, and the next ones are compared with the last written", () => {
+  test("are not written for founders or unchanged members, and older ones are ignored", () => {
     const keys = open();
     keys.decided(main, index(0), membersOf([a, b]));
-    expect(waiting, "what founders begin with is in the journal").toEqual([]);
+    expect(waiting, "the founding configuration is in the journal").toEqual([]);
     keys.decided(main, index(7), membersOf([b, a]));
     expect(waiting).toEqual([]);
     keys.decided(main, index(6), membersOf([a]));
-    expect(waiting, "it is known all the same, so nothing old counts").toEqual([]);
+    expect(waiting, "index 7 is known though not written, so index 6 is ignored").toEqual([]);
     keys.decided(main, index(8), membersOf([a]));
     turnEnds();
     expect(written()).toEqual({ main: [a] });

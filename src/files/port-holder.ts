@@ -65,13 +65,13 @@ function linkOf(path: string): string {
   }
 }
 
-/** Who has an address, in words; a path has no port. */
+/** Names the process that uses an address, or "another program" if it is unknown, as for a socket path. */
 function holderOf(what: string): string {
   const holder = processAt(Number(what.slice(what.lastIndexOf(":") + 1)));
   return holder === undefined ? "another program" : `process ${holder.pid} (${holder.name})`;
 }
 
-/** Why it is not possible to listen on `what`: `ADDRESS_IN_USE`, `DENIED` or `BAD_OPTION`. */
+/** Translates a failure to listen on `what` into `ADDRESS_IN_USE`, `DENIED` or `BAD_OPTION`. */
 export function listenError(cause: NodeJS.ErrnoException, what: string, hint: string): QuorateError {
   if (cause.code === "EADDRINUSE") {
     return notDone(

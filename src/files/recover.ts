@@ -28,7 +28,7 @@ export interface RecoveredByForce {
 }
 
 /**
- * Reports what an agent's disk has of its groups, to choose the survivor with the most data. Changes nothing relevant.
+ * Reports what an agent's disk has of its groups, to choose the survivor with the most data. Changes no group's data.
  * Rejects like `DataFolder.open` and `Journal.open`, and with `DATA_CORRUPT` if a group's records are damaged.
  */
 export async function inspectSurvivor(dataDir: string): Promise<Pick<RecoveredByForce, "agent" | "groups">> {
@@ -64,7 +64,7 @@ export async function recoverByForce(dataDir: string, wallMs: number): Promise<R
   return done;
 }
 
-/** The first step: the agent with its new configuration and the old voters must not hear each other. */
+/** Moves to a new cluster id first, so that the forced configuration never reaches the old voters. */
 async function leaveCluster(dataDir: string): Promise<Uint8Array> {
   using folder = await DataFolder.open(dataDir);
   // Before any change, check that there is something to recover.
@@ -126,7 +126,7 @@ function logRecovery(dataDir: string, { from, cluster, groups }: RecoveredByForc
   writeFileDurably(join(dataDir, recoveriesFile), `${lines.join("\n")}\n`, 0o644);
 }
 
-/** For example a member that was being repaired: with it, the groups would start empty. */
+/** The survivor has no entries, for example because it was being repaired. Recovering it would leave the groups empty. */
 function nothingLeft(agent: AgentId): QuorateError {
   return notDone(
     "DATA_MISSING",

@@ -1,4 +1,4 @@
-/** What `quorate recover --force` did with an agent's data, as the folder tells. */
+/** The data folder's record of `quorate recover --force`. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 

@@ -30,7 +30,7 @@ export async function addLaterActions(backup: ReadBackup, dataFolder: string): P
 }
 
 /**
- * Undefined if the group's state differs from the backup's at the same entry, as far as the log reaches back. Includes
+ * Undefined if the log ends before the backup, or has a different state at the backup's index. Includes
  * entries that may not be committed: an action should rather be in doubt than run twice.
  */
 async function stateAfterLog(

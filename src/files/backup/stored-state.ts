@@ -40,7 +40,7 @@ export async function withJournal<T>(folder: DataFolder, work: (journal: Journal
   });
 }
 
-/** What a log is made from without an agent that runs. Undefined if the group's records are damaged. */
+/** The inputs for rebuilding a group's log offline. Undefined if the group's records are damaged. */
 export function recoveredLog(
   self: AgentId,
   journal: Journal,
