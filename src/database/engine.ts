@@ -1,6 +1,6 @@
-/** What we ask of a database: one head for each data folder, the parts of its files, and a transaction that compares the head. `SPEC.md` has the rules. */
+/** A database holds a folder's head and file parts, and commits by compare-and-swap on the head. `SPEC.md` has the rules. */
 
-/** Who writes a folder, and how far. Each transaction replaces it. */
+/** A folder's writer and its last transaction. Each transaction replaces it. */
 export interface Head {
   /** Rises with each takeover. */
   readonly epoch: number;
@@ -8,15 +8,15 @@ export interface Head {
   readonly number: number;
   /** Random, and new with each takeover: two replicas may try to take the same epoch. */
   readonly writer: string;
-  /** For people: the writer's id and host. */
+  /** For display: the writer's id and host. */
   readonly replica: string;
   /** Where the writer serves; empty if it does not. */
   readonly address: string;
-  /** Others take over once they have seen this head for so long. */
+  /** A standby takes over once it has seen this head unchanged for this long. */
   readonly leaseMs: number;
-  /** Which files are the folder's; 0: none yet. `restore` and `recover` write a new generation, and then name it here. */
+  /** The current generation of files; 0: none yet. `restore` and `recover` write a new one, then switch to it here. */
   readonly generation: number;
-  /** Why no replica may use the folder; empty if they may. */
+  /** Why the folder is stopped for all replicas; empty if it is not. */
   readonly stopped: string;
   /** The writer has keys, so all later ones need them, too. */
   readonly hasKeys: boolean;
@@ -41,16 +41,16 @@ export interface Transaction {
   readonly deletes: readonly (readonly [PartKey, PartKey])[];
 }
 
-/** Calls reject with `CANNOT_CONNECT` if a repeat may help, and otherwise with `DENIED` or `DISK_FULL`. */
+/** Calls reject with `CANNOT_CONNECT` if a retry may help, and otherwise with `DENIED` or `DISK_FULL`. */
 export interface Engine {
   /** The URL without its secrets. */
   readonly name: string;
   /** What fits into a transaction. */
   readonly limits: { readonly bytes: number; readonly operations: number };
   head(): Promise<Head | undefined>;
-  /** Does all of it if the head is as expected, and resolves to false otherwise. If it rejects, it may have been done. */
+  /** Commits atomically if the head is as expected, else resolves to false. If it rejects, the outcome is unknown. */
   commit(expected: Head | "none" | "any", transaction: Transaction): Promise<boolean>;
-  /** Up to `count` parts behind this key, in order. */
+  /** Up to `count` parts after this key, in order. */
   parts(after: PartKey, count: number): Promise<readonly Part[]>;
   /** How many more bytes we may store. */
   room(): Promise<number>;

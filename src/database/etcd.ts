@@ -1,6 +1,6 @@
 /**
- * A data folder under `/quorate/FOLDER/` in etcd. We use four of its gRPC calls; the numbers of their fields are those of its
- * `rpc.proto`. Through its JSON gateway, a takeover with 100 MB takes half as long again.
+ * A data folder under `/quorate/FOLDER/` in etcd. We use four of its gRPC calls; the field numbers come from its `rpc.proto`.
+ * Through its JSON gateway, a takeover with 100 MB takes 50 % longer.
  */
 import { readFileSync } from "node:fs";
 import { badOption, reading, thrownMessage } from "../core/arguments.ts";
@@ -12,9 +12,9 @@ import type { DatabaseUrl } from "./url.ts";
 
 /** etcd's default `--quota-backend-bytes`. */
 const quotaDefault = 2 ** 31;
-/** The rest is for heads, for other users, and for what is written before we look again. */
+/** The rest is headroom for heads, other users, and writes between two checks. */
 const quotaShare = 0.8;
-/** A request to a member that has lost its leader waits 7 s. Ours asks the next member sooner, and waits longer each time. */
+/** A member without a leader holds a request for 7 s. We time out sooner and try the next one, with a growing timeout. */
 const answerMs = { least: 700, most: 10_000 };
 const endedToken = /auth token|revision of auth/;
 const tlsOptions = { cacert: "ca", cert: "cert", key: "key" } as const;
@@ -138,7 +138,7 @@ export class Etcd implements Engine {
     this.#client.close();
   }
 
-  /** Keys sort as their numbers do. */
+  /** Zero-padded, so that keys sort numerically. */
   #key(key: PartKey): string {
     return `${this.#prefix}parts/${key.map((number) => String(number).padStart(16, "0")).join("/")}`;
   }
@@ -157,7 +157,7 @@ export class Etcd implements Engine {
     }
   }
 
-  /** Asks each member once. */
+  /** Retries on the next member, until each was tried once. */
   async #read(
     path: string,
     body: Message,
@@ -223,7 +223,7 @@ export class Etcd implements Engine {
         `${this.name}: ${why}.`,
         "docs/database.md has the rights and limits that Quorate needs.",
       );
-    // A token ends after a while.
+    // The token has expired: the next call logs in again.
     if (endedToken.test(why)) this.#token = undefined;
     throw error;
   }

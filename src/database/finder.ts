@@ -1,18 +1,18 @@
-/** For clients: where the active replica of a folder serves. */
+/** Finds the address of a folder's active replica, for clients. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import type { Engine } from "./engine.ts";
 import { openEngine } from "./url.ts";
 import { HeadWatch } from "./watch.ts";
 
-/** We also look while all is well, so that we notice if the database goes back in time. */
+/** We also poll while all is well, to notice if the database is rolled back. */
 const lookMs = 5000;
 const takeoverLookMs = 150;
 
 export class Finder {
-  /** Of the last replica that was active. */
+  /** The last known address of an active replica. */
   address = "";
-  /** The database has gone back in time. */
+  /** Called if the database was rolled back. */
   onDiverged: (error: QuorateError) => void = () => {};
   readonly #engine: Engine;
   readonly #watch: HeadWatch;
@@ -33,7 +33,7 @@ export class Finder {
     try {
       let head = await finder.#watch.look();
       while (head?.address === "" && performance.now() < endsAtMs)
-        // oxlint-disable-next-line no-await-in-loop -- one look after the other
+        // oxlint-disable-next-line no-await-in-loop -- polls
         head = await sleep(takeoverLookMs).then(async () => finder.#watch.look());
       if (head === undefined) throw notDone("DATA_MISSING", `${name} has no data folder yet.`, hint);
       if (head.address === "") throw notDone("CANNOT_CONNECT", `No replica of ${name} is active.`, hint);
@@ -59,7 +59,7 @@ export class Finder {
     return Promise.race([attempt, moved]).finally(() => clearInterval(timer));
   }
 
-  /** Looks again, unless it is looking. */
+  /** Reads the head again, unless a read is in flight. */
   refresh(): void {
     if (this.#isLooking) return;
     this.#isLooking = true;

@@ -1,4 +1,4 @@
-/** Goal: a call that is given up leaves nothing behind. Method: servers on loopback that say nothing. `test/integration` has a real etcd. */
+/** Goal: an aborted call leaks no connection. Method: servers on loopback that never answer. `test/integration` has a real etcd. */
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -21,7 +21,7 @@ async function silentServer(): Promise<
 }
 
 describe("a gRPC call", () => {
-  it.each(["http", "https"])("closes its connection by %s when its time is over", async (protocol) => {
+  it.each(["http", "https"])("closes its %s connection on timeout", async (protocol) => {
     using server = await silentServer();
     const call = new GrpcClient({}).call(
       `${protocol}://${server.at}`,
@@ -33,7 +33,7 @@ describe("a gRPC call", () => {
     await server.closed;
   });
 
-  it("can be ended while it connects", async () => {
+  it("can be aborted while it connects", async () => {
     using server = await silentServer();
     const client = new GrpcClient({});
     const call = client.call(`http://${server.at}`, "/a/b", {}, { timeoutMs: 60_000, metadata: {} });

@@ -1,4 +1,4 @@
-/** Unary gRPC calls over Node's HTTP/2. Messages are given by the numbers of their fields, since we use only a few. */
+/** Unary gRPC calls over Node's HTTP/2. Messages use field numbers instead of a schema, since we need only a few. */
 import {
   type ClientHttp2Session,
   connect,
@@ -47,7 +47,7 @@ const windowBytes = 2 ** 25;
 
 interface Use {
   readonly origin: string;
-  /** Destroys the socket. A session that is destroyed waits until its socket has connected, which may take minutes. */
+  /** Destroys the socket. `session.destroy()` alone waits until the socket has connected, which may take minutes. */
   readonly cut: AbortController;
   isBusy: boolean;
 }
@@ -62,7 +62,7 @@ export class GrpcClient {
     this.#tls = tls;
   }
 
-  /** Rejects with the server's words or those of the connection; with an `AbortError` if the time is over. */
+  /** Rejects with the server's or the connection's error, or with an `AbortError` on timeout. */
   async call(
     origin: string,
     method: string,
@@ -102,7 +102,7 @@ export class GrpcClient {
     }
   }
 
-  /** Ends all calls, and takes no more. */
+  /** Aborts all calls, and rejects later ones. */
   close(): void {
     this.#isClosed = true;
     for (const session of this.#sessions.keys()) this.#end(session);
@@ -124,10 +124,10 @@ export class GrpcClient {
     const options = { ...this.#tls, signal: cut.signal, settings: { initialWindowSize: windowBytes } };
     const session = connect(origin, options);
     this.#sessions.set(session, { origin, cut, isBusy: true });
-    // Node also tells a session that has been destroyed meanwhile.
+    // Node emits `connect` even if the session was destroyed meanwhile.
     session.once("connect", () => session.destroyed || session.setLocalWindowSize(windowBytes));
     session.once("close", () => this.#sessions.delete(session));
-    // Its call gets the error, too.
+    // The pending call gets the same error.
     return session.on("error", () => {});
   }
 }

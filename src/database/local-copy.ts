@@ -1,4 +1,4 @@
-/** A data folder in the system's temporary folder, which stands for the one in the database. */
+/** A local copy of the database's data folder, in the system's temporary folder. */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -28,12 +28,12 @@ export class LocalCopy implements Disposable {
     this.path = join(this.#parent, memberId);
   }
 
-  /** Makes it a new data folder. */
+  /** Creates a new data folder here. */
   create(cluster: Uint8Array = newClusterId()): void {
     createDataFolder(this.path, { agent: memberId, cluster });
   }
 
-  /** Makes it a copy of what the database has, with a new key: private keys never go there. */
+  /** Downloads the folder from the database, and generates a key: private keys are never stored there. */
   async load(writer: Writer, early?: PartReader): Promise<StoredFiles> {
     rmSync(this.path, { recursive: true, force: true });
     mkdirSync(this.path, { mode: 0o700 });
@@ -48,7 +48,7 @@ export class LocalCopy implements Disposable {
     return files;
   }
 
-  /** Makes the database a copy of it. Rejects with `DISK_FULL` if the next snapshot would not fit beside it. */
+  /** Replaces the database's files by this copy. Rejects with `DISK_FULL` if the next snapshot would not fit beside it. */
   async store(writer: Writer): Promise<void> {
     const within = (folder: string): string[] =>
       readdirSync(join(this.path, folder)).map((name) => `${folder}/${name}`);
@@ -71,7 +71,7 @@ export class LocalCopy implements Disposable {
   }
 }
 
-/** Those of processes that were killed. In a container, the next process has the same id. */
+/** Deletes the copies of killed processes. Such a process may have had our pid, as is usual in a container. */
 function removeOrphans(): void {
   for (const name of readdirSync(tmpdir())) {
     const [path, pid] = [join(tmpdir(), name), Number.parseInt(name.slice(prefix.length), 10)];
@@ -80,7 +80,7 @@ function removeOrphans(): void {
     try {
       rmSync(path, { recursive: true, force: true });
     } catch {
-      // It is another user's.
+      // It belongs to another user.
     }
   }
 }

@@ -7,7 +7,7 @@ export interface MirrorOptions {
   /** Has the same files as the database. */
   readonly local: Disk;
   readonly files: StoredFiles;
-  /** The paths of this disk's files begin with it. */
+  /** Prepended to file names, to give their paths in the database. */
   readonly prefix: string;
   /** Whether the database has room for another file. */
   readonly hasRoom?: () => boolean;

@@ -1,4 +1,4 @@
-/** Reads the parts of a folder's files, one page after the other. It does not wait for its user, so a standby can read while a lease runs out (E7). */
+/** Reads the parts of a folder's files, page by page. It prefetches all pages, so a standby can load while a lease runs out (E7). */
 import type { Engine, Head, Part, PartKey } from "./engine.ts";
 
 /** With parts of 64 KiB, a page has 16 MiB. */
@@ -12,14 +12,14 @@ export class PartReader {
   readonly #pages: Promise<readonly Part[]>[] = [];
   #isStopped = false;
 
-  /** `head` must have been read before. */
+  /** Read `head` before you create the reader. */
   constructor(engine: Engine, head: Head) {
     this.#engine = engine;
     this.#head = head;
     this.#ask([head.generation * filesPerGeneration, 0]);
   }
 
-  /** Whether it has read what belongs to this head, which was seen later. Each transaction replaces the head. */
+  /** Whether the pages are still valid at this later head: any transaction in between would have replaced the head. */
   isOf(head: Head | undefined): boolean {
     return !this.#isStopped && head?.number === this.#head.number && head.writer === this.#head.writer;
   }
@@ -28,7 +28,7 @@ export class PartReader {
     this.#isStopped = true;
   }
 
-  /** Only once. Rejects as the engine does. */
+  /** Can be iterated only once. Passes on the engine's errors. */
   async *parts(): AsyncGenerator<Part> {
     try {
       // oxlint-disable-next-line no-await-in-loop -- a page begins where the last one ended
@@ -40,7 +40,7 @@ export class PartReader {
 
   #ask(after: PartKey): void {
     const page = this.#engine.parts(after, pageParts).then((parts) => {
-      // So nobody can take the pages so far for all of them.
+      // Throw, so that a partial read is not mistaken for a complete one.
       if (this.#isStopped) throw new Error("the reader was stopped");
       const last = parts.at(-1);
       if (last !== undefined) this.#ask([last.file, last.part]);

@@ -1,4 +1,4 @@
-/** A data folder in two tables. Each transaction is one statement, which needs nothing of its connection, so a pooler may stand in between. */
+/** A data folder in two tables. Each transaction is one statement without session state, so connection poolers work. */
 import pg from "pg";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
@@ -36,7 +36,7 @@ export class Postgres implements Engine {
   readonly #pool: pg.Pool;
   /**
    * The connection of the last transaction, if no query came since. The pool would hand it out only in a later tick, after the
-   * agent has applied what was decided. With it at hand, Postgres works meanwhile.
+   * agent has applied what was decided. Keeping it lets Postgres work in parallel.
    */
   #kept: pg.PoolClient | undefined;
   #mayPrepare = true;
@@ -63,7 +63,7 @@ export class Postgres implements Engine {
     });
     // An idle connection has broken. The pool makes another.
     this.#pool.on("error", () => {});
-    // The pool does not watch one that we have taken. Its query gets the error.
+    // The pool does not handle errors of a checked-out connection. Its query gets the error.
     this.#pool.on("connect", (client) => client.on("error", () => {}));
   }
 
@@ -150,7 +150,7 @@ export class Postgres implements Engine {
       steps.push(`put AS (INSERT INTO quorate_parts (folder, file, part, at, length, bytes) SELECT $1, ${rows}
         ON CONFLICT (folder, file, part) DO UPDATE SET bytes = excluded.bytes)`);
     }
-    // To plan the usual statement takes as long as to run it. Postgres keeps its plan only because it has no arrays.
+    // Prepare the common statement: planning takes as long as running it. Postgres caches the plan only without arrays.
     const name =
       typeof expected === "object" && deletes.length === 0 && puts.length === 1 ? "quorate_put_2" : undefined;
     if (typeof expected !== "object") await this.#create();
@@ -170,7 +170,7 @@ export class Postgres implements Engine {
     return rows.map(({ text, ...place }) => ({ ...place, bytes: Buffer.from(text, "base64") }));
   }
 
-  /** Postgres does not tell. */
+  /** Postgres does not report its free space. */
   async room(): Promise<number> {
     return Infinity;
   }
@@ -178,11 +178,11 @@ export class Postgres implements Engine {
   async close(): Promise<void> {
     this.#kept?.release();
     this.#kept = undefined;
-    // It waits for queries, which may hang until their time is over.
+    // Not awaited: `end` waits for queries, which may hang until their timeout.
     if (!this.#pool.ending) this.#pool.end().catch(() => {});
   }
 
-  /** Only if a table is missing: even `IF NOT EXISTS` needs the right to create. */
+  /** Creates the tables only if one is missing: even `IF NOT EXISTS` needs the right to create. */
   async #create(): Promise<void> {
     const [found] = await this.#query(
       "SELECT 1 WHERE to_regclass('quorate_heads') IS NOT NULL AND to_regclass('quorate_parts') IS NOT NULL",
@@ -194,7 +194,7 @@ export class Postgres implements Engine {
     });
   }
 
-  /** Without the tables there are no rows. */
+  /** Returns no rows if the tables do not exist. */
   async #query<Row extends object>(
     text: string,
     parameters: Parameter[],
@@ -214,7 +214,7 @@ export class Postgres implements Engine {
       client?.release(true);
       const { code = "" } = error as pg.DatabaseError;
       if (code === undefinedTable) return [];
-      // The writer repeats its transaction.
+      // The writer retries, without prepared statements from now on.
       if (ofPoolers.has(code)) this.#mayPrepare = false;
       throw this.#failure(error as pg.DatabaseError);
     }

@@ -1,4 +1,4 @@
-/** The files of a folder as parts in the database: each write is a part, and a part goes soon after later writes have covered it. */
+/** The files of a folder as parts in the database: each write is a part, which is deleted soon after later writes have covered it. */
 import { closeSync, ftruncateSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isZero } from "../core/bytes.ts";
@@ -9,12 +9,12 @@ import type { Writer } from "./writer.ts";
 import { writeAll } from "../files/durable-file.ts";
 
 const partBytesMax = 64 * 1024;
-/** We delete so many covered parts together. Each write to a reused segment covers some, and a transaction that deletes takes three times as long. */
+/** Batch size for deletes: each write to a reused segment covers parts, and deleting makes a transaction three times slower. */
 const coveredMax = 64;
-/** Anyone who can write to the database chooses these paths, so we take only what a data folder has. */
+/** Anyone who can write to the database chooses these paths, so we accept only those of a data folder. */
 const validPath = /^(?:(?:journal|snapshots)\/\w[\w.@%+-]*|identity\.json|recoveries\.jsonl)$/;
 
-/** The range of a part that no later one has covered, as far as that happened at its ends. */
+/** A part's range, trimmed where later parts overlap its ends. Overlaps in the middle are not tracked. */
 interface Extent {
   readonly part: number;
   from: number;
@@ -56,7 +56,7 @@ export class StoredFile {
 export class StoredFiles {
   readonly writer: Writer;
   readonly byPath: Map<string, StoredFile> = new Map();
-  /** Parts that nothing needs, and that are still stored. If we end before we delete them, the next load finds them again. */
+  /** Obsolete parts that are still stored. If we stop before we delete them, the next load finds them again. */
   readonly #covered: PartKey[] = [];
   #lastFile: number;
 
@@ -65,7 +65,7 @@ export class StoredFiles {
     this.#lastFile = generation * filesPerGeneration;
   }
 
-  /** Writes all files into a local folder. `early` counts if nothing was written since it began. Rejects with `DATA_CORRUPT`, and as the engine does. */
+  /** Writes all files into a local folder. Reuses `early` if the head has not changed. Rejects with `DATA_CORRUPT` or engine errors. */
   static async load(writer: Writer, folder: string, early?: PartReader): Promise<StoredFiles> {
     const files = new StoredFiles(writer);
     const { engine } = writer;
@@ -118,7 +118,7 @@ export class StoredFiles {
     return files;
   }
 
-  /** Stores these files of a local folder in place of all that are there. Until the last transaction, the old ones count. */
+  /** Replaces all stored files by these local ones. The old ones stay valid until the head names the new generation. */
   static async replace(writer: Writer, folder: string, paths: readonly string[]): Promise<void> {
     const generation = writer.head.generation + 1;
     const first = generation * filesPerGeneration;
@@ -145,7 +145,7 @@ export class StoredFiles {
     while (used > 0 && given[used - 1] === 0) used -= 1;
     for (let from = 0; from < given.length;) {
       const to = Math.max(from, Math.min(from + partBytesMax, used));
-      // The last part stands for the zeros, too.
+      // The last part's length includes the trailing zeros.
       const length = to === used ? given.length - from : to - from;
       const part = {
         file: file.number,
@@ -182,7 +182,7 @@ export class StoredFiles {
     if (this.#covered.length >= coveredMax) this.#deleteCovered();
   }
 
-  /** Parts that follow each other go in one operation. */
+  /** Deletes consecutive parts as one range. */
   #deleteCovered(): void {
     const keys = this.#covered.splice(0).toSorted((a, b) => a[0] - b[0] || a[1] - b[1]);
     let first = 0;

@@ -16,7 +16,7 @@ export interface DatabaseUrl {
   readonly name: string;
 }
 
-/** We also count `mysql://…` and `host=… port=…`: as a folder, it would give each machine locks of its own. */
+/** Also true for `mysql://…` and `host=… port=…`: mistaken for a path, they would give each machine its own locks. */
 export function isDatabaseUrl(data: unknown): data is `${string}://${string}` {
   return (
     typeof data === "string" &&
@@ -26,7 +26,7 @@ export function isDatabaseUrl(data: unknown): data is `${string}://${string}` {
   );
 }
 
-/** Does no I/O but to load the engine's code. Rejects with `BAD_OPTION`. */
+/** Loads the engine's code, but does not connect. Rejects with `BAD_OPTION`. */
 export async function openEngine(text: string): Promise<Engine> {
   const { scheme, user, hosts, path, query } = partsOf(text);
   const mistyped = [...query.keys()].find((key) => /^fo?ld/i.test(key) && key !== "folder");
@@ -56,7 +56,7 @@ function partsOf(text: string): Omit<DatabaseUrl, "folder" | "name"> {
     .trim()
     .replace(/^(["'])(.*)\1$/s, "$2")
     .replace(/^jdbc:/i, "");
-  // Not by `URL`, which takes no list of hosts.
+  // `URL` can't parse a list of hosts.
   const [, given = "", user = "", hosts = "", path = "", search = ""] =
     /^([\w+]+):\/\/(?:([^/?]*)@)?([^/?]*)([^?]*?)\/?(\?.*)?$/s.exec(bare) ?? [];
   const scheme = given.toLowerCase();

@@ -1,4 +1,4 @@
-/** Reads the head of a folder, and remembers it: for how long it has not changed, and whether the database has gone back in time (E5). */
+/** Watches a folder's head: how long it has been unchanged, and whether the database was rolled back (E5). */
 import { notDone, type QuorateError } from "../core/errors.ts";
 import type { Engine, Head } from "./engine.ts";
 
@@ -27,14 +27,14 @@ export class HeadWatch {
     this.#known = head;
   }
 
-  /** One at a time. Rejects with `DIVERGED`, and as the engine does. */
+  /** Reads the head. Calls must not overlap. Rejects with `DIVERGED` or the engine's errors. */
   async look(): Promise<Head | undefined> {
     const known = this.#known;
     const head = await (known === undefined ? wholeHead(this.#engine) : this.#engine.head());
     if (head !== undefined && head.stopped !== "") throw wentBack(this.#engine, head.stopped);
     if (known !== undefined && !follows(head, known)) {
       const stopped = `it had transaction ${known.number} of epoch ${known.epoch}, and then ${head === undefined ? "none" : `${head.number} of epoch ${head.epoch}`}`;
-      // So those stop, too, that remember nothing. A client may lack the right to write.
+      // Mark the head, so that replicas that never saw the later one stop too. May fail: a client may lack write access.
       const marked = {
         ...(head ?? { ...known, generation: (await hasParts(this.#engine)) ? known.generation : 0 }),
         leaseMs: known.leaseMs,

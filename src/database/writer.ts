@@ -11,7 +11,7 @@ export const leaseMs = 1500;
 const renewMs = 400;
 /** The clocks of two replicas may run at different rates. */
 const leaseShare = 0.9;
-/** We go on trying for so long after the lease is over. If nobody has taken over by then, that spares a new load. */
+/** How long we keep retrying after the lease has expired. If nobody has taken over, that saves reloading the files. */
 const graceMs = 1500;
 const retryMs = 50;
 /** For the key and the fields of a part. */
@@ -31,17 +31,17 @@ export class Writer {
   readonly before: Head | undefined;
   /** Resolves once it writes no more: it was refused, or has lost the database. */
   readonly lost: Promise<QuorateError>;
-  /** Bytes that it has put. */
+  /** Bytes put so far, with overhead. */
   writtenBytes = 0;
   readonly #changes = new Queue<Change>();
   readonly #renewal: NodeJS.Timeout;
   #head: Head;
-  /** By a clock that counts sleep. */
+  /** End of the lease, on a clock that runs on during suspend. */
   #holdsUntilMs = 0;
   #isSending = false;
   #syncsWaiting = 0;
   #failure: QuorateError | undefined;
-  /** Of the transaction that is being repeated. */
+  /** The last error of the transaction that is being retried. */
   #lastError: QuorateError | undefined;
   #tellLost: (error: QuorateError) => void = () => {};
 
@@ -53,7 +53,7 @@ export class Writer {
     this.#renewal = setTimeout(() => this.sync(() => {}), renewMs).unref();
   }
 
-  /** Takes a folder whose head is still `seen`. Its lease must be over. Undefined: another was quicker. */
+  /** Takes over a folder if its head is still `seen`, whose lease must have expired. Undefined: another replica won. */
   static async take(
     engine: Engine,
     seen: Head | undefined,
@@ -93,7 +93,7 @@ export class Writer {
     return this.#head;
   }
 
-  /** Whether certainly nobody else has taken over (E3). */
+  /** Whether the lease is still valid, so that nobody else can have taken over (E3). */
   get holds(): boolean {
     return nodeFaceClock.passedMs() < this.#holdsUntilMs;
   }
@@ -121,7 +121,7 @@ export class Writer {
     return new Promise((resolve, reject) => this.sync((error) => (error ? reject(error) : resolve())));
   }
 
-  /** Stores what is left, and lets another take over at once. Nothing may be answered after this call. Never rejects. */
+  /** Flushes, and gives up the lease so that a standby takes over at once. Answer nothing after this call. Never rejects. */
   async release(): Promise<void> {
     await this.flush({ address: "", leaseMs: 0 }).catch(() => {});
     this.close();
@@ -194,7 +194,7 @@ export class Writer {
     return { transaction: { head, puts, deletes }, syncs };
   }
 
-  /** Repeats the transaction until we know what became of it. A repeat can't take effect twice, since it names the one before (E4). */
+  /** Retries the transaction until its outcome is known. Retries are idempotent, since they compare the previous head (E4). */
   async #commit(expected: Head | "none", transaction: Transaction): Promise<boolean> {
     const { head } = transaction;
     const holdsUntilMs = nodeFaceClock.passedMs() + leaseShare * head.leaseMs;
