@@ -78,7 +78,7 @@ export function isWithinReach({ host }: HostPort, credentials: object | undefine
   return credentials !== undefined || isLoopback(host);
 }
 
-/** Whether an agent with these keys, or without keys, can connect to an address that another agent reported. */
+/** Whether an agent with these credentials (or none) may connect to an address that another agent reported. */
 export function isReachable(address: string, credentials: object | undefined): boolean {
   return isDialAddress(address) && isWithinReach(parseAddress(address), credentials);
 }

@@ -3,7 +3,7 @@ import { createInterface } from "node:readline/promises";
 /** Asks at the terminal. Resolves to undefined if nobody answers: after Ctrl-C, Ctrl-D, or when the signal aborts. */
 export async function askLine(prompt: string, signal: AbortSignal): Promise<string | undefined> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  // readline handles Ctrl-C itself, and closes at both without an answer.
+  // readline intercepts Ctrl-C and Ctrl-D, and leaves the question unanswered.
   const closing = new AbortController();
   terminal.once("SIGINT", () => closing.abort()).once("close", () => closing.abort());
   const over = AbortSignal.any([signal, closing.signal]);

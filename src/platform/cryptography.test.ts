@@ -47,7 +47,7 @@ const smallKeys = [
   fieldOrder + 1n,
 ].flatMap((y) => [bytesOf(y), bytesOf(y + 2n ** 255n)]);
 
-/** By Node's implementation, and by the portable one. */
+/** The verdicts of Node's implementation and of the portable one. */
 function judged(key: Uint8Array, signature: Uint8Array): [boolean, boolean] {
   const keys = new Map([[self, key]]);
   return [
@@ -81,7 +81,7 @@ describe("cryptography of Node, and the portable one", () => {
     );
   });
 
-  test("pitfall 68: B18: judge what only a liar would sign alike, so that it can't divide the members", () => {
+  test("pitfall 68: B18: agree on crafted signatures, so that a Byzantine member can't split the group", () => {
     const honest = ed25519.sign(message, secrets[0]!);
     const order = Point.Fn.ORDER;
     const r = Point.BASE.multiply(nonce);
@@ -96,9 +96,9 @@ describe("cryptography of Node, and the portable one", () => {
         withS(honest, littleEndian(honest.subarray(32)) + order),
         false,
       ],
-      ["S has bits beyond it", own, withS(honest, 2n ** 256n - 1n), false],
+      ["S has all bits set", own, withS(honest, 2n ** 256n - 1n), false],
       [
-        "R is written as no point is",
+        "R is not a valid encoding of a point",
         own,
         Uint8Array.from(honest, (byte, at) => (at < 32 ? 255 : byte)),
         false,
@@ -114,7 +114,7 @@ describe("cryptography of Node, and the portable one", () => {
       expect([name, ...judged(key, signature)]).toEqual([name, right, right]);
   });
 
-  test("pitfall 68: B18: take no signature of a key of small order, for which anybody can sign", () => {
+  test("pitfall 68: B18: reject keys of small order, for which anybody can sign", () => {
     for (const key of smallKeys) {
       for (let s = 1n; s <= 50n; s++) {
         // Without a secret key: at least one in eight is valid.

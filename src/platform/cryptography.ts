@@ -16,7 +16,7 @@ export function nodeCryptography(signer: Signer, keys: ReadonlyMap<AgentId, Uint
   return { ...nodeVerifier(keys), sign: (message) => signer.sign(message) };
 }
 
-/** Verifies signatures of members, without an own key. */
+/** Verifies members' signatures. Needs no private key. */
 export function nodeVerifier(keys: ReadonlyMap<AgentId, Uint8Array>): Pick<Cryptography, "hash" | "verify"> {
   const known = new Map(
     [...keys].filter(([, key]) => isSigningKey(key)).map(([id, key]) => [id, publicKeyFrom(key)]),

@@ -20,7 +20,7 @@ describe("time that has passed", () => {
     expect(pass(500) - beforeMs).toBe(500);
   });
 
-  test("is that of this process", async () => {
+  test("keeps pace with the monotonic clock while the machine is awake", async () => {
     const [beforeMs, passedMs] = [nodeFaceClock.nowMs(), nodeFaceClock.passedMs()];
     await new Promise((resolve) => setTimeout(resolve, 20));
     const [tookMs, tookPassedMs] = [nodeFaceClock.nowMs() - beforeMs, nodeFaceClock.passedMs() - passedMs];

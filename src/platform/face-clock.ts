@@ -63,7 +63,7 @@ export class PassedTime {
   }
 }
 
-/** Several calls in a row check only once. */
+/** The uptime is read at most once in this time. */
 const updateMs = 1;
 /** A smaller difference may be a rounding error of the uptime. */
 const uptimeStepMs = process.platform === "linux" ? 50 : 1100;

@@ -20,7 +20,7 @@ export function duration(ms: number): string {
   return ms >= 1 ? `${ms.toFixed(1)} ms` : `${ms.toFixed(2)} ms`;
 }
 
-/** In two units, like `3 d 4 h`. The greater one begins at two of it. */
+/** In two units, like `3 d 4 h`. Hours are used from 2 h on, days from 2 d on. */
 function longDuration(seconds: number): string {
   const [minutes, hours] = [Math.floor(seconds / 60), Math.floor(seconds / 3600)];
   if (hours >= 48) return `${Math.floor(hours / 24)} d ${hours % 24} h`;

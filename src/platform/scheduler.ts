@@ -2,7 +2,7 @@
  * The driver's scheduler on Node's event loop. `soon` uses `setImmediate`, so that a turn takes every waiting input; `at`
  * uses timers.
  *
- * The scheduler of an in-process group keeps the process alive only while it is held, which pending calls do. An agent that
+ * The scheduler of an in-process group keeps the process alive only while pending calls hold it. An agent that
  * listens is kept alive by its sockets.
  */
 import type { Micros } from "../core/ids.ts";

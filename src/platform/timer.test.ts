@@ -14,7 +14,7 @@ test.each<[string, (delayMs: number, task: () => void) => void]>([
     "a backup",
     (delayMs, task) => endsWithin(new AbortController().signal, delayMs).addEventListener("abort", task),
   ],
-])("%s that may take sixty days is not over at once", (_, begin) => {
+])("%s with a timeout of sixty days times out only then", (_, begin) => {
   const task = vi.fn<() => void>();
   begin(60 * dayMs, task);
   vi.advanceTimersByTime(59 * dayMs);
