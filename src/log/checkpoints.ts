@@ -8,7 +8,7 @@ import { assert, equalBytes, limits, type LogIndex } from "../core/index.ts";
 import type { Checkpoint } from "./messages.ts";
 import type { LogState } from "./state.ts";
 
-/** The state machine has applied everything up to `index`. `digest`: of its state, if that is a checkpoint. */
+/** The state machine has applied everything up to `index`. `digest`: of its state, if `index` is a checkpoint. */
 export function noteApplied(state: LogState, index: LogIndex, digest: Uint8Array | undefined): void {
   const { checkpoints, awaitedCheckpoint: awaited } = state;
   // The digest at a checkpoint inside a snapshot will never be known here.

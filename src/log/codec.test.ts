@@ -235,11 +235,11 @@ const record: fc.Arbitrary<LogRecord> = fc.oneof(
 const flat = ({ head, tail }: Encoded): Uint8Array => concatBytes([head, ...tail]);
 /** Between agents of the newest version by default. */
 const encoded = (message: Word, version = wireVersionMax): Encoded =>
-  present(logCodec.encodeMessage(message, version), "it can be said");
+  present(logCodec.encodeMessage(message, version), "the version has this message");
 const decoded = ({ head, tail }: Encoded, version = wireVersionMax): Word =>
   logCodec.decodeMessage(head, concatBytes(tail), version);
 
-/** The decoded result, or the input if that is rejected. Lets all errors but `MalformedError` pass. */
+/** The result of `work`, or the input if that throws `MalformedError`. Rethrows other errors. */
 function reencoded(input: Uint8Array, work: () => Uint8Array): Uint8Array {
   try {
     return work();
@@ -317,7 +317,7 @@ describe("invalid bytes", () => {
     );
   });
 
-  test("the same for a record", () => {
+  test("random bytes give a record that encodes to the same bytes, or are malformed", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => {
         const again = reencoded(bytes, () => flat(logCodec.encodeRecord(logCodec.decodeRecord(bytes))));
@@ -360,7 +360,7 @@ describe("invalid bytes", () => {
     for (const message of bad) expect(() => decoded(encoded(message))).toThrow(MalformedError);
   });
 
-  test("R16: more commands or bytes than a batch may have", () => {
+  test("R16: a batch with too many commands or bytes is malformed", () => {
     const many: Word = {
       kind: "forward",
       term: 1 as Term,
@@ -416,7 +416,7 @@ describe("invalid bytes", () => {
     expect(() => decodeMembers(twice)).toThrow("two keys");
   });
 
-  test("R23: an entry with inconsistent members, without any, or with extra bytes", () => {
+  test("R23: an entry with inconsistent members, no members or extra bytes is malformed", () => {
     const a = "a" as AgentId;
     const good = encodeMembers(membersOf([a]));
     const bad = [
@@ -454,7 +454,7 @@ describe("invalid bytes", () => {
       expect(() => decoded(encoded(forwarded(kind)))).toThrow("that clients can't propose");
   });
 
-  test("members with repeated or invalid names, or too many of them", () => {
+  test("members with repeated, invalid or too many names are malformed", () => {
     const base = (voters: string[]): LogRecord => ({
       kind: "base",
       index: 0 as LogIndex,
@@ -481,7 +481,7 @@ describe("R22: with a peer of the first version", () => {
     { kind: "notReady", agents: ["a" as AgentId] },
   ];
 
-  test("every supported message arrives and is the same when sent on", () => {
+  test("every supported message decodes, and a second round trip changes nothing", () => {
     fc.assert(
       fc.property(word, (message) => {
         const arrived = said(message);
@@ -501,7 +501,7 @@ describe("R22: with a peer of the first version", () => {
     expect(said(busy)).toEqual(busy);
   });
 
-  test.each(later)("it can't have sent %j, so that is malformed", (why) => {
+  test.each(later)("the refusal %j from it is malformed", (why) => {
     expect(() => decoded(encoded(refused(why)), 1)).toThrow(MalformedError);
   });
 

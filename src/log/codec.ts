@@ -104,7 +104,7 @@ const commands: Layout<readonly Uint8Array[]> = {
 
 type WithRuns = Pick<Append, "term" | "prevIndex" | "prevTerm" | "runs">;
 
-/** Consecutive entries, which must fit the fields in front of them. */
+/** Consecutive entries, which must be consistent with the header's index and terms. */
 function withRuns<T extends WithRuns>(fields: Layout<Omit<T, "runs">>, checksum: RangeChecksum): Layout<T> {
   return {
     write(value, head, tail) {
@@ -225,7 +225,7 @@ const base: Layout<Omit<BaseRecord, "kind">> = struct({
   hardState: optional(hardState),
 });
 
-/** Part of the disk format: never change a number. A founding base is only read. */
+/** Part of the disk format: never change a number. `foundingBase` is read but no longer written. */
 const recordKinds = { foundingBase: 1, entries: 3 } as const;
 const stateRecord: Layout<Exclude<LogRecord, EntriesRecord>> = union("a record", {
   hardState: [2, hardState],
@@ -242,7 +242,7 @@ function readFoundingBase(reader: ByteReader): BaseRecord {
 
 // ── the codec ──
 
-/** `checksum`: a faster one of the platform. Must give the same results as `crc32Range`. */
+/** `checksum`: the platform's faster CRC-32. Must give the same results as `crc32Range`. */
 export function logCodecWith(checksum: RangeChecksum): ProtocolCodec<LogProtocol> {
   const layouts = Array.from({ length: wireVersionMax }, (_, before) =>
     messageLayout((before + 1) as WireVersion, checksum),

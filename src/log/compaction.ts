@@ -27,14 +27,14 @@ export function compact(state: LogState): void {
   updateNeededFrom(state);
 }
 
-/** Some peer needs all entries after this index. */
+/** The slowest peer needs all entries after this index. */
 export function neededAfter(leading: LeaderState): LogIndex {
   let lowest: number = Number.POSITIVE_INFINITY;
   for (const peer of leading.peers.values()) lowest = Math.min(lowest, peer.neededAfter);
   return lowest as LogIndex;
 }
 
-/** A heartbeat said from which entry on members need the log. Undefined: all members have all committed entries. */
+/** `first`: the first entry that members need, as a heartbeat reports it. Undefined: all members have all committed entries. */
 export function retainFrom(state: LogState, first: LogIndex | undefined): void {
   state.retainedAfter = first === undefined ? state.commitIndex : ((first - 1) as LogIndex);
   compact(state);

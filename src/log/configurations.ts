@@ -1,7 +1,7 @@
 import { assert, present, type LogIndex, type Members } from "../core/index.ts";
 
 interface Configuration {
-  /** Of its entry, or the start of the log. */
+  /** The index of its entry, or the start of the log. */
   readonly index: LogIndex;
   readonly members: Members;
 }

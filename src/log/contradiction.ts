@@ -60,8 +60,8 @@ export function stopOnEntryConflict(
 }
 
 /**
- * The only answer of a stopped member: its commit index, as the hint of a rejection. If that is above `prevIndex`, the leader
- * knows what it means, because no other rejection has such a hint. Otherwise the leader probes again further back.
+ * The only answer of a stopped member: its commit index, as the hint of a rejection. A hint above `prevIndex` marks the
+ * rejection as an objection (`isObjection`). Otherwise the leader probes further back.
  */
 export function sendObjection(state: LogState, from: AgentId, { term, prevIndex }: Append): void {
   const { commitIndex: hintIndex, log } = state;
@@ -71,7 +71,7 @@ export function sendObjection(state: LogState, from: AgentId, { term, prevIndex 
 
 /**
  * Whether these entries of `from` prove a contradiction: another entry where one is committed here, or a different entry of
- * the same term. `first`: the index of the first entry that the log does not have, by its term.
+ * the same term. `first`: the first entry of the run that the log lacks, or has with another term.
  */
 export function provesContradiction(state: LogState, from: AgentId, run: Run, first: LogIndex): boolean {
   const isReplaced = first <= run.last && first <= state.commitIndex;

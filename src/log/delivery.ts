@@ -71,7 +71,7 @@ export class Delivery {
     }
   }
 
-  /** Reads one run at a time, once everything before it is applied, so the result always fits into the window. */
+  /** Loads one run at a time, and only when the window is empty, so that the result always fits. */
   #read(first: LogIndex): void {
     if (this.#load !== undefined || this.window.count > 0) return;
     const bytesMax = Math.min(limits.batchBytesMax, this.#applyBytesMax);

@@ -19,7 +19,7 @@ export function hasElectionTimer(state: LogState): boolean {
   return state.priority > 0 || state.isNeededAsLeader || state.role.kind !== "follower" || wasAlone(state);
 }
 
-/** It is the only voter, or was before the present change: a new voter may not know about the change yet. */
+/** It is the only voter, or was before the current change: a new voter may not know about the change yet. */
 function wasAlone({ self, members: { voters, outgoing } }: LogState): boolean {
   const before = outgoing.length > 0 ? outgoing : voters;
   return before.length === 1 && before[0] === self;
@@ -47,7 +47,7 @@ function headStart(state: LogState): number {
 
 // ── back-off ──
 
-/** Doubles with every pre-vote that reaches no quorum. Bounded, since nothing may tell this agent that the others are back. */
+/** Doubles with every pre-vote that reaches no quorum. Bounded, since the others may return without any notice. */
 function backOffFactor(state: LogState): number {
   const beyond = state.preVotesWithoutQuorum - preVotesBeforeBackOff;
   return beyond <= 0 ? 1 : Math.min(2 ** beyond, backOffFactorMax);
@@ -58,7 +58,7 @@ export function notePreVote(state: LogState): void {
   state.preVotesWithoutQuorum = hearsQuorum(state) ? 0 : state.preVotesWithoutQuorum + 1;
 }
 
-/** Counts messages from voters only; of any kind. */
+/** Counts a message of any kind, but only from a voter. */
 export function noteHeard(state: LogState, from: AgentId): void {
   if (state.preVotesWithoutQuorum === 0 || !state.isVoter(from)) return;
   state.heardSincePreVote.add(from);

@@ -1,5 +1,5 @@
 /**
- * Elections, as far as Raft and Multi-Paxos agree: a voter that hears no leader first asks whether it would win (pre-vote:
+ * What Raft and Multi-Paxos elections share: a voter that hears no leader first asks whether it would win (pre-vote:
  * thesis, section 9.6), then campaigns in a new term. Term and vote must be durable before a vote is requested, granted or
  * counted.
  *
@@ -35,13 +35,13 @@ export interface Election {
   startPreVote(state: LogState): void;
   /** Calls `becomeCandidate`, and asks for votes. */
   startElection(state: LogState, because: CampaignReason): void;
-  /** For its own messages. Those of the other mechanism are ignored. */
+  /** Handle this mechanism's messages. Those of the other one are ignored. */
   readonly handlers: Partial<Handlers<ElectionMessage>>;
 }
 
 export type Handler<M> = (state: LogState, from: AgentId, message: M) => void;
 
-/** What handles each kind of message. */
+/** The handler for each kind of message. */
 export type Handlers<M extends LogMessage | LogPromise> = {
   readonly [K in M["kind"]]: Handler<Extract<M, { kind: K }>>;
 };
@@ -58,7 +58,7 @@ export function electionTimerFired(state: LogState, election: Election): void {
   }
   const ends = electionDeadline(state);
   if (ends > state.now.monotonic) {
-    // A message from the leader does not move the deadline, to save time. This does, once per timeout.
+    // For speed, the leader's messages do not move the deadline. It moves here instead, once per timeout.
     state.deadline = ends;
     return;
   }
@@ -192,7 +192,7 @@ export function voteFor(
 ): boolean | undefined {
   const { term, transfer } = request;
   const isNewTerm = term > state.term;
-  // A removed or disconnected voter must not depose a leader that others hear. Its chosen successor may.
+  // A removed or disconnected voter must not depose a leader that others hear. Only the leader's chosen successor may.
   const isTaken = isPledged(state) || (isNewTerm && state.hearsLeader);
   if (isTaken && transfer !== true) return undefined;
   const isFree = isNewTerm || state.votedFor === candidate || hasVoteLeft(state, term);

@@ -1,4 +1,4 @@
-/** Parts that several messages and records share, as bytes. */
+/** Layouts that several messages and records share. */
 import {
   agentId,
   type ByteReader,
@@ -85,7 +85,7 @@ export function byAgent<T>(what: string, layout: Layout<T>): Layout<ReadonlyMap<
 
 export const address = text as Layout<Address>;
 
-/** Absent sizes are 0 and 0. */
+/** Undefined is written as two zeros. */
 export const quorums: Layout<QuorumSizes | undefined> = {
   write: (sizes, head) => head.uint8(sizes?.replicationQuorum ?? 0).uint8(sizes?.electionQuorum ?? 0),
   read(head) {
@@ -111,7 +111,7 @@ export const membersLayout: Layout<Members> = checked(
     quorums,
   }),
   (members) => {
-    if (!isSound(members)) throw new MalformedError("members that contradict themselves");
+    if (!isSound(members)) throw new MalformedError("inconsistent members");
   },
 );
 
@@ -131,7 +131,7 @@ export function decodeMembers(payload: Uint8Array): Members {
   return members;
 }
 
-/** What a snapshot says about its last entry. */
+/** Metadata of a snapshot's last entry. */
 export interface Anchor {
   readonly term: Term;
   /** The latest logged time up to that entry, in microseconds. */
@@ -187,7 +187,7 @@ const wireRefusal: Layout<WireRefusal> = union("a refusal", {
   notReady: [7, struct({ agents: agents(limits.votersMax) })],
 });
 
-/** For older versions, replaces unknown refusals by `notLeader`: nothing was done either, and the caller retries. */
+/** For older versions, replaces unknown refusals by `notLeader`, which also means that nothing was done. The caller retries. */
 function supportedRefusal(refusal: Refusal, version: WireVersion): Refusal {
   const { kind } = refusal;
   const isKnown =

@@ -78,8 +78,8 @@ function isNewcomer({ log, members, votesFrom }: LogState): boolean {
 
 /**
  * The leader first tells a new member the end of a log that includes it. An earlier agent may have had the same name, so this
- * agent votes only for logs that reach this entry (R97). That is durable before the answer leaves, so before it gets any
- * entries.
+ * agent votes only for logs that reach this entry (R97). The record is durable before the answer is sent, and so before any
+ * entries arrive.
  */
 function persistJoinPoint(state: LogState, { prevIndex, prevTerm }: Append): void {
   const votesFrom = { term: prevTerm, index: prevIndex };
@@ -142,7 +142,7 @@ export function commitMatched(state: LogState, commit: LogIndex): void {
   state.commitThrough(commit);
 }
 
-/** This is no bug: an older copy of the data folder was restored, or the end of the journal is damaged. */
+/** Not a bug: an older copy of the data folder was restored, or the end of the journal is damaged. */
 function lostEntries(last: LogIndex, commit: LogIndex): QuorateError {
   return new QuorateError(
     "DATA_CORRUPT",

@@ -20,7 +20,7 @@ import type { LogOptions } from "./options.ts";
 import { recover } from "./records.ts";
 import { LogState } from "./state.ts";
 
-/** What the agent's disk has. Of several survivors, choose the one with the highest `lastTerm`, then the highest `last`. */
+/** The state on the agent's disk. Of several survivors, choose the one with the highest `lastTerm`, then the highest `last`. */
 export interface Survivor {
   readonly term: Term;
   readonly lastTerm: Term;
@@ -35,7 +35,7 @@ export interface Forced {
 }
 
 /**
- * `wall`: the present time in microseconds; logged time continues from there or later. `base`: a snapshot of everything in
+ * `wall`: the current time in microseconds; logged time continues from there or later. `base`: a snapshot of everything in
  * the log, at a higher index, from which the group continues.
  */
 export function forceMembers(

@@ -42,7 +42,7 @@ const beatsToAnswerMax = 4;
  */
 const timeoutsPerPulse = 4;
 const silentTimeoutsMax = 6;
-/** Renewals fall on this many instants in each interval, so that an agent renews many groups at once. */
+/** Renewal times are rounded to this many slots per interval, so that an agent renews many groups at once. */
 const renewalTurns = 16;
 /** Answers to `hibernate` carry this round. No heartbeat has it, so they confirm nothing. */
 const refusalRound = 0;
@@ -83,7 +83,7 @@ export function beat(state: LogState, leading: LeaderState): void {
   leading.idle.round = leading.round;
 }
 
-/** Marks peers as absent that have not answered in this group for long, even if their agent is available. */
+/** Marks a peer as absent after a long silence in this group, even if their agent is available. */
 function noteSilent(state: LogState, { peers, idle, awakeSince }: LeaderState): void {
   const heardSince = state.now.monotonic - silentBeatsMax * state.heartbeatInterval;
   if (awakeSince >= heardSince) return;
@@ -138,7 +138,7 @@ function isSettled(state: LogState): boolean {
   );
 }
 
-/** The peer must have told its priority: the group does not sleep before the preferred voter leads. */
+/** The peer must have reported its priority: the group does not sleep before the preferred voter leads. */
 function mayBeAsked(state: LogState, peer: Progress): boolean {
   return peer.mode === "replicate" && peer.matched === state.log.last && peer.priority !== undefined;
 }
@@ -185,7 +185,7 @@ function sleepIfOthersSleep(state: LogState, leading: LeaderState): void {
 
 /**
  * When to renew the sleep. Random, so that not all leaders of a cluster renew at once, but rounded, so that one agent renews
- * many of its groups together: waking up is what costs an idle agent.
+ * many of its groups together: wake-ups are the main cost of an idle agent.
  */
 function renewalAt(state: LogState): Micros {
   const interval = state.renewalInterval;
@@ -329,7 +329,7 @@ function asksForVotes(kind: (LogMessage | LogPromise)["kind"]): boolean {
   );
 }
 
-/** Undefined: the message does not end the sleep, because it has no news or its sender is no member. */
+/** Undefined: the message does not end the sleep, because it has nothing new or its sender is not a member. */
 function followerWakeReason(
   state: LogState,
   from: AgentId,
@@ -342,7 +342,7 @@ function followerWakeReason(
     case "campaignNow":
       return isFromLeader ? "leader" : "other";
     case "commit":
-      // A late commit message. `hibernate` has already told this commit index.
+      // A late commit message. `hibernate` already carried this commit index.
       if (message.term === state.term && message.commit <= state.commitIndex) return undefined;
       return isFromLeader ? "leader" : "other";
     case "hibernate":
@@ -394,7 +394,7 @@ export function sendWakeUps(state: LogState): void {
 }
 
 /**
- * The link to a watched agent changed. A follower wakes if it is the leader's; a leader wakes if it loses its quorum of
+ * The link to a watched agent changed. A follower wakes if that agent is its leader; a leader wakes if it loses its quorum of
  * sleepers. If a link comes up, the leader sends that peer a heartbeat.
  */
 export function watchedLinkChanged(state: LogState, id: AgentId, up: boolean): void {

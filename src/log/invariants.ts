@@ -17,7 +17,7 @@ export function checkInvariants(state: LogState): void {
   assert(applied <= delivered, "R10: only delivered entries are applied");
   assert(window.count <= 1 || window.bytes <= state.limits.applyBytesMax, "R16: the apply window is bounded");
   assert(log.start <= state.base.index, "R30: the log starts at the base or before it");
-  assert(state.durableBase <= state.base.index, "R30: a base only moves on");
+  assert(state.durableBase <= state.base.index, "R30: the base never moves back");
   assert(state.neededFrom <= pending.durableRecord + 1, "R31: every record below neededFrom is durable");
   if (delivery.isPaused) {
     assert(

@@ -16,7 +16,7 @@ export interface FieldWriter {
 }
 
 export interface Layout<T> {
-  /** `tail`: bulk data, which travels behind all heads without a copy. */
+  /** `tail`: bulk data, sent after the head without a copy. */
   write(value: T, head: FieldWriter, tail: Uint8Array[]): void;
   read(head: ByteReader, tail: ByteReader): T;
 }
@@ -60,7 +60,7 @@ export const bytes: Layout<Uint8Array> = {
   read: (head) => head.bytes().slice(),
 };
 
-/** Always so many bytes. Reading copies them. */
+/** A fixed number of bytes. Reading copies them. */
 export function fixedBytes(byteLength: number): Layout<Uint8Array> {
   return {
     write: (value, head) => head.raw(value),
@@ -73,7 +73,7 @@ export function constant<T>(value: T): Layout<T> {
   return { write: () => {}, read: () => value };
 }
 
-/** One of these values, by its position. Only append. `what`: for errors. */
+/** One of these values, encoded as its position: add new ones at the end. `what`: for errors. */
 export function oneOf<T>(what: string, values: readonly T[]): Layout<T> {
   return {
     write: (value, head) => head.uint8(values.indexOf(value)),
@@ -161,7 +161,7 @@ interface Tagged {
   readonly kind: string;
 }
 
-/** For each kind its number, which comes first, and its other fields. Never change a number. */
+/** For each kind: its number, which is written first, and the layout of its other fields. Never change a number. */
 export type Kinds<T extends Tagged> = {
   readonly [K in T["kind"]]: readonly [number, Layout<Omit<OfKind<T, K>, "kind">>];
 };
@@ -200,7 +200,7 @@ export function checked<T>(layout: Layout<T>, check: (value: T) => void): Layout
   };
 }
 
-/** With its length in front, as a structure of its own. */
+/** A nested structure with a length prefix. */
 export function embedded<T>(layout: Layout<T>): Layout<T> {
   return {
     write: (value, head) => head.bytes(encode(layout, value)),
@@ -222,7 +222,7 @@ export function decodeParts<T>(layout: Layout<T>, head: Uint8Array, tail: Uint8A
   return readToEnd(layout, new ByteReader(head), tail);
 }
 
-/** The same from where the reader is. */
+/** Like `decodeParts`, from the reader's position. */
 export function readToEnd<T>(layout: Layout<T>, head: ByteReader, tail: Uint8Array): T {
   const tailReader = new ByteReader(tail);
   const value = layout.read(head, tailReader);

@@ -1,7 +1,7 @@
 /**
  * The clock for the timestamps in the log. It starts from the wall clock and then follows the monotonic clock, so setting the
- * wall clock does not move it. Only if the wall clock is far ahead does it jump, with a no-op entry that tells state
- * machines, such as those that count leases in logged time (R98).
+ * wall clock does not move it. It jumps only if the wall clock is far ahead. A no-op entry then tells the state machines, since
+ * some count leases in logged time (R98).
  */
 import type { Now } from "../core/index.ts";
 

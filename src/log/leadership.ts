@@ -43,7 +43,7 @@ export function heartbeatDue(state: LogState, leading: LeaderState): void {
   dropRemovedPeers(state, leading);
   compact(state);
   continueTransfer(state, leading);
-  // A late leader has not read the latest answers yet, so it can't tell which voters are available.
+  // If this heartbeat is late, the latest answers are still unread, so the leader can't tell which voters are available.
   if (lateness < state.heartbeatInterval) transferToPreferred(state, leading);
   beat(state, leading);
 }

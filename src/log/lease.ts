@@ -4,7 +4,7 @@
  *
  * A voter that answers a heartbeat *pledges* its vote: for its shortest election timeout from when the heartbeat arrived, it
  * votes for no one else and does not campaign. If a quorum has pledged, no other leader can be elected before the pledges
- * end. The leader counts them from when it *sent* the round, and less the allowed clock drift. Until then it holds a *lease*
+ * end. The leader counts them from when it *sent* the round, minus the allowed clock drift. Until then it holds a *lease*
  * and answers reads at once (R43, R44).
  *
  * Voters refuse candidates anyway while they hear a leader. But that ends at a higher term or a restart, and a pledge does
@@ -50,7 +50,7 @@ export function pledgeVote(state: LogState): Micros | undefined {
 
 // ── the leader ──
 
-/** The leader remembers when it sent this many rounds. Answers to older ones confirm a round, but their pledges are ignored. */
+/** The leader keeps the send times of this many rounds. Answers to older ones confirm a round, but their pledges are ignored. */
 const roundsMax = 64;
 
 /** A voter's pledge, as the leader counts it. */

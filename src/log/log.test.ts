@@ -164,10 +164,9 @@ describe("entries in memory", () => {
 });
 
 describe("from index to record", () => {
-  test("gives the record with the entry, or one at most about 64 KiB earlier", () => {
+  test("gives the record with the entry, or one at most about 4 KiB earlier", () => {
     const log = new Log();
-    for (let first = 1; first <= 40; first++)
-      log.append(run(first, [1], 10_000), record(100 + first), term(1));
+    for (let first = 1; first <= 40; first++) log.append(run(first, [1], 500), record(100 + first), term(1));
     for (let wanted = 1; wanted <= 40; wanted++) {
       const found = log.recordOf(index(wanted))!;
       expect(found).toBeLessThanOrEqual(100 + wanted);
@@ -253,7 +252,7 @@ describe("compaction", () => {
     expect([log.start, log.tailBytes, log.lastTime()]).toEqual([19, 1000, 120]);
   });
 
-  test("R36: finds where the log must start to keep so many bytes before an index", () => {
+  test("R36: finds where the log must start to keep a given number of bytes before an index", () => {
     const log = twenty();
     expect(log.startForBytes(5000, index(12))).toBe(7);
     expect(log.startForBytes(4999, index(12))).toBe(8);

@@ -19,9 +19,9 @@ import {
 } from "../core/index.ts";
 import { firstPosition } from "../core/search.ts";
 
-/** There is one point for this many bytes of entries. */
+/** Bytes of entries between two sampled points. */
 const pointDistanceBytes = 4 * 1024;
-/** Recovery may read entries before it knows the term of the entry in front of them. */
+/** Recovery may read entries before it knows the term of the entry before them. */
 const unknownTerm = -1 as Term;
 
 interface HeldRun {
@@ -62,7 +62,7 @@ export class Log {
   #points: Point[] = [];
   #bytesSincePoint = 0;
 
-  /** `keptBytesMax`: how much `compact` keeps. If that is little, there are more samples, so that it can be kept to. */
+  /** `keptBytesMax`: how much `compact` keeps. A small limit needs denser samples. */
   constructor(keptBytesMax: number = limits.logKeptBytesMax) {
     this.#pointDistance = Math.min(keptBytesMax / 4, pointDistanceBytes);
   }
@@ -265,7 +265,7 @@ export class Log {
     return this.#points[0]?.record;
   }
 
-  /** The first entry of `run` whose term differs or that the log does not have. `run.last + 1`: it has all, or its snapshot does. */
+  /** The first entry of `run` that the log lacks or has with another term; `run.last + 1` if none. Compacted entries match. */
   firstDifference(run: Run): LogIndex {
     let offset = 0;
     let index: number = run.first;

@@ -47,7 +47,7 @@ export abstract class MemberState<P extends Protocol = Protocol> {
   /** Oldest first. */
   readonly confirmedReads: ConfirmedRead[] = [];
 
-  // ── the present input: its time, and where its effects go ──
+  // ── the current input: its time, and where its effects go ──
   now!: Now;
   out!: Outbox<P>;
 
@@ -55,7 +55,7 @@ export abstract class MemberState<P extends Protocol = Protocol> {
   woken = false;
   /** When to wake this member next. */
   deadline = 0 as Micros;
-  /** Records are numbered from 1 here. In the journal, so many are before the first, which recovery learns only at its end. */
+  /** Add this to a local record number (from 1) to get the journal's. Known only at the end of recovery. */
   recordsBefore = 0;
   nextRecord = 1 as RecordNumber;
   /** The first record that recovery needs. Never falls. */
@@ -82,7 +82,7 @@ export abstract class MemberState<P extends Protocol = Protocol> {
     this.#nextTicket = prng.uint32() * 2 ** 20 + 1;
   }
 
-  /** Every input starts here. The functions that handle it find its time and its outbox in the state. */
+  /** Every input starts here: stores its time and outbox for the handlers. */
   begin(now: Now, out: Outbox<P>): this {
     this.now = now;
     this.out = out;
@@ -104,7 +104,7 @@ export abstract class MemberState<P extends Protocol = Protocol> {
     return ticket;
   }
 
-  /** `action` runs with the next completed write after which this record, and all that others wait for before, are durable. */
+  /** Runs `action` at the next `durable` input that covers this record. Actions run in the order in which they were added. */
   onceDurable(record: RecordNumber, action: () => void): void {
     this.#awaited.push({ record, action });
   }

@@ -33,7 +33,7 @@ import { becomeFollower } from "./transitions.ts";
 
 /** For this many beats, the leader tells removed members that they were removed. */
 const removedPeerBeatsMax = 10;
-/** At most so many removed members are told. */
+/** The leader notifies at most this many removed members. */
 const removedPeersMax = limits.votersMax;
 
 // ── starting a change ──
@@ -58,7 +58,7 @@ export function changeMembers(state: LogState, change: MemberChange): { kind: "a
   return { kind: "accepted" };
 }
 
-/** The silent ones of the new voters, if too many for a quorum. New members do not count: the change waits for them. */
+/** The silent voters in `next`, if the rest are not a quorum. New members are never silent: the change waits for them. */
 function silentMajority(state: LogState, leading: LeaderState, next: readonly AgentId[]): readonly AgentId[] {
   const since = state.now.monotonic - state.electionTimeoutMax;
   if (leading.awakeSince >= since) return [];
@@ -83,7 +83,7 @@ export function continueMemberChange(state: LogState, leading: LeaderState): voi
     appendMembers(state, leading, enterJoint(members));
 }
 
-/** New voters count from the joint configuration on. So they must have caught up, and a quorum of all must be available. */
+/** New voters count from the joint configuration on. So they must have caught up, and a quorum of `next` must be available. */
 function mayEnterJoint(state: LogState, leading: LeaderState, { voters, next }: Members): boolean {
   if (next.length === 0) return false;
   let ready = 0;
@@ -193,7 +193,7 @@ export function resetRemovedPeer(state: LogState, leading: LeaderState, id: Agen
 }
 
 /**
- * This leader is no voter (any more, or never was: R45), and that is committed (thesis, section 4.2.2). It transfers
+ * This leader is not a voter in the committed configuration: it was removed (thesis, section 4.2.2) or is a learner (R45). It transfers
  * leadership, so that the group need not wait for an election timeout. If that fails, it steps down anyway.
  */
 function stepDownAfterRemoval(state: LogState, leading: LeaderState): void {

@@ -40,7 +40,7 @@ export interface PreVoteAnswer {
   readonly granted: boolean;
 }
 
-/** Entries, or only the question whether the logs match at `prevIndex` (Raft: AppendEntries; Paxos: accept, phase 2a). */
+/** Entries, or an empty probe of whether the logs match at `prevIndex` (Raft: AppendEntries; Paxos: accept, phase 2a). */
 export interface Append {
   readonly kind: "append";
   readonly term: Term;
@@ -80,10 +80,10 @@ export interface Heartbeat {
 
 export interface HeartbeatAnswer {
   readonly kind: "heartbeatAnswer";
-  /** The sender's. If it is higher than the leader's, the leader steps down. */
+  /** If this is higher than the leader's, the leader steps down. */
   readonly term: Term;
   readonly round: number;
-  /** The sender's. Absent in the first wire version. */
+  /** The sender's priority. Absent in the first wire version. */
   readonly priority?: number | undefined;
   /** The sender votes for no one else for this long after the heartbeat arrived (`lease.ts`). Absent: no pledge. */
   readonly pledge?: Micros | undefined;
@@ -100,7 +100,7 @@ export interface Commit {
 /** The leader asks its successor to campaign at once, without a pre-vote (thesis, section 3.10: TimeoutNow). */
 export interface CampaignNow {
   readonly kind: "campaignNow";
-  /** The leader's. The receiver ignores the message in any other term. */
+  /** The leader's term. The receiver ignores the message in any other term. */
   readonly term: Term;
 }
 
@@ -129,7 +129,7 @@ export interface WakeUp {
 /** Commands that a follower forwards to the leader. */
 export interface Forward {
   readonly kind: "forward";
-  /** The follower's. Any leader may take the commands: they belong to no term. */
+  /** The follower's term. Any leader may take the commands: they belong to no term. */
   readonly term: Term;
   /** Each as `encodeCommand` returns it, not yet stamped. */
   readonly commands: readonly Uint8Array[];
@@ -214,7 +214,7 @@ export interface BallotAnswer {
   readonly end: LogEnd;
 }
 
-/** Phase 1a: a candidate asks for promises. It has already promised its own vote to itself. */
+/** Phase 1a: a candidate asks for promises. It has already voted for itself. */
 export interface Prepare {
   readonly kind: "prepare";
   readonly term: Term;
@@ -364,12 +364,12 @@ export type LogEvent =
       readonly index: LogIndex;
     }
   | {
-      /** A leader lacks entries that are committed here. This member takes no part any more (R99). */
+      /** A leader lacks entries that are committed here. This member stops taking part (R99). */
       readonly kind: "contradicted";
       readonly contradiction: Contradiction;
     }
   | {
-      /** Another member has committed entries up to `index`, the last of `term`, that this leader does not have (R99). */
+      /** Another member has committed an entry at `index`, in `term`, that this leader does not have (R99). */
       readonly kind: "objected";
       readonly by: AgentId;
       readonly index: LogIndex;

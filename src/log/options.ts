@@ -47,7 +47,7 @@ export interface LogOptions {
   readonly electionTimeoutMs: readonly [number, number];
   /** The heartbeat interval: at most half of the shortest election timeout. */
   readonly heartbeatMs: number;
-  /** 0 to `limits.priorityMax`, 50 by default. The highest available voter should lead. 0: never campaigns unasked. */
+  /** 0 to `limits.priorityMax`, 50 by default. The available voter with the highest should lead. 0: avoids leading (R42). */
   readonly priority?: number | undefined;
   /**
    * False by default. If true, this agent answers reads by lease while it leads, and pledges its vote to other leaders. Only
@@ -61,7 +61,7 @@ export interface LogOptions {
    */
   readonly beginsAnew?: LogEnd | undefined;
   readonly remembers?: Remembered | undefined;
-  /** A faster CRC-32 of the platform. Must give the same results as `crc32Range`, the default. */
+  /** The platform's faster CRC-32. Must give the same results as `crc32Range`, the default. */
   readonly checksum?: RangeChecksum | undefined;
   readonly limits?: Partial<LogLimits>;
   /** Absent: an idle group keeps sending heartbeats. Else the host must watch the peers of a sleeping group (`Hibernation`). */
@@ -83,7 +83,7 @@ export const logTimings = { electionTimeoutMs: [150, 300], heartbeatMs: 50 } as 
 /** Falling asleep and waking cost about as much as two heartbeats, so a group should sleep for longer than that. */
 export const logHibernation: HibernationOptions = { quietBeats: 1, renewalMs: 180_000 };
 
-/** The limits of these names: the given ones, and otherwise the usual. */
+/** The named limits: each as given, or its default. */
 export function chosenLimits<K extends keyof Limits>(
   names: readonly K[],
   given: Partial<Pick<Limits, K>> = {},

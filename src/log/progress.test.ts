@@ -52,7 +52,7 @@ describe("the progress of a peer", () => {
     expect([peer.matched, peer.next, peer.window.count]).toEqual([12, 13, 0]);
   });
 
-  test("R13: a rejection counts only for the present probe", () => {
+  test("R13: a rejection counts only for the current probe", () => {
     const peer = progress();
     peer.sent(index(12), 1);
     expect(peer.rejected(index(9), index(4)), "of an earlier probe").toBe(false);
@@ -75,7 +75,7 @@ describe("the progress of a peer", () => {
     expect(peer.next).toBe(1);
   });
 
-  test("during a snapshot transfer, rejections are ignored, and an acknowledgement from which the log continues ends it", () => {
+  test("mode snapshot ignores rejections, and ends with an acknowledgement that reaches the log's start", () => {
     const peer = progress();
     peer.snapshotNeeded();
     expect(peer.rejected(index(10), index(4))).toBe(false);
@@ -86,7 +86,7 @@ describe("the progress of a peer", () => {
     expect([peer.mode, peer.next]).toEqual(["replicate", 21]);
   });
 
-  test("R35: a late acknowledgement of compacted entries does not say what to send next", () => {
+  test("R35: a late acknowledgement of compacted entries does not end the probe", () => {
     const peer = progress();
     expect(peer.acknowledged(index(7), index(8))).toBe(true);
     expect([peer.mode, peer.matched, peer.next]).toEqual(["probe", 7, 11]);

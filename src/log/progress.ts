@@ -29,7 +29,7 @@ export class Progress {
   hasAnswered = false;
   /** As in its last heartbeat answer. Undefined until then, and for agents of the first wire version. */
   priority: number | undefined;
-  /** For a caught-up voter of higher priority: when it will have been so for long enough to get the leadership. */
+  /** For a caught-up voter of higher priority: when it becomes eligible for a leadership transfer. */
   stableAt: Micros | undefined;
   /** The vote pledge that ends last. Undefined: none since the last sleep. */
   pledge: Pledge | undefined;
@@ -68,7 +68,7 @@ export class Progress {
     this.hasAnswered = true;
   }
 
-  /** The peer has everything up to here, or will have after the present transfer. */
+  /** The peer has everything up to here, or will have after the current transfer. */
   get neededAfter(): LogIndex {
     return this.transfer !== undefined && this.transfer > this.matched ? this.transfer : this.matched;
   }
@@ -108,8 +108,8 @@ export class Progress {
   }
 
   /**
-   * The peer acknowledges the log up to `index`. False: nothing new. A late acknowledgement from before the log's start does
-   * not say what to send next, so it does not end the mode `snapshot`.
+   * The peer acknowledges the log up to `index`. False: nothing new. A late acknowledgement of compacted entries
+   * leaves nothing to send next, so it does not end the mode `snapshot`.
    */
   acknowledged(index: LogIndex, logStart: LogIndex): boolean {
     if (index < this.matched) return false;

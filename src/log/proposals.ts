@@ -54,7 +54,7 @@ export function receiveForward(state: LogState, from: AgentId, message: Forward)
   state.send(from, { kind: "forwardRefused", commands: names, refusal: result }, "stream");
 }
 
-/** Appends an entry of the leader itself, without replicating it. Only `noop` sets the leader's clock (R98). */
+/** Appends the leader's own entry, without replicating it. Only `noop` sets the leader's clock (R98). */
 export function appendOwn(
   state: LogState,
   leading: LeaderState,

@@ -45,7 +45,7 @@ export function read(state: LogState): { kind: "ticket"; ticket: Ticket } | Refu
 
 // ── at the leader ──
 
-/** Confirmed at once, at the present commit index. Reads that wait for the same index share a ticket. */
+/** Confirmed at once, at the current commit index. Reads that wait for the same index share a ticket. */
 function readByLease(state: LogState, leading: LeaderState): Ticket {
   const index = confirmedByLease(state, leading);
   const waiting = state.confirmedReads.at(-1);
@@ -70,7 +70,7 @@ function queueAtLeader(leading: LeaderState): ReadBatch {
 function startRoundIfIdle(state: LogState, leading: LeaderState): void {
   if (leading.queuedReads === undefined || leading.confirmingReads.length > 0) return;
   const { readQuorum, idle } = leading;
-  // Peers that were asked to sleep must hear that they should not, so send the round to all.
+  // Send the round to all if peers were asked to sleep: it cancels those requests.
   if (readQuorum === undefined || idle.asked.size > 0) {
     startRound(state, leading);
     return;
@@ -84,8 +84,8 @@ function startRoundIfIdle(state: LogState, leading: LeaderState): void {
 }
 
 /**
- * Until the next beat, reads ask only the voters that answered the last one first, to spare the others the work. If one of
- * these does not answer, the next beat goes to all and confirms the reads as well.
+ * Until the next beat, reads ask only the voters that answered the last beat first, to save messages. If one of them does not
+ * answer, the next beat goes to all voters and confirms the reads.
  */
 export function noteReadQuorum(state: LogState, leading: LeaderState, { id }: Progress): void {
   const { firstAnswers } = leading;
@@ -103,7 +103,7 @@ export function askOtherVoters(state: LogState, leading: LeaderState, gone: Agen
   if (leading.confirmingReads.length > 0) startRound(state, leading);
 }
 
-/** Sends a heartbeat of the present round. */
+/** Sends a heartbeat of the current round. */
 export function sendHeartbeat(state: LogState, leading: LeaderState, peer: Progress): void {
   const checkpoint = state.checkpoints.at(-1);
   const retainedAfter = neededAfter(leading);

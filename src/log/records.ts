@@ -39,7 +39,7 @@ function fold(state: LogState, record: LogRecord, number: RecordNumber): void {
 function foldBase(state: LogState, record: BaseRecord, number: RecordNumber): void {
   const { log, configurations } = state;
   const { index, term } = record;
-  assert(index >= state.base.index, "R30: a base only moves on");
+  assert(index >= state.base.index, "R30: the base never moves back");
   if (record.hardState !== undefined) foldHardState(state, record.hardState);
   if (index === log.start) {
     log.setStartTerm(term);
@@ -86,7 +86,7 @@ function truncate(state: LogState, last: LogIndex): void {
   state.pending.truncate(last);
 }
 
-/** Members are in force from here on; rules only once they are applied. */
+/** A configuration takes effect as soon as it is in the log, a rule change only once it is applied. */
 function noteChanges(state: LogState, run: Run): void {
   const { bytes } = run;
   if (!changesGroup(bytes)) return;
@@ -98,7 +98,7 @@ function noteChanges(state: LogState, run: Run): void {
       // The configuration before this one is unknown until recovery reaches the base.
       const isUnknown = state.baseRecord === 0 || state.base.index < state.log.start;
       const isFree = isUnknown || entryKind(bytes, offset) === "forcedMembers";
-      // The first entry may name other quorum sizes than this agent's options: the group's are right.
+      // The first entry may have other quorum sizes than this agent's options. The entry's take precedence.
       const isFounding = state.configurations.newestIndex === 0;
       const before = isFounding ? { ...state.members, quorums: members.quorums } : state.members;
       assert(
@@ -126,9 +126,8 @@ export function persist(state: LogState, record: LogRecord): RecordNumber {
 }
 
 /**
- * Frees entries in memory. Delivered entries that no peer lacks go at once: short-lived objects cost the garbage collector
- * almost nothing. Of the others, the newest stay, within a limit. The rest can be read from the journal: entries that are
- * durable and, at a leader, committed.
+ * Frees entries in memory. Delivered entries that all peers have go at once: short-lived objects cost the garbage collector
+ * almost nothing. Above `logTailBytesMax`, the oldest of the others go, too, if they are durable and, at a leader, committed.
  */
 export function trimTail(state: LogState): void {
   const { log, limits, role } = state;
@@ -174,7 +173,7 @@ export function foundGroup(state: LogState): void {
 /**
  * Raises `neededFrom` if recovery needs fewer records, after a compaction or once more is durable. Recovery starts at the
  * record of the log's first entry, or at the base if the log ended there when the base was written. If there were entries
- * after the base, later records may depend on theirs, even if all of them were replaced since: then `neededFrom` stays.
+ * after the base, later records may depend on them even if all were replaced since, so `neededFrom` stays.
  */
 export function updateNeededFrom(state: LogState): void {
   const { log, baseRecord, baseEndsLog } = state;

@@ -1,6 +1,6 @@
 /**
  * One member of a Raft or Multi-Paxos group. Every input enters here and goes to the function that handles it. The invariants
- * (R1 and on) are in SPEC.md. An {@link Election} makes the difference between the two mechanisms.
+ * (R1 and on) are in SPEC.md. The two mechanisms differ only in their {@link Election}.
  */
 import {
   emptyBytes,
@@ -99,7 +99,7 @@ function toLeader<M extends { readonly term: Term }>(
   };
 }
 
-/** Refusals and reads, from an agent that this one may have asked. A removed leader may answer after it has left the members. */
+/** Refusals and read answers, from any member or the known leader: a leader may still answer after its removal. */
 function fromPastLeader<M>(receive: Handler<M>): Handler<M> {
   return (state, from, message) => {
     if (from === state.leader || state.isMember(from)) receive(state, from, message);
@@ -149,7 +149,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
     this.#lastRole = this.#state.role;
   }
 
-  // ── cheap to ask at any time ──
+  // ── queries ──
 
   get deadline(): Micros {
     return this.#state.deadline;

@@ -82,7 +82,7 @@ function sendPacked(
   noteCommitSent(state, peer, packed.last);
 }
 
-/** Sends an append that counts towards no window: a few entries from `first` on, or none, to ask whether the logs match there. */
+/** Sends an append outside of the window: one entry to compare, or an empty probe before `first`. */
 function sendUncounted(state: LogState, { id, bulk }: Progress, first: LogIndex, runs: readonly Run[]): void {
   state.send(id, appendFrom(state, first, runs), bulk ? "bulk" : "stream");
 }
@@ -140,7 +140,7 @@ function pack(state: LogState, first: LogIndex, runs: readonly Run[]): PackedApp
   };
 }
 
-/** Requests a transfer of the newest snapshot, or of the present one while the log continues from it. Rate limited. */
+/** Requests a transfer of the newest snapshot, or of the one in transfer if the log still continues from it. Rate limited. */
 function sendSnapshot(state: LogState, leading: LeaderState, peer: Progress): void {
   if (peer.mode !== "snapshot") peer.snapshotNeeded();
   // A removed member gets entries for a while, but no snapshot.
@@ -246,7 +246,7 @@ export function receiveRejected(
   message: AppendRejected,
 ): void {
   if (isObjection(state, message)) {
-    // The peer takes no part any more, so do not count it as heard.
+    // The peer has stopped, so do not count it as heard.
     if (peer.objectsAt !== undefined) return;
     const { hintIndex: index, hintTerm: term } = message;
     peer.objectsAt = index;
@@ -292,7 +292,7 @@ export function peerLinkChanged(state: LogState, leading: LeaderState, peer: Pro
   else replicateTo(state, leading, peer);
 }
 
-/** Whether the journal's answer for a peer still counts. */
+/** Whether neither the leader's role nor the peer has changed, so that a journal read for that peer still counts. */
 function isPeer(state: LogState, leading: LeaderState, peer: Progress): boolean {
   return state.role === leading && leading.peers.get(peer.id) === peer;
 }

@@ -29,7 +29,7 @@ export function readRuns(
   return [run];
 }
 
-/** Also validates the members in the run, so that they can be taken into force without another check. */
+/** Also validates the configurations in the run, so that they can take effect without another check. */
 export function readRun(bytes: Uint8Array, first: LogIndex | undefined, checksum: RangeChecksum): Run {
   const run = decodeRun(bytes, first, checksum);
   if (!changesGroup(bytes)) return run;

@@ -14,7 +14,7 @@ import { enterTerm, becomeFollower } from "./transitions.ts";
 
 // ── the base ──
 
-/** The anchor for a snapshot of the present state. */
+/** The anchor for a snapshot of the current state. */
 export function anchorNow(state: LogState): Uint8Array {
   const { log, configurations } = state;
   const { applied } = state.delivery;
@@ -37,7 +37,7 @@ function persistBase(
   persist(state, { kind: "base", index, term, time, members, snapshot, hardState });
 }
 
-/** More is durable. If that includes the newest base, replace the state if needed, and compact the log. */
+/** Runs after each sync. Once the newest base is durable, replaces the state if needed, and compacts the log. */
 export function baseMayBeDurable(state: LogState): void {
   const isNew = state.durableBase < state.base.index && state.baseRecord <= state.pending.durableRecord;
   if (isNew) {
@@ -82,7 +82,7 @@ export function snapshotArrived(state: LogState, from: AgentId, snapshot: Snapsh
     stopOnEntryConflict(state, from, index, { term: anchor.term });
     return;
   }
-  // Every leader has what is committed here. Tell the present one, which may not be the sender.
+  // Every leader has what is committed here. Tell the current one, which may not be the sender.
   const leader = state.role.kind === "follower" ? state.role.leader : undefined;
   state.sendPromise(leader ?? from, { kind: "appendMatched", term: state.term, matched: state.commitIndex });
 }

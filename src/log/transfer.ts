@@ -54,7 +54,7 @@ export function sendCampaignNow(state: LogState, leading: LeaderState, peer: Pro
   state.send(peer.id, { kind: "campaignNow", term: state.term });
 }
 
-/** At each beat: repeats the request, which may be lost, or gives up a successor that takes too long. */
+/** At each beat: repeats the request, which may be lost, or abandons a transfer that takes too long. */
 export function continueTransfer(state: LogState, leading: LeaderState): void {
   const { transfer } = leading;
   if (transfer === undefined) return;

@@ -45,7 +45,7 @@ export function membersChanged(state: LogState): void {
   if (!hasElectionTimer(state) && !hasWaitingReads(state, state.role)) state.deadline = never;
 }
 
-/** The log may have made this agent eligible: by its members, or because it reached the entry that it must have (R97). */
+/** The log may have made this agent eligible: by its members, or because it reached its join point (R97). */
 export function startElectionTimerIfEligible(state: LogState): void {
   if (state.deadline === never && state.woken && hasElectionTimer(state)) startElectionTimer(state);
 }

@@ -88,8 +88,8 @@ function receiveBallotAnswer(
 }
 
 /**
- * If another voter without a leader has a newer log, let it campaign first, since it has fewer entries to copy. If it does
- * not lead by the next pre-vote, it can't, and this agent campaigns.
+ * If another voter without a leader has a newer log, let it campaign first, since it has fewer entries to copy. If there is
+ * still no leader at the next pre-vote, this agent campaigns.
  */
 function countPreVotes(state: LogState): void {
   const { role } = state;
@@ -115,7 +115,7 @@ function startElection(state: LogState, because: CampaignReason): void {
   askForPromises(state, transfer);
 }
 
-/** Asks every voter that has not answered. The members may have changed since it copied a log. */
+/** Asks every voter that has not answered. Copying a log may have added voters. */
 function askForPromises(state: LogState, transfer: Pick<Prepare, "transfer">): void {
   const { role, term, members } = state;
   if (role.kind !== "candidate") return;

@@ -1,7 +1,7 @@
 /**
  * A candidate copies the newest log among the voters that promised (phase 1: "the highest-numbered proposal among the
- * responses"). That log has all entries committed in earlier terms (P3). The voter sends only what the candidate lacks, one
- * append's size at a time. The candidate keeps these entries even if it does not win.
+ * responses"). That log has all entries committed in earlier terms (P3). The voter sends only what the candidate lacks, in
+ * parts as large as an append. The candidate keeps these entries even if it does not win.
  */
 import { type AgentId, type LogIndex, type Micros, type Run, type Ticket } from "../core/index.ts";
 import { takeRun } from "../log/following.ts";

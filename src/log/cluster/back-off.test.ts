@@ -37,7 +37,7 @@ function isUsual(cluster: TestCluster, agent: TestAgent): boolean {
 }
 
 describe("R96: pre-votes without an answer from a quorum", () => {
-  test("start at the usual intervals, then less and less often, down to an eighth", () => {
+  test("start at the usual intervals, then back off to eight times those", () => {
     const cluster = new TestCluster();
     const agent = cluster.agent(1);
     cluster.wake(agent);
@@ -51,7 +51,7 @@ describe("R96: pre-votes without an answer from a quorum", () => {
     expect(new Set(waits).size, "each timeout is random").toBe(waits.length);
   });
 
-  test("do so for all members if only half of the voters are available", () => {
+  test("back off at all members if only half of the voters are available", () => {
     const cluster = new TestCluster({ voters: 4 });
     for (const agent of cluster.agents) cluster.wake(agent);
     for (const number of [3, 4]) cluster.crash(cluster.agent(number));
@@ -94,7 +94,7 @@ describe("R96: the usual timeout returns", () => {
     expect(isUsual(cluster, agent)).toBe(true);
   });
 
-  test("but not if those that were heard vote for no one", () => {
+  test("but not if the agents heard are not voters", () => {
     const { cluster, agent } = alone({ learners: 1 });
     const before = agent.core.deadline;
     for (const id of ["a2", "a6", "stranger"]) cluster.tell(agent, id, preVoteRequestOf(1));
@@ -145,7 +145,7 @@ describe("R96: an agent that was isolated for long", () => {
     expect(cluster.leader).toBeDefined();
   });
 
-  test("finds out after the longest timeout that the others are back if no link tells it", () => {
+  test("elects a leader within the longest back-off, even if no link reports that the others are back", () => {
     const cluster = new TestCluster().start();
     expect(cluster.members).toEqual(membersOf(["a1", "a2", "a3"].map(agentId)));
     for (const agent of cluster.agents) cluster.isolate(agent);

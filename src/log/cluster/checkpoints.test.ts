@@ -1,6 +1,6 @@
 /**
- * Members that apply the same entries must have the same state. Here the state machine of one is not deterministic. Goal:
- * this is reported, and nothing is reported otherwise.
+ * Goal: members whose states differ after the same entries report it, and no others do. Method: one member's state machine is not
+ * deterministic.
  */
 import { describe, expect, it } from "vitest";
 import type { LogIndex } from "../../core/index.ts";
@@ -24,7 +24,7 @@ function beat(cluster: TestCluster): void {
 }
 
 describe("checkpoints", () => {
-  it("R21: runs are split at checkpoints, and only there a digest is requested", () => {
+  it("R21: runs are split at checkpoints, and a digest is requested only there", () => {
     const cluster = group();
     const leader = cluster.agent(1);
     cluster.propose(leader, ...Array.from({ length: 9 }, (_, number) => `value ${number}`));

@@ -37,35 +37,32 @@ describe("a leader whose log contradicts committed entries", () => {
   test.each<[what: string, Append, index: number, own: unknown, theirs: unknown]>([
     ["another entry", append(2, [1, 1], 2, runOf(2, 2)), 2, { term: 1 }, named(2, 2)],
     [
-      "another one after some that are the same",
+      "another entry after matching ones",
       append(2, [1, 1], 2, runOf(2, 1, 2, 2)),
       3,
       named(3, 1),
       named(3, 2),
     ],
-    ["it begins behind another one", append(2, [3, 2], 3), 3, named(3, 1), { term: 2 }],
-    ["it begins behind another one than the last", append(2, [2, 2], 2), 2, { term: 1 }, { term: 2 }],
-  ])(
-    "pitfall 26: R99: %s: nothing is acknowledged, and nothing given up",
-    (_, message, index, own, theirs) => {
-      const { cluster, agent } = decided();
-      const before = agent.log;
-      cluster.tell(agent, "a3", message);
-      const contradiction = {
-        kind: "entry",
-        index,
-        own,
-        theirs,
-        from: "a3",
-        term: 2,
-        decided: { index: 3, term: 1 },
-      };
-      expect(agent.eventsOf("contradicted")).toMatchObject([{ contradiction }]);
-      expect(agent.core.status().contradiction).toEqual(contradiction);
-      expect(agent.log).toEqual(before);
-      expect(words(cluster, agent)).toMatchObject([{ ...objection, term: 2 }]);
-    },
-  );
+    ["a different last entry before the append", append(2, [3, 2], 3), 3, named(3, 1), { term: 2 }],
+    ["a different earlier entry before the append", append(2, [2, 2], 2), 2, { term: 1 }, { term: 2 }],
+  ])("pitfall 26: R99: %s: nothing is acknowledged or truncated", (_, message, index, own, theirs) => {
+    const { cluster, agent } = decided();
+    const before = agent.log;
+    cluster.tell(agent, "a3", message);
+    const contradiction = {
+      kind: "entry",
+      index,
+      own,
+      theirs,
+      from: "a3",
+      term: 2,
+      decided: { index: 3, term: 1 },
+    };
+    expect(agent.eventsOf("contradicted")).toMatchObject([{ contradiction }]);
+    expect(agent.core.status().contradiction).toEqual(contradiction);
+    expect(agent.log).toEqual(before);
+    expect(words(cluster, agent)).toMatchObject([{ ...objection, term: 2 }]);
+  });
 
   test("pitfall 26: R99: a different entry with the same index and term is a contradiction, too, in memory or on disk", () => {
     for (const index of [2, 3]) {
@@ -84,7 +81,7 @@ describe("a leader whose log contradicts committed entries", () => {
     }
   });
 
-  test("pitfall 26: R99: the member then votes for no one, answers no read, takes no snapshot, and is woken by nothing", () => {
+  test("pitfall 26: R99: the member then does not vote or campaign, refuses reads and proposals, and has no deadline", () => {
     const { cluster, agent } = decided();
     cluster.tell(agent, "a3", append(2, [1, 1], 2, runOf(2, 2)));
     words(cluster, agent);
@@ -98,10 +95,10 @@ describe("a leader whose log contradicts committed entries", () => {
     expect(words(cluster, agent)).toEqual([]);
     expect([agent.core.deadline, agent.core.term]).toEqual([never, 2]);
     cluster.tell(agent, "a3", append(9, [1, 1], 2, runOf(2, 2)));
-    expect(words(cluster, agent), "only each leader is told why").toMatchObject([{ ...objection, term: 9 }]);
+    expect(words(cluster, agent), "it answers only appends").toMatchObject([{ ...objection, term: 9 }]);
   });
 
-  test("its waiting reads end", () => {
+  test("its waiting reads are refused", () => {
     const { cluster, agent } = decided();
     cluster.read(agent);
     cluster.tell(agent, "a1", {
@@ -113,7 +110,7 @@ describe("a leader whose log contradicts committed entries", () => {
     expect(agent.eventsOf("readRefused")).toHaveLength(1);
   });
 
-  test("a restart does not change this, and remembered commits still count after one", () => {
+  test("it stays stopped after a restart, and a remembered commit index still counts", () => {
     const { cluster, agent } = decided();
     const end = { index: 3 as LogIndex, term: 1 as Term };
     cluster.tell(agent, "a3", append(2, [1, 1], 2, runOf(2, 2)));
@@ -252,7 +249,7 @@ function entry(index: number, term: number, text: string): Run {
   return { first: index as LogIndex, last: index as LogIndex, bytes };
 }
 
-/** Of the request that the leader is about to get. */
+/** The ticket of the read request in flight. */
 function ticketOf(cluster: TestCluster): Ticket {
   for (const { message } of cluster.wire) if (message.kind === "readRequest") return message.ticket;
   throw new Error("there is no request");

@@ -170,7 +170,7 @@ describe("pre-votes", () => {
     expect(cluster.take(() => true)[0]?.message).toEqual(preVoteAnswerOf(preVoteRequestOf(77), "granted"));
   });
 
-  test("R15: a pre-candidate with an outdated term is told the present one", () => {
+  test("R15: a pre-candidate with an outdated term is told the current one", () => {
     const cluster = woken().start();
     cluster.isolate(cluster.agent(3));
     cluster.crash(cluster.agent(1));
@@ -307,7 +307,7 @@ describe("votes", () => {
     },
   );
 
-  test("R11: a leader of an earlier term protects no one: an agent that left its term votes at once", () => {
+  test("R11: an agent that has moved to a higher term votes at once, even if it just heard the old leader", () => {
     const cluster = woken().start();
     const agent = cluster.agent(2);
     campaign(cluster, agent);
@@ -331,7 +331,7 @@ describe("votes", () => {
   });
 
   test.runIf(mechanism === "paxos")(
-    "without a leader, a voter accepts any log, and tells the end of its own",
+    "without a leader, a voter accepts any log, and reports the end of its own",
     () => {
       const cluster = woken().start();
       cluster.crash(cluster.agent(1));
@@ -377,14 +377,14 @@ describe("votes", () => {
     }
   });
 
-  test("a candidate of an old term is told the present one", () => {
+  test("a candidate of an old term is told the current one", () => {
     const cluster = woken().start();
     cluster.tell(cluster.agent(2), "a3", voteRequest(0));
     cluster.sync(cluster.agent(2));
     expect(cluster.wire.at(-1)?.message).toEqual(voteAnswer(1, "refused", [1, 1]));
   });
 
-  test("a late vote request of the present leader does not make its followers forget it", () => {
+  test("a late vote request of the current leader does not make its followers forget it", () => {
     const cluster = woken().start();
     const agent = cluster.agent(2);
     expect(agent.core.votedFor).toBe("a1");
@@ -520,7 +520,7 @@ describe("stepping down", () => {
     const leader = cluster.agent(1);
     cluster.pass(349);
     cluster.wake(leader);
-    expect(leader.core.role, "answers may still arrive").toBe("follower");
+    expect(leader.core.role, "no quorum has answered in time").toBe("follower");
     expect(cluster.wire).toEqual([]);
   });
 

@@ -262,7 +262,7 @@ describe("entries that are no longer in memory", () => {
     expect(texts(cluster.agent(3).committed).at(-1)).toBe("new");
   });
 
-  test("a question about lost entries uses the connection on which these were sent", () => {
+  test("a probe for lost entries uses the connection on which they were sent", () => {
     const cluster = started({ limits: { ...tiny, inFlightAppendsMax: 10 } });
     const leader = cluster.agent(1);
     cluster.isolate(cluster.agent(3));
@@ -287,7 +287,7 @@ describe("entries that are no longer in memory", () => {
     expect(asked[0]).toBe("bulk");
   });
 
-  test("an outdated answer of the journal is ignored", () => {
+  test("an outdated journal read is ignored", () => {
     const cluster = started({ limits: tiny });
     const leader = cluster.agent(1);
     cluster.crash(cluster.agent(3));

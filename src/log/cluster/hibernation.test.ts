@@ -31,7 +31,7 @@ describe("an idle group falls asleep", () => {
     }
   });
 
-  test("R52: a group of one asks no one, and its sleep has an end, too", () => {
+  test("R52: a group of one watches no peer, but still has a renewal deadline", () => {
     const cluster = asleep({ voters: 1 });
     const { core } = cluster.agent(1);
     expect(core.deadline).not.toBe(never);
@@ -71,7 +71,7 @@ describe("R51: a leader sleeps only if all available members do", () => {
       cluster.pass(1);
       for (const agent of cluster.agents)
         if (agent.core.deadline <= cluster.now.monotonic) cluster.wake(agent);
-      // It gets and sends everything except log messages.
+      // Agent 3 gets every message except appends.
       for (cluster.take(isAppendToThird); cluster.wire.length > 0; cluster.take(isAppendToThird)) {
         for (const sent of cluster.take(() => true)) cluster.deliver(sent);
         for (const agent of cluster.agents) {
@@ -131,7 +131,7 @@ describe("R51: a leader sleeps only if all available members do", () => {
     expect(leader.core.hibernation?.present).toEqual(["a2"]);
   });
 
-  test("the same after a heartbeat for a read", () => {
+  test("a late answer does not count after a read's heartbeat either", () => {
     const cluster = new TestCluster({ hibernation }).start();
     const [leader, third] = [cluster.agent(1), cluster.agent(3)];
     const late: Envelope[] = [];
@@ -173,7 +173,7 @@ describe("R51: a leader sleeps only if all available members do", () => {
     expect(cluster.agents.some(({ core }) => core.hibernation !== undefined)).toBe(false);
   });
 
-  test("a peer that never answers gets heartbeats, and fewer and fewer questions", () => {
+  test("a peer that never answers hibernate gets heartbeats, and is asked less and less often", () => {
     const cluster = new TestCluster({ hibernation }).start();
     const asked: number[] = [];
     let beats = 0;
@@ -248,7 +248,7 @@ describe("R51: a leader sleeps only if all available members do", () => {
     expect(leader.core.role).toBe("follower");
   });
 
-  test("nor does one that has been silent for long, whatever its link", () => {
+  test("a member that has long been silent does not keep it awake, even if its link is up", () => {
     const cluster = new TestCluster({ hibernation }).start();
     cluster.crash(cluster.agent(3));
     cluster.run(heartbeatMs * 15);
@@ -273,7 +273,7 @@ describe("R51: a leader sleeps only if all available members do", () => {
     expect(leader.core.hibernation?.present).toEqual(["a2", "a3"]);
   });
 
-  test("the same for a peer that needs a snapshot; when its link is back, it gets a heartbeat", () => {
+  test("it sleeps without an absent peer that needs a snapshot, and sends it a heartbeat when its link is back", () => {
     const { cluster, leader, left } = leftBehind({ hibernation, limits: { logHeldBytesMax: 150 } });
     cluster.snapshots.take(leader);
     cluster.settle();
@@ -294,7 +294,7 @@ describe("R51: a leader sleeps only if all available members do", () => {
     expect(sleeps(leader), "its answer wakes the leader").toBe(false);
   });
 
-  test("an absent member that asks for votes wakes all, and catches up", () => {
+  test("an absent member that restarts catches up, and the group sleeps again", () => {
     const cluster = asleep();
     const [leader, third] = [cluster.agent(1), cluster.agent(3)];
     cluster.crash(third);
@@ -351,7 +351,7 @@ describe("R50: a follower sleeps only if it has everything", () => {
     expect(sleeps(cluster.agent(2))).toBe(false);
   });
 
-  test("a past leader is told the present term", () => {
+  test("an outdated leader is told the current term", () => {
     const cluster = asleep();
     cluster.elect(cluster.agent(2));
     const term = cluster.agent(3).core.term;
@@ -365,7 +365,7 @@ describe("R50: a follower sleeps only if it has everything", () => {
     expect(sleeps(cluster.agent(3))).toBe(false);
   });
 
-  test("that answer deposes it, asleep or not", () => {
+  test("a hibernating answer with a higher term deposes a sleeping leader", () => {
     const cluster = asleep();
     cluster.tell(cluster.agent(1), "a2", { kind: "hibernating", term: 5 as Term, last: 1 as LogIndex });
     expect(cluster.agent(1).core.role).toBe("follower");

@@ -11,7 +11,7 @@ import { seedsTo } from "../../../test/support/seeds.ts";
 const seeds = seedsTo(150);
 const steps = 25;
 
-/** An agent that detects its own loss ends. */
+/** An agent crashes if it detects that it lost acknowledged entries. */
 class EndingCluster extends TestCluster {
   override step<T>(agent: TestAgent, input: Parameters<TestCluster["step"]>[1]): T {
     try {

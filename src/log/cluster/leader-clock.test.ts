@@ -83,7 +83,7 @@ describe("logged time", () => {
     expect(clocks.cluster.agent(3).committed).toHaveLength(6);
   });
 
-  test("R98: also in a group of one, and for forwarded commands", () => {
+  test("R98: jumps in a group of one, and for forwarded commands, too", () => {
     const alone = new Clocks({ voters: 1 });
     alone.setWall(2);
     expect(alone.propose("alone")).toMatchObject({ first: 3 });

@@ -26,7 +26,7 @@ describe("R44: a lease", () => {
     expect(readsByLease(cluster, leader)).toBe(false);
   });
 
-  test("pitfall 11: R44: is not longer if answers are late", () => {
+  test("pitfall 11: R44: is not extended by late answers", () => {
     const cluster = pledging();
     const leader = cluster.agent(1);
     cluster.pass(leaseMs);
@@ -152,7 +152,7 @@ describe("R14: reads by lease", () => {
     for (const from of ["a2", "a3"]) cluster.tell(leader, from, answerTo(1, shortestMs));
     expect([leader.core.role, leader.core.commitIndex]).toEqual(["leader", 0]);
     cluster.read(leader);
-    expect(cluster.take(is("heartbeat")).length, "it asks").toBeGreaterThan(0);
+    expect(cluster.take(is("heartbeat")).length, "it starts a round").toBeGreaterThan(0);
     expect(leader.eventsOf("readable")).toHaveLength(0);
   });
 });
@@ -202,7 +202,7 @@ describe("R44: a lease ends", () => {
     expect(readsByLease(cluster, leader)).toBe(false);
     beat(cluster, leader);
     cluster.settle();
-    expect(readsByLease(cluster, leader), "the next round does").toBe(true);
+    expect(readsByLease(cluster, leader), "the next round renews it").toBe(true);
   });
 
   test("pitfall 11: R44: by either clock, in case the monotonic clock of a suspended machine stood still", () => {
@@ -218,7 +218,7 @@ describe("R44: a lease ends", () => {
     cluster.settle();
     expect(readsByLease(cluster, leader)).toBe(true);
     cluster.now.wall = (cluster.now.wall - 20_000_000) as Micros;
-    expect(readsByLease(cluster, leader), "a clock that was set back does not say for how long").toBe(false);
+    expect(readsByLease(cluster, leader), "the wall clock was set back").toBe(false);
   });
 
   test("without pledges from a quorum of both sets of a joint configuration", () => {
@@ -248,7 +248,7 @@ describe("R44: a lease ends", () => {
     expect(counted()).toEqual([true, false]);
   });
 
-  test("if there are more voters and it lacks one pledge", () => {
+  test("if the group has grown and its pledges are no longer a quorum", () => {
     const { cluster, leader } = leased();
     cluster.change(leader, `+${cluster.join().id} +${cluster.join().id}`);
     cluster.run(1000);
@@ -329,5 +329,5 @@ function restartAtTimes(cluster: TestCluster): void {
 }
 
 function lastHeartbeat(cluster: TestCluster): Heartbeat {
-  return present(cluster.wire.findLast(is("heartbeat")), "one is on its way").message as Heartbeat;
+  return present(cluster.wire.findLast(is("heartbeat")), "a heartbeat is in flight").message as Heartbeat;
 }

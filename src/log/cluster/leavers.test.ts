@@ -1,5 +1,5 @@
 /**
- * Goal: a removed voter no longer counts, is not missed, learns of its removal, and disturbs no one (R26). Method: leaders
+ * Goal: a removed voter no longer counts, is not needed, learns of its removal, and disturbs no one (R26). Method: leaders
  * and followers are removed, told or not, and lost at the worst moment.
  */
 import { describe, expect, test } from "vitest";
@@ -60,7 +60,7 @@ describe("R26: removed voters", () => {
     expect(cluster.read(leaver)).toEqual({ kind: "notLeader", leader: "a1" });
   });
 
-  test("R14: a learner refuses them if its leader is silent, and then knows of no leader", () => {
+  test("R14: a learner refuses its waiting reads if its leader is silent, and then knows of no leader", () => {
     const cluster = new TestCluster({ voters: 3, learners: 1 }).start();
     const learner = cluster.agent(4);
     expect(cluster.read(learner).kind).toBe("ticket");
@@ -77,21 +77,24 @@ describe("R26: removed voters", () => {
     expect(learner.core.deadline).toBe(never);
   });
 
-  test.each([3, 4])("R14: a%d does the same with confirmed reads that wait for an entry", (number) => {
-    const cluster = new TestCluster({ voters: 3, learners: 1 }).start();
-    const reader = cluster.agent(number);
-    cluster.propose(cluster.agent(1), "x");
-    cluster.take(({ to, message }) => to === reader.id && message.kind === "append");
-    cluster.settle();
-    expect(cluster.read(reader).kind).toBe("ticket");
-    cluster.settle();
-    cutOff(cluster, number);
-    cluster.run(100);
-    expect(reader.eventsOf("readRefused")).toEqual([]);
-    cluster.run(3000);
-    expect(reader.eventsOf("readRefused").map(({ refusal }) => refusal)).toEqual([{ kind: "notLeader" }]);
-    expect(reader.eventsOf("readable")).toEqual([]);
-  });
+  test.each([3, 4])(
+    "R14: without its leader, a%d refuses confirmed reads that wait for an entry",
+    (number) => {
+      const cluster = new TestCluster({ voters: 3, learners: 1 }).start();
+      const reader = cluster.agent(number);
+      cluster.propose(cluster.agent(1), "x");
+      cluster.take(({ to, message }) => to === reader.id && message.kind === "append");
+      cluster.settle();
+      expect(cluster.read(reader).kind).toBe("ticket");
+      cluster.settle();
+      cutOff(cluster, number);
+      cluster.run(100);
+      expect(reader.eventsOf("readRefused")).toEqual([]);
+      cluster.run(3000);
+      expect(reader.eventsOf("readRefused").map(({ refusal }) => refusal)).toEqual([{ kind: "notLeader" }]);
+      expect(reader.eventsOf("readable")).toEqual([]);
+    },
+  );
 
   test("R40: after a leader removes itself, another one leads at once", () => {
     const cluster = started({ voters: 5 });
@@ -102,7 +105,7 @@ describe("R26: removed voters", () => {
     expect(cluster.propose(cluster.leader!, "at once").kind).toBe("accepted");
   });
 
-  test("R26, R27: a leader that a new member replaces first brings that one up to date, and new entries are committed without it", () => {
+  test("R26, R27: a leader that is being replaced first brings the new member up to date, and no command is lost", () => {
     const cluster = started();
     const leader = cluster.agent(1);
     const newcomer = cluster.join();
@@ -121,7 +124,7 @@ describe("R26: removed voters", () => {
     expect(newcomer.core.role).toBe("leader");
   });
 
-  test("R40: it steps down even if no one takes over", () => {
+  test("R40: a removed leader steps down even if no one takes over", () => {
     const cluster = started({ voters: 5 });
     const leader = cluster.agent(1);
     cluster.change(leader, "-a1");
@@ -135,7 +138,7 @@ describe("R26: removed voters", () => {
     expect(decides(cluster, "without it")).toBe(true);
   });
 
-  test("R40: it steps down at once if the link to its successor breaks", () => {
+  test("R40: a removed leader steps down at once if the link to its successor breaks", () => {
     const cluster = started({ voters: 5 });
     const leader = cluster.agent(1);
     cluster.change(leader, "-a1");
@@ -212,7 +215,7 @@ describe("R26: removed voters", () => {
     expect(cluster.agent(3).core.commitIndex).toBe(3);
   });
 
-  test("R95: if its link was down, its old acknowledgements are forgotten, since it may be a new agent", () => {
+  test("R95: the leader forgets a removed member's acknowledgements if its link was down, since it may be a new agent", () => {
     const cluster = started();
     const leader = cluster.agent(1);
     cluster.propose(leader, "x");
@@ -229,7 +232,7 @@ describe("R26: removed voters", () => {
     cluster.run(200);
     expect(new Set(commits)).toEqual(new Set([0]));
     cluster.run(1000);
-    expect(peersOf(leader), "it is told for no longer than before").toBe("a2");
+    expect(peersOf(leader), "it is still dropped on time").toBe("a2");
   });
 
   test("R25: a member that was just removed and returns starts as a learner, however much it had", () => {
@@ -243,7 +246,7 @@ describe("R26: removed voters", () => {
     expect(inForce(cluster.agent(1))).toBe("a1 a2 a3");
   });
 
-  test("a later leader tells it, too, while the removal is not committed", () => {
+  test("a later leader also tells a removed member, if the removal is not committed yet", () => {
     const cluster = started();
     const [first, second, removed] = [cluster.agent(1), cluster.agent(2), cluster.agent(3)];
     cluster.change(first, "-a3");
@@ -313,7 +316,7 @@ describe("R26: removed voters", () => {
     expect(texts(leader.log)).toEqual(["x"]);
   });
 
-  test("R16: the leader tells at most as many removed members as a group has voters", () => {
+  test("R16: the leader notifies at most votersMax removed members", () => {
     const learners = limits.votersMax + 3;
     const cluster = started({ voters: 1, learners });
     const ids = cluster.agents.slice(1).map(({ id }) => `-${id}`);
@@ -321,6 +324,6 @@ describe("R26: removed voters", () => {
     expect(cluster.agent(1).core.status().peers).toHaveLength(limits.votersMax);
     cluster.settle();
     cluster.change(cluster.agent(1), "~b");
-    expect(peersOf(cluster.agent(1)), "another change ends it").toBe("b");
+    expect(peersOf(cluster.agent(1)), "the next change drops them").toBe("b");
   });
 });

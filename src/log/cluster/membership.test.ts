@@ -188,7 +188,7 @@ describe("R23: the newest configuration in the log is in force", () => {
     expect(decides(cluster, "both")).toBe(true);
   });
 
-  test("pitfall 15: a snapshot has the one as of its last entry, not the newest", () => {
+  test("pitfall 15: a snapshot has the configuration as of its last entry, not the newest", () => {
     const cluster = started({ voters: 1 });
     const leader = cluster.agent(1);
     const anchored = (): string | undefined => {
@@ -308,9 +308,9 @@ describe("R24: neighbouring majorities share a voter, and one configuration is u
 describe("R27: every leader finishes a change that was begun", () => {
   const stages: readonly (readonly [name: string, reached: (follower: TestAgent) => boolean])[] = [
     ["the plan is in a follower's log", ({ log }) => configurations(log).length === 1],
-    ["both sets are to agree", ({ log }) => configurations(log).length === 2],
-    ["the new set is alone", ({ log }) => configurations(log).length === 3],
-    ["it is decided", ({ core }) => core.commitIndex === 4],
+    ["the joint configuration is in its log", ({ log }) => configurations(log).length === 2],
+    ["the final configuration is in its log", ({ log }) => configurations(log).length === 3],
+    ["the change is committed", ({ core }) => core.commitIndex === 4],
   ];
   test.each(stages)("pitfall 14: the leader is lost when %s", (_, reached) => {
     const cluster = started();

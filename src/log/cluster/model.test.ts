@@ -101,7 +101,7 @@ class Chaos {
     }
   }
 
-  /** What the drivers do for sleeping groups, sometimes late or in vain. */
+  /** What the drivers do for sleeping groups, sometimes late. */
   #watch(): void {
     const { prng, cluster } = this;
     if (prng.chance(0.001)) this.#changePace();
@@ -131,7 +131,7 @@ class Chaos {
     }
   }
 
-  /** The directory on disk may name an old first record. */
+  /** The journal may return records from an earlier `neededFrom`. */
   #restart(agent: TestAgent): void {
     const { prng, cluster } = this;
     // Leases are an option, so a restart may change it.
@@ -159,7 +159,7 @@ class Chaos {
     else if (snapshots.underWay.length > 0) this.#land(prng.pick(snapshots.underWay));
   }
 
-  /** It takes a while, and may fail. */
+  /** Starts a snapshot, or ends the one in progress, which may fail. */
   #take(agent: TestAgent): void {
     if (!agent.running || agent.applied === 0 || agent.applied < agent.core.status().base) return;
     const { snapshots } = this.cluster;

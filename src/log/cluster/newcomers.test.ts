@@ -74,7 +74,7 @@ describe("R25: new voters have caught up", () => {
     expect(inForce(underLoad(400).agent(1))).toBe("a1 | learners a2 | next a1 a2");
   });
 
-  test("a change is refused if too few of the new voters are heard, and names them; agents that were never members are waited for", () => {
+  test("a change is refused if too many of its voters are silent, and names them; it waits for new members instead", () => {
     const cluster = started();
     cluster.crash(cluster.agent(3));
     cluster.run(500);
@@ -170,7 +170,7 @@ describe("a new member", () => {
     expect(stale!.core.role).not.toBe("leader");
   });
 
-  test("pitfall 26: is first told the end of a log, also if its link comes up only then", () => {
+  test("pitfall 26: is first told the end of a log, even if its link comes up after the change", () => {
     const cluster = started({ voters: 1 });
     const leader = cluster.agent(1);
     const newcomer = cluster.join();
@@ -187,7 +187,7 @@ describe("a new member", () => {
     cluster.join();
     cluster.change(cluster.agent(1), "+a2 +a3 -a1");
     cluster.run(1000);
-    const leader = present(cluster.leader, "the others lead themselves");
+    const leader = present(cluster.leader, "one of the new voters leads");
     expect(inForce(leader)).toBe("a2 a3");
 
     const newcomer = cluster.replace(1);
@@ -209,7 +209,7 @@ describe("a new member", () => {
     expect(newcomer.core.role).toBe("leader");
   });
 
-  test("R90: starts its election timer once its log reaches the end that it was told, even if an earlier entry made it a voter", () => {
+  test("R90: starts its election timer only at its join point, even if an earlier entry made it a voter", () => {
     const cluster = started({ voters: 1 });
     const newcomer = cluster.join();
     const joint = enterJoint(planned(cluster.members, "+a2"));

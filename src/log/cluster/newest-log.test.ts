@@ -29,7 +29,7 @@ function holding(logs: readonly (readonly number[])[], options: ClusterOptions =
   return cluster;
 }
 
-/** It campaigns although others have newer logs: they had their chance. */
+/** Makes the agent a candidate. That takes two pre-votes, since it first gives way to a newer log. */
 function stand(cluster: TestCluster, agent: TestAgent): void {
   cluster.elect(agent);
   cluster.step(agent, (core, out) => core.campaign(cluster.now, out));
@@ -47,7 +47,7 @@ describe.runIf(mechanism === "paxos")("P2: a candidate copies the newest log", (
     for (const one of cluster.agents) expect(termsOf(one)).toEqual([1, 1, 1, 2]);
   });
 
-  test("but not if it hears a leader, or if its log is equal", () => {
+  test("a candidate does not give way to an equal log", () => {
     const cluster = holding([[1, 1], [1, 1], [1]]);
     cluster.elect(cluster.agent(1));
     expect(leads(cluster.agent(1))).toBe(true);
@@ -74,7 +74,7 @@ describe.runIf(mechanism === "paxos")("P2: a candidate copies the newest log", (
     for (const agent of cluster.agents) expect(termsOf(agent)).toEqual([1, 1, 3]);
   });
 
-  test("pitfall 31: in parts, from the journal if they are not in memory, without waiting in between", () => {
+  test("pitfall 31: it copies in parts, from the journal if they are not in memory, without waiting in between", () => {
     const cluster = holding([[1], times(30, 1), [1]], {
       limits: { appendBytesMax: 200, logTailBytesMax: 300 },
     });
@@ -185,7 +185,7 @@ describe.runIf(mechanism === "paxos")("P4: a voter that promised", () => {
     expect(cluster.wire.map(({ to, message }) => [to, message.kind])).toEqual([["a1", "suffix"]]);
   });
 
-  test("pitfall 31: sends it no more after a promise in a later term: the candidate gives up, and another one leads", () => {
+  test("pitfall 31: stops sending its log after a promise in a later term: the candidate gives up, and another one leads", () => {
     const { cluster, request } = asking();
     const [first, second, third] = cluster.agents;
     cutOff(cluster, 1);

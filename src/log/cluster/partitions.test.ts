@@ -40,7 +40,7 @@ function cutAtRandom(cluster: TestCluster, prng: Prng): ReadonlySet<AgentId> {
 
 describe("with partial connectivity", () => {
   test.runIf(mechanism === "paxos")(
-    "P5: a voter that reaches a majority leads within four longest election timeouts, or another such one does",
+    "P5: if some voter reaches a majority, such a voter leads within four longest election timeouts",
     () => {
       let elections = 0;
       const seeds = seedsTo(150);

@@ -58,7 +58,7 @@ describe("persist before promise", () => {
     ]);
   });
 
-  test("pitfall 1: a promise among the messages that are sent at once does not compile", () => {
+  test("pitfall 1: sending a promise without waiting for the disk does not compile", () => {
     const out: Outbox<LogProtocol> = createOutbox();
     const vote: Send<LogProtocol["promise"]> = {
       to: "b" as AgentId,
@@ -100,7 +100,7 @@ describe("persist before promise", () => {
     expect(leader.core.commitIndex, "one peer and a leader without a sync are no majority").toBe(1);
     cluster.heal();
     cluster.run(120);
-    expect(leader.core.commitIndex, "two peers are").toBe(2);
+    expect(leader.core.commitIndex, "two peers are a majority").toBe(2);
     expect(leader.core.appliedIndex, "but the leader delivers only what is durable on its own disk").toBe(1);
   });
 
@@ -112,7 +112,7 @@ describe("persist before promise", () => {
     cluster.crash(agent);
     cluster.restart(agent);
     cluster.settle();
-    expect(texts(agent.committed), "so no caller was told of what the crash lost").toEqual([]);
+    expect(texts(agent.committed), "the lost entry was never applied").toEqual([]);
   });
 
   test("pitfall 3: R4: the record of a term comes before its entries, at leader and follower", () => {
@@ -358,7 +358,7 @@ describe("elections", () => {
     expect(cluster.take(is(kindOf.preVoteRequestOf))).toEqual([]);
     for (const sent of cluster.take(is("heartbeatAnswer"))) cluster.deliver(sent);
     cluster.wake(leader);
-    expect(leader.core.role, "although it has just read answers from before").toBe("follower");
+    expect(leader.core.role, "old answers do not keep it leader").toBe("follower");
   });
 
   test("pitfall 28: R90: heartbeats do not wait for the disk, but a leader with a hanging disk steps down", () => {
@@ -367,7 +367,7 @@ describe("elections", () => {
     leader.diskHangs = true;
     cluster.propose(leader, "x");
     cluster.run(250);
-    expect(leader.core.role, "a slow disk is no reason yet").toBe("leader");
+    expect(leader.core.role, "the disk has not stalled for long enough").toBe("leader");
     cluster.run(150);
     expect(leader.core.role).toBe("follower");
     cluster.run(700);
@@ -465,7 +465,7 @@ describe("flow", () => {
     expect(probes()).toBe(1);
   });
 
-  test("pitfall 22: R92: if a whole window is lost, the next heartbeat answer finds out", () => {
+  test("pitfall 22: R92: a heartbeat answer reveals that a whole window was lost", () => {
     const cluster = started({ limits: { inFlightAppendsMax: 2 } });
     const leader = cluster.agent(1);
     for (const text of ["1", "2", "3", "4"]) {
@@ -478,7 +478,7 @@ describe("flow", () => {
     expect(texts(cluster.agent(3).committed)).toEqual(["1", "2", "3", "4"]);
   });
 
-  test("pitfall 22: R92: the same for a lost probe, and for the end of a pipeline", () => {
+  test("pitfall 22: R92: a heartbeat answer also reveals a lost probe, or a lost last append", () => {
     const cluster = started();
     const leader = cluster.agent(1);
     cluster.propose(leader, "1");

@@ -1,6 +1,6 @@
 /**
  * Vote pledges to a leader that reads by lease (R43), over terms, restarts and sleeps. The test itself sends the requests of
- * a candidate that everyone else prefers.
+ * a candidate with the newest log.
  */
 import { describe, expect, test } from "vitest";
 import type { LogIndex, Micros, Term } from "../../core/index.ts";
@@ -51,7 +51,7 @@ describe("R43: a voter pledges", () => {
     expect(pledges()).toEqual([pledge, pledge]);
   });
 
-  test("pitfall 11: R43: in all terms, whatever its own is by then", () => {
+  test("pitfall 11: R43: for all terms, even after its own term has changed", () => {
     const cluster = pledging();
     const voter = cluster.agent(2);
     cluster.tell(voter, "a3", voteAnswer(5, "refused"));
@@ -190,7 +190,7 @@ describe("R43: a pledge survives a restart, which forgets that a leader was hear
     expect(voter.core.role).toBe("leader");
   });
 
-  test("an agent that never pledged votes at once, as a founder or without leases", () => {
+  test("an agent that never pledged votes at once: a new founder, or one without leases", () => {
     const founding = new TestCluster({ leases: "all" });
     for (const agent of founding.agents) founding.wake(agent);
     founding.tell(founding.agent(2), "a3", voteRequest(1, newest));

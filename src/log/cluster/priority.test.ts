@@ -47,7 +47,7 @@ describe("after the leader fails", () => {
     }
   });
 
-  test("R42: its head start is halved with every attempt, and gone once a leader is heard", () => {
+  test("R42: the preferred voter's head start is halved with every attempt", () => {
     const cluster = started([50, 100, 0, 0, 0].map((priority) => Math.max(priority, 1)));
     const agent = cluster.agent(3);
     cluster.isolate(agent);
@@ -109,7 +109,7 @@ describe("when a preferred voter returns", () => {
     expect([leads(cluster.agent(3)), cluster.agent(3).core.term], "and keeps it").toEqual([true, term]);
   });
 
-  test("R42: also from a leader that is sometimes late, and then has not heard its peers for a while", () => {
+  test("R42: it gets the leadership even if the leader's heartbeats are sometimes late", () => {
     const cluster = started([50, 50, 100]);
     for (let passed = 0; passed < settledMs; passed += 500) {
       cluster.run(390);
@@ -125,7 +125,7 @@ describe("when a preferred voter returns", () => {
     expect(leads(cluster.agent(3))).toBe(true);
   });
 
-  test("R42: an unstable one does not", () => {
+  test("R42: an unstable one does not get the leadership", () => {
     const cluster = started([50, 50, 100]);
     for (let times = 0; times < 6; times++) {
       cluster.run(settledMs - 600);
@@ -156,7 +156,7 @@ describe("when a preferred voter returns", () => {
     expect(attempts).toBeLessThanOrEqual(3);
   });
 
-  test("R42: one that can't keep the leadership, since it reaches only this agent of five, gets it less and less often", () => {
+  test("R42: one that reaches too few voters to keep the leadership gets it less and less often", () => {
     const cluster = started([50, 100, 50, 50, 50]);
     const [, ...others] = cluster.agents;
     for (const one of others) for (const other of others) cluster.cut.add(`${one.id}>${other.id}`);
@@ -269,7 +269,7 @@ describe("priority 0", () => {
     expect(leads(cluster.agent(2)), "no other agent hears it").toBe(false);
     cluster.heal();
     cluster.run(1000);
-    expect(leads(cluster.agent(2)), "it has continued").toBe(true);
+    expect(leads(cluster.agent(2)), "it kept campaigning").toBe(true);
     cluster.isolate(cluster.agent(2));
     cluster.run(10_000);
     expect(cluster.agent(2).core.role).toBe("follower");
@@ -320,14 +320,14 @@ describe("priority 0", () => {
   });
 });
 
-describe("if the leader chooses among successors with its whole log", () => {
+describe("if the leader chooses the successor", () => {
   test("it takes the one with the highest priority", () => {
     const cluster = started([90, 50, 70, 60]);
     cluster.transfer(cluster.agent(1));
     expect(cluster.agent(1).core.status().successor).toBe("a3");
   });
 
-  test("more of the log comes first, since that one is ready sooner", () => {
+  test("it prefers a longer log to a higher priority, since that voter is ready sooner", () => {
     const cluster = started([90, 50, 70, 60]);
     cluster.cut.add("a1>a3");
     cluster.propose(cluster.agent(1), "x");
@@ -363,7 +363,7 @@ describe("the priority that a follower was told", () => {
     cluster.wire = [];
     let passedMs = 0;
     for (; !cluster.take(({ from }) => from === "a3").some(is(kindOf.preVoteRequestOf)); passedMs++) {
-      assert(passedMs < 10 * electionTimeoutMaxMs, "its election timer ends");
+      assert(passedMs < 10 * electionTimeoutMaxMs, "its election timer fires");
       cluster.pass(1);
       if (agent.core.deadline <= cluster.now.monotonic) cluster.wake(agent);
     }

@@ -349,7 +349,7 @@ describe("at a follower", () => {
     expect(follower.eventsOf("readRefused").map(({ ticket }) => ticket)).toEqual([asked, gathering]);
   });
 
-  test("a request of a non-member, or at an agent that does not lead, is answered with the leader", () => {
+  test("a request from a non-member, or to a follower, is refused with the leader's name", () => {
     const cluster = new TestCluster().start();
     const refused = { kind: "readAnswer", ticket: 4, outcome: { kind: "notLeader", leader: "a1" } };
     cluster.tell(cluster.agent(1), "stranger", { kind: "readRequest", ticket: 4 as Ticket });

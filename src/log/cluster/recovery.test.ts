@@ -170,7 +170,11 @@ describe("restart", () => {
       for (let timeout = 0; timeout < 3; timeout++) core.wake({ ...now, monotonic: core.deadline }, out);
     };
     hear([0, 0], [1, alone]);
-    expect([core.commitIndex, core.role, core.term], "by an old entry").toEqual([1, "follower", 4]);
+    expect([core.commitIndex, core.role, core.term], "an old entry made it the only voter").toEqual([
+      1,
+      "follower",
+      4,
+    ]);
     hear([1, 1], [4, "x"]);
     expect([core.commitIndex, core.role]).toEqual([2, "candidate"]);
   });
@@ -249,7 +253,7 @@ describe("restart", () => {
     expect(agent.loads).toEqual([]);
   });
 
-  test("R10: if the journal lacks committed entries, the agent ends", () => {
+  test("R10: if the journal lacks committed entries, an assertion fails", () => {
     const cluster = new TestCluster({ limits: { logTailBytesMax: 100, applyBytesMax: 130 } }).start();
     for (const text of ["1", "2", "3", "4"]) {
       cluster.propose(cluster.agent(1), text);
@@ -370,7 +374,7 @@ describe("recovery from records before the base", () => {
     }
   });
 
-  test("R31: replaced entries, including the first entry of the log", () => {
+  test("R31: entries can be replaced, including the first entry of the log", () => {
     const records = [entries(5, 2, 2), state(3), base(4, 1, 3), entries(5, 3), base(5, 3), entries(6, 3)];
     const core = coreFrom(records, 20);
     expect(logOf(core)).toEqual([1, 3, 3]);
@@ -378,7 +382,7 @@ describe("recovery from records before the base", () => {
     expect(logOf(before)).toEqual([1, 3]);
   });
 
-  test("R23: the members of the base, and of entries after it; those of earlier entries have no known predecessor", () => {
+  test("R23: members come from the base and later entries; earlier configurations are not checked", () => {
     const [before, decided, newest] = ["x y z", "x y", "x"].map((ids) => {
       return membersOf(ids.split(" ").map(agentId));
     }) as [Members, Members, Members];
@@ -405,7 +409,7 @@ describe("recovery from records before the base", () => {
     expect(() => coreFrom([entries(5, 2)], 20)).toThrow(AssertionError);
   });
 
-  test("a data folder from before snapshots existed is read as it was, and the next snapshot frees its records", () => {
+  test("a data folder without snapshots is read unchanged, and its first snapshot frees records", () => {
     const founding: LogRecord = baseOf({ index: 0, term: 0, members });
     const out = createOutbox<LogProtocol>();
     const core = coreFrom([founding, state(1), entries(1, 1, 1, 1)], 4);

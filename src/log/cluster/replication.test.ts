@@ -259,7 +259,7 @@ describe("how a follower handles an append", () => {
     expect(cluster.wire.map(({ message: { kind } }) => kind)).toEqual(["appendMatched", "appendMatched"]);
   });
 
-  test("pitfall 24: R5: if a leader counts on lost entries, the agent ends and blames its journal", () => {
+  test("pitfall 24: R5: if a leader counts on lost entries, the agent fails with DATA_CORRUPT", () => {
     const cluster = new TestCluster();
     const agent = followerWith(cluster, [1, 1]);
     for (const kind of ["heartbeat", "commit"] as const) {
@@ -285,7 +285,7 @@ describe("how a follower handles an append", () => {
     expect([agent.core.commitIndex, agent.core.leader]).toEqual([2, "a1"]);
   });
 
-  test("an append of a past term is rejected with the present one", () => {
+  test("an append of a past term is rejected with the current one", () => {
     const cluster = new TestCluster();
     const agent = followerWith(cluster, [1, 2]);
     cluster.tell(agent, "a3", append({ term: 1, prevIndex: 2, prevTerm: 2 }, entry(3, 1)));
@@ -293,7 +293,7 @@ describe("how a follower handles an append", () => {
     expect(cluster.wire.at(-1)?.message).toMatchObject({ kind: "appendRejected", term: 2, prevIndex: 2 });
   });
 
-  test("a gap is rejected with the end of the log as the hint, another term with the last entry that may match", () => {
+  test("the hint is the end of the log after a gap, and the last entry that may match after a term conflict", () => {
     const cluster = new TestCluster();
     const agent = followerWith(cluster, [1, 1, 3, 3]);
     const hint = (prevIndex: number, prevTerm: number): unknown => {
@@ -460,7 +460,7 @@ describe("pipelining", () => {
     expect(probed(), "more is committed").toMatchObject({ prevIndex: 3, commit: 4, runs: [{ first: 4 }] });
   });
 
-  test("the leader asks about an append after two heartbeats without an answer to it, even if it sent nothing before", () => {
+  test("the leader probes after two heartbeats without an answer to an append, even after an idle time", () => {
     for (const idleMs of [1000, 1050]) {
       const cluster = started();
       cluster.run(idleMs);
@@ -477,7 +477,7 @@ describe("pipelining", () => {
     }
   });
 
-  test("the leader finds a peer again by its heartbeat answers", () => {
+  test("heartbeat answers resume replication to a peer whose link was down", () => {
     const cluster = started();
     const leader = cluster.agent(1);
     cluster.step(leader, (core, out) => core.linkChanged(cluster.agent(2).id, false, cluster.now, out));

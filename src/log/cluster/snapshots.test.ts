@@ -203,7 +203,7 @@ describe("a snapshot taken by this agent", () => {
     expect(agent.core.base?.index).toBe(3);
   });
 
-  test("R30: one of entries that are not applied, or of another history, is a bug of the driver", () => {
+  test("R30: one with unapplied entries or a wrong anchor is a bug of the driver", () => {
     const cluster = started();
     decide(cluster, "a");
     const agent = cluster.agent(1);
@@ -360,7 +360,7 @@ describe("a snapshot from a peer", () => {
   test("pitfall 16: R32, R6: entries that contradict it are removed with all after them, and their late writes do not count", () => {
     const { cluster, left, file } = snapshotFor();
     left.diskHangs = true;
-    // Entries 2 to 9, from a leader of term 1 that no one else heard.
+    // Entries 2 to 9, from a leader of term 2 that no one else heard.
     cluster.tell(left, "a2", append(2, [1, 1], 1, runOf(2, 2, 2, 2, 2, 2, 2, 2, 2)));
     expect(left.core.lastIndex).toBe(9);
     const before = left.records.length;
@@ -376,7 +376,7 @@ describe("a snapshot from a peer", () => {
     expect(left.log).toHaveLength(7);
   });
 
-  test("pitfall 16: R32: one without news is acknowledged but not installed", () => {
+  test("pitfall 16: R32: one that the log already covers is acknowledged but not installed", () => {
     const cluster = started();
     decide(cluster, "abc");
     const [leader, agent] = [cluster.agent(1), cluster.agent(2)];
@@ -448,7 +448,7 @@ describe("a snapshot from a peer", () => {
     expect(out.records.count).toBe(0);
   });
 
-  test("R2: one of a later term ends the present term and any candidacy", () => {
+  test("R2: one of a later term ends the current term and any candidacy", () => {
     const { cluster, left, file } = snapshotFor();
     cluster.step(left, (core, out) => core.campaign(cluster.now, out));
     cluster.snapshots.arrive(left, a1, asOfTerm(cluster, file, 4));
@@ -561,7 +561,7 @@ describe("a second snapshot", () => {
     expect([left.core.base?.index, said(left)]).toEqual([7, "abcdef"]);
   });
 
-  test("one that this agent took, and that is finished after one arrived, changes nothing", () => {
+  test("an own snapshot that finishes after a newer one arrived changes nothing", () => {
     const { cluster, left, second } = two();
     cluster.settle();
     const own = cluster.snapshots.freeze(left);

@@ -46,7 +46,7 @@ export interface SnapshotFile {
 /** An agent with its core, its disk, and the promises that wait for the disk. */
 export class TestAgent {
   readonly id: AgentId;
-  /** The options of its core at each start. */
+  /** The members that its core gets as an option at each start. */
   readonly founding: Members;
   core: ReplicatedLog;
   /** The records from the start and all pushed since. A crash keeps the first `durable` of them. */
@@ -70,7 +70,7 @@ export class TestAgent {
   needed: number[] = [1];
   /** The snapshot that the core wants to restore and that is not restored yet. */
   restoring: Snapshot | undefined;
-  /** Has no power. */
+  /** It has crashed or is powered off. */
   down = false;
   /** Its process is paused: it is not woken, gets no messages, and later continues without noticing. */
   asleep = false;
@@ -111,7 +111,7 @@ export class TestAgent {
     }
   }
 
-  /** The entries of a snapshot whose file may be deleted, since records are read again from the first one on. */
+  /** The entries of a snapshot. Cached, because its file may be deleted before `keepRecords` replays its base. */
   #entriesOf({ index }: BaseRecord): readonly Entry[] {
     const entries = this.files.get(index)?.entries ?? this.#snapshotsSeen.get(index) ?? [];
     assert(entries.length === index, "a base names a snapshot that is on the disk");
@@ -128,7 +128,7 @@ export class TestAgent {
     this.write(kept);
   }
 
-  /** How much of the present log is durable. */
+  /** How much of the current log is durable. */
   get durableLength(): number {
     const pending = this.#lengths.slice(this.durable).map(({ kept }) => kept);
     return Math.min(this.#lengths[this.durable - 1]?.length ?? 0, ...pending);

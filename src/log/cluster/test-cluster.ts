@@ -44,7 +44,7 @@ export interface ClusterOptions {
   readonly seed?: number;
   readonly limits?: Partial<LogLimits>;
   readonly hibernation?: HibernationOptions;
-  /** Of agents 1, 2, …; the default for all others. */
+  /** The priorities of agents 1, 2, …; all others have the default. */
   readonly priorities?: readonly number[];
   /** The agents that read by lease and pledge. Default: none. */
   readonly leases?: readonly boolean[] | "all";
@@ -68,7 +68,7 @@ export function command(text: string, sequence = 1): Uint8Array {
   return encodeCommand({ kind: "command", session: 7, sequence, unsettled: 0 }, encodeText(text));
 }
 
-/** An entry with a command or members. A term alone: with the command `t<term>i<index>`. */
+/** An entry with a command or members. A bare term stands for the command `t<term>i<index>`. */
 export type Content = number | readonly [term: number, what: string | Members];
 
 /** Entries as their leaders would have made them. */
@@ -105,7 +105,7 @@ export class TestCluster {
     wall: 5_000_000 as Micros,
   };
   readonly prng: Prng;
-  /** As in its options, but read again at each restart. */
+  /** Starts as in the options. A change takes effect at an agent's next restart. */
   leases: readonly boolean[] | "all";
   /** Messages in flight. */
   wire: Envelope[] = [];
@@ -172,14 +172,14 @@ export class TestCluster {
 
   /** Gives one input to one core, and handles its outbox. */
   step<T>(agent: TestAgent, input: (core: ReplicatedLog, out: Outbox<LogProtocol>) => T): T {
-    assert(!agent.down, "an agent without power takes no input");
+    assert(!agent.down, "a crashed agent takes no input");
     const result = this.#attempt(() => input(agent.core, this.#out));
     this.#drain(agent);
     agent.core.checkInvariants();
     return result;
   }
 
-  /** An agent that ends during an input sends nothing. */
+  /** An input that throws sends nothing. */
   #attempt<T>(input: () => T): T {
     try {
       return input();
@@ -196,7 +196,7 @@ export class TestCluster {
     for (const send of out.sendsOnceDurable.toArray()) {
       agent.promises.push({ after: agent.records.length, envelope: envelope(agent.id, send) });
     }
-    assert(out.commits.count === 0 || agent.restoring === undefined, "R33: nothing comes before the state");
+    assert(out.commits.count === 0 || agent.restoring === undefined, "R33: no entries during a restore");
     agent.commits.push(...out.commits.toArray());
     agent.loads.push(...out.loads.toArray());
     agent.transfers.push(...out.transfers.toArray());
@@ -216,7 +216,7 @@ export class TestCluster {
     const before = agent.needed.at(-1) ?? 1;
     if (neededFrom === before) return;
     assert(neededFrom > before, "R31: neededFrom never falls");
-    assert(neededFrom <= agent.durable + 1, "R31: only durable records take the place of others");
+    assert(neededFrom <= agent.durable + 1, "R31: only durable records replace older ones");
     agent.needed.push(neededFrom);
   }
 
@@ -290,7 +290,7 @@ export class TestCluster {
   readJournal(agent: TestAgent, first: LogIndex, bytesMax: number): Run | undefined {
     const from = agent.core.recordOf(first);
     if (from === undefined) return undefined;
-    assert(from >= agent.core.neededFrom, "R31: the journal may be without the records before");
+    assert(from >= agent.core.neededFrom, "R31: loads need no record below neededFrom");
     const held: Uint8Array[] = [];
     for (const record of agent.records.slice(from - 1)) {
       if (record.kind !== "entries") continue;
@@ -382,7 +382,7 @@ export class TestCluster {
       for (; this.snapshots.flow && this.snapshots.underWay.length > 0; busy = true) this.snapshots.land();
       if (!busy) return;
     }
-    assert(false, "a cluster comes to rest");
+    assert(false, "the cluster settles");
   }
 
   /** Advances time in steps of a millisecond. Everything else happens at once. */
@@ -438,7 +438,7 @@ export class TestCluster {
     return this.step(agent, (core, out) => core.propose(commands, this.now, out));
   }
 
-  /** To agent `to`, or to the best one. */
+  /** Transfers leadership to agent `to`, or to the best one. */
   transfer(agent: TestAgent, to?: number): ReturnType<ReplicatedLog["transferLeadership"]> {
     const target = to === undefined ? undefined : this.agent(to).id;
     return this.step(agent, (core, out) => core.transferLeadership(target, this.now, out));

@@ -17,7 +17,7 @@ export const is =
   (sent: Envelope): boolean =>
     sent.message.kind === kind;
 
-/** Agent 1 leads, and all others have pledged before. That needs a record, and a heartbeat after it. */
+/** Agent 1 leads, and all others have pledged. That takes two heartbeats: the first only writes the pledge's length. */
 export function pledging(options: ClusterOptions = {}): TestCluster {
   const cluster = new TestCluster({ leases: "all", ...options }).start();
   cluster.run(2 * heartbeatMs);
@@ -33,7 +33,7 @@ export function leased(options: ClusterOptions = {}): { cluster: TestCluster; le
   return { cluster, leader };
 }
 
-/** The leader has just sent its next heartbeat. */
+/** Advances time by one interval, so that the leader sends its next heartbeat. */
 export function beat(cluster: TestCluster, leader: TestAgent): void {
   cluster.pass(heartbeatMs);
   cluster.wake(leader);
@@ -44,12 +44,12 @@ export function readsByLease(cluster: TestCluster, agent: TestAgent): boolean {
   const [before, sent] = [agent.eventsOf("readable").length, cluster.wire.length];
   const { kind } = cluster.read(agent);
   const isAnswered = kind === "ticket" && agent.eventsOf("readable").length > before;
-  // Otherwise the read waits for a round. Complete that, so that it confirms no later read.
+  // Otherwise the read waits for a round. Drop its messages, so that the round renews no lease.
   if (!isAnswered) cluster.wire.length = sent;
   return isAnswered && cluster.wire.length === sent;
 }
 
-/** To a heartbeat of the leader of term 1. */
+/** An answer to a heartbeat of the leader of term 1. */
 export function answerTo(round: number, pledgeMs?: number): HeartbeatAnswer {
   const pledge = pledgeMs === undefined ? {} : { pledge: (pledgeMs * 1000) as Micros };
   return { kind: "heartbeatAnswer", term: 1 as Term, round, ...pledge };

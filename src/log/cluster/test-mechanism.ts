@@ -61,7 +61,7 @@ function logEnd([index, term]: End): LogEnd {
   return { index: index as LogIndex, term: term as Term };
 }
 
-/** From an agent that would campaign in `term`. In Multi-Paxos a number identifies the request instead. */
+/** From an agent that would campaign in `term`. Multi-Paxos uses that number as the ticket. */
 export function preVoteRequestOf(term: number, end: End = nothing, by = mechanism): PreVoteQuery {
   if (by === "paxos") return { kind: "ballotRequest", ticket: term as Ticket, end: logEnd(end) };
   return { kind: "preVoteRequest", term: term as Term, ...lastEntry(end) };
@@ -122,7 +122,7 @@ const other = mechanism === "paxos" ? "raft" : "paxos";
 const query = preVoteRequestOf(1, nothing, other);
 const atStart = { ticket: 1 as Ticket, term: 1 as Term };
 
-/** Election messages of the other mechanism, each as helpful as possible. */
+/** Election messages of the other mechanism, all of which would help a candidate if they counted. */
 export const foreignMessages: readonly ElectionMessage[] = [
   query,
   preVoteAnswerOf(query, "granted", 1),

@@ -47,7 +47,7 @@ export function stepUntil(cluster: TestCluster, reached: () => boolean): void {
       }
     }
   }
-  assert(reached(), "it comes to what the test waits for");
+  assert(reached(), "the condition is reached within 10,000 steps");
 }
 
 export function planned(members: Members, change: string): Members {
@@ -56,7 +56,7 @@ export function planned(members: Members, change: string): Members {
   return result.members;
 }
 
-/** Two new members and a1 replace three voters. All have that configuration in their logs, but not on disk yet. */
+/** a4 and a5 replace a2 and a3. All have the joint configuration in their logs, but not on disk yet. */
 export function jointEverywhere(): TestCluster {
   const cluster = started({ voters: 3, learners: 2 });
   for (const number of [2, 3, 4, 5]) cluster.agent(number).diskHangs = true;
@@ -64,6 +64,6 @@ export function jointEverywhere(): TestCluster {
   cluster.run(20);
   const isEverywhere = cluster.agents.every((agent) => inForce(agent) === "a1 a4 a5 | outgoing a1 a2 a3");
   assert(isEverywhere, "everybody has the joint configuration");
-  assert(cluster.agent(1).core.commitIndex === 1, "it is decided nowhere");
+  assert(cluster.agent(1).core.commitIndex === 1, "the joint configuration is not committed");
   return cluster;
 }

@@ -53,7 +53,7 @@ export class Oracle {
     if (message.kind === "voteRequest" || message.kind === "prepare") {
       this.#voted(sender, message.term, from);
       const isSuccessor = this.campaignRequests.has(`${from} in ${message.term - 1}`);
-      assert(message.transfer !== true || isSuccessor, "R41: only who was asked says so");
+      assert(message.transfer !== true || isSuccessor, "R41: only a chosen successor sets `transfer`");
     }
     if (message.kind === "voteAnswer" || message.kind === "promised") {
       this.#voted(sender, message.term, message.granted ? to : undefined);
@@ -68,8 +68,8 @@ export class Oracle {
   #campaignRequests(from: AgentId, to: AgentId, term: number): void {
     const { core, log } = this.cluster.find(from);
     assert(core.role === "leader" && core.term === term, "R40: only a leader transfers leadership");
-    assert(core.status().successor === to, "R40: to one successor at a time");
-    assert(this.cluster.find(to).durableLength >= log.length, "R40: that has its whole log");
+    assert(core.status().successor === to, "R40: one successor at a time");
+    assert(this.cluster.find(to).durableLength >= log.length, "R40: the successor has the whole log");
     this.campaignRequests.add(`${to} in ${term}`);
   }
 
@@ -77,7 +77,8 @@ export class Oracle {
   #voted({ id, durableHardState }: TestAgent, term: number, candidate: AgentId | undefined): void {
     assert(durableHardState.term >= term, "R3: the term is durable first");
     if (candidate === undefined) return;
-    if (durableHardState.term === term) assert(durableHardState.votedFor === candidate, "R3: so is the vote");
+    if (durableHardState.term === term)
+      assert(durableHardState.votedFor === candidate, "R3: the vote is durable first");
     const key = `${id} in ${term}`;
     assert((this.votes.get(key) ?? candidate) === candidate, "R3: one vote a term");
     this.votes.set(key, candidate);
@@ -134,8 +135,11 @@ export class Oracle {
         agent.core.termAt((at + 1) as LogIndex) === (at + 2 < first ? undefined : term);
       assert(log.every(isOfTerm), "R20: the core has the terms that it wrote");
       const { committed, core } = agent;
-      assert(agree(log, this.decided, core.commitIndex), "R19: decided alike");
-      assert(agree(committed, this.decided, committed.length), "R19: applied as decided");
+      assert(agree(log, this.decided, core.commitIndex), "R19: all agents commit the same entries");
+      assert(
+        agree(committed, this.decided, committed.length),
+        "R19: applied entries equal the committed ones",
+      );
       for (const other of agents) {
         const theirs = other.log;
         const shared = log.findLastIndex((entry, at) => theirs[at]?.term === entry.term);
@@ -148,11 +152,11 @@ export class Oracle {
     // Founding members are in no entry, so a new member learns them only from a snapshot.
     const founders = core.status().base > 0 ? this.cluster.members : founding;
     const newest = configurations(log).at(-1) ?? shown(founders);
-    assert(shown(core.status().members) === newest, "R23: the newest in the log is in force");
+    assert(shown(core.status().members) === newest, "R23: the newest configuration is in force");
     const decided = configurations(this.decided);
     const all = configurations(log).slice(0, -1);
     const areDecided = all.every((members, at) => members === decided[at]);
-    assert(areDecided, "R24: all but the newest are committed");
+    assert(areDecided, "R24: all configurations but the newest are committed");
   }
 
   asked(agent: TestAgent, ticket: Ticket): void {

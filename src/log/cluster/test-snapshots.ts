@@ -26,7 +26,7 @@ export class TestSnapshots {
 
   // ── taking ──
 
-  /** A snapshot of this agent's present state. */
+  /** A snapshot of this agent's current state. */
   freeze(agent: TestAgent): SnapshotFile {
     return this.fileOf(agent.committed, agent.core.anchor());
   }
@@ -37,7 +37,7 @@ export class TestSnapshots {
     return { snapshot, entries: [...entries] };
   }
 
-  /** A snapshot is durable. */
+  /** Makes a snapshot durable, and reports it to the core. */
   store(agent: TestAgent, file: SnapshotFile): void {
     const { snapshot } = file;
     // The driver would neither keep it nor report it.
@@ -73,7 +73,7 @@ export class TestSnapshots {
     this.report(cluster.find(from), to, file.snapshot.index, passes ? "stored" : "failed");
   }
 
-  /** It may have arrived before. */
+  /** Delivers a snapshot, perhaps for the second time. */
   arrive(agent: TestAgent, from: AgentId, file: SnapshotFile): void {
     const { snapshot } = file;
     if (!agent.files.has(snapshot.index)) agent.files.set(snapshot.index, file);

@@ -91,7 +91,7 @@ describe("from one leader to the next", () => {
     );
   });
 
-  test("R41: other candidates do not say so", () => {
+  test("R41: other candidates do not set the transfer flag", () => {
     const cluster = new TestCluster();
     const sent: Envelope[] = [];
     cluster.onSent = (one) => sent.push(one);
@@ -101,13 +101,13 @@ describe("from one leader to the next", () => {
     for (const { message } of requests) expect(message).not.toHaveProperty("transfer");
   });
 
-  test("also in a group of two", () => {
+  test("works in a group of two", () => {
     const cluster = handingOver({ voters: 2 });
     cluster.settle();
     expect(leads(cluster.agent(2))).toBe(true);
   });
 
-  test("around the whole group and back", () => {
+  test("leadership can pass around the whole group and back", () => {
     const cluster = started({ voters: 5 });
     for (const next of [3, 5, 2, 4, 1]) {
       const leader = cluster.agents.find(leads)!;
@@ -139,7 +139,7 @@ describe("possible successors", () => {
     expect(cluster.propose(cluster.agent(1), "x").kind).toBe("accepted");
   });
 
-  test("R40: no learner, no non-member, no silent voter, and none that needs a snapshot", () => {
+  test("R40: no learner, no non-member and no silent voter", () => {
     const cluster = started({ voters: 3, learners: 1 });
     const leader = cluster.agent(1);
     const refused = (to: string): unknown =>
@@ -249,7 +249,7 @@ describe("during a transfer", () => {
 });
 
 describe("if a transfer fails", () => {
-  test("the leader gives up a failed successor after one longest election timeout, and accepts commands again", () => {
+  test("the leader abandons a failed successor after one longest election timeout, and accepts commands again", () => {
     const cluster = started();
     const leader = cluster.agent(1);
     cluster.crash(cluster.agent(2));
@@ -264,7 +264,7 @@ describe("if a transfer fails", () => {
     expect(texts(cluster.agent(3).committed)).toEqual(["x", "z"]);
   });
 
-  test("it gives up a successor at once if its link breaks", () => {
+  test("it abandons a successor at once if its link breaks", () => {
     const cluster = handingOver();
     const leader = cluster.agent(1);
     cluster.step(leader, (core, out) => core.linkChanged(cluster.agent(3).id, false, cluster.now, out));
@@ -274,7 +274,7 @@ describe("if a transfer fails", () => {
     expect(cluster.propose(leader, "x").kind).toBe("accepted");
   });
 
-  test("R40: it asks no other agent to campaign before it has given up the first", () => {
+  test("R40: it asks no other agent to campaign before it has abandoned the first", () => {
     const cluster = started({ voters: 5 });
     const leader = cluster.agent(1);
     const sent: string[] = [];
@@ -434,10 +434,10 @@ describe("a request to campaign that is late, repeated or sent to the wrong agen
   });
 });
 
-describe("a vote request that says that the leader chose the candidate", () => {
+describe("a vote request with the transfer flag", () => {
   const newest: End = [9, 1];
 
-  test("R41: is granted although the leader is heard; without this, it is ignored", () => {
+  test("R41: is granted although the leader is heard; without the flag, it is ignored", () => {
     for (const because of ["preVote", "transfer"] as const) {
       const cluster = started();
       for (const agent of [cluster.agent(1), cluster.agent(3)]) {

@@ -71,7 +71,7 @@ describe("a leader and a follower that lags far behind", () => {
     expect(other.core.status().first).toBeGreaterThan(2);
   });
 
-  test("R34, R38: the present leader hears of the snapshot and continues after it, not only the sender, which led before", () => {
+  test("R34, R38: a snapshot is acknowledged to the current leader, not to the earlier one that sent it", () => {
     const { cluster, leader, left, file } = snapshotFor();
     const heartbeat = { kind: "heartbeat", term: 2 as Term, commit: index(0), round: 1 } as const;
     cluster.tell(left, "a2", heartbeat);
@@ -82,7 +82,7 @@ describe("a leader and a follower that lags far behind", () => {
     ]);
   });
 
-  test("R36: only within a limit; then the follower gets the snapshot, and the entries after it", () => {
+  test("R36: beyond the limit on held entries, the follower gets the snapshot, and the entries after it", () => {
     const { cluster, leader, left } = leftBehind({ limits: { logHeldBytesMax: 150 } });
     cluster.snapshots.take(leader);
     cluster.settle();
@@ -96,7 +96,7 @@ describe("a leader and a follower that lags far behind", () => {
     expect(modeOf(leader, left)).toBe("replicate");
   });
 
-  test("R35: it gets exactly one, however fast entries and snapshots are added meanwhile", () => {
+  test("R35: it gets exactly one snapshot, however fast entries and snapshots are added meanwhile", () => {
     const cluster = started({ limits: { logHeldBytesMax: 15_000 } });
     const [leader, left] = [cluster.agent(1), cluster.agent(3)];
     let number = 0;
@@ -152,7 +152,7 @@ describe("a leader and a follower that lags far behind", () => {
     expect(modeOf(leader, left)).toBe("snapshot");
   });
 
-  test("the leader repeats the request now and then, while the peer is available and nothing comes of it", () => {
+  test("the leader repeats the transfer request at intervals, but only while the peer is available", () => {
     const { cluster, leader, left } = far();
     cluster.snapshots.take(leader);
     decide(cluster, "g");
@@ -204,7 +204,7 @@ describe("a leader and a follower that lags far behind", () => {
     expect(leader.transfers.map(({ index: at }) => at)).toEqual([7, 7]);
   });
 
-  test("if it is stored but not taken, the peer is asked and gets it again, but not at once", () => {
+  test("if the peer stored the snapshot but did not install it, the leader probes and later sends it again", () => {
     const { cluster, leader, left } = far();
     cluster.snapshots.report(leader, left.id, index(7), "stored");
     cluster.settle();
@@ -213,7 +213,7 @@ describe("a leader and a follower that lags far behind", () => {
     expect(leader.transfers).toHaveLength(2);
   });
 
-  test("a lost acknowledgement comes with the next report", () => {
+  test("a repeated snapshot is acknowledged again, in case the first acknowledgement was lost", () => {
     const { cluster, leader, left } = far();
     const file = leader.files.get(7)!;
     cluster.snapshots.arrive(left, leader.id, file);
@@ -311,7 +311,7 @@ describe("a leader and a follower that lags far behind", () => {
     expect([modeOf(leader, left), leader.loads]).toEqual(["replicate", []]);
   });
 
-  test("R31: if the journal lacks entries of the log, the agent ends", () => {
+  test("R31: if the journal lacks entries of the log, an assertion fails", () => {
     const { cluster, leader, left } = leftBehind();
     const term = 1 as Term;
     const hint = { prevIndex: index(7), hintIndex: index(1), hintTerm: term };

@@ -43,9 +43,9 @@ describe("R53: events that may change something", () => {
   });
 
   const forOne: Record<string, (cluster: TestCluster, leader: TestAgent) => void> = {
-    "one that asks": (cluster, leader) => cluster.tell(leader, "a2", { kind: "wakeUp", term: 1 as Term }),
+    "a wakeUp message": (cluster, leader) => cluster.tell(leader, "a2", { kind: "wakeUp", term: 1 as Term }),
     "a pre-vote request": (cluster, leader) => cluster.tell(leader, "a2", preVote),
-    "one whose link is new": (cluster, leader) => cluster.tellLink(leader, cluster.agent(2), true),
+    "a link that comes up": (cluster, leader) => cluster.tellLink(leader, cluster.agent(2), true),
   };
 
   test.each(Object.keys(forOne))(
@@ -79,7 +79,7 @@ describe("R53: events that may change something", () => {
   const atAFollower: Record<string, (cluster: TestCluster, follower: TestAgent) => void> = {
     "a proposal": (cluster, follower) => void cluster.propose(follower, "x"),
     "a read": (cluster, follower) => void cluster.read(follower),
-    "a campaign by hand": (cluster, follower) =>
+    "a campaign on request": (cluster, follower) =>
       cluster.step(follower, (core, out) => core.campaign(cluster.now, out)),
     "a pre-vote request of another member": (cluster, follower) => cluster.tell(follower, "a3", preVote),
     "a link to its leader that is new": (cluster, follower) =>
@@ -126,7 +126,7 @@ describe("R53: events that may change something", () => {
     expect(cluster.wire).toEqual([]);
   });
 
-  test("late answers and candidates that are no members do not wake it either", () => {
+  test("late answers and candidates that are not members wake no one", () => {
     const cluster = asleep();
     const [leader, follower] = [cluster.agent(1), cluster.agent(2)];
     cluster.tell(leader, "a2", { kind: "heartbeatAnswer", term: 1 as Term, round: 1 });
@@ -145,7 +145,7 @@ describe("R53: events that may change something", () => {
     expect(cluster.wire.map(({ message }) => message)).toEqual([refusal, refusal]);
   });
 
-  test("a member that restarts is known, finds its leader, and deposes no one", () => {
+  test("a member that restarts finds its leader, and deposes no one", () => {
     const cluster = asleep();
     cluster.crash(cluster.agent(3));
     cluster.restart(cluster.agent(3));
@@ -205,7 +205,7 @@ describe("proposals and reads after a sleep", () => {
     expect(leader.eventsOf("readable")).toHaveLength(1);
   });
 
-  test("it has one election timeout to hear its quorum again", () => {
+  test("a leader that wakes has one election timeout to hear its quorum again", () => {
     const cluster = asleep();
     const leader = cluster.agent(1);
     cluster.run(5000);
@@ -266,7 +266,7 @@ describe("the leader is lost", () => {
     );
   });
 
-  test("it restarts, and no link breaks: an agent that asks who leads no longer leads", () => {
+  test("it restarts without a broken link: its wakeUp tells the followers that it no longer leads", () => {
     const cluster = asleep();
     const [leader, second, third] = [cluster.agent(1), cluster.agent(2), cluster.agent(3)];
     cluster.run(1000);
@@ -279,7 +279,7 @@ describe("the leader is lost", () => {
     expect(cluster.leader).not.toBe(leader);
   });
 
-  test("its question from an earlier term wakes no one", () => {
+  test("its wakeUp from an earlier term wakes no one", () => {
     const cluster = asleep();
     cluster.elect(cluster.agent(2));
     cluster.run(heartbeatMs * 8);
@@ -289,14 +289,14 @@ describe("the leader is lost", () => {
     expect(sleeps(follower)).toBe(true);
   });
 
-  test("R52: without any sign, the sleep is not renewed and ends, and another one leads", () => {
+  test("R52: without any notice: the sleep is not renewed and ends, and another one leads", () => {
     const cluster = asleep();
     cluster.crash(cluster.agent(1));
     cluster.run(2 * hibernation.renewalMs + 3 * electionTimeoutMaxMs);
     expect(cluster.leader?.core.term).toBe(2);
   });
 
-  test("R52: a leader renews the sleep of all with one question, and none wakes", () => {
+  test("R52: a leader renews the sleep with one message to each member, and none wakes", () => {
     const cluster = asleep();
     const sent = sentWithin(cluster, hibernation.renewalMs);
     expect(kinds(sent).slice(0, 4).toSorted()).toEqual([
@@ -310,7 +310,7 @@ describe("the leader is lost", () => {
     expect(cluster.agents.map(sleeps)).toEqual([true, true, true]);
   });
 
-  test("R52: a member that does not answer it keeps only the leader awake; the others sleep on", () => {
+  test("R52: a member that does not answer a renewal keeps only the leader awake; the others sleep on", () => {
     const cluster = asleep();
     const [leader, second] = [cluster.agent(1), cluster.agent(2)];
     cluster.isolate(cluster.agent(3));
@@ -380,7 +380,7 @@ describe("the leader is lost", () => {
     expect(cluster.agents.map(sleeps)).toEqual([true, true, true, true]);
   });
 
-  test("R52: also those whose link broke while they were asked to sleep", () => {
+  test("R52: a member whose link broke while it was asked to sleep gets a heartbeat at the renewal", () => {
     const cluster = new TestCluster({ hibernation }).start();
     const [leader, second, third] = [cluster.agent(1), cluster.agent(2), cluster.agent(3)];
     while (!cluster.wire.some(is("hibernate"))) {
