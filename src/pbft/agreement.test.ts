@@ -19,12 +19,12 @@ describe("the path of a batch", () => {
   test("the primary gives a request its sequence number and broadcasts the batch", () => {
     const primary = TestMember.woken({ place: 0 });
     primary.propose("x", "y");
-    expect(primary.sentOf("prePrepare"), "not before that is on its disk").toEqual([]);
+    expect(primary.sentOf("prePrepare"), "not before the batch is on its disk").toEqual([]);
     primary.settle();
     const [proposed] = primary.sentOf("prePrepare");
     expect(proposed).toMatchObject({ view: 1, sequence: 1, batch: { requests: [{ proposer: 0 }] } });
     expect(primary.sent.map(({ to }) => to)).toEqual(["m2", "m3", "m4"]);
-    expect(primary.sentOf("prepare"), "its proposal is its word").toEqual([]);
+    expect(primary.sentOf("prepare"), "its pre-prepare is its vote").toEqual([]);
   });
 
   test("the primary does the same with a request of another member", () => {
@@ -212,7 +212,7 @@ describe("a member accepts", () => {
     member.receive(0, make(member));
     expect(member.sentOf("prepare")).toEqual([]);
     member.receive(0, member.messages.prePrepare(1, member.batch("right")));
-    expect(member.sentOf("prepare"), "and goes on").toHaveLength(1);
+    expect(member.sentOf("prepare"), "it still accepts a valid batch").toHaveLength(1);
   });
 
   test("pitfall 52: no request that its proposer did not sign, as a backup or as the primary", () => {

@@ -1,6 +1,6 @@
 /**
- * Prepare and commit phases (paper, section 4.2). A batch is *prepared* once a quorum accepted it: every later view
- * then takes it over. It is *decided* once a quorum committed it. Votes for later views are kept, and count once this
+ * Prepare and commit phases (paper, section 4.2). A batch is *prepared* once a quorum accepted it: later views
+ * can then re-propose it. It is *decided* once a quorum committed it. Votes for later views are kept, and count once this
  * member enters those views.
  */
 import { equalBytes, type RecordNumber, type Sequence } from "../core/index.ts";
@@ -49,7 +49,7 @@ export function signVote<K extends "prepare" | "commit">(
   return { kind, view, sequence, digest, signature };
 }
 
-/** Counts this member's own vote once its record is durable. A primary has none besides its pre-prepare. */
+/** Counts this member's own vote once its record is durable. A primary passes no `count`: its pre-prepare is its vote. */
 export function countOnceDurable(
   state: PbftState,
   record: RecordNumber,

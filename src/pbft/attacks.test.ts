@@ -104,7 +104,7 @@ describe("logged time", () => {
     expect(member.texts).toEqual(["at 1", "at 2", "at 3"]);
   });
 
-  test("is limited to the allowed clock difference, however many batches a faulty primary uses to push it ahead", () => {
+  test("stays within the allowed clock difference, however many batches a faulty primary uses to push it ahead", () => {
     const member = TestMember.woken();
     const ahead = (by: number): Batch => ({ ...member.batch("x"), time: member.now.wall + by });
     for (let step = 1; step <= 5; step++) {
@@ -153,7 +153,7 @@ describe("members in view changes to different views", () => {
 });
 
 describe("a snapshot", () => {
-  test("B16: may replace a state that is about to reach an earlier checkpoint, which is reported afterwards", () => {
+  test("B16: may replace a state whose earlier checkpoint is reported only afterwards", () => {
     const ahead = TestMember.woken({ place: 2 });
     const { messages } = ahead;
     ahead.decideThrough(8).stabilize(8);

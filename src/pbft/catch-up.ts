@@ -98,7 +98,7 @@ function sendViewState(state: PbftState, to: Place, status: Status): void {
   const isThere = status.view > view || (status.view === view && status.isActive);
   if (isThere) return;
   // Don't resend our own new-view message after leaving its view (B3): after a crash, this might be the first time that
-  // it leaves.
+  // it is sent.
   const maySay = newView !== undefined && (isActive || primaryOf(state, newView.view) !== state.place);
   if (maySay && newView.view >= status.view) state.sendOnceDurable(to, newView, "stream");
   if (!isActive && change !== undefined) state.sendOnceDurable(to, change, "stream");
@@ -206,8 +206,8 @@ export function receiveDecisions(state: PbftState, decisions: readonly Decision[
     if (decision.sequence !== state.executed + 1) continue;
     if (!isProven(state, decision)) return;
     execute(state, decision);
-    // A later view has started. This member asks for it, and is sent its new-view message. It accepts nothing there before that,
-    // so for every view with a decision some correct member can show what the view took over, which proves who lied.
+    // A later view has started: ask for its new-view message, and accept nothing in that view without it. So for every view with
+    // a decision, some correct member can show what the view re-proposed, which identifies faulty members.
     if (decision.view > state.view) startViewChange(state, decision.view);
   }
   executeDecided(state);

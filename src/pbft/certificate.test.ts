@@ -11,7 +11,7 @@ import { cluster, command, group, MessageFactory } from "./test-messages.ts";
 const messages = new MessageFactory(4);
 const cryptography = messages.secrets.of(messages.names[0]!);
 const { members } = messages.secrets;
-const court = { group: groupDigest(cryptography, cluster, group, members), members, cryptography };
+const context = { group: groupDigest(cryptography, cluster, group, members), members, cryptography };
 const { quorum } = byzantineQuorum(4);
 
 const batch = {
@@ -23,7 +23,7 @@ const batch = {
 const offset = command("b").length;
 /** For the command c. */
 const certificate = certify(cryptography, messages.decision(7, batch, [0, 2, 3]), 1, offset);
-const signers = (one: Certificate): readonly number[] | undefined => signersOf(court, quorum, one);
+const signers = (one: Certificate): readonly number[] | undefined => signersOf(context, quorum, one);
 
 describe("a certificate", () => {
   test("B11: names a quorum that committed the batch, and contains only the request in question", () => {

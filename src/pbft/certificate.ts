@@ -80,11 +80,11 @@ export function decodeCertificate(encoded: Uint8Array): Certificate {
   const certificate = decode(certificateLayout, encoded);
   const { requests, position, commands, offset } = certificate;
   if (position >= requests.length)
-    throw new MalformedError("a certificate of a request that it does not name");
+    throw new MalformedError("a certificate's position is beyond its requests");
   // The offset must be the start of a command. Inside one, a payload could imitate any other command.
   let begins = 0;
   while (begins < offset) begins = checkEntryForm(commands, begins);
-  if (begins !== offset) throw new MalformedError("a certificate of no command");
+  if (begins !== offset) throw new MalformedError("a certificate's offset is inside a command");
   checkEntryForm(commands, offset);
   return certificate;
 }

@@ -197,7 +197,7 @@ describe("a snapshot", () => {
     expect(member.core.executed).toBe(4);
   });
 
-  test("pitfall 51: is ignored if the member is further by then", () => {
+  test("pitfall 51: is ignored if the member has passed it by then", () => {
     const { ahead, snapshot, proof } = aheadWithSnapshot();
     const member = TestMember.woken({ messages: ahead.messages }).receive(0, { kind: "snapshotNews", proof });
     const decisions = ahead.recordsOf("executed").map(({ decision }) => decision);
@@ -276,7 +276,7 @@ describe("a snapshot", () => {
     expect(member.transfers).toEqual([{ to: "m4", index: snapshot.index }]);
   });
 
-  test("B17: does not replace the log before another member has the same one, because no member could install it", () => {
+  test("B17: does not replace the log until another member signed the same hash, because no member could install it", () => {
     const member = TestMember.woken({ limits: { logKeptBytesMax: 1, logTailBytesMax: 1 } });
     member.decideThrough(4).stabilize(4);
     member.takeSnapshot();
@@ -291,7 +291,7 @@ test("a member that does not know that its checkpoint is stable learns it in ans
   const member = TestMember.woken().decideThrough(4).stabilize(4).clearSent();
   const executed = member.core.executed;
   member.advance(40).receive(3, status());
-  expect(member.sentOf("checkpointNews", 3), "it has not come there").toEqual([]);
+  expect(member.sentOf("checkpointNews", 3), "that member has not reached the checkpoint").toEqual([]);
   member.advance(40).receive(3, status({ executed }));
   expect(member.sentOf("checkpointNews", 3)[0]?.proof.sequence).toBe(4);
 });

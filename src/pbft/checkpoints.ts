@@ -61,7 +61,7 @@ export function receiveCheckpoint(state: PbftState, from: Place, vote: StateVote
   checkStable(state, sequence);
 }
 
-/** This member's vote, always the same bytes. */
+/** Signs this member's vote. The same vote always has the same bytes. */
 export function voteOn<K extends StateVote["kind"]>(
   state: PbftState,
   kind: K,

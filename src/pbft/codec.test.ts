@@ -188,11 +188,11 @@ const records: { readonly [K in PbftRecord["kind"]]: fc.Arbitrary<Extract<PbftRe
 };
 const record: fc.Arbitrary<PbftRecord> = fc.oneof(...Object.values(records));
 
-// ── there and back ──
+// ── round trips ──
 
 const flat = ({ head, tail }: Encoded): Uint8Array => concatBytes([head, ...tail]);
 const encoded = (message: Word): Encoded =>
-  present(pbftCodec.encodeMessage(message, wireVersionMax), "the newest version says everything");
+  present(pbftCodec.encodeMessage(message, wireVersionMax), "the newest version has every message");
 const decoded = ({ head, tail }: Encoded): Word =>
   pbftCodec.decodeMessage(head, concatBytes(tail), wireVersionMax);
 

@@ -133,7 +133,7 @@ const record: Layout<StoredRecord> = union("a record", {
   base: [6, base],
 });
 
-/** `checksum`: a faster CRC-32 of the platform. Must equal `crc32Range`. */
+/** `checksum`: the platform's faster CRC-32. Must equal `crc32Range`. */
 export function pbftCodecWith(checksum: RangeChecksum): ProtocolCodec<PbftProtocol> {
   return {
     encodeMessage: (value: PbftMessage | PbftPromise, version: WireVersion): Encoded | undefined =>

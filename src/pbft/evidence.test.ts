@@ -18,7 +18,7 @@ import { groupDigest } from "./statements.ts";
 import { TestMember, type AnyMessage } from "./test-member.ts";
 import { cluster, group, MessageFactory } from "./test-messages.ts";
 
-const courtOf = ({ names, secrets }: MessageFactory): VerificationContext => {
+const contextOf = ({ names, secrets }: MessageFactory): VerificationContext => {
   const cryptography = secrets.of(names[0]!);
   const { members } = secrets;
   return { group: groupDigest(cryptography, cluster, group, members), members, cryptography };
@@ -71,7 +71,7 @@ function accusedBy(member: TestMember): readonly Place[] {
   return member.events.flatMap((event) => {
     if (event.kind !== "lied") return [];
     const evidence = decodeEvidence(event.evidence);
-    expect(isProof(courtOf(member.messages), evidence)).toBe(true);
+    expect(isProof(contextOf(member.messages), evidence)).toBe(true);
     expect(member.messages.names[evidence.place]).toBe(event.accused);
     return [evidence.place];
   });
@@ -145,7 +145,7 @@ describe("a member reports", () => {
     expect(accusedBy(member)).toEqual([]);
   });
 
-  test("an equivocating primary with the help of others, which forward what it sent them", () => {
+  test("an equivocating primary, once another member forwards the conflicting pre-prepare", () => {
     const [member, another] = [TestMember.woken(), TestMember.woken({ place: 2 })];
     const { messages } = member;
     member.receive(0, messages.prePrepare(1, member.batch("one")));
@@ -158,7 +158,7 @@ describe("a member reports", () => {
 
 describe("a proof", () => {
   const messages = new MessageFactory(4);
-  const court = courtOf(messages);
+  const context = contextOf(messages);
   const member = TestMember.woken({ messages });
   const [one, other] = [member.batch("one"), member.batch("other")];
   const word = (batch: Batch, sequence = 1, view = 1) => {
@@ -177,8 +177,8 @@ describe("a proof", () => {
   const forgotten: Evidence = { kind: "forgotten", place: 2, view, commit: word(one), change };
 
   test("is valid for anyone with the group's keys, but not for another group", () => {
-    expect([two, forgotten].map((evidence) => isProof(court, evidence))).toEqual([true, true]);
-    const elsewhere = { ...court, group: new Uint8Array(32) };
+    expect([two, forgotten].map((evidence) => isProof(context, evidence))).toEqual([true, true]);
+    const elsewhere = { ...context, group: new Uint8Array(32) };
     expect([two, forgotten].map((evidence) => isProof(elsewhere, evidence))).toEqual([false, false]);
   });
 
@@ -211,7 +211,7 @@ describe("a proof", () => {
     "a view change that another member truncated": { ...forgotten, change: { ...shown, prepared: [] } },
   };
   test.each(Object.entries(nothing))("is not: %s", (_, evidence) => {
-    expect(isProof(court, evidence)).toBe(false);
+    expect(isProof(context, evidence)).toBe(false);
   });
 });
 
@@ -251,7 +251,7 @@ describe("when more than f members are faulty and two batches are decided for on
   const named = ({ messages, decisions, changes }: History, view: number): readonly Place[] => {
     const began = view === 1 ? [] : [messages.newView(view, changes)];
     const digestOf = ({ batch }: Decision): Uint8Array => messages.digests.ofBatch(batch);
-    return findLiars(courtOf(messages), decisions, digestOf, began).map(({ place }) => place);
+    return findLiars(contextOf(messages), decisions, digestOf, began).map(({ place }) => place);
   };
 
   /** For all groups with f > 0: from f + 1 to 2f faulty members. */

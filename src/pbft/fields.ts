@@ -1,4 +1,4 @@
-/** The parts that messages and records share, as bytes. */
+/** Layouts that messages and records share. */
 import {
   digestBytes,
   limits,
@@ -70,7 +70,7 @@ const signatures: Layout<readonly Signed[]> = byPlace(struct<Signed>({ place: ui
 
 // ── requests and batches ──
 
-/** Only their length is in the head. */
+/** The length goes in the head, the bytes in the tail. */
 const commands: Layout<Uint8Array> = {
   write(value, head, tail) {
     head.uint32(value.length);
@@ -88,7 +88,7 @@ const commands: Layout<Uint8Array> = {
 export const request: Layout<Request> = checked(
   struct<Request>({ proposer: uint8, number: uint53, signature, commands }),
   ({ proposer }) => {
-    if (proposer >= limits.votersMax) throw new MalformedError("a request of nobody");
+    if (proposer >= limits.votersMax) throw new MalformedError("a request's proposer is out of range");
   },
 );
 

@@ -63,7 +63,7 @@ export interface PrePrepare {
  * A vote for one sequence number in one view. A correct member never votes for two digests (B2).
  *
  * - `prepare`: the sender accepted this batch from the primary, and will accept no other for this number in this view.
- * - `commit`: the sender has the batch prepared: a quorum accepted it, so every later view will take it over.
+ * - `commit`: the sender has the batch prepared: a quorum accepted it, and the sender's view changes will report it.
  */
 export interface SequenceVote<K extends "prepare" | "commit"> {
   readonly kind: K;
@@ -129,13 +129,13 @@ export interface PreparedProof {
   readonly view: Term;
   /** Digest of the batch. */
   readonly digest: Uint8Array;
-  /** The primary's signature under the pre-prepare. */
+  /** The primary's signature on the pre-prepare. */
   readonly proposed: Uint8Array;
-  /** Signatures under the prepares of a quorum minus one, in the order of places. */
+  /** Signatures on the prepares of a quorum minus one, in the order of places. */
   readonly prepares: readonly Signed[];
 }
 
-/** The sender votes in no view before this one any more (paper, section 4.4). */
+/** The sender has stopped voting in all earlier views (paper, section 4.4). */
 export interface ViewChange {
   readonly kind: "viewChange";
   readonly view: Term;
@@ -156,7 +156,7 @@ export interface NewView {
   readonly view: Term;
   /** View changes of a quorum, by place. They determine what the primary must re-propose. */
   readonly changes: readonly SignedViewChange[];
-  /** The primary's signatures under the resulting pre-prepares, in the order of sequence numbers. */
+  /** The primary's signatures on the resulting pre-prepares, in the order of sequence numbers. */
   readonly proposed: readonly Uint8Array[];
   readonly signature: Uint8Array;
 }
@@ -249,7 +249,7 @@ export interface AcceptedRecord {
   readonly view: Term;
   readonly sequence: Sequence;
   readonly batch: Batch;
-  /** The primary's signature under the pre-prepare. */
+  /** The primary's signature on the pre-prepare. */
   readonly proposed: Uint8Array;
 }
 
@@ -278,9 +278,9 @@ export interface ExecutedRecord {
   readonly kind: "executed";
   readonly decision: Decision;
   readonly stamp: Stamp;
-  /** The log entries that follow from `batch` and `stamp`. Absent if there are none. */
+  /** The log entries that follow from `decision` and `stamp`. Absent if there are none. */
   readonly run?: Run;
-  /** Protocol state, if a checkpoint follows this batch. Recovery may start too late in the journal to compute it. */
+  /** Protocol state, if a checkpoint follows this batch. Recovery may lack the earlier records to compute it. */
   readonly content?: CheckpointContent;
 }
 

@@ -235,16 +235,16 @@ describe("a new-view message is rejected", () => {
       changes: (_, right) =>
         replaced(right, (change) => ({ ...change, prepared: right[0]!.change.prepared })),
     },
-    "pitfall 35: of a batch with too few prepares": {
+    "pitfall 35: if a batch has too few prepares": {
       prepared: ({ messages }, batch) => [messages.prepared(1, batch, [2])],
     },
-    "of a batch with one prepare twice": {
+    "if a batch has one prepare twice": {
       prepared: ({ messages }, batch) => [messages.prepared(1, batch, [1, 1])],
     },
-    "of a batch with a prepare of its primary": {
+    "if a batch has a prepare of its primary": {
       prepared: ({ messages }, batch) => [messages.prepared(1, batch, [0, 2])],
     },
-    "of a batch with prepares for another one": {
+    "if a batch has prepares for another one": {
       prepared: (member, batch) => [
         {
           ...member.messages.prepared(1, batch, [1, 2]),
@@ -252,19 +252,19 @@ describe("a new-view message is rejected", () => {
         },
       ],
     },
-    "of a batch that its primary did not propose": {
+    "with a batch that its primary did not propose": {
       prepared: ({ messages }, batch) => [
         { ...messages.prepared(1, batch, [1, 2]), proposed: messages.prepare(0, 1, batch).signature },
       ],
     },
-    "of a batch that was prepared in the new view itself": {
+    "with a batch that was prepared in the new view itself": {
       prepared: ({ messages }, batch) => [messages.prepared(1, batch, [0, 2], 2)],
     },
-    "of a number beyond the window": {
+    "with a number beyond the window": {
       prepared: ({ messages }, batch) => [messages.prepared(9, batch, [1, 2])],
       batches: (_, batch) => [...Array.from({ length: 8 }, () => nullBatch), batch],
     },
-    "of one number twice": {
+    "with one number twice": {
       prepared: ({ messages }, batch) => [
         messages.prepared(1, batch, [1, 2]),
         messages.prepared(1, batch, [1, 2]),
@@ -308,6 +308,6 @@ describe("a new-view message is rejected", () => {
     member.settle();
     expect([member.core.view, member.sentOf("prepare")]).toEqual([1, []]);
     member.receive(1, made(member, batch, {}));
-    expect(member.core.view, "the right one is taken").toBe(2);
+    expect(member.core.view, "the valid one is accepted").toBe(2);
   });
 });

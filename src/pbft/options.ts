@@ -43,7 +43,7 @@ export interface PbftOptions {
   readonly members: readonly PbftMember[];
   /** Must verify signatures with the keys in `members`. */
   readonly cryptography: Cryptography;
-  /** The log starts after this index, the same at every member. Above 0 if another group may have used those before. */
+  /** The log starts after this index, the same at every member. Above 0 if an earlier group may have used lower indexes. */
   readonly startsBehind?: LogIndex | undefined;
   readonly prng: Prng;
   /**
@@ -53,7 +53,7 @@ export interface PbftOptions {
   readonly patienceMs: readonly [number, number];
   /** How often a member that lacks something broadcasts its status. The interval grows while nothing changes. */
   readonly statusMs: number;
-  /** A faster CRC-32 of the platform. Must equal `crc32Range`, the default. */
+  /** The platform's faster CRC-32. Must equal `crc32Range`, the default. */
   readonly checksum?: RangeChecksum | undefined;
   readonly limits?: Partial<PbftLimits> | undefined;
 }

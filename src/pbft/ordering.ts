@@ -44,9 +44,7 @@ export function order(state: PbftState): void {
   }
 }
 
-/**
- * Whether this member has all that the view took over. Before that, it might order requests that were executed already.
- */
+/** Whether this member has every batch that the view re-proposes. Without them, it might order a request twice. */
 function hasTakenOver(state: PbftState): boolean {
   for (const sequence of state.planned.keys()) {
     const isKnown = sequence <= state.executed || state.slots.get(sequence)?.accepted?.view === state.view;
@@ -158,7 +156,7 @@ function isAcceptable(state: PbftState, batch: Batch): boolean {
   const { view, requests } = batch;
   if (view !== state.view || requests.length === 0 || !isTimely(state, batch, state.now)) return false;
   const primary = primaryOf(state);
-  // The primary's signature under the pre-prepare covers its own requests, too.
+  // The primary's signature on the pre-prepare covers its own requests, too.
   return requests.every((request) =>
     request.proposer === primary ? isAllowed(state, request) : isAuthentic(state, request),
   );
@@ -184,7 +182,7 @@ export function isAuthentic(state: PbftState, request: Request): boolean {
   );
 }
 
-/** True if the request holds only entries that clients may propose, and rule changes that every member can follow. */
+/** True if the request holds only entries that clients may propose, and rule changes that every member supports. */
 function isAllowed(state: PbftState, { commands }: Request): boolean {
   for (let offset = 0; offset < commands.length; offset += entryLength(commands, offset)) {
     if (isProposable(commands, offset)) continue;

@@ -392,7 +392,7 @@ function nextDeadline(state: PbftState): Micros {
   return Math.min(newViewDue, viewChangeDue(state), forwardDue(state), statusDue, flushDue) as Micros;
 }
 
-/** This agent was suspended: restart the timeouts, because others may have sent in time what we have yet to read. */
+/** This agent was suspended: restart the timeouts, because messages that arrived in time may still be unread. */
 function restartTimeouts(state: PbftState): void {
   state.viewSince = state.now.monotonic;
   if (state.newViewDue !== never)
@@ -404,7 +404,7 @@ function restartTimeouts(state: PbftState): void {
 function checkInvariants(state: PbftState): void {
   const { low, executed, delivery, log, position, slots, limits } = state;
   assert(low <= executed, "B8: the window never advances beyond the last executed batch");
-  assert(delivery.applied <= delivery.delivered, "only entries that were handed out are applied");
+  assert(delivery.applied <= delivery.delivered, "only delivered entries are applied");
   assert(position.index === log.last, "B5: the log ends with the last batch that was executed");
   assert(slots.size <= 4 * limits.checkpointSequences, "B7: votes are kept only for the window");
   assert(state.neededFrom <= state.durableRecord + 1, "recovery needs only durable records");

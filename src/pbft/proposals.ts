@@ -94,7 +94,7 @@ function passToPrimary(state: PbftState, waiting: WaitingRequest): void {
   else state.send(primaryOf(state), { kind: "request", request: waiting.request }, "stream");
 }
 
-/** Resubmits waiting requests in a new view, except those that the view took over. */
+/** Resubmits waiting requests in a new view, except those that the view re-proposes. */
 export function resubmitRequests(state: PbftState): void {
   if (state.isPrimary) {
     for (const waiting of state.requests.all()) state.requests.enqueue(waiting);
@@ -120,8 +120,8 @@ export function broadcastLateRequests(state: PbftState): void {
 }
 
 /**
- * When to broadcast next; `never` if all own requests have a sequence number. After leaving a view in which the others
- * go on, this member still gets its requests ordered that way.
+ * When to broadcast next; `never` if all own requests have a sequence number. Also applies during a view change: if this member
+ * left its view alone, the others still order its requests.
  */
 export function forwardDue(state: PbftState): Micros {
   const { requests, place, viewSince, forwardAfter, forwardedAt, forwardPause } = state;
@@ -132,9 +132,9 @@ export function forwardDue(state: PbftState): Micros {
 }
 
 /**
- * Broadcasts the request that causes this member's complaint, because it may be the only one that waits for it. The
- * proposer may be gone. Or the request has a sequence number, and members that accepted the batch do not wait for it.
- * `broadcastLateRequests` covers our own requests without a number.
+ * Broadcasts the request that causes this member's complaint, because no other member may be waiting for it: the proposer may be
+ * gone, or the request is in a batch, and members that accepted the batch do not wait for it. `broadcastLateRequests` covers our
+ * own requests without a number.
  */
 export function broadcastOldestRequest(state: PbftState): void {
   const oldest = state.requests.oldest();

@@ -83,7 +83,7 @@ describe("a primary that proposes two batches for one number", () => {
     },
   );
 
-  test.each([4, 5, 6, 7])("has one decided if all %s members get the same", (count) => {
+  test.each([4, 5, 6, 7])("gets its batch decided if all %s members receive the same one", (count) => {
     const members = split(count, [0], () => 0);
     expect(members.map(({ texts }) => texts)).toEqual(members.map(() => ["one"]));
   });

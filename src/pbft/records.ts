@@ -248,7 +248,7 @@ export function recover(state: PbftState, recovered: Recovered<PbftProtocol>): v
 }
 
 /**
- * Computes from which record on recovery needs the journal. The older ones may go only once all records so far are
+ * Computes from which record on recovery needs the journal. Older records may be released only once all records so far are
  * durable: until then, a crash would bring back the old state.
  */
 export function planRelease(state: PbftState): void {

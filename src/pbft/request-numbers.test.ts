@@ -58,6 +58,6 @@ test("inconsistent bytes are malformed", () => {
   numbers.add(5);
   const bytes = numbers.encode();
   const without = bytes.slice().fill(0, 8);
-  expect(() => RequestNumbers.decode(without), "the highest was executed").toThrow(MalformedError);
+  expect(() => RequestNumbers.decode(without), "the highest number's bit is missing").toThrow(MalformedError);
   expect(() => RequestNumbers.decode(bytes.subarray(1))).toThrow(MalformedError);
 });

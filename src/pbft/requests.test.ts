@@ -49,7 +49,7 @@ describe("a request is executed once", () => {
     expect([member.core.view, member.core.executed, member.texts]).toEqual([2, 1, ["x"]]);
     expect(
       member.sentOf("commit").map(({ view }) => view),
-      "it helps those who lack it",
+      "it votes again for members that lack the decision",
     ).toEqual([1, 2]);
   });
 });

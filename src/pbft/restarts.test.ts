@@ -73,7 +73,7 @@ function recordsOfWhole(place: number, live: (member: TestMember) => void): numb
   return member.records.length;
 }
 
-/** Runs twice. In the second run, only the first `durable` records are on disk at the crash. */
+/** Runs the scenario three times. Only the first `durable` records reach the disk. */
 function liveWith(member: TestMember, live: (member: TestMember) => void, durable: number): void {
   for (let time = 0; time < 3; time++) {
     live(member);
@@ -82,7 +82,7 @@ function liveWith(member: TestMember, live: (member: TestMember) => void, durabl
 }
 
 describe("before a message leaves", () => {
-  test("pitfall 40: B4: a commit waits for its prepared record to be on disk, so that a later view takes the batch over even after a crash", () => {
+  test("pitfall 40: B4: a commit waits until its prepared record is on disk, so that a later view re-proposes the batch even after a crash", () => {
     const member = TestMember.woken();
     const { messages } = member;
     const batch = member.batch("x");

@@ -57,7 +57,7 @@ describe("an entry with new rules", () => {
     }
   });
 
-  test("B19: may lack up to f members that all others call lost", () => {
+  test("B19: may lack up to f members that all others report as lost", () => {
     const without = (...lost: readonly string[]): Word[] =>
       all
         .filter(({ named }) => !lost.includes(`m${named + 1}`))

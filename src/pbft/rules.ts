@@ -1,6 +1,6 @@
 /**
  * Rule changes (`core/rules.ts`). A faulty member must not switch the group to rules that a correct member does not
- * support, because that one could not continue. So the entry contains every member's signature under the rules that it
+ * support, because that one could not continue. So the entry contains every member's signature on the rules that it
  * supports.
  *
  * ```
@@ -25,7 +25,7 @@ export function signRules(state: PbftState, known: Uint8Array): Uint8Array {
 }
 
 /**
- * Whether every member signed that it supports the rules (B19). Up to f may be missing, if all others call them lost.
+ * Whether every member signed that it supports the rules (B19). Up to f may be missing, if all others report them as lost.
  */
 export function areSigned(state: PbftState, payload: Uint8Array): boolean {
   try {

@@ -8,7 +8,7 @@ export interface Accepted {
   readonly view: Term;
   readonly batch: Batch;
   readonly digest: Uint8Array;
-  /** The primary's signature under the pre-prepare. */
+  /** The primary's signature on the pre-prepare. */
   readonly proposed: Uint8Array;
   /** This member's vote is sent and counted once this record is durable. */
   readonly record: RecordNumber;

@@ -1,6 +1,6 @@
 /**
  * Snapshots replace the older part of the log. All members take them at the same checkpoints and sign their hashes, so
- * that a member that lags can tell whether it gets what a correct one has.
+ * that a lagging member can verify a snapshot that it receives.
  */
 import { assert, equalBytes, MalformedError, present, type Snapshot } from "../core/index.ts";
 import { isSignedBy } from "./agreement.ts";
@@ -21,7 +21,7 @@ import type { OwnCheckpoint, Peer, PbftState } from "./state.ts";
 
 // ── own snapshots ──
 
-/** The checkpoint at which the state machine is, if a snapshot is due there. */
+/** The checkpoint at the applied index, if a snapshot is due there. */
 export function dueCheckpoint(state: PbftState): OwnCheckpoint | undefined {
   const own = ownCheckpointAt(state, state.delivery.applied);
   const isDue = own?.digest !== undefined && isSnapshotDue(state, own.content);
@@ -122,7 +122,7 @@ function isProvenSnapshot(state: PbftState, { checkpoint, digest, signatures }: 
   );
 }
 
-/** The proof of a snapshot that this member can use: of a checkpoint that it has not reached. */
+/** The proof that a peer offered for this snapshot. Undefined if there is none, or this member has reached that checkpoint. */
 export function proofOf(state: PbftState, { index, digest, anchor }: Snapshot): SnapshotProof | undefined {
   const content = contentOf(anchor);
   if (content === undefined || content.sequence <= state.executed || content.index !== index)

@@ -45,7 +45,7 @@ export interface Peer {
   readonly place: Place;
   readonly id: AgentId;
   status: Status | undefined;
-  /** When we last sent it what it lacked. Limited, so that a faulty member can't keep us busy. */
+  /** When we last resent messages to it. Rate limited, so that a faulty member can't keep us busy. */
   helpedAt: Micros;
   /** The proven snapshot that it offers. Kept per peer, so that a faulty member can't displace the offers of others. */
   offered: SnapshotProof | undefined;
@@ -135,7 +135,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   };
   /** Proofs of stable checkpoints at which a snapshot was due, from the base on. */
   readonly proofs: Map<Sequence, CheckpointProof> = new Map();
-  /** A stable checkpoint, proven by others, that this member has still to reach. */
+  /** A stable checkpoint, proven by others, that this member has yet to reach. */
   targetCheckpoint: CheckpointProof | undefined;
   readonly requests: Requests;
   nextNumber = 1;
@@ -168,7 +168,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   /** When this member entered the view, or asked for it. */
   viewSince = 0 as Micros;
   progressAt = 0 as Micros;
-  /** View changes since then. Each one doubles the view-change timeout. */
+  /** View changes since a request was last executed. Each one doubles the view-change timeout. */
   failedViews = 0;
   /** When this member last broadcast its waiting requests, and the pause before it does so again. */
   forwardedAt = Number.NEGATIVE_INFINITY as Micros;

@@ -388,7 +388,7 @@ export class TestMember {
   /** One peer signs the same snapshot, which proves it. */
   certifySnapshot(): this {
     const own = this.sentOf("snapshot").at(-1);
-    if (own === undefined) throw new Error("it has said nothing of a snapshot");
+    if (own === undefined) throw new Error("it has sent no snapshot vote");
     const place = this.others[0]!;
     return this.receive(place, this.messages.snapshot(place, own.sequence, own.digest));
   }
@@ -396,7 +396,7 @@ export class TestMember {
   /** All peers sign the same checkpoint, which makes it stable. */
   stabilize(sequence: Sequence | number): this {
     const own = this.sentOf("checkpoint").findLast((vote) => vote.sequence === sequence);
-    if (own === undefined) throw new Error("it has said nothing of that checkpoint");
+    if (own === undefined) throw new Error("it has sent no vote for that checkpoint");
     for (const place of this.others)
       this.receive(place, this.messages.checkpoint(place, sequence, own.digest));
     return this;

@@ -9,7 +9,7 @@ const bytesOf = (message: AnyMessage): string => {
   return String(concatBytes([head, ...tail]));
 };
 
-/** Identifies what a message binds its sender to; undefined if it binds it to nothing. What binds has a signature of its own. */
+/** The kind, view and number of a signed message of this member. Undefined for unsigned messages and forwarded view changes. */
 function subjectOf({ messages, place }: TestMember, message: AnyMessage): string | undefined {
   if (!("signature" in message)) return undefined;
   // Members forward the view change of a primary that resigns.

@@ -36,7 +36,7 @@ describe("a member that waits too long", () => {
     expect(viewOf(member)).toBe("left 2");
     expect(member.sentOf("viewChange")).toHaveLength(1);
     member.clearSent().receive(0, member.messages.prePrepare(1, member.batch("late")));
-    expect(member.sentOf("prepare"), "B3: and says nothing more in it").toEqual([]);
+    expect(member.sentOf("prepare"), "B3: it no longer votes in that view").toEqual([]);
     member.restart().settle();
     member.receive(0, member.messages.prePrepare(1, member.batch("late")));
     expect([viewOf(member), member.sentOf("prepare")]).toEqual(["left 2", []]);
@@ -63,7 +63,7 @@ describe("a member that waits too long", () => {
     const request = member.messages.request(3, "x");
     member.decide(1, member.batch([request]));
     member.clearSent().receive(3, { kind: "request", request }).advance(10_000);
-    expect(member.sentOf("request"), "nor is it passed on").toEqual([]);
+    expect(member.sentOf("request"), "it is not forwarded").toEqual([]);
     expect(member.sentOf("status").some(({ complains }) => complains)).toBe(false);
     member.receive(2, complaint);
     expect(viewOf(member)).toBe("in 1");
@@ -127,7 +127,7 @@ describe("a primary that transfers leadership", () => {
     expect(viewOf(primary)).toBe("left 2");
   });
 
-  test("is the only member that can do so", () => {
+  test("a backup can't, and neither can the primary of a group of one", () => {
     expect(transfer(TestMember.woken())).toEqual({ kind: "notLeader", leader: "m1" });
     expect(transfer(TestMember.woken({ members: 1, place: 0 }))).toEqual({ kind: "notReady", agents: [] });
   });

@@ -51,7 +51,7 @@ export function checkComplaints(state: PbftState): void {
 
 // ── leaving a view ──
 
-/** Asks for that view. From here on this member votes in no view before it (B3). */
+/** Starts a view change to `view`. This member never votes in an earlier view again (B3). */
 export function startViewChange(state: PbftState, view: Term): void {
   assert(view > state.view, "B3: views never fall");
   const prepared = [...state.slots.values()]

@@ -76,8 +76,8 @@ function isPreparedProof(state: PbftState, proof: PreparedProof): boolean {
   const { sequence, view, digest, proposed, prepares } = proof;
   const primary = primaryOf(state, view);
   const slot = state.slots.get(sequence);
-  // Skip signatures that we have already verified. The bytes must be identical, because all members must judge a proof
-  // alike.
+  // Skip signatures that we have already verified. The bytes must be identical, because all members must agree on whether
+  // a proof is valid.
   const isKnown = (before: Pick<Vote, "view" | "digest" | "signature"> | undefined, signature: Uint8Array) =>
     before?.view === view && equalBytes(before.digest, digest) && equalBytes(before.signature, signature);
   const accepted = slot?.accepted && { ...slot.accepted, signature: slot.accepted.proposed };

@@ -46,7 +46,7 @@ export class Votes {
     return undefined;
   }
 
-  /** Valid signatures of `needed` members under the same vote, in the order of places. Undefined if there are fewer. */
+  /** Valid signatures of `needed` members on the same vote, in the order of places. Undefined if there are fewer. */
   proofOf(view: Term, digest: Uint8Array, needed: number): readonly Signed[] | undefined {
     const same: Place[] = [];
     for (const [place, vote] of this.#byPlace.entries()) {
@@ -73,7 +73,7 @@ export class Votes {
   agreed(needed: number): { readonly vote: Vote; readonly proof: readonly Signed[] } | undefined {
     const tried: Vote[] = [];
     for (const vote of this.#byPlace) {
-      if (vote === undefined || tried.some((other) => isSameWord(other, vote))) continue;
+      if (vote === undefined || tried.some((other) => isSameVote(other, vote))) continue;
       tried.push(vote);
       const proof = this.proofOf(vote.view, vote.digest, needed);
       if (proof !== undefined) return { vote, proof };
@@ -87,6 +87,6 @@ export class Votes {
   }
 }
 
-function isSameWord(one: Vote, other: Vote): boolean {
+function isSameVote(one: Vote, other: Vote): boolean {
   return one.view === other.view && equalBytes(one.digest, other.digest);
 }
