@@ -27,18 +27,20 @@ export function usesNearest(command: Command): boolean {
 }
 
 /** For commands that create a cluster or continue with one; `upFolder` reads it. */
-export const upFolderOption: readonly [flags: string, description: string] = [
-  "--data <folder>",
-  `folder for the agents' data, created if missing; or postgres://… or etcd://… (default: ${nearestFolder}, or a new one here)`,
-];
+export function upFolderOption(orElse = ""): readonly [flags: string, description: string] {
+  return [
+    "--data <folder>",
+    `folder for the agents' data, created if missing${orElse} (default: ${nearestFolder}, or a new one here)`,
+  ];
+}
 
 export const firstPortOption: readonly [flags: string, description: string, parse: (text: string) => number] =
   ["--port <number>", "use this port and the next ones (default: free ports)", wholeNumber(1, 65_528)];
 
-/** For commands that read data folders or talk to the agents in them. */
+/** For commands that read data folders on a disk. */
 export const dataOption: readonly [flags: string, description: string] = [
   "--data <folder>",
-  `folder of \`quorate up\`, one agent's data folder, or a database's URL (default: ${nearestFolder})`,
+  `folder of \`quorate up\`, or one agent's data folder (default: ${nearestFolder})`,
 ];
 
 export function withMechanism(command: Command): Command {
@@ -115,7 +117,10 @@ export function withCommands(
 /** Adds the options that say which agents to talk to, and for how long. */
 export function withConnection(command: Command, timeoutDefault = "5s"): Command {
   return command
-    .option(...dataOption)
+    .option(
+      "--data <folder>",
+      `folder of \`quorate up\`, one agent's data folder, or a database's URL (default: ${nearestFolder})`,
+    )
     .addOption(
       new Option("--agent <host:port>", "talk to this agent instead; repeat it to name fallbacks")
         .argParser(collected)

@@ -52,7 +52,7 @@ export function upCommand(context: CommandContext): Command {
       `how many; 1 to ${limits.votersMax} (default: the existing ones, or ${agentsDefault})`,
       wholeNumber(1, limits.votersMax),
     )
-    .option(...upFolderOption)
+    .option(...upFolderOption("; or postgres://… or etcd://…"))
     .option(...firstPortOption)
     .option("--fresh", "start a new cluster, and move the existing data aside; asks first")
     .option("--yes", "don't ask");
@@ -83,7 +83,9 @@ async function upInDatabase(url: string, options: UpOptions, context: CommandCon
     "--agents": agents,
     "--detach": detach,
     "--fresh": fresh,
-    "A mechanism other than Raft": options.mechanism === "raft" ? undefined : groupChoice(options),
+    "--replication-quorum": options.replicationQuorum,
+    "--election-quorum": options.electionQuorum,
+    "A mechanism other than Raft": options.mechanism === "raft" ? undefined : options.mechanism,
   });
   const tell = (line: string): void => context.printers.err.line(line);
   const logger = {

@@ -72,6 +72,19 @@ describe("quorate vote", { timeout: 120_000 }, () => {
     expect(await place.json([...open, "ann,bob,cyd"])).toMatchObject({ kind: "open" });
     expect(await place.run([...open, "ann"])).toMatchObject({ code: 1 });
     expect(await place.run(["vote", "result", "merge:17"])).toMatchObject({ code: 1 });
+    const numberWithRule = [
+      "open",
+      "n",
+      "How many?",
+      "--number",
+      "1..9",
+      "--rule",
+      "unanimity",
+      "--voters",
+      "ann",
+    ];
+    for (const contradiction of [numberWithRule, ["cast", "merge:17", "merge", "--abstain", "--as", "ann"]])
+      expect(await place.run(["vote", ...contradiction])).toMatchObject({ code: 2 });
     await place.json(["vote", "cast", "merge:17", "merge", "--as", "ann"]);
     const refused = [
       ["maybe", "--as", "bob"],

@@ -103,10 +103,11 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
         code: 0,
         stdout: /v42/,
       });
-      expect(await place.run(["down", ...data])).toMatchObject({
-        code: 2,
-        stderr: /not for a data folder in a database/,
-      });
+      for (const command of [["down"], ["up", "--mechanism", "raft", "--replication-quorum", "2"]])
+        expect(await place.run([...command, ...data])).toMatchObject({
+          code: 2,
+          stderr: /not for a data folder in a database/,
+        });
       await place.json(["backup", "back.snapshot", ...data]);
       await place.json(["restore", "back.snapshot", "--data", "back"]);
       await place.up("--data", "back");

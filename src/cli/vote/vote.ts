@@ -132,6 +132,8 @@ function motionFrom(question: string, options: OpenOptions): ChoiceMotion | Numb
   const { choices, number, rule, quorum, veto: vetoes, closes: closesInMs, unsealed } = options;
   if (choices !== undefined && number !== undefined)
     throw usageFailure("A vote asks for a choice or for a number.", "Give --choices or --number.");
+  if (rule !== undefined && number !== undefined)
+    throw usageFailure("A vote on a number has no rule: its outcome is the median.", "Leave out --rule.");
   const voters = Object.fromEntries(
     listed(options.voters).map((voter) => {
       const [, name = voter, weight = "1"] = /^(.+)=(\d+)$/.exec(voter) ?? [];
@@ -184,6 +186,8 @@ function castCommand(context: CommandContext): Command {
     context,
     command,
     async (group, name: string, given: string[], options: CastOptions) => {
+      if (options.abstain === true && given.length > 0)
+        throw usageFailure("An abstention has no choice.", "Give a choice or --abstain.");
       const motion = await existing(group, name);
       const ballot =
         options.abstain === true
