@@ -1,5 +1,5 @@
 /** Goal: scheduled backups go on after the clock was set back. Method: a source that writes empty files, and a file from the future. */
-import { writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { temporaryFolder } from "../../test/support/runtime.ts";
@@ -7,9 +7,10 @@ import type { BackupReport } from "../files/backup/backup-file.ts";
 import { backUpInto, type Source } from "./backup-series.ts";
 import { CommandContext } from "./context.ts";
 
-test("a backup dated in the future does not hold up the next ones", async () => {
+test("a backup dated in the future neither holds up the next ones nor pushes them out", async () => {
   const folder = temporaryFolder();
-  writeFileSync(join(folder, "main-2999-01-01T00-00-00.000Z.snapshot"), "");
+  const future = "main-2999-01-01T00-00-00.000Z.snapshot";
+  writeFileSync(join(folder, future), "");
   const interrupts = new AbortController();
   const quiet = { write: () => {} };
   const context = new CommandContext({ out: quiet, err: quiet, environment: {} }, interrupts.signal);
@@ -22,6 +23,7 @@ test("a backup dated in the future does not hold up the next ones", async () => 
     if (++rounds === 3) interrupts.abort();
     return { name: "main", backUpTo };
   };
-  await backUpInto(folder, { everyMs: 1, keep: undefined }, context, find, () => void taken++);
+  await backUpInto(folder, { everyMs: 1, keep: 2 }, context, find, () => void taken++);
   expect(taken).toBe(3);
+  expect(readdirSync(folder).toSorted()).toEqual([expect.any(String), expect.any(String), future]);
 });

@@ -89,10 +89,10 @@ class Series {
     return `${this.#name}-${new Date().toISOString().replaceAll(":", "-")}.snapshot`;
   }
 
-  /** 0 if there is none. Ignores files dated in the future: after the clock was set back, they would hold up every backup. */
+  /** 0 if there is none. */
   newestMs(): number {
-    const times = this.#files("").map((file) => timeOf(file.slice(this.#name.length + 1)));
-    return times.find((ms) => ms <= Date.now()) ?? 0;
+    const [newest] = this.#files("");
+    return newest === undefined ? 0 : this.#timeOf(newest);
   }
 
   /** Keeps `taken` and the newest others, `keep` in all. Also removes older partial files, left by a killed process. */
@@ -104,19 +104,21 @@ class Series {
     for (const file of [...old, ...halves]) rmSync(join(this.#folder, file), { force: true });
   }
 
-  /** The newest first. */
+  /** The newest first. Ignores files dated in the future: after the clock was set back, they would hold up or push out new ones. */
   #files(ending: string): string[] {
     const rest = new RegExp(`^-\\d{4}-\\d\\d-\\d\\dT\\d\\d-\\d\\d-\\d\\d\\.\\d{3}Z\\.snapshot${ending}$`);
     return readdirSync(this.#folder)
       .filter((file) => file.startsWith(this.#name) && rest.test(file.slice(this.#name.length)))
+      .filter((file) => this.#timeOf(file) <= Date.now())
       .toSorted()
       .toReversed();
   }
-}
 
-/** The time in `2026-12-23T05-29-02.123Z.snapshot`. */
-function timeOf(text: string): number {
-  return Date.parse(text.replace(/T(\d\d)-(\d\d)-(.*)\.snapshot$/, "T$1:$2:$3"));
+  /** The time in `NAME-2026-12-23T05-29-02.123Z.snapshot`. */
+  #timeOf(file: string): number {
+    const text = file.slice(this.#name.length + 1);
+    return Date.parse(text.replace(/T(\d\d)-(\d\d)-(.*)\.snapshot.*$/, "T$1:$2:$3"));
+  }
 }
 
 /** Waits by the wall clock, which keeps running while the machine sleeps. */

@@ -35,11 +35,7 @@ export function backupCommand(context: CommandContext): Command {
     .option("--group <name>", "the group", groupDefault)
     .option("--local", "take one agent's state, even without a leader; the latest decisions may be missing")
     .option("--force", "replace an existing file")
-    .option(
-      "--every <time>",
-      "go on taking backups, each so long after the last one: 1d, 6h, 30min",
-      intervalMs,
-    )
+    .option("--every <time>", "keep taking backups at this interval: 1d, 6h, 30min", intervalMs)
     .option(
       "--keep <number>",
       "keep only so many, and remove older ones of this group (default: keep all)",
