@@ -1,5 +1,7 @@
 /** Describes the result of a run, as text or JSON. */
 import { execFileSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 
 import { failureLines } from "../../simulator/index.ts";
 import { packageRoot } from "../package-root.ts";
@@ -42,6 +44,8 @@ function commitName(): string | undefined {
 
 /** Also says whether the working copy has changes, because the commit alone would not reproduce the run. */
 function askForCommit(): string | undefined {
+  // Otherwise git would find the repository of a project that has installed this package.
+  if (!existsSync(join(packageRoot, ".git"))) return undefined;
   try {
     const commit = askGit("rev-parse", "--short=12", "HEAD");
     return askGit("status", "--porcelain", "--untracked-files=no") === ""
