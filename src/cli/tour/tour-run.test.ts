@@ -15,6 +15,10 @@ describe("the tour's check of an agent's log", () => {
     expect(difference(values, decisions)).toBeUndefined();
   });
 
+  test("reports the loss of one of two equal decisions", () => {
+    expect(difference([values[0]!], [decisions[0]!, decisions[0]!])).toBe("1 of 2 decisions are not there");
+  });
+
   test("reports a lost, a repeated and two swapped decisions", () => {
     expect(difference(values.slice(1), decisions)).toBe("1 of 3 decisions are not there");
     expect(difference([...values, values[1]!], decisions)).toBe("1 decisions are there more than once");
