@@ -155,7 +155,8 @@ export const workTools: readonly Tool[] = [
         failed === undefined ? await task.acknowledge() : await task.giveBack({ reason: failed });
       session.tasks.delete(id);
       await area?.release();
-      if (failed !== undefined) return `Task ${id} is back in its list.`;
+      if (failed !== undefined)
+        return `Task ${id} is given back. It gets another attempt if it has one left.`;
       return isDone === true
         ? `Task ${id} is done.`
         : `Too late: task ${id} was handed out again. Tell the user what you did.`;

@@ -149,7 +149,7 @@ function screenplayOf(link, mechanism) {
       (value >= 0 && value <= most && (name === "seconds" || Number.isInteger(value)))
     )
       return value;
-    throw new Error(`${name} has to be a whole number from 0 to ${most}.`);
+    throw new Error(`${name} has to be a ${name === "seconds" ? "" : "whole "}number from 0 to ${most}.`);
   };
   return /** @type {Screenplay} */ ({
     mechanism,

@@ -42,11 +42,11 @@ async function ask(url: string, options: RequestOptions = {}, body?: unknown): P
   });
 }
 
-test.each([
+test.for([
   ["curl", "sh", (script: string) => ["sh", "-c", script]],
   ["python3", "python", (script: string) => ["python3", "-c", script]],
-])("%s gets in with the command of the guide", async (program, language, commandOf) => {
-  if (spawnSync(program, ["--version"]).status !== 0) return;
+] as const)("%s gets in with the command of the guide", async ([program, language, commandOf], { skip }) => {
+  skip(spawnSync(program, ["--version"]).status !== 0, `${program} is not there`);
   const blocks = Array.from(guide.matchAll(/```(\w+)\n([^`]+)```/g), ([, kind, text = ""]) => ({
     kind,
     text,

@@ -61,11 +61,10 @@ export class Serf extends Program {
     const joining = other === undefined ? [] : [`-join=${other.address}`];
     const serf = new Serf(name, port ?? (await freePort(2)), [...joining, ...args]);
     const countMin = other === undefined ? 1 : 2;
-    await until(
-      async () => (await serf.statuses()).length >= countMin,
-      `${name} is there: ${serf.log}`,
-      20_000,
-    );
+    const isThere = async (): Promise<boolean> => (await serf.statuses()).length >= countMin;
+    await until(isThere, `${name} is there`, 20_000).catch((cause: unknown) => {
+      throw new Error(`${name} did not start: ${serf.log}`, { cause });
+    });
     return serf;
   }
 
