@@ -10,7 +10,7 @@ import { TableClient } from "./table-client.ts";
 
 /** Options of `grant` and `newToken`. */
 export interface GrantOptions extends Call {
-  /** The role holds only for keys, leases, gates, queues and motions whose names begin with one of these. Not for `admin`. */
+  /** Limits the role to keys, leases, gates, queues and motions with one of these prefixes. Not for `admin`. */
   readonly prefixes?: readonly string[] | undefined;
 }
 
@@ -18,26 +18,26 @@ export interface GrantOptions extends Call {
 export type OwnRights = Pick<Grant, "role" | "prefixes"> & { readonly name?: string };
 
 /**
- * Who may do what in a group. Certificates and clients without a proof are admins until the group decides otherwise. Two names are
- * special: `@local` for all clients without a proof, `@others` for all certificates that have no grant of their own.
+ * The roles of a group's clients. By default, clients with a certificate and unauthenticated clients are admins. Two names are
+ * special: `@local` for all unauthenticated clients, `@others` for all certificates without a grant of their own.
  *
- * Only an admin changes roles, and never takes its own. Other calls reject with `DENIED`.
+ * Only an admin can change roles, and it can't demote itself. Calls that are not allowed reject with `DENIED`.
  */
 export interface AccessFace {
-  /** Sets the role of a name: of its token if it has one, else of its certificates. Resolves to the grant before. */
+  /** Sets the role of a name: for its token if it has one, else for its certificates. Resolves to the previous grant. */
   grant(name: string, role: ClientRole, options?: GrantOptions): Promise<Grant | undefined>;
-  /** Makes a token for a name, in place of its earlier token or its certificates. Nobody can look the token up later. */
+  /** Creates a token for a name. It replaces the name's previous token or its certificates, and can't be looked up later. */
   newToken(name: string, role: Exclude<ClientRole, "none">, options?: GrantOptions): Promise<string>;
   /**
-   * Makes the code of a link that signs one browser in under a name, within five minutes. It replaces the name's earlier code. The name
-   * needs a grant; only an admin or that name's own client may ask.
+   * Creates a login code that signs one browser in under a name, valid for five minutes. It replaces the name's previous code.
+   * The name needs a grant. Only an admin or that name's own client may call this.
    */
   newLogin(name: string, call?: Call): Promise<string>;
-  /** Signs all of a name's browsers out, and ends its link. */
+  /** Signs all of a name's browsers out, and revokes its login code. */
   signOut(name: string, call?: Call): Promise<void>;
-  /** Takes all rights from a name, and closes its connections. Its token ends for good. Resolves to the grant before. */
+  /** Takes all rights from a name, and closes its connections. Its token stays invalid. Resolves to the previous grant. */
   revoke(name: string, call?: Call): Promise<Grant | undefined>;
-  /** This client's own role, and the name that it has proven, if any. Every client may ask. */
+  /** This client's own role, and its authenticated name, if any. Every client may ask. */
   me(call?: ReadCall): Promise<OwnRights>;
   /** All grants, sorted by name. */
   list(call?: ReadCall): Promise<readonly Grant[]>;

@@ -17,11 +17,11 @@ import { TableClient } from "./table-client.ts";
 
 /** Options of `acquire` and `tryAcquire`. */
 export interface AreaOptions extends Omit<Call, "requestId"> {
-  /** What you are about to do, for those who find you in their way: "rename login". At most 300 characters. */
+  /** What you are about to do, shown to the clients that you block: "rename login". At most 300 characters. */
   readonly intent?: string | undefined;
-  /** Others may hold the areas at the same time, if they ask for them shared, too. Default false. */
+  /** A shared lock: other clients may hold the areas at the same time, if they also ask with `shared`. Default false. */
   readonly shared?: boolean | undefined;
-  /** They are free this long after the last renewal, in milliseconds. They are renewed automatically. Default 10,000. */
+  /** Time to live in milliseconds, counted from the last renewal. Renewal is automatic. Default 10,000. */
   readonly ttlMs?: number | undefined;
 }
 
@@ -36,13 +36,13 @@ export interface BusyArea extends AreaBlock {
 }
 
 /**
- * Areas, made by `areas()`: paths or any other names, like `src/auth/` or `db:migrations`. They overlap if one holds the other.
- * Clients are told apart by their names, and the areas of one client never conflict.
+ * Areas, made by `areas()`: paths or any other names, like `src/auth/` or `db:migrations`. Two areas overlap if one contains
+ * the other. Clients are told apart by their names, and the areas of one client never conflict.
  */
 export interface AreaFace {
   /**
-   * Waits until it holds all of these areas, behind earlier requests that overlap, except those that wait for this client. Rejects
-   * with `DEADLOCK` if clients would wait for each other in a circle, and with `TIMEOUT` after `timeoutMs`.
+   * Waits until it holds all of these areas. It queues behind earlier overlapping requests, except those that wait for this
+   * client. Rejects with `DEADLOCK` if clients would wait for each other in a cycle, and with `TIMEOUT` after `timeoutMs`.
    */
   acquire(areas: string | readonly string[], options?: AreaOptions): Promise<AreaLease>;
   /** Takes all of these areas if they are free, or none. */
@@ -50,7 +50,7 @@ export interface AreaFace {
     areas: string | readonly string[],
     options?: AreaOptions,
   ): Promise<{ readonly kind: "held"; readonly lease: AreaLease } | BusyArea>;
-  /** The clients that hold areas or wait for them (with the token 0), oldest first. With `area`, only those that overlap it. */
+  /** The clients that hold areas or wait for them (token 0), oldest first. With `area`, only those that overlap it. */
   list(area?: string, call?: ReadCall): Promise<readonly AreaHolder[]>;
   /** Takes the areas from a holder that is known to be gone. Resolves to false if nobody holds any with this token. */
   evict(token: number, call?: Call): Promise<boolean>;
@@ -61,7 +61,7 @@ export interface AreaFace {
   ): AsyncIterable<AreaHolder & { readonly index: number; readonly ended?: true }>;
 }
 
-/** The group keeps a place in line for so long without hearing of it. */
+/** The group drops a waiting request that is not repeated within this time. */
 const placeMs = 3 * clockTickMs;
 
 const checkAreaOptions = checker("areas", '{ intent: "rename login" }', {
@@ -99,7 +99,7 @@ export function areaFace(client: GroupClient, machine: string): AreaFace {
       const read = checkRead(call);
       const all = await table.list(read);
       if (all.length === 0 || read.at === "local") return all.filter(isMeant);
-      // The times count from the last command, so we make one.
+      // The reported times are relative to the last command, so send one now.
       await table.commandWithClaim(
         "tick",
         {},
@@ -127,7 +127,7 @@ export function areaFace(client: GroupClient, machine: string): AreaFace {
   };
 }
 
-/** Asks until the areas are held. It is `busy` if `waitMs` is 0, or the caller's time is over. */
+/** Asks until the areas are held. Resolves to `busy` if `waitMs` is 0 or the call times out in line. */
 async function take(
   table: TableClient,
   given: string | readonly string[],

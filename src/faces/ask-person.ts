@@ -5,12 +5,12 @@ import type { Voter } from "./panel.ts";
 export interface TerminalQuestion {
   readonly question: string;
   readonly choices: readonly string[];
-  /** What may be answered, if there are no choices. */
+  /** The valid range, for a question without choices. */
   readonly range?: string | undefined;
   readonly signal: AbortSignal;
 }
 
-/** A voter for a panel: shows the question and its choices on stderr, and reads an answer from stdin until it is one of them. */
+/** A voter for a panel: shows the question and its choices on stderr, and reads lines from stdin until one is a valid choice. */
 export const askPerson: Voter = async ({ question, choices, signal }) => {
   if (!process.stdin.isTTY) throw new Error("nobody can be asked, because stdin is no terminal");
   for (;;) {

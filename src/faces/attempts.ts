@@ -1,4 +1,4 @@
-/** Requests that are safe to repeat, each until it succeeds or its time is over. */
+/** Retries idempotent requests until they succeed or time out. */
 import type { Refusal } from "../core/boundary.ts";
 import type { QuorateError } from "../core/errors.ts";
 import type { Cancel, Lost } from "../net/gateway.ts";
@@ -56,7 +56,7 @@ export class Attempt<T> extends Waiter {
     this.#timer = clock.after(delayMs, () => this.start());
   }
 
-  /** No answer came: tries again, unless the client's role is the reason. */
+  /** No answer came: retries, unless the request was denied. */
   lost({ denied }: Lost): void {
     if (denied === undefined) this.again(undefined);
     else this.fail(denied);
@@ -101,7 +101,7 @@ export class Attempts {
     this.waiters = waiters;
   }
 
-  /** Throws what every call rejects with, once this is closed. */
+  /** Once this is closed, throws the error that calls reject with. */
   requireOpen(): void {
     if (this.#closed !== undefined) throw errorForCall(this.#closed, "notDone", undefined);
   }

@@ -42,7 +42,7 @@ export function closedError(outcome: ErrorOutcome, requestId?: string): QuorateE
   });
 }
 
-/** For calls that are no commands, and so have no request id. */
+/** For calls that are not commands, and so have no request id. */
 const lookHint = "It may have taken effect: check the current state before you try again.";
 
 export function abortedError(outcome: ErrorOutcome, requestId?: string, cause?: unknown): QuorateError {
@@ -56,7 +56,7 @@ export function abortedError(outcome: ErrorOutcome, requestId?: string, cause?: 
   return new QuorateError("ABORTED", message, { outcome, hint, requestId, cause });
 }
 
-/** All of these may go away by themselves. */
+/** All of these errors are transient. */
 const unansweredMessages = {
   TIMEOUT: "No answer in time.",
   NO_QUORUM: "No leader could be found in time: too few members are running or can be reached.",
@@ -91,7 +91,7 @@ export function isLeaderless(gateway: Gateway, refusal: Refusal | undefined): bo
   return status !== undefined && status.leader === undefined;
 }
 
-/** Whether the error may go away by itself: the group is busy or can't be reached. */
+/** Whether the error is transient: the group is busy or can't be reached. */
 export function isTemporary(error: unknown): boolean {
   return error instanceof QuorateError && Object.hasOwn(unansweredMessages, error.code);
 }
@@ -164,8 +164,8 @@ export function malformedAnswerError(cause: unknown): QuorateError {
 }
 
 /**
- * What the call resolves to, or undefined if its caller ended it: by its signal, or by closing the handle. If an agent
- * has failed, its handles are closed too. That error has another message, and rejects.
+ * The call's result, or undefined if the caller aborted it or closed the handle. A failed agent also closes its handles, but
+ * that `CLOSED` error has another message, and is rethrown.
  */
 export async function unlessEnded<T>(call: Promise<T>): Promise<T | undefined> {
   try {

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 
-/** The choices in an order of this voter's own, the same each time. Voters tend to the first choice, above all language models. */
+/** Shuffles the choices for each voter, deterministically, to counter position bias, which is strongest in language models. */
 export function orderedFor(voter: string, question: string, choices: readonly string[]): readonly string[] {
   const rank = (choice: string): string =>
     createHash("sha256")

@@ -2,8 +2,8 @@
  * A claim on a lease, a gate or areas. The client asks for it, waits, holds it and gives it up under one id, so the group can
  * apply each of these commands twice without harm.
  *
- * With `timeoutMs`, the client stops asking after that time. Without it, it waits for other clients as long as needed,
- * but never without limit for the group's next answer.
+ * With `timeoutMs`, the client stops asking after that time. Without it, it waits for other clients as long as needed, but each
+ * request to the group still has a timeout.
  */
 import { asNotDone, closedError, unansweredError } from "./call.ts";
 import { checkTtlMs } from "./keep-alive.ts";
@@ -44,7 +44,7 @@ export class Claim {
   readonly #deadlineMs: number;
   /** The client is closing and has released the claim, so we must not ask for it again. */
   #isClosing = false;
-  /** How long to wait for an answer where there is no `timeoutMs`. */
+  /** Timeout of each request, if the call has no `timeoutMs`. */
   answerTimeoutMs: number = ordinaryCall.timeoutMs;
 
   /** Throws `BAD_OPTION`. */
@@ -64,7 +64,7 @@ export class Claim {
     return Math.max(0, this.#deadlineMs - this.table.client.clock.nowMs());
   }
 
-  /** Asks the group for it. `askedAtMs` is when that was sent. Rejects with `TIMEOUT` when the time is over. */
+  /** Sends a request for the claim. `askedAtMs` is when it was sent. Rejects with `TIMEOUT` after the deadline. */
   async ask<T>(command: string, details: Details): Promise<Answered<T> & { readonly askedAtMs: number }> {
     if (this.#isClosing) throw closedError("notDone");
     const askedAtMs = this.table.client.clock.passedMs();
@@ -76,12 +76,12 @@ export class Claim {
     return { answer, index, askedAtMs };
   }
 
-  /** Sends a command about it. */
+  /** Sends a command about this claim. */
   send<T>(command: string, details: Details, call: CheckedCall = ordinaryCall): Promise<Answered<T>> {
     return this.table.commandWithClaim<T>(command, { name: this.name, claim: this.id, ...details }, call);
   }
 
-  /** Gives up what is held or waited for. If that does not arrive, the group notices when the claim's time is over. */
+  /** Gives up the claim, held or waiting. If the command is lost, the claim expires by itself. */
   giveUp(command: "release" | "withdraw"): Promise<void> {
     return this.send(command, {}).then(ignore, ignore);
   }

@@ -6,7 +6,7 @@ import type { Command } from "./pending-command.ts";
 
 /**
  * Commands are written into shared buffers of this size: a buffer for each costs several times as much. All clients share them, too,
- * since people open a group for each request.
+ * since applications may open a group for each request.
  */
 const writer = new ByteWriter(64 * 1024);
 

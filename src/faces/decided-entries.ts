@@ -50,7 +50,7 @@ export function decidedEntries(client: GroupClient, from: number | "first"): Pul
     });
 }
 
-/** Values from one answer of the log, and where to go on. It may have none if there are only other entries. */
+/** The values from one read of the log, and the index to continue from. Empty if the entries held no values. */
 export interface EntriesPage {
   readonly entries: readonly DecidedEntry[];
   readonly next: number;

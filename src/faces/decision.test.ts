@@ -114,7 +114,7 @@ describe("the states of a decision", () => {
     expect(lost.decision.state).toBe("prepare");
   });
 
-  test("of a command that the machine rejects end with `rejected`", async () => {
+  test("end with `rejected` after a notDone error, whatever states came before", async () => {
     const { decision, see, fail } = controlled();
     for (const state of progressStates) see(state);
     fail(error("OVERLOADED", "notDone"));

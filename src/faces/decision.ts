@@ -10,7 +10,7 @@ export interface Decision<R> {
   /**
    * Yields the states in order, from `pending` to `decided` or `rejected`. States that were not observed are left out;
    * none goes back. Any number of loops may read them at any time: a late one first gets the states so far. Rejects
-   * like {@link result} if the outcome can't be found out.
+   * like {@link result} if the outcome is unknown.
    */
   states(): AsyncIterable<DecisionState>;
   /**

@@ -22,7 +22,7 @@ export class FleetClient {
     this.#attempts = new Attempts(nodeFaceClock, new Waiters(nodeFaceClock, hold));
   }
 
-  /** Throws `BAD_OPTION` where the agent is in another process. */
+  /** Registers a custom kind of value. Throws `BAD_OPTION` if the agent is in another process. */
   learn(kind: ValueKind): void {
     if (this.#gateway.learn !== undefined) this.#gateway.learn(kind);
     else {
@@ -57,7 +57,7 @@ export class FleetClient {
   }
 
   /**
-   * Asks again after each answer, for what has changed since. Ends when the signal aborts or this client closes. The
+   * Long-polls: after each answer, asks for the changes since then. Ends when the signal aborts or this client closes. The
    * request gets the mark of the last answer.
    */
   async *follow<Kind extends "changes" | "fleet">(

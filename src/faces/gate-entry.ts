@@ -18,10 +18,10 @@ import { clockTickMs } from "./keep-alive.ts";
 import { checkName, checkWhole } from "./options.ts";
 import type { Answered, Details } from "./table-client.ts";
 
-/** While we wait for approvals, we ask again this often, in case the news of one was lost. */
+/** While we wait for approvals, we ask again this often, in case a notification was lost. */
 const lookMs = 60_000;
 
-/** `needed`: as given. */
+/** `needed` is not checked yet. */
 interface Approval {
   readonly approvers: readonly string[];
   readonly needed: unknown;
@@ -82,7 +82,7 @@ export async function enter(
       await table.waitForNews(gateTopic(name), index, { timeoutMs, signal });
     }
   } catch (error) {
-    // The gate may have let us run without our knowing. We have done nothing, so say so.
+    // The gate may have admitted us although no answer arrived. The action has not begun, so withdraw.
     await table.client.waitBriefly(claim.giveUp("withdraw"));
     if (waitsFor === "" || claim.leftMs > 0) throw asNotDone(error);
     throw notDone(
@@ -129,7 +129,7 @@ export function checkOutcome(outcome: unknown): { readonly receipt?: Json } {
   throw badOption(`The outcome is ${shown(outcome)}.`, 'Give { ran: receipt } or "notRun".');
 }
 
-/** What the group has to know if the action needs approval: by whom, and of which arguments. */
+/** The fields of a request for approval: the approvers, how many are needed, and the arguments. */
 export function approvalOf({ approvers, needed }: Approval, args: Json): Details {
   const neededMax = Math.max(approvers.length, 1);
   const count = checkWhole("needed", needed === undefined ? neededMax : needed, 1, neededMax);

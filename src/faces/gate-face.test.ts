@@ -187,7 +187,7 @@ describe("an action behind a gate", () => {
     });
   });
 
-  it("is in doubt if its receipt is no JSON, since the action has run", async () => {
+  it("is in doubt if its receipt is not JSON, since the action has run", async () => {
     const { join, during } = world();
     const ann = join("ann");
     const call = ann.gates.once("refund:17", {}, async () => new Date(0) as unknown as string);
@@ -219,7 +219,7 @@ describe("an action behind a gate", () => {
     expect(await during(100, first)).toMatchObject({ kind: "ran" });
   });
 
-  it("stores its receipt even if the group can't be reached for long when it is done", async () => {
+  it("stores its receipt even if the group is unreachable for 30 seconds when it ends", async () => {
     const { small, join, during, action } = world();
     const ann = join("ann");
     const call = ann.gates.once("refund:17", {}, action(ann, 1000));

@@ -59,7 +59,7 @@ export type GateOutcome<R> =
 
 /** What `once` also resolves to if it is called with `whenAsked`. */
 export type AskedOutcome =
-  /** `needed` more of the `missing` have to approve. Call `once` again later, in any process. */
+  /** `needed` more approvals are required, from the clients in `missing`. Call `once` again later, in any process. */
   | { readonly kind: "asked"; readonly missing: readonly string[]; readonly needed: number }
   | { readonly kind: "refused"; readonly by: string; readonly reason: string };
 
@@ -69,7 +69,7 @@ export interface GateRequest {
   readonly name: string;
   readonly args: Json;
   readonly by: string;
-  /** Whether a token or certificate proves that name. */
+  /** Whether a token or certificate authenticates that name. */
   readonly isProven: boolean;
   readonly missing: readonly string[];
 }
@@ -89,10 +89,7 @@ export interface GateOptions extends Omit<Call, "requestId"> {
   readonly approvers?: readonly string[] | undefined;
   /** How many of the approvers are needed. Default: all. */
   readonly needed?: number | undefined;
-  /**
-   * Asks the service what became of a run in doubt, and ends the doubt. Answer `"notRun"` only if that run certainly
-   * never will take effect.
-   */
+  /** Resolves a run in doubt by checking with the external service. Return `"notRun"` only if that run can never take effect. */
   readonly look?: ((args: Json) => Promise<{ readonly ran: Json } | "notRun" | "unknown">) | undefined;
 }
 
@@ -104,7 +101,7 @@ export interface AskingOptions extends GateOptions {
 
 /** Options of `approve`. */
 export interface ApproveOptions extends Call {
-  /** `approvals.runs` as the approver saw it, or 0. Then the approval does not count for a later run. */
+  /** `approvals.runs` as the approver saw it, or 0. Keeps a late approval from counting for a later run. */
   readonly runs?: number | undefined;
 }
 
@@ -145,9 +142,12 @@ export interface GateFace {
    * asked for approval.
    */
   approve<A extends Plain<A>>(name: string, args: A, call?: ApproveOptions): Promise<boolean>;
-  /** Says no, under this client's name; callers get the reason. Resolves to false if this client is not asked, or not about these `args`. */
+  /**
+   * Refuses the action, under this client's name; callers get the reason. Resolves to false if this client is not asked for
+   * approval, or if `args` differ from the request's.
+   */
   refuse(name: string, reason: string, call?: Call & { readonly args?: Json | undefined }): Promise<boolean>;
-  /** Yields each request for approval: first those that wait now, or with `from` those since that index. One may come twice. */
+  /** Yields each request for approval: first the pending ones, or with `from` those since that index. May yield one twice. */
   watch(options?: WatchOptions): AsyncIterable<GateRequest>;
   /** Sets who must approve the actions with these names, whatever their callers say. Needs the role `admin`. */
   setRule(
@@ -158,7 +158,7 @@ export interface GateFace {
   removeRule(gates: string, call?: Call): Promise<boolean>;
   /** All rules, sorted by their patterns. */
   rules(call?: ReadCall): Promise<readonly (GateRule | CertificateRule)[]>;
-  /** A certificate of an action that has run: who approved which arguments, when, and what came out. For `verifyCertificate`. */
+  /** A certificate of a finished action: who approved which arguments, when, and the result. For `verifyCertificate`. */
   receipt(name: string, call?: ReadCall): Promise<Uint8Array>;
   /**
    * Settles a gate that is in doubt, after you have found out whether the action ran: `{ ran: receipt }` if it did, or
@@ -284,7 +284,7 @@ async function once<A extends Plain<A>, R extends Plain<R> | void>(
     throw badOption(`The action of the gate ${shown(name)} is ${shown(run)}.`, "Give a function.");
   const checked = checkGateOptions(options);
   const { ttlMs, whenAsked, look, signal } = checked;
-  // A copy: the caller may change its object while people approve what it held before.
+  // Copy the arguments: the caller may mutate its object while the request waits for approval.
   const args = checkedJson(given) as A;
   const ask = entering(args, checked, async (details) =>
     claim.ask<EnterAnswer>("enter", { ttlMs, ...details }),
@@ -349,7 +349,7 @@ async function* requests(
   table: TableClient<GateState>,
   { from, signal }: WatchOptions,
 ): AsyncIterable<GateRequest> {
-  // A watch outlasts an election.
+  // A long timeout, so that the watch survives an election.
   const read = checkRead({ signal, timeoutMs: silenceMsMax });
   let next = from;
   if (next === undefined) {

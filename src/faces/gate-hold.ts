@@ -20,7 +20,7 @@ interface Ran<R> {
   readonly by: string;
 }
 
-/** The action has run, so we try for long to store its receipt. */
+/** A long timeout for storing the receipt, because the action has run. */
 const receiptMsMax = 60_000;
 /** Keeps the reason short enough for the limit on names. */
 const becauseCharactersMax = 80;
@@ -31,7 +31,7 @@ export class GateHold {
   readonly #keepAlive: KeepAlive;
   readonly lease: Lease;
 
-  /** `askedAtMs`: when the call was sent that the gate has answered. */
+  /** `askedAtMs`: when the successful `enter` was sent. */
   constructor(claim: Claim, token: number, askedAtMs: number) {
     const { name, ttlMs } = claim;
     this.#claim = claim;
@@ -94,7 +94,7 @@ export class GateHold {
       .slice(0, becauseCharactersMax)
       .replaceAll(/[\p{Surrogate}\0]/gu, "?");
     const because = message === "" ? "it failed" : message;
-    // If this does not arrive, the gate is in doubt when its time is over.
+    // If this does not arrive, the gate goes into doubt when the claim expires.
     await this.#report("doubt", { because }, ordinaryCall).catch(() => {});
   }
 

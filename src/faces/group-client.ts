@@ -42,13 +42,13 @@ export class GroupClient {
   readonly hasOwnKey: boolean;
   /** All of its `newRequestId`s begin with this. */
   readonly requestPrefix: string;
-  /** Of the last statement or ballot that it has signed. */
+  /** The number of the last statement or ballot that this client signed. */
   lastNumber = 0;
   #signer: Signer | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #stopListening: () => void;
   readonly #onClose: () => void;
-  /** No `Set`, because each lock adds and cancels three: see `NumberTable`. */
+  /** Not a `Set`, because each lock adds and cancels three tasks: see `NumberTable`. */
   readonly #closingTasks = new NumberTable<() => Promise<unknown>>();
   #closingTaskCount = 0;
   #closing: AbortController | undefined;
@@ -89,7 +89,7 @@ export class GroupClient {
     return `${this.requestPrefix}.${this.#requestCount.toString(36)}`;
   }
 
-  /** Calls back after each change of the status. Returns a function that ends this. */
+  /** Calls back after each change of the status. Returns a function that unsubscribes. */
   listen(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -159,7 +159,7 @@ export class GroupClient {
   }
 }
 
-/** The gateway must not keep a client in memory that nobody uses: people open a group for each request. */
+/** Refers to the client weakly, so that an unused one is collected: applications may open a group for each request. */
 function listenerFor(
   client: WeakRef<GroupClient>,
   session: SessionClient,

@@ -41,7 +41,7 @@ export interface Grant {
   readonly place: number;
   /** Log index of the last answer that confirmed it. */
   readonly index: number;
-  /** When the call was sent that obtained it, by the clock's `passedMs`. */
+  /** When the successful request was sent, by the clock's `passedMs`. */
   readonly askedAtMs: number;
   /** How long it is held unless it is renewed, if that differs from the claim's `ttlMs`. */
   readonly firstTtlMs?: number;
@@ -76,7 +76,7 @@ export class HeldLease implements Lease {
     });
   }
 
-  /** Lost or released. Cheaper than to ask the signal. */
+  /** Lost or released. Cheaper than reading `signal`. */
   get isOver(): boolean {
     return this.#keepAlive.isOver;
   }

@@ -10,8 +10,8 @@ import { checkTtlMs, KeepAlive } from "./keep-alive.ts";
 /**
  * A task that this process has claimed, renewed in the background.
  *
- * If this process is paused for too long, the task is handed out again without it knowing. So let the resources that
- * the task changes reject lower tokens than one they have seen, or make the task safe to repeat.
+ * If this process is paused for too long, another worker may get the task before this one notices. So make the task idempotent,
+ * or let the resources that it changes reject any token lower than one they have seen.
  */
 export interface Task<V = Json> extends AsyncDisposable {
   /** The task's id, the same for every attempt. */
@@ -32,7 +32,7 @@ export interface Task<V = Json> extends AsyncDisposable {
   acknowledge(): Promise<boolean>;
   /**
    * Returns the task to the queue for another attempt. After the last attempt it becomes a dead letter. If the group
-   * does not answer, the task returns by itself when its time is over. Does nothing after `acknowledge` or `giveBack`.
+   * does not answer, the task returns by itself when its claim expires. Does nothing after `acknowledge` or `giveBack`.
    * `await using` calls this at the end of the block.
    */
   giveBack(options?: GiveBackOptions): Promise<void>;
@@ -108,7 +108,7 @@ export class HeldTask<V extends Json> implements Task<V> {
     });
   }
 
-  /** Lost, acknowledged or given back. Cheaper than to ask the signal. */
+  /** Lost, acknowledged or given back. Cheaper than reading `signal`. */
   get isOver(): boolean {
     return this.#keepAlive.isOver;
   }
@@ -125,7 +125,7 @@ export class HeldTask<V extends Json> implements Task<V> {
     await this.#giveBack(checkGiveBack(options));
   }
 
-  /** Returns the task because this worker ends, not because the task failed. This does not count as an attempt. */
+  /** Returns the task because this worker shuts down, not because the task failed. This does not count as an attempt. */
   async handBack(reason: string): Promise<void> {
     await this.#giveBack({ ...checkGiveBack({ reason }), workerEnds: true });
   }

@@ -23,7 +23,7 @@ export interface LoggedCommand {
   readonly timeMs: number;
   /** The name that the client gave. */
   readonly proposer: string;
-  /** How the client got in. `unknown`: through an earlier release, or the log has forgotten it. */
+  /** How the client authenticated. `unknown`: it connected through an earlier release, or the log no longer has its session. */
   readonly via: "agent" | "local" | "certificate" | "token" | "unknown";
   /** The name in its certificate, or that of its token. */
   readonly proven?: string;
@@ -32,9 +32,9 @@ export interface LoggedCommand {
   readonly command: string;
   /** The keys, or the name of the lease, gate, queue, motion or grant. */
   readonly names: readonly string[];
-  /** Of a grant. `none` is a revocation. */
+  /** The role that a grant sets. `none` is a revocation. */
   readonly role?: string;
-  /** False: it was denied, rejected or a repeat. After a restart an agent knows that only of denied ones. */
+  /** False if it was denied, rejected or a duplicate. After a restart, an agent may remember only the denials. */
   readonly applied: boolean;
 }
 
@@ -47,7 +47,7 @@ export interface HistoryPage {
 export interface HistoryOptions {
   /** Log index to start from. Default: the oldest that the log still has. */
   readonly from?: number | undefined;
-  /** Goes on with new commands. Default: ends with the last one that was acknowledged before. */
+  /** Keeps yielding new commands. Default: ends after those that were acknowledged before the loop began. */
   readonly follow?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -84,7 +84,7 @@ export function history(
   };
 }
 
-/** We remember the clients of so many sessions. */
+/** Size of the cache that maps sessions to their clients. */
 const sessionsMax = 65_536;
 
 export class History {
@@ -117,7 +117,7 @@ export class History {
     return { commands, next: index + 1 };
   }
 
-  /** The state knows the sessions that are open, and the log those that were opened lately. */
+  /** Finds a session's client: in the state if the session is open, else in the log, if that still has its opening. */
   async #lookUp(session: number, wait: CheckedWait): Promise<ClientId> {
     const table = new TableClient(this.#client, accessMachine, { of: "grant" });
     const read = { ...wait, at: "local" } as const;
@@ -147,13 +147,13 @@ function wayOf(client: ClientId): Pick<LoggedCommand, "via" | "proven"> {
 
 type What = Pick<LoggedCommand, "proposer" | "state" | "command" | "names" | "role">;
 
-/** Undefined for what no state could read. The log does not say of which kind a state is, but the first byte of a command does. */
+/** Undefined if the payload is malformed. The log does not record a state's kind, so we infer it from the command's first byte. */
 function commandIn(payload: Uint8Array): What | undefined {
   return unlessMalformed(() => {
     const { proposer, machine: state, command: bytes } = decodeCommandEnvelope(payload);
     if (state === "")
       return bytes.length === 0 ? undefined : { proposer, state, command: "propose", names: [] };
-    // A map has four commands, numbered from 0. Other kinds begin with the length of a name.
+    // A map has four commands, numbered from 0. Commands of other kinds begin with the length of their name.
     const ofMap = unlessMalformed(() => mapCommandCodec.decode(bytes));
     if (ofMap !== undefined)
       return { proposer, state, command: ofMap.kind, names: [...new Set(keysOf(ofMap))] };

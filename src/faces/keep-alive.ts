@@ -2,7 +2,7 @@
  * Keeps a lease, gate or task by renewing it, and aborts a signal before another client can get it.
  *
  * We count the time from when the renewal was sent, not answered, and trust only nine tenths of it: clocks drift, and
- * the holder needs a moment to stop. Timers stop while the machine sleeps, but the time of the lease does not, so we
+ * the holder needs a moment to stop. Timers stop while the machine sleeps, but the lease keeps expiring, so we
  * check the clock often.
  */
 import { QuorateError } from "../core/errors.ts";
@@ -19,7 +19,7 @@ export interface KeepAliveOptions {
   readonly ttlMs: number;
   /** The first period, if it differs from `ttlMs`. */
   readonly firstTtlMs?: number | undefined;
-  /** When the call was sent that obtained it, by the clock's `passedMs`. */
+  /** When the successful request was sent, by the clock's `passedMs`. */
   readonly askedAtMs: number;
   /** Renews it. Resolves to false if it is no longer held. */
   readonly renew: (call: CheckedCall) => Promise<boolean>;
@@ -28,7 +28,7 @@ export interface KeepAliveOptions {
 }
 
 const ttlMsDefault = 10_000;
-/** With less, a short delay on any machine would lose it. */
+/** With a shorter TTL, a brief delay on any machine would lose the lease. */
 const ttlMsMin = 100;
 
 /** How often we check the clock, and so how soon the signal aborts after a sleep. */
@@ -51,13 +51,13 @@ export function checkTtlMs(ttlMs: unknown = ttlMsDefault): number {
 export class KeepAlive {
   readonly #options: KeepAliveOptions;
   readonly #clock: FaceClock;
-  /** Made when somebody asks for the signal: an abort costs more than all else that a short lock does here. */
+  /** Created lazily: an abort costs more than everything else that a short lock does here. */
   #ending: AbortController | undefined;
-  /** Completes the error message of what is no longer held. */
+  /** Why it is no longer held, as the end of the error message. */
   #endedBecause: string | undefined;
   readonly #cancelGiveBack: (() => void) | undefined;
   #certainUntilMs = 0;
-  /** Infinity: a renewal is on its way. */
+  /** Infinity while a renewal is in flight. */
   #renewAtMs = Number.POSITIVE_INFINITY;
   #lookedAtMs: number;
   #timer: FaceTimer | undefined;
@@ -73,7 +73,7 @@ export class KeepAlive {
     if (giveBack !== undefined && !this.isOver) this.#cancelGiveBack = client.beforeClosing(giveBack);
   }
 
-  /** It is no longer held, for whatever reason. It is over from the start if the answer that granted it came too late. */
+  /** No longer held, for any reason. True from the start if the grant arrived too late. */
   get isOver(): boolean {
     // After a pause, this may be read before our timer has run.
     if (this.#endedBecause === undefined) this.#endIfLate(this.#clock.passedMs());
@@ -108,7 +108,7 @@ export class KeepAlive {
     this.#abort();
   }
 
-  /** Only if somebody has the signal. */
+  /** Does nothing unless `signal` was read. */
   #abort(): void {
     if (this.#ending === undefined || this.#ending.signal.aborted) return;
     const error = new QuorateError("LEASE_LOST", `${this.#options.what} ${this.#endedBecause ?? ""}.`, {

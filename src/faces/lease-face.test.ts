@@ -272,7 +272,7 @@ describe("a lease", () => {
     expect([lease.signal.aborted, lease.remainingMs]).toEqual([true, 0]);
   });
 
-  it("is waited for without limit, but not if the group does not answer", async () => {
+  it("is waited for indefinitely, but the call times out if the group does not answer", async () => {
     const { small, join, during } = world();
     const [ann, bob, cyd] = [join("ann"), join("bob"), join("cyd")];
     const first = await during(100, ann.leases.acquire("deploy"));
@@ -291,7 +291,7 @@ describe("a lease", () => {
     expect(await unheard).toMatchObject({ code: "TIMEOUT", outcome: "notDone" });
   });
 
-  it("is waited for as long as was asked, also while no agent can be reached", async () => {
+  it("is waited for until the call's timeout, even while no agent can be reached", async () => {
     const { small, join, during } = world();
     const [ann, bob] = [join("ann"), join("bob")];
     for (const { connection } of [ann, bob]) {
@@ -443,7 +443,7 @@ describe("a resource that checks tokens", () => {
         while (small.nowMs < 300_000) {
           const lease = await holder.leases.acquire("deploy", { ttlMs: 3000, timeoutMs: 400_000 });
           grants += 1;
-          // Clients are paused or cut off at random. At most one of those that believe to hold the lease may be right.
+          // Clients are paused or cut off at random. At most one of the running clients may believe that it holds the lease.
           held.set(name, lease);
           for (let count = prng.between(1, 5); count > 0; count--) {
             await new Promise<void>((resolve) => holder.clock.after(prng.between(10, 2000), resolve));
@@ -509,12 +509,12 @@ describe("many callers of one client that wait for a lease", () => {
     const before = small.state.applied;
     await small.pass(10_000);
     expect(watches).toHaveBeenCalledTimes(1);
-    // Three for each caller, 30 renewals, and one for all whenever the holder's time would be over.
+    // Three for each caller, 30 renewals, and one shared poll whenever the holder's lease would expire.
     expect(small.state.applied - before).toBeLessThanOrEqual(50 * 3 + 30 + 15);
     expect(await during(100, bob.leases.get("deploy"))).toMatchObject({ waiting: 50 });
   });
 
-  it("find a holder that is gone in time, although the caller that asks for all gives up", async () => {
+  it("detect an expired holder in time, even if the caller that polls gives up", async () => {
     const { small, join, during } = world();
     const [ann, bob] = [join("ann"), join("bob")];
     await during(100, ann.leases.acquire("deploy", { ttlMs: 2500 }));

@@ -86,7 +86,7 @@ export interface LeaseFace {
 /** The group drops a waiting client from the line if it hears nothing from it for this long. */
 const waitMsMax = 10_000;
 /**
- * The minimum of that time. For short leases we use less than the maximum: if a client dies in line, the lease is
+ * The lower bound of that timeout. Short leases use less than `waitMsMax`: if a client dies in line, the lease is
  * blocked for that long when its turn comes.
  */
 const waitMsMin = 3000;
@@ -146,7 +146,7 @@ class Acquisition {
     this.#waitMs = Math.min(waitMsMax, Math.max(waitMsMin, checked.ttlMs));
   }
 
-  /** `lines`: those of this client, by the lease's name. */
+  /** `lines`: this client's waiting callers, by lease name. */
   wait(lines: Map<string, LeaseLine>): Promise<Lease> {
     this.#claim.answerTimeoutMs = silenceMsMax;
     return this.#claim.releaseUnlessAnswered(() => this.#wait(lines));
@@ -218,9 +218,8 @@ class Acquisition {
   }
 
   /**
-   * Waits until the lease is granted, its holder's time is over, or we must ask again to keep our place in line. The
-   * news that the lease is granted is enough: we then hold it for `waitMs`, the time for which the group keeps our
-   * place.
+   * Waits until the lease is granted, its holder expires, or we must ask again to keep our place in line. The notification of a
+   * grant is enough: we then hold the lease for `waitMs`, counted from our last request.
    */
   async #waitIn(line: LeaseLine, waiting: Waiting): Promise<Lease | undefined> {
     const claim = this.#claim;

@@ -1,6 +1,6 @@
 /**
- * The callers of one client that wait for one lease. They share one watch for grants, and only one of them asks in
- * time to find a holder that has expired. The others just keep their places, so a long line costs the group little.
+ * The callers of one client that wait for one lease. They share one watch for grants, and only one of them polls to detect an
+ * expired holder. The others only refresh their places, so a long line costs the group little.
  */
 import type { QuorateError } from "../core/errors.ts";
 import type { FaceTimer } from "../platform/face-clock.ts";
@@ -14,22 +14,22 @@ import { endsTheWait, type TableClient, type Told } from "./table-client.ts";
 /** The group's answer to a caller in line. */
 export interface Place {
   readonly index: number;
-  /** Until the holder's time is over. */
+  /** Time until the holder's lease expires. */
   readonly remainingMs: number;
 }
 
-/** Callers whose time to ask again falls into the same step ask together: one timer, one write to the disk. */
+/** Refresh times are rounded to this step, so that callers refresh together: one timer, one write to the disk. */
 const stepMs = 100;
 
-/** Ends a wait, and no caller sees it. An error for each would cost a stack trace. */
+/** A shared sentinel that ends a wait; no caller sees it. A new error for each wait would cost a stack trace. */
 let timeToAsk: QuorateError | undefined;
 
 export class LeaseLine {
   readonly #table: TableClient;
   readonly #name: string;
-  /** By topic, as are the others: the callers between their first `wait` and their `leave`. */
+  /** The callers between their first `wait` and their `leave`. Keyed by topic, like the two maps below. */
   readonly #callers = new Set<string>();
-  /** Those that are not asking at the moment, by the time of their last answer. */
+  /** The callers without a request in flight, in the order of their last answers. */
   readonly #asleep = new Map<string, Attempt<void>>();
   /** Grants to this client that have not ended. One may arrive before its caller waits for it. */
   readonly #grants = new Map<string, Told<LeaseNews>>();
@@ -80,7 +80,7 @@ export class LeaseLine {
       this.#timer?.clear();
       this.#stopWatching?.();
     } else if (this.#timer === undefined) {
-      // It was its turn to ask for all.
+      // The leaving caller may have been the one that polls, so wake another.
       this.#wakeOne();
     }
   }

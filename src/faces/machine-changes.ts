@@ -40,7 +40,7 @@ export function watchMachine<T>(
   return stream(client.questions, start, signal);
 }
 
-/** Asks for the changes from index `first` on, until there are some. When an attempt starts with it again, it goes on behind them. */
+/** Polls for changes from index `first` on, until there are some. Each later call continues after the last change found. */
 export function askingForChanges<T>(
   client: GroupClient,
   filter: Uint8Array,

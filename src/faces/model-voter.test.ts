@@ -1,4 +1,4 @@
-/** Goal: a model votes through the address of any common server. Method: a server on loopback that answers as they do. */
+/** Goal: a model votes through the chat completions API. Method: a mock server on loopback. */
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";

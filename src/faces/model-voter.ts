@@ -1,4 +1,4 @@
-/** A language model as a voter of a panel: behind any address that speaks OpenAI's chat completions, as most servers do. */
+/** A language model as a voter of a panel. Works with any server that implements OpenAI's chat completions API. */
 import { badOption, isRecord, shown } from "../core/arguments.ts";
 import { checker, type Checks } from "./options.ts";
 import type { Voter } from "./panel.ts";
@@ -8,7 +8,7 @@ export interface ModelVoterOptions {
   readonly address: string;
   readonly model: string;
   readonly apiKey?: string | undefined;
-  /** What the model should know or mind, in front of the question. */
+  /** Text that is put before the question in the prompt. */
   readonly instructions?: string | undefined;
 }
 

@@ -24,7 +24,7 @@ function world() {
 }
 
 describe("a motion", () => {
-  it("ends the wait of all as soon as it is decided", async () => {
+  it("resolves all `outcome` calls as soon as it is decided", async () => {
     const { join, during } = world();
     const voters = ["ann", "bob", "cyd"].map(join);
     const [ann, bob, cyd] = voters as [Voter, Voter, Voter];
@@ -39,7 +39,7 @@ describe("a motion", () => {
     expect(ballots?.[0]).toEqual({ voter: "ann", ballot: { choice: "merge" }, reason: "it works" });
   });
 
-  it("closes at its time, though nobody votes", async () => {
+  it("closes at its deadline, even if nobody votes", async () => {
     const { join, during } = world();
     const ann = join("ann");
     await during(100, ann.motions.open("merge:17", { ...motion, closesInMs: 5000 }));
@@ -47,7 +47,7 @@ describe("a motion", () => {
     expect(outcome).toMatchObject({ kind: "undecided", why: "quorum", missing: ["ann", "bob", "cyd"] });
   });
 
-  it("shows each voter the choices in an order of its own, which stays", async () => {
+  it("shuffles the choices for each voter, the same way each time", async () => {
     const { join, during } = world();
     const names = Array.from({ length: 12 }, (_, at) => `voter ${at}`);
     const voters = names.map(join);

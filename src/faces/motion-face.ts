@@ -32,20 +32,20 @@ import type { SignAnswer } from "../state/motions.ts";
 import { ballotContent } from "../state/signed-ballots.ts";
 import { fetchFile, sendNumbered } from "./signed-calls.ts";
 
-/** What every motion says. */
+/** The options that all motions share. */
 export interface AskedMotion {
   readonly question: string;
-  /** Names of clients; or names with weights, which are whole numbers. Fixed when the motion opens. */
+  /** Names of clients, or names with integer weights. Fixed when the motion opens. */
   readonly voters: readonly string[] | Readonly<Record<string, number>>;
-  /** How much weight has to answer, abstentions included. Default: more than half. */
+  /** The total weight that must vote, abstentions included. Default: more than half. */
   readonly quorum?: number | undefined;
-  /** Nobody is shown a ballot before the close. Default true: those who see votes follow them. */
+  /** Hides all ballots until the motion closes. Default true, because voters tend to follow the votes that they see. */
   readonly sealed?: boolean | undefined;
   /** Voters sign their ballots, so that `record` can prove the outcome. Default false. */
   readonly signed?: boolean | undefined;
   /** Default 10 minutes. */
   readonly closesInMs?: number | undefined;
-  /** Voters against whose ballot nothing is chosen. */
+  /** Voters with a veto: no choice wins against their ballot. */
   readonly vetoes?: readonly string[] | undefined;
 }
 
@@ -58,31 +58,31 @@ export interface ChoiceMotion extends AskedMotion {
 /** A question for a number. */
 export interface NumberMotion extends AskedMotion {
   readonly number: Scale;
-  /** How many voters may be far off, or lie: so many are left out at each end. Default: as many as possible, the median. */
+  /** How many values to trim at each end, as outliers or lies. Default: as many as possible, which gives the median. */
   readonly outliers?: number | undefined;
 }
 
 export interface MotionState {
   readonly name: string;
   readonly question: string;
-  /** In an order of each client's own, since voters tend to the first. */
+  /** Shuffled for each client, to counter position bias. */
   readonly choices?: readonly string[] | undefined;
   readonly rule?: Rule | undefined;
   readonly number?: Scale | undefined;
   readonly closesAtMs: number;
-  /** The hash that its ballots name, if they are signed. */
+  /** The motion's hash, which signed ballots refer to. */
   readonly sha256?: string | undefined;
   /** Voters that have not answered. */
   readonly missing: readonly string[];
-  /** From the close on. */
+  /** Absent while the motion is open. */
   readonly outcome?: Outcome | undefined;
-  /** From the close on, or at once if the motion is not sealed. */
+  /** Absent while a sealed motion is open. */
   readonly ballots?: readonly GivenBallot[] | undefined;
 }
 
 /** Motions by name, made by `motions()`. */
 export interface MotionFace {
-  /** Opens a vote. The same name with the same question is the same motion, so this is safe to repeat. */
+  /** Opens a vote. Idempotent: the same name with the same question is the same motion. */
   open(name: string, motion: ChoiceMotion | NumberMotion, call?: Call): Promise<OpenAnswer>;
   /** Votes under this client's name. The last ballot before the close counts. */
   cast(
@@ -90,9 +90,9 @@ export interface MotionFace {
     ballot: Ballot,
     call?: Call & { readonly reason?: string | undefined },
   ): Promise<CastAnswer>;
-  /** Waits until the motion closes: at its time, or once no missing ballot can change the outcome. */
+  /** Waits until the motion closes: at its deadline, or once no missing ballot can change the outcome. */
   outcome(name: string, call?: Call): Promise<Outcome>;
-  /** Closes a motion before its time. Resolves to false if it is closed already. */
+  /** Closes a motion early. Resolves to false if it is closed already. */
   close(name: string, call?: Call): Promise<boolean>;
   /** Deletes a closed motion, so that its name is free. Resolves to false if it is open. */
   forget(name: string, call?: Call): Promise<boolean>;
@@ -161,7 +161,7 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
       );
     },
     record: async (name, call) => {
-      // That makes the machine notice if its time is over.
+      // This read makes the machine notice a deadline that has passed.
       await get(name, call);
       const found = await fetchFile<string>(table, { name }, checkRead(call));
       if ("bytes" in found) return found.bytes;

@@ -1,6 +1,6 @@
 /**
- * How options are checked: once, when the call is made. An option that only one function has is a line in its type and one
- * in its list of checks.
+ * How options are checked: once, when the call is made. To give one function a new option, add a line to its type and one to
+ * its list of checks.
  */
 import { badOption, readOptions, shown, type OptionList } from "../core/arguments.ts";
 import { limits } from "../core/limits.ts";
@@ -80,7 +80,7 @@ export function checker<Each extends EachCheck<Each>>(
   const names = Object.fromEntries(each.map(([name]) => [name, true] as const));
   const list: OptionList<Record<string, unknown>> = { of, noun: "option", like, names };
   return (options = {}) => {
-    // A new object, so the results can take the place of what was given.
+    // `readOptions` returns a new object, so we can overwrite its values with the checked ones.
     const checked: Record<string, unknown> = readOptions(list, options);
     for (const [name, check] of each) checked[name] = check(checked[name], name);
     return checked as Checked<Each>;

@@ -5,8 +5,8 @@ import type { QuorateError } from "../core/errors.ts";
 import { Waiter } from "./waiters.ts";
 
 /**
- * A kind of command: how to encode it, and how to decode its answer. It holds no data of a single command, to keep what
- * waits for an answer small: the garbage collector copies that.
+ * A kind of command: how to encode it, and how to decode its answer. It holds no per-call data. That keeps pending commands
+ * small, which matters because the garbage collector copies them.
  */
 export interface Command<T, Content> {
   readonly machine: string;
@@ -53,7 +53,7 @@ export class PendingCommand extends Waiter {
   readonly requestId: string;
   /** The whole log entry. Its header is zero until the command has a sequence. */
   entry: Uint8Array;
-  /** Of the entry that the caller gave. */
+  /** Size of the original entry, even after a filler has replaced it. */
   readonly byteLength: number;
   /**
    * `queue`: waits for a place in the session's window. `window`: in it. `retrying`: waits for the answer to an earlier

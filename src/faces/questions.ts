@@ -23,7 +23,7 @@ export interface Question<T> {
   readonly bytes: Uint8Array;
   /** Throws `MalformedError`. */
   decode(reply: Uint8Array): T;
-  /** Set if only the fact of an answer matters. Then it does not count as a read of the state. */
+  /** Set for a ping, whose reply is ignored. It does not update `lastSeen`. */
   readonly isOnlyAsked?: true;
 }
 

@@ -48,7 +48,7 @@ export interface EnqueueOptions extends Call {
   /** How many attempts the task has before it becomes a dead letter. Default 5. */
   readonly attemptsMax?: number | undefined;
   /**
-   * Ids of tasks that must be done before a worker can get this one, also of other queues. An id that is in no queue any
+   * Ids of tasks, in any queue, that must be done before a worker can get this one. An id that is in no queue any
    * more counts as done. If one of them becomes a dead letter, this task waits until you `retry` it. If you `remove` it,
    * this task becomes a dead letter, too.
    */
@@ -106,7 +106,7 @@ export interface QueueFace<V = Json> {
 }
 
 const attemptsMaxDefault = 5;
-/** While we wait for a task, we ask again this often, in case news was lost. */
+/** While we wait for a task, we ask again this often, in case a notification was lost. */
 const lookMs = 10_000;
 /** The group offers no task to a waiting worker that it has not heard from for this long. */
 const waitMsMax = 3 * lookMs;
@@ -209,7 +209,7 @@ async function enqueue(
   const { after, key, delayMs, attemptsMax } = call;
   const details = { value: checkedJson(value), key, delayMs, attemptsMax };
   try {
-    // Without `after`, the command must stay as it was: a request id from an earlier release stands for its bytes.
+    // Without `after`, send the same bytes as earlier releases: a retry under the same request id must match them.
     const { id } = await (after.length === 0
       ? table.change<EnqueueAnswer>("enqueue", queue, details, call)
       : table.change<EnqueueAnswer>("enqueueAfter", queue, { ...details, after }, call));
@@ -259,7 +259,7 @@ class TaskClaim<V extends Json> {
   async wait(): Promise<HeldTask<V> | undefined> {
     const signal = this.#signal;
     const { client } = this.#table;
-    // A new signal costs as much as the rest of a claim, so we make one only to join the caller's with the client's.
+    // A new signal costs as much as the rest of a claim, so we make one only to combine the caller's signal with the client's.
     const both = signal && new AbortController();
     const over = both?.signal ?? client.closing;
     const listener = { aborted: (): void => both?.abort() };
@@ -286,7 +286,7 @@ class TaskClaim<V extends Json> {
     }
   }
 
-  /** Waits for a task or the deadline. Asks when there is news, when a delayed task is due, and every `lookMs`. */
+  /** Waits for a task or the deadline. Asks when notified, when a delayed task is due, and every `lookMs`. */
   async #wait(signal: AbortSignal): Promise<HeldTask<V> | undefined> {
     const { clock } = this.#table.client;
     const { name, worker } = this.#argument;

@@ -141,7 +141,7 @@ describe("a task", () => {
     const task = await during(100, bob.queues.claim("mail"));
     expect(task).toMatchObject({ value: "a letter", attempt: 1 });
     await during(200, bob.client.closeGracefully());
-    // Neither was a failure of the task: Ann never saw it, and Bob has ended in good order.
+    // Neither was a failure of the task: Ann never saw it, and Bob shut down gracefully.
     expect(await during(100, cyd.queues.claim("mail"))).toMatchObject({ id: task?.id, attempt: 1 });
   });
 
@@ -169,7 +169,7 @@ describe("a task", () => {
     expect(await during(100, ann.queues.get("trainings"))).toMatchObject({ ready: 1, dead: 0 });
   });
 
-  it("S35: comes after those that it waits for, and can be asked where it is", async () => {
+  it("S35: runs after its dependencies, and `find` and `blocked` show what it waits for", async () => {
     const { join, during } = world();
     const { queues } = join("ann");
     const build = await during(100, queues.enqueue("builds", "v43"));
@@ -237,7 +237,7 @@ describe("a task", () => {
     await small.pass(100);
   });
 
-  it("is waited for if its worker closes; then work() just ends, and rejects only if it begins later", async () => {
+  it("is interrupted if its client closes; work() then waits for it and resolves, and a later work() rejects", async () => {
     const { small, join, during } = world();
     const [ann, bob] = [join("ann"), join("bob")];
     await during(100, ann.queues.enqueue("mail", "a letter"));

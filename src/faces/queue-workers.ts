@@ -14,7 +14,7 @@ export interface WorkOptions {
   readonly concurrency?: number | undefined;
   /**
    * Stops the workers: they start no further task and wait for those that have begun. Pass the signal to `run` too if
-   * tasks should end early. One that throws from then on is given back, which is no failed attempt.
+   * tasks should end early. A task that throws after the abort is given back, and does not count as a failed attempt.
    */
   readonly signal?: AbortSignal | undefined;
   /**
@@ -158,7 +158,7 @@ async function attempt<V extends Json>(
   }
 }
 
-/** Ends early where the signal aborts. */
+/** Ends early if the signal aborts. */
 function pause(clock: FaceClock, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve) => {
     const listener = { aborted: () => end() };

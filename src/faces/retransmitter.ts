@@ -53,7 +53,7 @@ export class Retransmitter {
   answered(): boolean {
     this.#heardSince = true;
     this.#silenceMs = retryDelayMs.silenceMin;
-    // Answers come again, so the commands arrive in order again. If not, the slow timer sends them again.
+    // An answer suggests that commands arrive in order again. If they don't, the slow timer resends them.
     if (this.#rewindFrom === undefined || this.#rewindCause === "refused") return false;
     this.cancelRewind();
     return true;

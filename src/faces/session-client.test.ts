@@ -34,7 +34,7 @@ describe("a session", () => {
     [true, 4],
     [false, 1],
   ])(
-    "sends many calls of one tick in order; if its gateway prefers parts (%s), in %i",
+    "sends many calls of one tick in order; with prefersParts %s, in %i batches",
     async (prefersParts, parts) => {
       const it = await opened();
       it.gateway.prefersParts = prefersParts;

@@ -47,8 +47,8 @@ import type { Waiters } from "./waiters.ts";
  */
 const quietMs = 10_000;
 /**
- * Once so many bytes are unanswered, further commands wait here. The connection and the leader take more, but refuse what
- * goes beyond, and to send large values again and again costs more than to wait.
+ * Backpressure: once this many bytes are unanswered, further commands wait here. The connection and the leader have higher
+ * limits, but refuse the excess, and resending large values costs more than waiting.
  */
 const unsettledBytesMax = 4 * limits.entryBytesMax;
 
@@ -93,7 +93,7 @@ export class SessionClient implements CommandOwner {
   #openRefusal: Refusal | undefined;
   #flushIsDue = false;
   #partSize = batchPartMin;
-  /** Commands of this turn that have left already. */
+  /** How many commands of this tick were sent before the flush. */
   #leftEarly = 0;
   #heardMs = 0;
   /** How many calls of `hold` have not been released. */
@@ -403,7 +403,7 @@ export class SessionClient implements CommandOwner {
     } else this.#send();
   }
 
-  /** Sends what waits, as far as the window has room. Returns how many commands that were. */
+  /** Sends as many queued commands as fit into the window. Returns their number. */
   #send(): number {
     if (this.#retransmitter.isBackingOff || this.#holds > 0) return 0;
     const batch: PendingCommand[] = [];

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { SessionWindow } from "./session-window.ts";
 
 describe("the window of a session", () => {
-  test("maps sequences to commands; its lowest is unsettled", () => {
+  test("maps sequences to commands, and tracks the lowest unsettled one", () => {
     const action = fc.oneof(
       { weight: 3, arbitrary: fc.constant({ kind: "add" as const }) },
       { weight: 3, arbitrary: fc.record({ kind: fc.constant("settle" as const), pick: fc.nat() }) },
@@ -52,7 +52,7 @@ describe("the window of a session", () => {
     expect(() => window.settle(1)).toThrow(/settled once/);
   });
 
-  test("is full once its items have so many bytes, and has room again when they are settled", () => {
+  test("is full once its items reach the byte limit, and has room again when they are settled", () => {
     const window = new SessionWindow<string>(100, 10, (item) => item.length);
     expect([window.add("12345"), window.isFull]).toEqual([1, false]);
     expect([window.add("1234567"), window.isFull]).toEqual([2, true]);

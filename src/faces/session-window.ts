@@ -14,7 +14,7 @@ export class SessionWindow<T> {
   #next = 1;
   #byteLength = 0;
 
-  /** `sizeOf`: bytes of an item, always the same. One that reaches `bytesMax` is the last that fits. */
+  /** `sizeOf`: an item's size, which must not change. The window is full once the sizes add up to `bytesMax` or more. */
   constructor(capacity: number, bytesMax = 1, sizeOf: (item: T) => number = () => 0) {
     assert(capacity >= 1, "a window has room for at least one command");
     this.capacity = capacity;

@@ -119,7 +119,7 @@ interface Watched<V> {
   /** All values as this agent knows them, sorted by key. */
   list(options?: SharedList): Promise<readonly Required<SharedValue<V>>[]>;
   /**
-   * Yields all values, then every key whose value changes with its newest value. Ends when the signal aborts or the
+   * Yields all values, then the newest value of each key that changes. Ends when the signal aborts or the
    * handle is closed.
    */
   watch(options?: SharedWatch): AsyncIterable<SharedValue<V>>;
@@ -192,7 +192,7 @@ export type SharedFaceOf<Kind> =
 type Calls<Face> = Omit<Face, keyof Watched<unknown>>;
 
 interface Maker<Kind> {
-  /** The kind of value that the agents keep, which is part of its keys. */
+  /** The kind of value that the agents store. Its name is part of each key. */
   readonly values: { readonly name: string };
   readonly make: (space: SharedSpace, kind: Kind) => object;
 }
@@ -260,7 +260,7 @@ export function isSharedKind(kind: object): kind is AnySharedKind {
 }
 
 /**
- * Makes the handle of a kind. `name` is the space that holds its keys. Throws `BAD_OPTION` for a function of the user's if
+ * Makes the handle of a kind. `name` is the space that holds its keys. Throws `BAD_OPTION` for a `merged` kind if
  * the agent is in another process.
  */
 export function sharedFace(client: FleetClient, kind: AnySharedKind, name: string): object {

@@ -25,9 +25,9 @@ export interface SharedCall extends Wait {
 
 /** Options of a call that sets a shared value. By default, the value stays until a later call. */
 export interface SharedSet extends SharedCall {
-  /** The value ends this long after the call, in milliseconds, by the clock of each reader. */
+  /** Time to live in milliseconds, counted from the call. Each reader checks it against its own clock. */
   readonly ttlMs?: number | undefined;
-  /** The value ends with the agent that was called: once that has left, is found dead, or has restarted. */
+  /** Makes the value ephemeral: it expires when the agent that was called leaves, is declared dead, or restarts. */
   readonly endsWithAgent?: boolean | undefined;
 }
 

@@ -52,7 +52,7 @@ export class SharedSpace {
     for (let since: Mark | undefined; since === undefined || since.revision < end.revision;) {
       const answer = await this.#client.ask("changes", { kind: "watch", prefix, since }, wait);
       since = answer.through;
-      // Another agent answers now, and counts its revisions itself.
+      // Another agent answers now, and its revisions are not comparable: start again.
       if (since.of !== end.of) return this.list(options);
       for (const { key, value } of answer.changes) {
         if (value === undefined) values.delete(key);

@@ -1,4 +1,4 @@
-/** What the handles of statements, motions and gates share: they sign, and fetch what an agent has signed. */
+/** Shared by the handles of statements, motions and gates: signing, and fetching records that an agent has signed. */
 import { randomInt } from "node:crypto";
 import { type Content, sign, type Signed } from "../attestation/dsse.ts";
 import { encodeText } from "../core/text.ts";
@@ -11,8 +11,8 @@ import type { Details, TableClient } from "./table-client.ts";
 const numbersPerMs = 1000;
 
 /**
- * Signs with a number above all earlier ones of this name, and sends it. Numbers follow the clock, with a random end: two processes of one
- * name must not look like one that contradicts itself.
+ * Signs the content with a number above all earlier ones of this name, and sends it. Numbers are the time plus a random part,
+ * so that two processes with the same name do not seem to equivocate.
  */
 export async function sendNumbered<Answer extends { readonly kind: string }>(
   client: GroupClient,
@@ -27,7 +27,7 @@ export async function sendNumbered<Answer extends { readonly kind: string }>(
   }
 }
 
-/** The file that the agent makes of a machine's record, or why there is none. */
+/** Fetches a machine's record as a file, or the reason why there is none. */
 export async function fetchFile<None>(
   table: TableClient,
   details: Details,

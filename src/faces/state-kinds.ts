@@ -33,7 +33,7 @@ export interface MapKind<V = Json> {
   readonly value?: V;
 }
 
-/** A map whose values have different types, which its calls name. Fits every `MapKind<V>`. */
+/** A map with values of mixed types: each call may name a type. Assignable to every `MapKind<V>`. */
 // oxlint-disable-next-line typescript/no-explicit-any -- only `any` fits every type of values
 export interface MixedMapKind extends MapKind<any> {
   /** Never set: tells the compiler which handle to give. */
@@ -57,7 +57,7 @@ export interface QueuesKind<V = Json> {
   readonly value?: V;
 }
 
-/** Task queues whose values have different types, which their calls name. Fits every `QueuesKind<V>`. */
+/** Task queues with values of mixed types: each call may name a type. Assignable to every `QueuesKind<V>`. */
 // oxlint-disable-next-line typescript/no-explicit-any -- only `any` fits every type of values
 export interface MixedQueuesKind extends QueuesKind<any> {
   /** Never set: tells the compiler which handle to give. */
@@ -74,7 +74,7 @@ export interface AreasKind {
   readonly kind: "areas";
 }
 
-/** What clients have signed about things. Made by {@link statements}. */
+/** Signed statements of clients (attestations). Made by {@link statements}. */
 export interface StatementsKind {
   readonly kind: "statements";
 }
@@ -131,8 +131,8 @@ export type Face<Kind> = Kind extends MixedMapKind
 export type Faces<S> = { readonly [Name in keyof S]: Face<S[Name]> };
 
 /**
- * A replicated map with get, put, delete, compare-and-set, transactions, ranges and watches. Values are JSON: all of type
- * `V`, or each of its own.
+ * A replicated map with get, put, delete, compare-and-set, transactions, ranges and watches. Values are JSON: all of type `V`,
+ * or of mixed types without `V`.
  */
 export function map(): MixedMapKind;
 export function map<V extends Plain<V>>(): MapKind<V>;
@@ -154,8 +154,8 @@ export function gates(): GatesKind {
 }
 
 /**
- * Task queues. One worker at a time has a task. If that worker dies, the task returns to its place in the queue. Values
- * are JSON: all of type `V`, or each of its own.
+ * Task queues. One worker at a time has a task. If that worker dies, the task returns to its place in the queue. Values are
+ * JSON: all of type `V`, or of mixed types without `V`.
  */
 export function queues(): MixedQueuesKind;
 export function queues<V extends Plain<V>>(): QueuesKind<V>;
@@ -216,7 +216,7 @@ const stockFaces: { readonly [Kind in StockKind]: (client: GroupClient, machine:
  */
 export function checkKinds(mechanism: Mechanism, given: unknown): StateKinds {
   if (given === undefined) return {};
-  // A `Map` is an object, but its entries are no properties.
+  // A `Map` is an object, but its entries are not properties.
   if (!isRecord(given) || given instanceof Map) {
     throw badOption(`state is ${shown(given)}, not an object of states by name.`, statesByName);
   }

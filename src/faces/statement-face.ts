@@ -1,4 +1,4 @@
-/** The handle of statements: clients sign what they have found out about a thing, and a certificate proves that enough of them did. */
+/** The handle of statements: clients sign findings about a subject, and a certificate proves that enough of them did. */
 import { contentOf, hashIn, readEnvelope, sign, type Signed, type Subject } from "../attestation/dsse.ts";
 import { type Policy, readPolicy } from "../attestation/policy.ts";
 import { type About, readStatement, type Statement, statementContent } from "../attestation/verdict.ts";
@@ -38,20 +38,26 @@ export type Certification =
   | { readonly kind: "certified"; readonly certificate: Uint8Array }
   | ({ readonly kind: "missing" } & Explanation);
 
-/** Statements about things that are named by their hashes, made by `statements()`. A policy is data, or a line like `2 of ann, bob, cyd`. */
+/**
+ * Signed statements about subjects that are identified by hash, made by `statements()`. A policy is an object, or text like `2
+ * of ann, bob, cyd`.
+ */
 export interface StatementFace {
-  /** Signs with this client's key. It replaces what this name has said about the same before. */
+  /** Signs an affirmation with this client's key. It replaces this name's earlier statement on the same subject and `says`. */
   affirm(about: About, options?: StatementOptions): Promise<{ readonly id: string }>;
   deny(about: About, reason: string, options?: StatementOptions): Promise<{ readonly id: string }>;
   /** Stores a statement that another program has signed in this client's name: see `docs/certificates.md`. */
   add(signed: Signed, call?: Call): Promise<AttestAnswer>;
-  /** Takes back an own statement, for good. Resolves to false if it is not this name's present one. */
+  /** Permanently revokes a statement of this client. Resolves to false if it is not this name's current one. */
   revoke(id: string, reason: string, call?: Call): Promise<boolean>;
-  /** Where each name of the policy stands, and what is missing. */
+  /** The status of each name in the policy, and what is missing to meet it. */
   explain(about: About, policy: Policy | string, call?: ReadCall): Promise<Explanation>;
   /** A certificate as of one index of the log, signed by the agent that answers. With PBFT, merge those of several agents. */
   certify(about: About, policy: Policy | string, call?: ReadCall): Promise<Certification>;
-  /** Registers this client's key (`connect({ signingKey })`) for its name, in place of an earlier one. Then no other key signs for it. */
+  /**
+   * Registers this client's key (`connect({ signingKey })`) for its name, replacing an earlier one. From then on, only this key
+   * can sign for the name.
+   */
   addKey(call?: Call): Promise<void>;
   /** The public keys of the agents and the registered ones of clients, for `verifyCertificate`. */
   keys(call?: ReadCall): Promise<Uint8Array>;
@@ -69,7 +75,7 @@ const checkOptions = checker("a statement", "{ expiresInMs: 86_400_000 }", {
 
 export function statementFace(client: GroupClient, machine: string): StatementFace {
   const table = new TableClient(client, machine, { of: "statement" });
-  /** Statements expire by logged time, so we put the present one into the log first. */
+  /** Statements expire by logged time, so we first send a command that advances it. */
   const question = async (about: About, policy: unknown, call: ReadCall | undefined) => {
     const { subject, says } = checkAbout(about);
     const read = checkRead(call);

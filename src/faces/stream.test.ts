@@ -407,7 +407,7 @@ describe("questions", () => {
   test.each<[string, Refusal | undefined, string]>([
     ["no leader", { kind: "notLeader" }, "NO_QUORUM"],
     ["silence", undefined, "TIMEOUT"],
-  ])("until the time-out, with %s: nothing was done in any case", async (_, refusal, code) => {
+  ])("a read that times out with %s has the outcome notDone", async (_, refusal, code) => {
     const { clock, gateway, log } = world();
     const answer = rejectionOf(log.state.config.get("k", { timeoutMs: 100 }));
     for (let round = 0; round < 12; round++) {
@@ -450,7 +450,7 @@ describe("questions", () => {
     expect(await asked(encodeAnswer("answered", 1, Uint8Array.of(9)))).toMatchObject({ code: "PROTOCOL" });
   });
 
-  test("a lost or refused campaign is repeated until it ends", async () => {
+  test("a lost request for a campaign is retried", async () => {
     const { clock, gateway, log } = world();
     const won = log.startElection();
     gateway.campaigns.splice(0)[0]?.({ kind: "lost" });

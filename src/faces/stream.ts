@@ -10,7 +10,7 @@ import type { Cancel } from "../net/gateway.ts";
 import type { Attempt, Attempts } from "./attempts.ts";
 import { unlessEnded } from "./call.ts";
 
-/** Requests the next items of a stream. An empty list is asked for again. */
+/** Requests the next items of a stream. After an empty list, the stream pulls again. */
 export type Pull<T> = (attempt: Attempt<readonly T[]>) => Cancel;
 
 /** Each loop over the stream starts again from its first item. */

@@ -44,10 +44,10 @@ export type Details = Readonly<Record<string, Json>>;
 
 type Page<T> = Readonly<Record<string, string | readonly T[]>>;
 
-/** What a table has rows of. */
+/** Describes the rows of a table. */
 export interface Rows<Row> {
   readonly of: "area" | "gate" | "grant" | "lease" | "motion" | "queue" | "statement";
-  /** When the row should have changed by itself, in milliseconds since 1970. Default: never. */
+  /** When the row expires, in milliseconds since 1970. Default: never. */
   endOf?(row: Row): number;
 }
 
@@ -84,8 +84,8 @@ export class TableClient<Row extends object = object> {
   }
 
   /**
-   * Like `command`, for one that names the caller's claim. It has no further effect when it is applied twice, so it is
-   * also repeated after its session has expired.
+   * Like `command`, for an idempotent command, such as one that names the caller's claim. It is also retried after its session
+   * has expired.
    */
   commandWithClaim<T>(name: string, argument: Json, call: CheckedCall): Promise<Answered<T>> {
     const { clock } = this.client;
@@ -201,7 +201,7 @@ export class TableClient<Row extends object = object> {
     return askingForChanges(this.client, filter, after + 1, found);
   }
 
-  /** Runs a query as it is. */
+  /** Runs a query, without a `tick`. */
   ask<T>(name: string, argument: Json, read: CheckedRead): Promise<T> {
     const question = {
       machine: this.#machine,
@@ -212,7 +212,7 @@ export class TableClient<Row extends object = object> {
   }
 }
 
-/** Whether a caller that waits for news must hear of this error. After any other, it asks again. */
+/** Whether this error is passed on to a caller that waits for news. After any other error, the caller asks again. */
 export function endsTheWait({ code }: QuorateError): boolean {
   return code === "ABORTED" || code === "CLOSED" || code === "DENIED";
 }

@@ -34,7 +34,7 @@ export interface WatchStatusOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A handle of a group, whatever its mechanism. To make one does no I/O. */
+/** A handle of a group, whatever its mechanism. Creating one does no I/O. */
 export interface Group<S = Status | FleetStatus> extends AsyncDisposable {
   readonly name: string;
   /**
@@ -139,7 +139,7 @@ export interface PbftLog<S = NoState> extends Log<S> {
   /** The certificate of an earlier decision, given its request id or log index. */
   certificateOf(decision: string | number, call?: Call): Promise<Uint8Array>;
   /**
-   * Proof that members lied: one for each that this member has caught since it started. Check it with `verifyEvidence`.
+   * Evidence against each member that this one has caught lying since it started. Check it with `verifyEvidence`.
    * Works only on a member's own handle.
    */
   evidence(): readonly FoundEvidence[];

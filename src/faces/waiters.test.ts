@@ -83,7 +83,7 @@ describe("waiting calls", () => {
     expect(clock.keepsAlive).toBe(false);
   });
 
-  test("in sequence need only one hold, which is released after the last", () => {
+  test("that follow each other need only one hold, which is released after the last", () => {
     const { clock, waiters, holds, add } = world();
     for (let call = 0; call < 5; call++) {
       const waiter = add("x", 1000);

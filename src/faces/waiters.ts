@@ -97,7 +97,7 @@ export class Waiters {
     this.#count -= 1;
     if (this.#count > 0) return;
     this.#kept = undefined;
-    // Unreference the timer instead of clearing it: with sequential calls, each would set a new one.
+    // Unref the timer instead of clearing it: otherwise each of many sequential calls would set a new one.
     this.#timer?.unref();
     if (this.#release !== undefined) this.#clock.idle(() => this.#letGo());
   }

@@ -23,7 +23,7 @@ function restarted(): { group: FakeGroup; gateway: LocalGateway } {
   return { group, gateway: new LocalGateway(hub, scheduler) };
 }
 
-test("while an agent applies its log again after a start, `now` is the end of that log, unless that end was discarded", () => {
+test("while an agent replays its log after a restart, `now` is the end of that log, unless that end was discarded", () => {
   const { group, gateway } = restarted();
   const got: NowResult[] = [];
   for (const index of [60, 40]) {

@@ -1,10 +1,10 @@
-/** Who does what in a group: its areas, locks and queues at one glance, for people and for models. */
+/** Who does what in a group: its areas, locks and queues at a glance, for people and for models. */
 import type { AreaHolder } from "../state/areas.ts";
 import type { LeaseState, QueueState } from "../state/index.ts";
 import type { ReadCall } from "./options.ts";
 import type { Faces, StandardState } from "./state-kinds.ts";
 
-/** Areas with this prefix only give each session of a coding agent its name. */
+/** Areas with this prefix only reserve a name for each session of a coding agent. */
 export const sessionAreas = "session:";
 /** A session holds an area with this prefix while it works on a task. */
 export const taskAreas = "task:";
@@ -70,7 +70,7 @@ function span(ms: number): string {
   return seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
 }
 
-/** Other clients wrote it, so it stays on its line. */
+/** Replaces line breaks and control characters in text from other clients. */
 export function oneLine(written: string): string {
   return written.replaceAll(/[\p{Cc}\u2028\u2029]+/gu, " ");
 }
