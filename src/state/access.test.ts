@@ -122,7 +122,7 @@ describe("commands", () => {
     );
   });
 
-  it("S36: of a role with prefixes may name no key outside of them, and no state whose names we can't see", () => {
+  it("S36: of a role with prefixes are denied for other keys, and for machines whose keys are unknown", () => {
     const group = new Group();
     group.grant("ann", "write", { prefixes: ["a/", "b/"] });
     const send = group.session(ann);
@@ -300,7 +300,7 @@ describe("grants", () => {
 });
 
 describe("rules of gates", () => {
-  it("S43: are changed only by admins, who alone forget a gate under them", () => {
+  it("S43: only admins change them, or forget a gate that they cover", () => {
     const group = new Group();
     group.grant("ann", "write");
     const hers = group.session(ann);

@@ -1,7 +1,7 @@
 /**
  * Decides what a client may do in a group (S36 to S39), by the grants of `grants.ts`.
  *
- * The agent that a client talks to finds out who it is, and writes that into the entry that opens the client's session. So the
+ * The client's agent authenticates it, and writes its identity into the entry that opens the client's session. So the
  * state judges each command at its place in the log, and all agents refuse the same ones, however far behind one of them is.
  */
 import { type ApplyContext, decodeText, equalBytes, limits, MalformedError } from "../core/index.ts";
@@ -37,7 +37,7 @@ export const clientIds = {
   stranger: "token none @stranger",
 } as const;
 
-/** Empty if the bytes are no client: only a faulty agent writes such. */
+/** Empty if the bytes are not a valid client id, which only a faulty agent would write. */
 export function clientIn(payload: Uint8Array): ClientId {
   try {
     return payload.length <= limits.clientIdBytesMax ? decodeText(payload) : "";
@@ -57,12 +57,12 @@ export function proofOf(
 export interface Rights extends Pick<Grant, "role" | "prefixes"> {
   /** The name that the client has proven. */
   readonly name?: string;
-  /** The name of the grant that they come from, or would. */
+  /** The name of the grant that these rights come from, even if that grant does not exist yet. */
   readonly from?: string;
 }
 
 const allRights: Rights = { role: "admin" };
-/** We remember the rights of so many clients between two changes. */
+/** Size of the cache of clients' rights. Each change of grants clears it. */
 const knownMax = 4096;
 
 /** How refusals begin. They are ordinary rejections, so that programs of earlier releases understand them. */
@@ -125,7 +125,7 @@ export class Access {
     this.session = session;
   }
 
-  /** Sessions remember their clients. Groups that follow the first rules have no roles. */
+  /** Whether the group has roles, so that sessions record their clients. False under the first rules. */
   get isAvailable(): boolean {
     return this.#grants.version > 0;
   }
@@ -162,7 +162,7 @@ export class Access {
 
   /** Remembers that the command of this entry is denied. */
   addDenial({ index, time }: ApplyContext): void {
-    // Without the proposer's name, which may be no text.
+    // Omit the proposer's name, which may not be valid text.
     this.#grants.machine.apply(
       { name: "deny", argument: {} },
       { index, time, proposer: "", random: () => 0 },
@@ -179,7 +179,7 @@ export class Access {
     return this.#ask("readableFrom", {}) ?? 1;
   }
 
-  /** Why the client may not have this command applied, which ends at `end`. Throws `MalformedError`. */
+  /** Why the client may not run this command; undefined if it may. The command ends at `end`. Throws `MalformedError`. */
   objectionToCommand(
     client: ClientId,
     named: NamedMachine,
@@ -191,7 +191,7 @@ export class Access {
     const rights = this.rightsOf(client);
     const { machine } = named;
     if (named === this.#grants) return objectionToGrant(rights, bytes.subarray(envelope.command, end));
-    // An admin without a name could give itself any, so it may as well use it.
+    // An unauthenticated admin could create a token for any name, so it may act under any name.
     if (rights.role === "admin" && rights.name === undefined) return undefined;
     if (isPersonal(machine, bytes, envelope.command)) {
       const claimed = decodeText(bytes, envelope.proposer, envelope.proposerEnd);
@@ -209,7 +209,7 @@ export class Access {
   objectionToRead(client: ClientId, kind: "question" | "filter", bytes: Uint8Array): string | undefined {
     const rights = this.rightsOf(client);
     if (allows(rights, readAnything)) return undefined;
-    // The empty question shows only how far the log is.
+    // The empty question reveals only the applied index.
     if (kind === "question" && (bytes.length === 1 || equalBytes(bytes, whoAmI))) return undefined;
     try {
       const { machine: name, question } = decodeQuestion(bytes);
@@ -238,7 +238,7 @@ export class Access {
 /** The question for a client's own rights. Only its agent knows who asks: see {@link questionOf}. */
 const whoAmI = encodeQuestion(accessMachine, callBytes("me", {}));
 
-/** The question as the state is to get it. */
+/** Rewrites `me` into a query for this client's rights. Other questions pass unchanged. */
 export function questionOf(client: ClientId, question: Uint8Array): Uint8Array {
   return equalBytes(question, whoAmI)
     ? encodeQuestion(accessMachine, callBytes("rights", { client }))
@@ -248,7 +248,7 @@ export function questionOf(client: ClientId, question: Uint8Array): Uint8Array {
 const readAnything: Need = { role: "read" };
 const writeAnything: Need = { role: "write" };
 
-/** No client takes rights from itself. So one admin always remains, and has shown that it can get in (S38). */
+/** No client may demote itself. So at least one admin remains that is known to be able to connect (S38). */
 function objectionToGrant(rights: Rights, command: Uint8Array): string | undefined {
   const { name: called, argument } = callCodec.decode(command);
   const fields = new Fields(argument);

@@ -58,9 +58,9 @@ describe("an answer", () => {
     ["too short", Uint8Array.of(0, 1, 2)],
     ["of an unknown status", Uint8Array.of(6, 0, 0, 0, 0, 0, 0, 0, 0)],
     ["expired with a body", encodeAnswer("sessionExpired", 1, Uint8Array.of(0))],
-    ["out of order without what is due", encodeAnswer("outOfOrder", 1)],
-    ["a rejection that is no text", encodeAnswer("rejected", 1, Uint8Array.of(0xff))],
-  ])("is refused where it is %s", (_what, bytes) => {
+    ["out of order without the expected sequence", encodeAnswer("outOfOrder", 1)],
+    ["a rejection that is not text", encodeAnswer("rejected", 1, Uint8Array.of(0xff))],
+  ])("is refused if it is %s", (_what, bytes) => {
     expect(() => decodeAnswer(bytes)).toThrow(MalformedError);
   });
 });

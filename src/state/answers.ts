@@ -38,7 +38,7 @@ export type Answer =
   | {
       readonly kind: "outOfOrder";
       readonly index: number;
-      /** The sequence that is due. */ readonly expected: number;
+      /** The sequence that the session expects next. */ readonly expected: number;
     }
   | { readonly kind: "rejected"; readonly index: number; readonly message: string }
   | { readonly kind: "unknownMachine"; readonly index: number }
@@ -70,7 +70,7 @@ export function encodeAnswer(status: AnswerStatus, index: number, body: Uint8Arr
   return new ByteWriter().uint8(answerStatuses[status]).uint53(index).raw(body).finish();
 }
 
-/** An answer whose body is a number: a new session, or the sequence that is due. */
+/** An answer whose body is a number: a new session, or the expected sequence. */
 export function encodeNumberAnswer(status: AnswerStatus, index: number, number: number): Uint8Array {
   return encodeAnswer(status, index, new ByteWriter().uint53(number).finish());
 }

@@ -1,6 +1,7 @@
 /**
- * Goal: under a rule, an action runs only with approvals of others, for exactly its arguments, and once for each of them. Method: a
- * caller tries each way around; then callers, approvers and an admin act at random, and we compare with what people really said.
+ * Goal: under a rule, an action runs only with approvals of others, for exactly its arguments, and only once per set of
+ * approvals. Method: a caller tries each bypass; then callers, approvers and an admin act at random, and we compare with what
+ * people really said.
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
@@ -74,7 +75,7 @@ describe("a rule", () => {
     }
   });
 
-  it("S43: lets no caller keep its request from an approver", () => {
+  it("S43: does not let a caller hide its request from an approver", () => {
     const gates = new Gates().rule();
     expect(gates.enter("ann", 42, { approvers: ["bob"], needed: 1 })).toMatchObject(askedOf("ann", "bob"));
     expect(gates.send("ann", "refuse", { reason: "that was not me" })).toBe(true);
@@ -95,7 +96,7 @@ describe("a rule", () => {
     expect(answer).toMatchObject({ approvals: { needed: 2 } });
   });
 
-  it("S43: is the longest that fits, and a whole name before all", () => {
+  it("S43: is the longest that matches, and an exact name wins over a prefix", () => {
     const gates = new Gates().rule("*", ["any"]).rule("refund:1*", ["long"]).rule("refund:*", ["short"]);
     gates.rule("refund:17*", ["star"]).rule("refund:17", ["whole"]);
     const cases = {
@@ -109,7 +110,7 @@ describe("a rule", () => {
       expect(gates.enter("bot", 1, { name: gate })).toMatchObject(askedOf(approver));
   });
 
-  it("S43: voids the approvals from before it, but not when it is set again as it is", () => {
+  it("S43: voids earlier approvals, but not when it is set again unchanged", () => {
     const gates = new Gates();
     gates.enter("bot", 42, { approvers: ["ann"], needed: 1 });
     gates.approve("ann");
@@ -135,7 +136,7 @@ describe("a rule", () => {
     expect(gates.enter("bot", 1, { name: "refund:18" }).kind).toBe("yours");
   });
 
-  it("gives no new answer to a program of an earlier release", () => {
+  it("rejects a client of an earlier release instead of giving it an unknown kind of answer", () => {
     const gates = new Gates().rule();
     const old = { name, hash: "42", claim: "old", ttlMs: 1000 };
     expect(() => gates.call("old", "enter", old)).toThrow("upgrade it");
@@ -173,7 +174,7 @@ describe("approvals", () => {
     expect(gates.state.approvals?.asker).toEqual({ name: "ann", isProven: true });
   });
 
-  it("S44: don't count for a run of their own giver", () => {
+  it("S44: don't count for a run by the approver itself", () => {
     const gates = new Gates().rule();
     gates.enter("bot");
     gates.approve("ann");
@@ -237,7 +238,7 @@ describe("approvals", () => {
     expect(gates.enter("bot")).toMatchObject({ kind: "asking", approvals: { runs: 2 } });
   });
 
-  it("S43, S44, S45: are behind every run, whatever callers do", () => {
+  it("S43, S44, S45: precede every run, whatever callers do", () => {
     const does = [
       "enter",
       "correct",

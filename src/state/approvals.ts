@@ -3,13 +3,13 @@ import { limits, MalformedError } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
 import { isAsStrict, type Approvers, type ApprovalRule } from "./gate-rules.ts";
 
-/** `isProven`: by a token or certificate. */
+/** `isProven`: a token or certificate authenticates the name. */
 export type Person = { readonly name: string; readonly isProven: boolean };
 
-/** An approver's no. */
+/** An approver's refusal. */
 export type Refusal = { readonly by: string; readonly reason: string };
 
-/** One approver's yes. `atMs`: in logged time. `isProven`: its name, by a token or certificate. */
+/** One approval. `atMs` is in logged time. `isProven`: a token or certificate authenticates the name. */
 export type Approval = { readonly by: string; readonly atMs: number; readonly isProven: boolean };
 
 export type Approvals = {
@@ -18,16 +18,16 @@ export type Approvals = {
   readonly from: readonly string[];
   readonly needed: number;
   readonly given: readonly string[];
-  /** The last approval of each name, and those on which the last run began. Absent in gates of earlier releases. */
+  /** The latest approval of each name; `used`: those that allowed the last run. Absent in gates of earlier releases. */
   readonly details?: readonly Approval[];
   readonly used?: readonly Approval[];
   /** The client that asked for these arguments. Absent in gates of earlier releases. */
   readonly asker?: Person;
-  /** The rule under which it asks, and the log index at which that was set. */
+  /** The rule that applies to this request, and the log index at which it was set. */
   readonly rule?: { readonly gates: string; readonly index: number };
   /** The action does not run with these arguments. */
   readonly refused?: Refusal;
-  /** It has asked for other arguments before. Those with these hashes were refused, and stay so. */
+  /** Set if the arguments were corrected. Arguments with the hashes in `refusals` stay refused. */
   readonly corrected?: { readonly refusals: readonly (Refusal & { readonly hash: string })[] };
   /** Under a rule: how often the action was begun. Each run needs approvals of its own. */
   readonly runs?: number;
@@ -48,7 +48,7 @@ export function isSamePolicy(approvals: Approvals, policy: Approvers): boolean {
   return isAsStrict(own, policy) && isAsStrict(policy, own);
 }
 
-/** A new request under a rule. `before`: the one whose arguments it corrects. Throws `MalformedError`. */
+/** A new request under a rule. `before`: the request that it corrects. Throws `MalformedError`. */
 export function askUnder(
   rule: ApprovalRule,
   asked: Approvals,
@@ -72,7 +72,7 @@ export function askUnder(
   };
 }
 
-/** The refusal that stands against these arguments, of a gate whose present ones are others. After many, it stands against all. */
+/** The refusal that blocks a correction to these arguments. After `limits.refusalsMax` refusals, the last one blocks all. */
 export function earlierRefusal({ refused, corrected }: Approvals, hash: string): Refusal | undefined {
   const refusals = corrected?.refusals ?? [];
   return (
@@ -105,7 +105,7 @@ export function afterNoRun(approvals: Approvals): Approvals {
   return approvals.rule === undefined ? approvals : { ...approvals, given: [] };
 }
 
-/** The request once a run begins on the approvals of `counted`. */
+/** Updates the request when a run begins: records which approvals it used, and counts the run. */
 export function usedUp(approvals: Approvals, { given }: Approvals): Approvals {
   const used = approvals.details?.filter(({ by }) => given.includes(by));
   // Some of them may be from an earlier release.

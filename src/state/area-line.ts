@@ -15,7 +15,7 @@ export interface AreaRequest {
   readonly token: number;
   /** When it was granted, or began to wait, in logged time. */
   readonly since: number;
-  /** When we last heard of it, and when it ends unless we hear of it again, by `TableClock.now`. */
+  /** When it was last refreshed, and when it expires, by `TableClock.now`. */
   readonly heard: number;
   readonly until: number;
 }
@@ -26,12 +26,12 @@ function conflict(one: AreaRequest, other: AreaRequest): boolean {
 }
 
 export class AreaLine {
-  /** For each waiting request: the held ones in its way, and the earlier ones that it lets go first. */
+  /** For each waiting request: the held requests that block it, and the earlier ones that it queues behind. */
   readonly #blockers = new Map<AreaRequest, AreaRequest[]>();
   /** Holder → those that it waits for. */
   readonly #waitsFor = new Map<string, Set<string>>();
 
-  /** `requests`: by turn. */
+  /** `requests` must be sorted by turn. */
   constructor(requests: readonly AreaRequest[]) {
     const waiting = requests.filter(({ token }) => token === 0);
     for (const request of waiting) {
@@ -41,7 +41,7 @@ export class AreaLine {
     }
     for (const [at, request] of waiting.entries()) {
       for (const earlier of waiting.slice(0, at)) {
-        // To let one go first that waits for us would close a circle.
+        // Don't queue behind a request that waits for us: that would be a deadlock.
         if (conflict(request, earlier) && this.#path(earlier.holder, request.holder) === undefined)
           this.#add(request, earlier);
       }
@@ -52,7 +52,7 @@ export class AreaLine {
     return this.#blockers.get(request) ?? [];
   }
 
-  /** Holders that wait for each other, from this request's holder back to it. Only held areas can close such a circle. */
+  /** A cycle in the wait-for graph, from this request's holder back to it. Only held areas can cause one. */
   circleOf(request: AreaRequest): readonly string[] | undefined {
     for (const { holder } of this.blockersOf(request)) {
       const path = this.#path(holder, request.holder);

@@ -1,10 +1,10 @@
-/** What an area is called, and when two of them overlap. */
+/** Normalises the names of areas, and tells whether two overlap. */
 import { MalformedError } from "../core/index.ts";
 
-/** The area that holds all paths. */
+/** The area that contains all paths. */
 const everything = ".";
 
-/** One spelling for each area: forward slashes, and no `.`, `..` or slash at its ends. Throws `MalformedError`. */
+/** Normalises an area: forward slashes, no `.` or `..`, and no slash at either end. Throws `MalformedError`. */
 export function plainArea(area: string): string {
   const parts: string[] = [];
   for (const part of area.trim().split(/[/\\]/)) {
@@ -17,7 +17,7 @@ export function plainArea(area: string): string {
   return parts.length === 0 ? everything : parts.join("/");
 }
 
-/** Whether one holds the other: `src` holds `src/auth`, and `db:` holds `db:migrations`. Both are plain. */
+/** Whether one contains the other, as `src` does `src/auth`, and `db:` does `db:migrations`. Both must be normalised. */
 export function overlap(one: string, other: string): boolean {
   return holds(one, other) || holds(other, one);
 }

@@ -1,6 +1,6 @@
 /**
- * Areas: who works on what. An area is held like a lease, but areas can hold each other, several are granted at once, and others
- * see the holder's intent. SPEC.md has the invariants.
+ * Areas: who works on what. An area is held like a lease, but areas can contain each other, several are granted at once, and
+ * others see the holder's intent. SPEC.md has the invariants.
  *
  * Each command reads all requests, because any of them may overlap. Their number is limited, and small in practice.
  */
@@ -27,9 +27,9 @@ export type AreaHolder = {
   readonly token: number;
   /** Since when it holds or waits, in logged time, in milliseconds since 1970. */
   readonly sinceMs: number;
-  /** How long before the group's last command about areas it gave a sign of life. */
+  /** Time since its last renewal, as of the group's last command about areas. */
   readonly heardMs: number;
-  /** From that command until it ends, unless it is renewed. */
+  /** Time until it expires, as of the same command. */
   readonly remainingMs: number;
 };
 
@@ -40,7 +40,7 @@ export type AreaAnswer =
   | { readonly kind: "held"; readonly token: number }
   /** `waiting`: ask again within `waitMs`, with the same claim, to keep the place in line. */
   | ({ readonly kind: "waiting" | "busy" } & AreaBlock)
-  /** Each waits for the next. The request has left the line. */
+  /** Each client in `circle` waits for the next. The request has left the line. */
   | { readonly kind: "deadlock"; readonly circle: readonly string[] }
   /** The limit `areasMax` or `areaWaitersMax` is reached. */
   | { readonly kind: "crowded" };
@@ -129,7 +129,7 @@ function end(table: Table, isMeant: (request: AreaRequest) => boolean, context: 
   return { kind: ended === undefined ? "lost" : "released" };
 }
 
-/** Ends a request, and lets those go on that waited for it. */
+/** Ends a request, and unblocks those that waited for it. */
 function remove(table: Table, request: AreaRequest, context: TableContext): void {
   table.set(requestKey(request), { ...request, until: context.now });
   settle(table, context);
@@ -177,7 +177,7 @@ function readRequest(fields: Fields, { index, proposer, time, now }: TableContex
   const claim = fields.name("claim");
   const asked = {
     claim,
-    // Clients without a name of their own must not be taken for one.
+    // Nameless clients share one proposer name, so tell them apart by their claims.
     holder: fields.value("nameless") === true ? `${proposer}/${claim}` : proposer,
     areas,
     shared: fields.value("shared") === true,

@@ -36,7 +36,7 @@ export const callCodec: Codec<MachineCall> = {
   decodeAt(bytes, from, to) {
     const start = from + 2;
     const end = start > to ? start : start + readUint16(bytes, from);
-    // The reader words the refusal, which is part of the replicated state.
+    // Let `decode` throw: its error message is part of the replicated state.
     if (end > to) return callCodec.decode(bytes.subarray(from, to));
     const name = decodeName(bytes, start, end);
     return { name, argument: dataAt(bytes, end, to) };

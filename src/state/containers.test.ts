@@ -62,7 +62,7 @@ describe("slabs", () => {
     expect(new Set(put.map(({ slab }) => slab)).size).toBeLessThan(put.length / 2);
   });
 
-  /** One full slab of 1,000-byte strings, and a second one. */
+  /** One slab, filled with 1,000-byte strings. */
   const full = (): { slabs: Slabs; slab: Slab; used: number } => {
     const slabs = new Slabs();
     const slab = slabs.roomFor(1);
@@ -73,7 +73,7 @@ describe("slabs", () => {
 
   it("report sparse slabs only while more than half of all memory is wasted, and no empty ones", () => {
     const slabs = new Slabs();
-    /** A slab full of 1,000-byte strings. */
+    /** Slabs full of 1,000-byte strings. */
     const filled: Slab[] = [];
     for (let count = 0; count < 16 * 24; count++) {
       const slab = slabs.roomFor(1000);

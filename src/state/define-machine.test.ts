@@ -372,8 +372,8 @@ describe("arguments", () => {
   });
 
   it.each<[string, unknown]>([
-    ["one that answers later", schema(() => Promise.resolve({ value: 1 }))],
-    ["one that answers nothing", schema(() => undefined)],
+    ["an asynchronous schema", schema(() => Promise.resolve({ value: 1 }))],
+    ["a schema that returns nothing", schema(() => undefined)],
   ])("with %s can't be checked", (_what, wrong) => {
     expect(() => encodeCall(withSchema(wrong), "add", 1)).toThrow(
       expect.objectContaining({ code: "BAD_OPTION" }),
@@ -382,9 +382,9 @@ describe("arguments", () => {
 
   it.each<[string, unknown]>([
     ["a number", 7],
-    ["an object that is none", {}],
-    ["one without a validator", { "~standard": {} }],
-  ])("have no schema that is %s", (_what, wrong) => {
+    ["an object without `~standard`", {}],
+    ["an object without a validator", { "~standard": {} }],
+  ])("can't have a schema that is %s", (_what, wrong) => {
     expect(() => defineMachine(withSchema(wrong))).toThrow(expect.objectContaining({ code: "BAD_OPTION" }));
   });
 

@@ -1,6 +1,6 @@
 /**
  * The indices of commands that a role did not allow. They are rows of the state, and so in every snapshot: the log still has these
- * commands after a restart, and no reader may take one for a decision (S36).
+ * commands after a restart, and no reader may mistake one for a decision (S36).
  */
 import { limits } from "../core/index.ts";
 import { sortableNumber, type Table, type TableContext } from "./table.ts";

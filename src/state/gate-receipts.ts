@@ -8,8 +8,8 @@ import { statementsMachine } from "./statements.ts";
 import type { Table, TableClock, TableContext } from "./table.ts";
 
 /**
- * Judges the statements as of this entry, so a revocation holds at once. An affirmation of the caller does not count, nor one from
- * before the rule under a name that was not proven. Throws `MalformedError`.
+ * Judges the statements as of this entry, so a revocation takes effect at once. Ignores the caller's own statement, and
+ * unauthenticated ones from before the rule was set. Throws `MalformedError`.
  */
 export function certify(
   table: Table,

@@ -38,7 +38,7 @@ export type GateState = GatePhase & {
 /** `asks`: the name of the gate, if it has just begun to wait for approvals. */
 export type GateNews = { readonly kind: GatePhase["kind"] | "free"; readonly asks?: string };
 
-/** The statements on which a run was allowed. */
+/** The statements that allowed a run. */
 export type Certified = {
   readonly args: Json;
   readonly says: string;
@@ -53,7 +53,7 @@ export interface GateRow {
   readonly since: number;
   readonly approvals?: Approvals;
   readonly certified?: Certified;
-  /** Of a run that others allowed. */
+  /** Who ran the action, if it needed approvals or statements. */
   readonly runner?: Person;
   readonly phase: RowPhase;
 }
@@ -136,7 +136,7 @@ export function ask(table: Table, name: string, row: GateRow, context: TableCont
   store(table, name, row, context, isAsking && context.version >= 2 ? { asks: name } : undefined);
 }
 
-/** After a change of rules: stores that approvals are void, so that they can't come back, and tells watchers who is asked now. */
+/** After a change of rules: clears voided approvals, so that they can't come back, and notifies watchers of the new requests. */
 export function askAnew(table: Table, context: TableContext): void {
   for (const { key } of table.rows(unfinishedKey(""), Number.POSITIVE_INFINITY)) {
     const name = key.slice(unfinishedKey("").length);
@@ -152,13 +152,13 @@ export function erase(table: Table, name: string): void {
   table.notify(gateTopic(name), { kind: "free" } satisfies GateNews);
 }
 
-/** People look for the few unfinished gates among up to a million, so those have a second row. */
+/** A secondary index of unfinished gates, so that listing them does not scan up to a million rows. */
 function index(table: Table, name: string, row: GateRow): void {
   if (isFinished(row)) table.delete(unfinishedKey(name));
   else table.set(unfinishedKey(name), {});
 }
 
-/** How far the gates of version 1 are in the index. */
+/** Progress of adding the gates of version 1 to the index. */
 interface Indexed {
   readonly isAll: boolean;
   readonly after: string;

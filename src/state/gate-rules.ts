@@ -7,20 +7,20 @@ import { type Policy, readPolicy } from "../attestation/policy.ts";
 
 /** Who must approve the actions behind some gates. */
 export type GateRule = {
-  /** The name of a gate, or the beginning of names and a `*`, like `refund:*`. Of several rules that fit, the longest counts. */
+  /** A gate's name, or a prefix followed by `*`, like `refund:*`. If several rules match, the longest wins. */
   readonly gates: string;
   readonly approvers: readonly string[];
   readonly needed: number;
 };
 
-/** Instead of approvals, these actions need statements that say this of the hash in their arguments, and meet this policy. */
+/** Requires statements instead of approvals: they must affirm `says` for the hash in the action's arguments, and meet `policy`. */
 export type CertificateRule = Pick<GateRule, "gates"> & { readonly says: string; readonly policy: Policy };
 
-/** `index`: that of the command that set it. */
+/** `index`: the log index at which the rule was set. */
 export type StoredRule = (GateRule | CertificateRule) & { readonly index: number };
 export type ApprovalRule = Extract<StoredRule, GateRule>;
 
-/** The patterns of all rules, so that a command reads only the rule that fits. */
+/** The patterns of all rules, so that a command reads only the rule that matches. */
 interface Patterns {
   readonly all: readonly string[];
 }
@@ -35,7 +35,7 @@ export function ruleFor(table: Table, name: string): StoredRule | undefined {
   const fitting = patternsIn(table).filter((pattern) =>
     pattern.endsWith("*") ? name.startsWith(pattern.slice(0, -1)) : name === pattern,
   );
-  // A whole name goes before the same name with a star.
+  // An exact name wins over the same name with a star.
   const rank = (pattern: string): number => pattern.length + (pattern.endsWith("*") ? 0 : 2);
   const [longest] = fitting.toSorted((a, b) => rank(b) - rank(a));
   return longest === undefined ? undefined : table.get(ruleKey(longest));
@@ -49,7 +49,7 @@ export function setRule(table: Table, fields: Fields, { index }: TableContext): 
       ? readApprovers(fields)
       : { says: fields.name("says"), policy: readPolicy(fields.value("policy")) };
   const before = table.get<StoredRule>(ruleKey(gates));
-  // A change voids approvals, so a repeat must be none.
+  // A change voids approvals, so setting the same rule again must be a no-op.
   if (
     before !== undefined &&
     "needed" in before &&
@@ -93,7 +93,7 @@ export function isAsStrict(policy: Approvers, other: Approvers): boolean {
   return policy.needed >= other.needed && policy.approvers.every((name) => other.approvers.includes(name));
 }
 
-/** Whether it has the same approvers, and needs more of them. With fewer approvers, a caller could keep its request from a strict one. */
+/** Whether `policy` needs more approvals from the same approvers. With fewer approvers, a caller could bypass a strict one. */
 export function needsMore(policy: Approvers, rule: Approvers): boolean {
   return (
     policy.needed > rule.needed &&

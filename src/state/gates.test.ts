@@ -130,7 +130,7 @@ describe("a gate", () => {
     expect(gates.enter("bob")).toMatchObject({ kind: "alreadyRan", receipt: "paid" });
   });
 
-  it("can run again once it is resolved as not run, and late requests get the result", () => {
+  it("can run again once it is resolved as not run, and the earlier holder can't finish the new run", () => {
     const gates = new Gates();
     gates.enter("ann");
     gates.hold("ann", "doubt");
@@ -260,7 +260,7 @@ describe("a gate", () => {
   });
 });
 
-/** One participant's use of the gate, with a record of what it really did. */
+/** Participants that use one gate, with a record of what they really did. */
 class World {
   readonly gates = new Gates();
   /** Number of times the action ran. */
@@ -275,7 +275,7 @@ class World {
       case "enter": {
         if (this.#entered.has(who)) return;
         const { kind } = gates.enter(who);
-        assert(kind !== "alreadyRan" || this.#runs === 1, "S21: what has run has run once");
+        assert(kind !== "alreadyRan" || this.#runs === 1, "S21: `alreadyRan` means that the action ran once");
         if (kind === "yours") this.#entered.add(who);
         return;
       }

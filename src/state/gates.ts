@@ -60,7 +60,10 @@ export type EnterAnswer =
   | { readonly kind: "argumentsDiffer"; readonly hash: string }
   /** The gate has another approval policy than the caller's. */
   | { readonly kind: "approversDiffer"; readonly approvals: Approvals }
-  /** These three are only for callers that say `knowsRules`; others are rejected. Ask again with `args`: a rule wants them approved. */
+  /**
+   * Callers without `knowsRules` get a rejection instead of the next three. `showArguments`: a rule applies, so resend with
+   * `args`.
+   */
   | { readonly kind: "showArguments" }
   | ({ readonly kind: "refused" } & Refusal)
   | {
@@ -143,7 +146,8 @@ function enter(table: Table, fields: Fields, context: TableContext): Json {
   if (row === undefined && table.size >= limits.gatesMax)
     throw new MalformedError(`there are ${limits.gatesMax} gates already: forget some`);
   const rule = ruleFor(table, name);
-  // Only a call's first command corrects: two waiting callers would replace each other's arguments for ever.
+  // Only a call's first command may correct the arguments: otherwise two waiting callers would replace each other's arguments
+  // for ever.
   const mayCorrect = rule !== undefined && row?.phase.kind === "open" && fields.value("corrects") === true;
   if (row !== undefined && row.hash !== hash && !mayCorrect)
     return { kind: "argumentsDiffer", hash: row.hash } satisfies EnterAnswer;
@@ -279,7 +283,7 @@ function showArguments(fields: Fields): Json {
   return newAnswer(fields, { kind: "showArguments" }, why);
 }
 
-/** A program of an earlier release might take an answer that it does not know for a success. */
+/** Rejects clients of earlier releases instead, since they might mistake an unknown answer for success. */
 function newAnswer(fields: Fields, answer: EnterAnswer, rejection: string): Json {
   if (fields.value("knowsRules") === true) return answer;
   throw new MalformedError(rejection);
@@ -361,7 +365,7 @@ function approve(table: Table, fields: Fields, context: TableContext): Json {
   const isAsker = context.version >= 2 && context.proposer === (row?.approvals.asker?.name ?? row?.by);
   if (row === undefined || isAsker) return { kind: "notAsked" } satisfies ApproveAnswer;
   const { approvals } = row;
-  // An approval that comes late must not allow a second run of which the approver knows nothing.
+  // A late approval must not allow a second run that the approver knows nothing about.
   const isLate =
     context.version >= 2 && (fields.value("runs") ?? approvals.runs ?? 0) !== (approvals.runs ?? 0);
   if (row.hash !== hash || isLate) return { kind: "argumentsDiffer" } satisfies ApproveAnswer;
@@ -377,7 +381,7 @@ function approve(table: Table, fields: Fields, context: TableContext): Json {
   return { kind: "approved", approvals: changed } satisfies ApproveAnswer;
 }
 
-/** One approver's no is enough, also after others have approved, and also if a bot has asked in this approver's name. */
+/** One refusal is enough, even after others have approved, and even if a bot made the request in this approver's name. */
 function refuse(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
   const reason = fields.value("reason");
@@ -390,7 +394,7 @@ function refuse(table: Table, fields: Fields, context: TableContext): Json {
   return true;
 }
 
-/** The gate, if it takes an answer from the sender of this command. */
+/** The gate, if the sender of this command may approve or refuse it now. */
 function askingSender(
   table: Table,
   name: string,

@@ -38,7 +38,7 @@ export const otherCertificates = "@others";
 export type Grant = {
   readonly name: string;
   readonly role: ClientRole;
-  /** The role holds only for keys and names that begin with one of these. Absent: for all. */
+  /** Limits the role to keys and names with one of these prefixes. Absent: no limit. */
   readonly prefixes?: readonly string[];
   /** SHA-256 of the name's token, in hexadecimal digits. Absent: a certificate proves the name. */
   readonly tokenHash?: string;
@@ -46,7 +46,7 @@ export type Grant = {
   readonly browsers?: number;
 };
 
-/** What the rest of the state knows. */
+/** What this machine needs from the rest of the state. */
 export interface GrantContext {
   /** Who opened a session that is still open. */
   clientOf(session: number): string | undefined;
@@ -100,14 +100,17 @@ export function grantParts(state: GrantContext): TableMachineParts {
   };
 }
 
-/** Sets a name's role, and answers with the grant before. Its token and browsers stay, unless there is a new one or the role is `none`. */
+/**
+ * Sets a name's role, and returns the previous grant. The name's token and browsers stay, unless there is a new token or the
+ * role is `none`.
+ */
 function grant(table: Table, fields: Fields): Json {
   const wanted = readGrant(fields);
   const { name, role, tokenHash: newHash } = wanted;
   if (newHash !== undefined && table.get(tokenKey(newHash)) !== undefined)
     throw new MalformedError("this token is in use");
   const before = table.get<Grant>(grantKey(name));
-  // A full table must not keep anybody from being shut out.
+  // A full table must not prevent a revocation.
   if (before === undefined && role !== "none" && table.size - denialsIn(table).count >= limits.grantRowsMax)
     throw new MalformedError(`there are ${limits.grantRowsMax} grants and tokens already`);
   const tokenHash = role === "none" ? undefined : (newHash ?? before?.tokenHash);

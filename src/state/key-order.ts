@@ -23,7 +23,7 @@ export class KeyOrder {
   readonly #compare: CompareKeyOf;
   /** Invariant: no leaf is empty, and keys ascend within and across leaves. */
   readonly #leaves: Leaf[] = [];
-  /** What the last search found. The next key often follows it: in a log or a counter. */
+  /** Where the last search ended. Tried first, because keys often ascend, as in a log or a counter. */
   #leaf = 0;
   #position = 0;
   #age = 0;
@@ -42,7 +42,7 @@ export class KeyOrder {
     if (slots.length > leafSlotsMax) this.#split(at);
   }
 
-  /** Like `add`, without a search: the slot's key must be behind all others. */
+  /** Like `add`, without a search: the slot's key must sort after all others. */
   append(slot: number): void {
     const at = this.#leaves.length - 1;
     if (at >= 0 && this.#leaves[at]!.slots.length < leafSlotsMax) this.#ownLeaf(at).slots.push(slot);
@@ -160,7 +160,7 @@ export function compareKeys(
   return oneTo - oneFrom - (otherTo - otherFrom);
 }
 
-/** U+E000 to U+FFFF begin with these bytes. They come behind the characters that UTF-16 writes as surrogates. */
+/** U+E000 to U+FFFF begin with these bytes. They sort after the characters that UTF-16 writes as surrogates. */
 function rankOf(byte: number): number {
   return byte === 0xee || byte === 0xef ? byte + 0x100 : byte;
 }

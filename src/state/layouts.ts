@@ -1,4 +1,4 @@
-/** What the codecs of state machines need beside the log's layouts. */
+/** Layouts for the codecs of state machines, in addition to those of the log. */
 import type { Codec } from "../core/index.ts";
 import { decode, type Layout } from "../log/layout.ts";
 

@@ -101,7 +101,7 @@ describe("a lease", () => {
     expect(leases.acquire("bob").kind).toBe("held");
   });
 
-  it("S19: neither expires early when a clock is set forward, nor lasts for ever when one is set back", () => {
+  it("S19: does not expire early when a clock is set forward", () => {
     const leases = new Leases();
     leases.acquire("ann");
     leases.timeMs += 4000;

@@ -72,12 +72,12 @@ export type LeaseNews = {
 
 interface Seen {
   readonly key: string;
-  /** When the last round through all leases ended. Absent under the first rules. */
+  /** When the last sweep of all leases ended. Absent under the first rules. */
   readonly at?: number;
 }
 
 const seenKey = "seen";
-/** Pause between two rounds that look for expired leases. */
+/** Pause between two sweeps for expired leases. */
 const roundMs = 1000;
 
 /** The share of the promised time that a holder may rely on: clocks drift, and stopping takes a moment. */
@@ -93,7 +93,7 @@ export function certainUntil(askedAt: number, ttl: number): number {
 
 export const leaseParts: TableMachineParts = {
   version: 2,
-  // 2: rounds through all leases have pauses between them; the time of the last renewal is kept.
+  // 2: pauses between sweeps for expired leases; the time of the last renewal is kept.
   since: [1, 2],
   commands: { acquire, renew, release, evict },
   queries: {

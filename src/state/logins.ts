@@ -21,7 +21,7 @@ export function invite(table: Table, name: string, fields: Fields, { time }: Tab
   table.set(loginsKey(name), { ...loginsOf(table, name), code } satisfies Logins);
 }
 
-/** Agents ask this first, so that strangers can't fill the log. */
+/** Agents check this before they propose `signIn`, so that strangers can't fill the log. */
 export function isInvited(table: Table, fields: Fields): boolean {
   return loginsOf(table, fields.name("name")).code?.hash === fields.name("codeHash");
 }
@@ -49,7 +49,7 @@ export function signOut(table: Table, fields: Fields): Json {
   return true;
 }
 
-/** Signs out all other browsers of this name, and ends its link. */
+/** Signs out this name's browsers except those in `tokenHashes`, and revokes its login code. */
 export function keepOnly(table: Table, name: string, tokenHashes: readonly string[]): void {
   for (const hash of loginsOf(table, name).tokenHashes)
     if (!tokenHashes.includes(hash)) table.delete(tokenKey(hash));

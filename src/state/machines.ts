@@ -79,8 +79,8 @@ export class Machines implements RulesView {
   }
 
   /**
-   * Applies new rules from the next command on. Kinds in use stay, even if the rules do not name them, and no version
-   * falls.
+   * Applies new rules from the next command on. Kinds in use stay, even if the rules do not name them, and keep at least their
+   * version.
    */
   follow(rules: Rules): void {
     // Under the first rules all kinds were in digests, used or not. They must stay there.

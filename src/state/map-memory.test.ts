@@ -10,7 +10,7 @@ import { recordOf, TestMap } from "./test-map.ts";
 
 const slabBytes = 16 * 1024;
 
-/** Fifteen records of about 1,000 bytes fill a slab. Only the first `left` of each slab stay. */
+/** Sixteen records of about 1,000 bytes fill a slab. Only the first `left` of each slab stay. */
 function fillSparsely(subject: TestMap, slabs: number, left: (slab: number) => number): void {
   const name = (slab: number, place: number): string => `${slab}/${place}`.padEnd(8, ".");
   for (let slab = 0; slab < slabs; slab++) {
@@ -58,7 +58,7 @@ describe("the memory of a map", () => {
     expect(subject.map.heldBytes).toBeLessThan(4 * 50 * 1010 + 4 * slabBytes);
   });
 
-  it("S10: begins with a snapshot's own pieces, which never change, and leaves them as they empty", () => {
+  it("S10: uses a restored snapshot's pieces in place, never changes them, and frees them as they empty", () => {
     const first = new TestMap();
     for (let key = 0; key < 5000; key++)
       first.command(mapCommands.put(`k${key}`, new Uint8Array(200).fill(key)));

@@ -100,13 +100,13 @@ describe("a transaction", () => {
   const put = [4, 0, 0, 0, 0, 1, 0, 0x61];
   it.each([
     ["a key twice", [3, 0, 2, ...put, 2, 0, 0, 0, 1, 0x61]],
-    ["a key that is no text, behind one that is", [3, 0, 2, ...put, 2, 0, 0, 0, 1, 0xff]],
-    ["the same to be put", [3, 0, 2, ...put, 4, 0, 0, 0, 0, 1, 0, 0xff]],
-    ["the same to be compared", [3, 1, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0xff, 1, ...put]],
+    ["a delete whose key is not text, after a valid put", [3, 0, 2, ...put, 2, 0, 0, 0, 1, 0xff]],
+    ["a put whose key is not text", [3, 0, 2, ...put, 4, 0, 0, 0, 0, 1, 0, 0xff]],
+    ["a comparison whose key is not text", [3, 1, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0xff, 1, ...put]],
     ["another transaction", [3, 0, 1, 3, 0, 0, 0, 3, 0, 0]],
-    ["a command without a byte", [3, 0, 1, 0, 0, 0, 0]],
+    ["an empty command", [3, 0, 1, 0, 0, 0, 0]],
     ["more keys than the limit", [3, 0, limits.mapTransactionKeysMax + 1]],
-    ["bytes behind its end", [3, 0, 1, ...put, 0]],
+    ["trailing bytes", [3, 0, 1, ...put, 0]],
   ])("S7: is rejected as a whole if it contains %s", (_what, bytes) => {
     const subject = new TestMap();
     subject.command(Uint8Array.from([3, 0, 1, ...put]));

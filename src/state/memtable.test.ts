@@ -35,7 +35,7 @@ function drawArgument(prng: Prng, earlier: readonly Named[], names: number): Jso
   };
 }
 
-/** Returns the digest in the end. */
+/** Returns the final digest. */
 function compare(
   parts: TableMachineParts,
   version: number,

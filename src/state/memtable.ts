@@ -1,6 +1,6 @@
 /**
  * The rows of a table that changed last, as objects, sorted by key. Most rows of leases and queues live for milliseconds.
- * If they are deleted from here, nobody has encoded, hashed or parsed them.
+ * A row that is deleted while it is here is never encoded, hashed or parsed.
  */
 import { firstPosition } from "../core/search.ts";
 
@@ -55,7 +55,7 @@ export class Memtable {
   }
 
   #positionOf(key: string): number {
-    // Each change is at the position of the last key, and so leaves it right.
+    // Every insert or delete happens at the cached position, so the cache stays valid.
     if (key === this.#lastKey) return this.#lastPosition;
     const rows = this.#rows;
     this.#lastKey = key;

@@ -1,10 +1,10 @@
-/** Reads what a command says of a motion or a ballot. Every agent must refuse the same commands, so nothing is taken on trust. */
+/** Reads and validates the motion or ballot in a command. Every agent must reject the same commands. */
 import { isWellFormed, limits, MalformedError, utf8Length } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
 import { electorateError, questionError, type Ballot, type Question, type Rule } from "../voting/index.ts";
 import { Fields } from "./fields.ts";
 
-/** What is wrong with the argument of `open`; undefined if a state machine takes it. */
+/** What is wrong with the argument of `open`; undefined if it is valid. */
 export function motionError(argument: Json): string | undefined {
   try {
     readMotion(new Fields(argument));
@@ -15,7 +15,7 @@ export function motionError(argument: Json): string | undefined {
   }
 }
 
-/** What the command `open` asks, and for how long. Throws `MalformedError`. */
+/** Reads the motion and its duration from the command `open`. Throws `MalformedError`. */
 export function readMotion(fields: Fields): { readonly asked: Asked; readonly lastsMs: number } {
   return { asked: readAsked(fields), lastsMs: fields.integer("closesInMs", 1, limits.motionMsMax) };
 }
@@ -100,7 +100,7 @@ function list(fields: Fields, field: string, countMax: number): readonly Json[] 
   throw new MalformedError(`${field} is not a list of up to ${countMax}`);
 }
 
-/** What was asked, as the command that opened the motion had it. */
+/** A motion's question, voters and rules, as given to `open`. */
 export type Asked = {
   readonly question: string;
   readonly about: Question;

@@ -56,7 +56,7 @@ describe("a motion", () => {
     expect(motions.news(motionTopic("merge:17", "closed"))).toEqual([{ name: "merge:17" }]);
   });
 
-  it("S33: closes at its time with the ballots cast so far", () => {
+  it("S33: closes at its deadline with the ballots cast so far", () => {
     const motions = new Motions();
     motions.open();
     motions.cast("ann", { choice: "merge" });
@@ -66,7 +66,7 @@ describe("a motion", () => {
     expect(motions.cast("bob", { choice: "merge" })).toEqual({ kind: "closed" });
   });
 
-  it("S34: shows no ballot before the close, unless it is open to all", () => {
+  it("S34: shows no ballot before the close, unless it is not sealed", () => {
     for (const sealed of [true, false]) {
       const motions = new Motions();
       motions.open({ sealed });
@@ -79,7 +79,7 @@ describe("a motion", () => {
     }
   });
 
-  it("is the same if it is opened again, and no other one may take its name before it is forgotten", () => {
+  it("is unchanged by a repeated open, and its name stays taken until it is forgotten", () => {
     const motions = new Motions();
     motions.open();
     motions.cast("ann", { choice: "merge" });
@@ -136,7 +136,7 @@ describe("a motion", () => {
   });
 });
 
-it("S10, S33: any votes, over restarts, come to a plain count of each voter's last ballot before the close", () => {
+it("S10, S33: the tally of random votes, across restarts, is a plain count of each voter's last ballot before the close", () => {
   const vote = fc.record({
     voter: fc.constantFrom("ann", "bob", "cyd", "eve"),
     choice: fc.constantFrom("merge", "reject", "later"),

@@ -1,6 +1,7 @@
 /**
  * Motions: questions put to a vote. Voters, weights and rules are fixed when a motion opens. Ballots are commands of the log,
- * so all agents count the same ones. A motion closes at its time, on request, or once no missing ballot can change its outcome.
+ * so all agents count the same ones. A motion closes at its deadline, on request, or once no missing ballot can change its
+ * outcome.
  */
 import { limits, MalformedError } from "../core/index.ts";
 import { canonicalJson, type Json } from "../core/json.ts";
@@ -31,11 +32,11 @@ export type MotionState = Asked & {
   /** In logged time, in milliseconds since 1970. */
   readonly closesAtMs: number;
   readonly missing: readonly string[];
-  /** What signed ballots name. */
+  /** The motion's hash, which signed ballots refer to. */
   readonly sha256?: string;
-  /** From the close on. */
+  /** Absent while the motion is open. */
   readonly outcome?: Outcome;
-  /** From the close on, or at once if the motion is not sealed. */
+  /** Absent while a sealed motion is open. */
   readonly ballots?: readonly GivenBallot[];
 };
 
@@ -45,7 +46,7 @@ export type CastAnswer =
   | { readonly kind: "closed" | "noVoter" | "noMotion" }
   | { readonly kind: "badBallot"; readonly because: string };
 
-/** Further answers of a motion with signed ballots: sign it for this hash, or with a higher number than this. */
+/** For motions with signed ballots. `sign`: resend the ballot, signed for this hash. `stale`: sign with a number above this. */
 export type SignAnswer =
   | { readonly kind: "sign"; readonly sha256: string }
   | { readonly kind: "stale"; readonly number: number };
@@ -56,14 +57,14 @@ interface MotionRow {
   readonly until: number;
   readonly isClosed: boolean;
   readonly ballots: readonly GivenBallot[];
-  /** Of a motion with signed ballots. */
+  /** These two are set only if ballots are signed. */
   readonly opened?: AsOf;
   readonly sha256?: string;
 }
 
 export const motionParts: TableMachineParts = {
   version: 1,
-  // Groups of the first rules get it with their next ones.
+  // Groups under the first rules get this machine when they upgrade.
   since: [2],
   commands: { open, cast, close, forget, look },
   queries: {
@@ -80,7 +81,7 @@ export const motionParts: TableMachineParts = {
   },
 };
 
-/** Asking the same again is safe: it neither opens a second motion nor changes the first. */
+/** Idempotent: a repeat neither opens a second motion nor changes the first. */
 function open(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
   const { asked, lastsMs } = readMotion(fields);
@@ -148,7 +149,7 @@ export function outcomeFor(asked: Asked, ballots: readonly GivenBallot[]): Outco
   return outcomeOf(asked.about, electorateOf(asked), ballotsOf(ballots));
 }
 
-/** Closes a motion before its time. The ballots cast so far count. */
+/** Closes a motion early. The ballots cast so far count. */
 function close(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
   const row = find(table, name, context);
@@ -157,7 +158,7 @@ function close(table: Table, fields: Fields, context: TableContext): Json {
   return true;
 }
 
-/** The state, and by the command's index what a waiting client has to hear of next. */
+/** Returns the state. It is a command, so it advances the time, and its index tells a waiting client where to watch from. */
 function look(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
   const row = find(table, name, context);
@@ -210,7 +211,7 @@ function ballotsOf(given: readonly GivenBallot[]): Map<string, Ballot> {
   return new Map(given.map(({ voter, ballot }) => [voter, ballot]));
 }
 
-/** The topic with news of a motion, all or only that it has closed. */
+/** The topic with a motion's news: all of it, or only that of one kind. */
 export function motionTopic(name: string, news: "closed" | "open" | "" = ""): string {
   return `${name}\0${news}`;
 }

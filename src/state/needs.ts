@@ -10,7 +10,7 @@ import { TableMachine } from "./table.ts";
 
 export interface Need {
   readonly role: ClientRole;
-  /** All that it touches begins with one of these. Absent: it may touch anything. */
+  /** The keys, names or prefixes that it touches. Absent: it may touch anything. */
   readonly names?: readonly string[] | undefined;
 }
 

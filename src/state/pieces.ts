@@ -19,7 +19,7 @@ export function frameHead(byteLength: number): Uint8Array {
 
 /** Reads frames from pieces, wherever they were cut. Throws {@link MalformedError} if the pieces end too early. */
 export class PieceReader {
-  /** Holds what was found last, from the offset that `find` returned. */
+  /** The array that the offset from the last `find` points into. */
   bytes: Uint8Array = new Uint8Array(0);
   readonly #pieces: Iterator<Uint8Array>;
   #piece: Uint8Array = new Uint8Array(0);

@@ -496,7 +496,7 @@ class Workers {
     const answer = queues.claim("bob");
     assert(
       (answer.kind === "task" ? answer.id : undefined) === expected?.id,
-      "S26: the first that may be is next",
+      "S26: the first eligible task is next",
     );
     if (answer.kind !== "task" || expected === undefined) return undefined;
     assert(answer.attempt === expected.attempts + 1, "S25: every attempt counts");
@@ -534,7 +534,7 @@ class Workers {
     const answer = action === "giveBack" ? queues.giveBack(claim, delayMs) : queues[action](claim);
     assert(
       (answer === "held") === (held !== undefined),
-      "S24: a task is its worker's as long as it is said to be",
+      "S24: a worker holds its task exactly as long as the model says",
     );
     if (held === undefined) return;
     if (action === "extend") model.extend(held);
@@ -579,7 +579,7 @@ describe("many workers at one queue", () => {
             }
           } while (model.tasks.some(({ state }) => state === "open") && workers.changeDead("retry", 0));
           const isOver = workers.model.tasks.every(({ state }) => state === "done" || state === "dead");
-          assert(isOver, "S25, S35: every task comes to an end, so none wait in a circle");
+          assert(isOver, "S25, S35: every task comes to an end, so there is no cycle");
           workers.check();
         }),
         { numRuns: 100 },

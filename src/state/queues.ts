@@ -39,8 +39,8 @@ export type Backlog = {
   readonly name: string;
   readonly counts: Readonly<Record<TaskState, number>>;
   /**
-   * Since when a worker could take a task, in logged time, in milliseconds since 1970. In the future: when the next delay or claim ends. Absent if there
-   * is no such task.
+   * When the first ready task became ready, or when the next delay or claim ends if that is earlier. In logged time, in
+   * milliseconds since 1970. Absent if there is no such task.
    */
   readonly sinceMs?: number;
 };
@@ -96,8 +96,8 @@ export type RetryAnswer = { readonly kind: "enqueued"; readonly id: number } | {
 export type RemoveAnswer = { readonly kind: "removed" | "absent" };
 
 export const queueParts: TableMachineParts = {
-  // Version 2 measures delays in logged time, lets tasks wait for others, and counts no attempt of a worker that ends in
-  // good order.
+  // Version 2 measures delays in logged time, lets tasks wait for others, and does not count an attempt if its worker shuts
+  // down gracefully.
   version: 2,
   since: [1, 2],
   commands: {
@@ -180,10 +180,7 @@ function enqueue(table: Table, fields: Fields, context: TableContext): Json {
   return { id } satisfies EnqueueAnswer;
 }
 
-/**
- * The unfinished tasks among those that a new one is to wait for. Tasks can only wait for earlier ones, so they never
- * wait in a circle.
- */
+/** The unfinished tasks among those that a new one is to wait for. Tasks can only wait for earlier ones, so there are no cycles. */
 function readAfter(table: Table, name: string, fields: Fields, { index }: TableContext): readonly number[] {
   const given = fields.value("after") ?? [];
   if (!Array.isArray(given) || given.length > limits.taskAfterMax)
@@ -324,7 +321,7 @@ function dead(table: Table, fields: Fields): Json {
   return { tasks, more: found.length > tasks.length };
 }
 
-/** What `show` makes of the first tasks: as many as fit into a reply, but at least one. */
+/** Maps the first tasks with `show`: as many as fit into a reply, but at least one. */
 function fitting<Shown extends Json>(found: readonly Task[], show: (task: Task) => Shown): Shown[] {
   const all: Shown[] = [];
   let characters = 0;

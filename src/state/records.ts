@@ -121,7 +121,7 @@ export class Records {
 
   /**
    * Stores the record `bytes[from … from + byteLength)` of a snapshot without a copy, so the bytes must never change. Throws
-   * `MalformedError` unless its key is behind all others.
+   * `MalformedError` unless its key sorts after all others.
    */
   keep(bytes: Uint8Array, from: number, byteLength: number, version: number): void {
     checkRecord(bytes, from, from + byteLength);

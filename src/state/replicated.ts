@@ -158,7 +158,7 @@ export class ReplicatedState {
   }
 
   /**
-   * Whether an applied entry was the first to do what it says. False for repeats, and for entries that came too late,
+   * Whether an applied entry took effect. False for repeats, and for entries that came too late,
    * came out of order or were rejected. Only the last `limits.skippedEntriesMax` of these are remembered, and none from
    * before a `restore`; for all others this returns true, unless a role denied them.
    */
@@ -216,8 +216,8 @@ export class ReplicatedState {
       digest: this.digest(),
       sessions: this.#sessions.freeze(),
       requests: this.#requestIds.freeze(),
-      // Call this immediately, not when the parts are read: it freezes the machine.
       rules: this.#machines.inForce,
+      // Call `snapshot` immediately, not when the parts are read: it freezes the machine.
       machines: this.#machines.included.map((named) => ({
         ...digestOfMachine(named),
         pieces: named.machine.snapshot(),

@@ -26,7 +26,7 @@ const second: Machine = {
   commands: { add: (state: { n: number }, by: number) => (state.n += 2 * by) },
   earlier: first,
 };
-/** Counts its calls, and exists since the second rules. */
+/** Answers with the version that it follows. Version 2 came with the second rules. */
 const table: TableMachineParts = {
   version: 2,
   since: [1, 2],
@@ -97,7 +97,7 @@ describe("a command", () => {
     }
   });
 
-  it("S29: changes nothing for a program that knows only the rules of then, until all know others", () => {
+  it("S29: gives an earlier and a later program the same state while the group follows the earlier rules", () => {
     const [earlier, later] = [log({ rules: 1 }, first), log({ rules: 1 })];
     for (const member of [earlier, later]) {
       member.open(1);
@@ -108,7 +108,7 @@ describe("a command", () => {
     expect([...later.state.snapshot()].map(hex)).toEqual([...earlier.state.snapshot()].map(hex));
   });
 
-  it("S30: is for no kind of state that the log has not named yet, whether a program has it or not", () => {
+  it("S30: gets `unknownMachine` for a kind of state that the rules do not name, even if the program has it", () => {
     const named = { number: 2, kinds: new Map([["", 1]]) };
     const [without, having] = [new StateLog(), log()];
     for (const member of [without, having]) {
@@ -127,7 +127,7 @@ describe("a command", () => {
 });
 
 describe("other rules", () => {
-  it("S30: that this program does not know end it there, with its state as it was", () => {
+  it("S30: that this program does not know stop it at that entry, with its state unchanged", () => {
     for (const rules of [
       { number: 99, kinds: kinds(1) },
       { number: 2, kinds: kinds(3) },
@@ -141,7 +141,7 @@ describe("other rules", () => {
     }
   });
 
-  it("S30: that make no sense, or would take something back, have no effect", () => {
+  it("S30: that are invalid, or would be a downgrade, have no effect", () => {
     const one = log();
     one.open(1);
     follow(one, { number: 2, kinds: kinds(2) });
@@ -158,7 +158,7 @@ describe("other rules", () => {
     expect(add(one, 3)).toBe(30);
   });
 
-  it("S29: have a machine of one's own migrate its state at the entry that brings them", () => {
+  it("S29: make a custom machine migrate its state at the entry that introduces them", () => {
     const renamed: Machine = {
       version: 3,
       initial: () => ({ total: 0 }),

@@ -2,7 +2,7 @@
 import { type Content, type Envelope, sign, type SigningKey } from "../attestation/dsse.ts";
 import type { Json } from "../core/json.ts";
 
-/** The query for it. No machine of a user can have its replies signed. */
+/** The query that returns a record. Agents never sign the replies of a user's own machine. */
 export const recordQuery = "@record";
 
 /** `none`: why there is nothing to certify. `clients`: the registered keys by name, to which the agent adds those of the agents. */
@@ -11,7 +11,7 @@ export type RecordReply<None extends Json> =
   | { readonly none: None }
   | { readonly clients: Readonly<Record<string, readonly string[]>> };
 
-/** The certificate: the record and where it is from, signed by an agent. */
+/** Makes the certificate: the record with its cluster and group, signed by an agent. */
 export function seal(
   record: Content,
   from: { readonly cluster: string; readonly group: string },

@@ -217,12 +217,15 @@ describe("a frozen table", () => {
   it.each<[string, FrozenSession]>([
     ["is numbered 0", { ...good, number: 0 }],
     ["is used before it is opened", { ...good, number: 7 }],
-    ["is quieter than the one before", { ...good, number: 1, nonce: 1, client: "", lastIndex: 2 }],
+    [
+      "was used less recently than the one before",
+      { ...good, number: 1, nonce: 1, client: "", lastIndex: 2 },
+    ],
     ["has the number of another", { ...good, number: 3 }],
     ["has the nonce of another", { ...good, nonce: 3 }],
     ["has more answers than commands", { ...good, last: 1 }],
     ["has more answers than the limit", { ...good, last: 99_999, answers: new Array(8193).fill(answer(1)) }],
-  ])("S11: is refused where a session %s", (_what, wrong) => {
+  ])("S11: is refused if a session %s", (_what, wrong) => {
     const sessions = new Sessions();
     sessions.restore({ number: 3, nonce: 3, client: "", last: 0, lastIndex: 3, answers: [] });
     expect(() => {

@@ -19,10 +19,10 @@ import { emptyHash, toSeed, hashRange, HashSum } from "./hash.ts";
 /** Overhead of keeping one answer, so that many small ones are limited, too. */
 export const answerOverheadBytes = 128;
 
-/** Answers that may wait for the next digest. Hashing this much takes a millisecond or two. */
+/** Bytes of answers that may stay unhashed until the next digest. Hashing this much takes a millisecond or two. */
 const unhashedBytesMax = 1024 * 1024;
 
-/** An open session. Its answers are consecutive and end with that to sequence `last`. */
+/** An open session. Its answers are consecutive and end with the answer to sequence `last`. */
 export interface Session {
   /** Index of the entry that opened it. */
   readonly number: number;

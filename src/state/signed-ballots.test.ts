@@ -1,4 +1,7 @@
-/** Goal: of a voter's signed ballots the highest counts, in whatever order they come, and two with one number are kept as evidence. */
+/**
+ * Goal: a voter's signed ballot with the highest number counts, in any order of arrival, and two with one number are kept as
+ * evidence.
+ */
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { newSigner, nodeVerifier } from "../../test/support/signers.ts";

@@ -9,7 +9,10 @@ import type { Asked, GivenBallot } from "./motion-fields.ts";
 import { type AsOf, ownWord, statementsMachine } from "./statements.ts";
 import type { Table, TableContext } from "./table.ts";
 
-/** The text whose hash ballots name. With the entry that opened it, no ballot counts for a later motion of the same name. */
+/**
+ * The text whose hash ballots refer to. It includes the opening entry, so a ballot can't be replayed on a later motion of the
+ * same name.
+ */
 export function motionText(name: string, asked: Asked, opened: AsOf): string {
   return canonicalJson({ name, ...asked, opened });
 }
@@ -31,7 +34,7 @@ export function ballotOf({ by: voter, signed }: LastWord): GivenBallot {
   return { voter, ballot: readBallot(fields.value("ballot")), ...reason };
 }
 
-/** The ballot in a command, and the voter's last word with it. Stores nothing. Throws `MalformedError`. */
+/** The ballot in a command, and what the voter's stored ballot would become with it. Stores nothing. Throws `MalformedError`. */
 export function readSignedBallot(
   table: Table,
   fields: Fields,

@@ -13,7 +13,7 @@ const slabBytes = 16 * 1024;
 /** Longer strings get their own array, whose cost hardly matters. */
 const packedBytesMax = slabBytes / 8;
 const sparesMax = 64;
-/** The age of slabs whose bytes belong to others, too. It is that of no generation, so they are never reused. */
+/** The age of slabs over borrowed bytes (a snapshot's pieces). It matches no generation, so they are never reused. */
 const ageOfOthers = -1;
 /** This much may always be wasted. */
 const wasteBytesMin = 4 * slabBytes;
@@ -64,7 +64,7 @@ export class Slab {
     return from;
   }
 
-  /** Marks bytes that are here already as used. */
+  /** Marks bytes that the slab already contains as used. */
   use(slot: number, byteLength: number): void {
     this.#used += byteLength;
     this.#usage.usedBytes += byteLength;
@@ -117,7 +117,7 @@ export class Slabs {
     return this.#current;
   }
 
-  /** The slab that consists of these bytes, which are neither copied nor written to. */
+  /** Wraps these bytes in a slab. They are neither copied nor written to. */
   slabOf(bytes: Uint8Array): Slab {
     if (this.#current.bytes !== bytes)
       this.#continueIn(new Slab(bytes, ageOfOthers, this.#usage, bytes.length));

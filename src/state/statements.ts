@@ -1,6 +1,6 @@
 /**
- * Statements: clients affirm or deny something about a thing, and sign it. We keep each name's last word on each matter, and judge those by
- * policies. SPEC.md has the invariants (S47 to S49).
+ * Statements: clients affirm or deny something about a thing, and sign it. We keep each name's latest statement (its "word")
+ * for each subject and `says`, and evaluate policies against them. SPEC.md has the invariants (S47 to S49).
  */
 import { contentOf, hashIn, readSigned, type Signed, textIn } from "../attestation/dsse.ts";
 import { type LastWord, withWord, wordOf } from "../attestation/numbered.ts";
@@ -17,7 +17,7 @@ import { proofOf } from "./access.ts";
 export type AsOf = { readonly index: number; readonly timeMs: number };
 export type Explanation = Verdict & { readonly asOf: AsOf };
 
-/** `stale`: the name has said something with this higher number. */
+/** `stale`: the name already has a statement with this higher number. */
 export type AttestAnswer =
   | { readonly kind: "stored" | "revoked" | "contradicts"; readonly id: string }
   | { readonly kind: "stale"; readonly number: number };
@@ -40,7 +40,7 @@ export const statementParts: TableMachineParts = {
   namesOf: (_table, fields) => (fields.value("name") === undefined ? [] : [fields.name("name")]),
 };
 
-/** Checks what a client sends as its own: the signature, and the name in it. Throws `MalformedError`. */
+/** Checks the signature in a command, and that it is made in the sender's name. Throws `MalformedError`. */
 export function ownWord(table: Table, fields: Fields, proposer: string): LastWord {
   if (JSON.stringify(fields.value("signed") ?? null).length > limits.signedCharactersMax)
     throw new MalformedError(`what is signed may have ${limits.signedCharactersMax} characters`);
@@ -58,7 +58,7 @@ function attest(table: Table, fields: Fields, context: TableContext): Json {
   if (objection !== undefined) throw new MalformedError(objection);
   const key = wordKey(subject.sha256, says, word.by);
   const before = table.get<StoredWord>(key);
-  // A full table must not keep anybody from taking back an affirmation.
+  // A full table must not prevent a client from replacing its affirmation.
   if (before === undefined) requireRoom(table);
   if (before !== undefined && word.number < before.number)
     return { kind: "stale", number: before.number } satisfies AttestAnswer;
@@ -75,7 +75,7 @@ function attest(table: Table, fields: Fields, context: TableContext): Json {
   return { kind, id } satisfies AttestAnswer;
 }
 
-/** The statement stays, so that neither it nor an earlier one can be sent again. */
+/** The statement stays, so that neither it nor an earlier one can be replayed. */
 function revoke(table: Table, fields: Fields, context: TableContext): Json {
   const revoked = textIn("reason", fields.value("reason"));
   if (revoked.length > limits.rejectionCharactersMax)
@@ -127,7 +127,7 @@ function requireRoom(table: Table): void {
     throw new MalformedError("there are as many statements as the limits allow: see statementRowsMax");
 }
 
-/** Puts the present time into the state. With a policy, it answers as `explain` does. */
+/** Advances the time as of which verdicts hold. With a policy, it answers as `explain` does. */
 function look(table: Table, fields: Fields, context: TableContext): Json {
   const asOf = { index: context.index, timeMs: context.time };
   const answer = fields.value("policy") === undefined ? null : explainAt(table, fields, asOf);
@@ -135,13 +135,13 @@ function look(table: Table, fields: Fields, context: TableContext): Json {
   return answer;
 }
 
-/** Verdicts hold as of the last entry that came here. The machine's own time would not do: it may jump without an entry. */
+/** Verdicts hold as of the last entry recorded here. The machine's own time would not do: it may jump without an entry. */
 function advance(table: Table, { index, time }: TableContext): null {
   table.set(asOfKey, { index, timeMs: time } satisfies AsOf);
   return null;
 }
 
-/** What the names of a policy have said. What they signed before they registered a key does not count. */
+/** The statements of the names in a policy. Once a name has registered a key, statements under unregistered keys do not count. */
 function wordsOf(table: Table, fields: Fields): readonly StoredWord[] {
   const [sha256, says] = [hashIn(fields.value("sha256")), fields.name("name")];
   return namesIn(readPolicy(fields.value("policy"))).flatMap((by) => {

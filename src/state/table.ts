@@ -47,7 +47,7 @@ export interface TableContext extends TableClock {
   readonly version: number;
   readonly index: number;
   readonly proposer: string;
-  /** Who the agent found the proposer to be: see `ClientId`. */
+  /** The proposer's authenticated identity: see `ClientId`. */
   readonly client: string;
   /**
    * Returns a fencing token, higher than all before. It follows the clock, so that tokens keep rising even if the whole
@@ -139,8 +139,8 @@ export class Table {
   }
 
   /**
-   * Like `set`, for a small row that may soon change again: we keep the object, and encode it later. So it must be what
-   * JSON would give back (no undefined property, nothing that users shape), and nobody may change it afterwards.
+   * Like `set`, for a small row that may soon change again: we keep the object, and encode it later. So it must survive a JSON
+   * round trip unchanged (no undefined property, no user-defined structure), and nobody may change it afterwards.
    */
   setLazily(key: string, value: object): void {
     const { index: version } = this;
@@ -224,7 +224,7 @@ export class TableMachine implements CallMachine {
   #isHeadWritten = true;
   #version: number;
 
-  /** Starts without rows. `hashKey`: as for `mapMachine`. Without `verifierOf`, it rejects all that is signed. */
+  /** Starts without rows. `hashKey`: as for `mapMachine`. Without `verifierOf`, it rejects every signed command. */
   constructor(
     parts: TableMachineParts,
     hashKey: HashKey = fixedHashKey,
@@ -359,10 +359,10 @@ export function sortableNumber(number: number): string {
   return String(number).padStart(16, "0");
 }
 
-/** All who take a record copy it, so they share this place. */
+/** A shared scratch buffer. Whoever keeps a record copies it. */
 const draft = new ByteWriter(draftBytes);
 
-/** Valid until the next call, as is a record. */
+/** Valid until the next call of this function or of `recordOf`. */
 function keyBytes(key: string): Uint8Array {
   draft.drop();
   return draft.characters(key).finish();

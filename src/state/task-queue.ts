@@ -25,11 +25,11 @@ export interface Task {
   /** How often it was claimed, without declined claims and `returns`. */
   readonly attempts: number;
   readonly attemptsMax: number;
-  /** How often a worker that ended in good order gave it back. */
+  /** How often a worker gave it back during a graceful shutdown. */
   readonly returns?: number;
   /** How many unfinished tasks it waits for. It has no place among those of its key until there are none. */
   readonly waitsFor?: number;
-  /** How many tasks wait for it, also those that were given up since. */
+  /** How many tasks wait for it, including those that have become dead letters since. */
   readonly awaitedBy?: number;
   /** Index at which it got its place among those of its key, if that was later than its id. */
   readonly inLineSince?: number;
@@ -195,7 +195,7 @@ export class TaskQueue {
   }
 
   /**
-   * The worker ends in good order, which is no failure of the task. But a task that ends every worker must not go round
+   * The worker shuts down gracefully, so this is not a failed attempt. But a task that stops every worker must not be retried
    * for ever.
    */
   handBack(task: Task, reason: string): void {
@@ -228,7 +228,7 @@ export class TaskQueue {
     const queues = new Map<string, TaskQueue>([[this.#name, this]]);
     for (const { key, value } of this.#table.rows<Waiting>(afterPrefix(id), limits.taskWaitersMax)) {
       this.#table.delete(key);
-      // Loading a queue ends no task, so this does not go on from there.
+      // Loading a queue removes no task, so this does not recurse.
       const queue = queues.get(value.queue) ?? new TaskQueue(this.#table, value.queue, this.#context);
       queues.set(value.queue, queue);
       queue.#waitsForOneLess(
@@ -240,7 +240,7 @@ export class TaskQueue {
     for (const queue of queues.values()) queue.save();
   }
 
-  /** `reason`: why the task is given up, if it is. */
+  /** One dependency has ended. With a `reason`, the task becomes a dead letter. */
   #waitsForOneLess(id: number, reason: string): void {
     const before = taskOf(this.#table, this.#name, id);
     // It was given up and removed.
@@ -464,7 +464,7 @@ function firstWith(table: Table, name: string, prefix: string): Task | undefined
   return first === undefined ? undefined : taskOf(table, name, first.value.id);
 }
 
-/** Ids are unique in all queues. No queue's name is empty, so this is no `valueKey`. */
+/** Ids are unique in all queues. No queue's name is empty, so this can't collide with a queue's `valueKey`. */
 function contentKey(id: number): string {
   return valueKey("", id);
 }

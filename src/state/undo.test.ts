@@ -166,8 +166,8 @@ describe("an atomic change", () => {
     ["a getter", (data) => Object.defineProperty(data, "x", { get: () => 1 })],
     ["a prototype", (data) => void Object.setPrototypeOf(data, null)],
     ["a frozen state", (data) => Object.freeze(data)],
-    ["a circle", (data) => (data["self"] = data)],
-  ])("is refused and taken back where it would leave %s", (_what, change) => {
+    ["a cycle", (data) => (data["self"] = data)],
+  ])("is rejected and undone if it would leave %s", (_what, change) => {
     const data = fresh();
     expect(() => changeAtomically(data, (view) => change(view as Data))).toThrow(NotPlainError);
     expect(data).toEqual(fresh());

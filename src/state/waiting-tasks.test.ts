@@ -1,5 +1,5 @@
 /**
- * Goal: a task that waits for others is begun after them, or given up, and a worker that ends in good order costs it no
+ * Goal: a task with dependencies runs after them or becomes a dead letter, and a graceful shutdown of its worker costs it no
  * attempt. Method: each rule on its own; `queues.test.ts` compares both with a model.
  */
 import { describe, expect, it } from "vitest";
@@ -74,7 +74,7 @@ describe("a task that waits for others", () => {
     expect(queues.byteLength).toBeLessThan(new Queues().byteLength + 200);
   });
 
-  it("S35: can't wait in a circle: it names earlier tasks, and holds up none of its key meanwhile", () => {
+  it("S35: can't be in a cycle: it names only earlier tasks, and blocks no task of its key meanwhile", () => {
     const queues = new Queues();
     const own = queues.index + 1;
     for (const after of [
@@ -123,8 +123,8 @@ describe("a task that waits for others", () => {
   });
 });
 
-describe("a worker that ends in good order", () => {
-  it("S25: costs its task no attempt, but a task that ends every worker does not go round for ever", () => {
+describe("a worker that shuts down gracefully", () => {
+  it("S25: costs its task no attempt, but a task that stops every worker is not retried for ever", () => {
     const queues = new Queues();
     const id = queues.enqueue("train", { attemptsMax: 2 });
     for (let count = 0; count < limits.taskReturnsMax; count++) {
@@ -144,7 +144,7 @@ describe("a worker that ends in good order", () => {
     expect(queues.take().attempt).toBe(2);
   });
 
-  it("S29: has used up an attempt in version 1", () => {
+  it("S29: uses up an attempt in version 1", () => {
     const queues = new Queues(1);
     queues.enqueue("train");
     queues.handBack(queues.take());
