@@ -148,8 +148,7 @@ function costOf(
     const late =
       smaller !== undefined && smaller.p99Ms > stakes.deadlineMs ? `, and ${atLeast(smaller.p99Ms)} ms` : "";
     obstacles.push({ kind: "members", why, change: `Allow for ${faultyMax} failures at once${late}` });
-  }
-  if (p99Ms > stakes.deadlineMs) {
+  } else if (p99Ms > stakes.deadlineMs) {
     const why = `it takes up to ${figure(p99Ms)} ms, and the deadline is ${stakes.deadlineMs} ms`;
     obstacles.push({ kind: "deadline", why, change: `Allow ${atLeast(p99Ms)} ms` });
   }
