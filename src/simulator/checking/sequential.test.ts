@@ -2,6 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { mapModel, type MapInput, type MapOutput } from "./map.ts";
 import type { Operation } from "./operations.ts";
+import { registerModel, type RegisterInput, type RegisterOutput } from "./register.ts";
 import { checkSequential } from "./sequential.ts";
 import { call, never } from "./test-histories.ts";
 
@@ -41,5 +42,16 @@ describe("a sequentially consistent map", () => {
 
   it("is unknown if the search reaches its limit", () => {
     expect(checkSequential(mapModel, [put(1, 0, "a"), get(1, 2, "a")], { stepsMax: 1 })).toBe("unknown");
+  });
+});
+
+describe("a sequentially consistent register", () => {
+  it("does not fall back to its initial value after a write of null", () => {
+    const verdict = (value: number | null): string =>
+      checkSequential(registerModel(7), [
+        call<RegisterInput, RegisterOutput>(1, [0, 1], { kind: "write", value: null }, { kind: "written" }),
+        call<RegisterInput, RegisterOutput>(1, [2, 3], { kind: "read" }, { kind: "read", value }),
+      ]);
+    expect([verdict(null), verdict(7)]).toEqual(["sequential", "notSequential"]);
   });
 });

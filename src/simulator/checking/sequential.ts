@@ -37,7 +37,8 @@ export function checkSequential<State, Input, Output>(
       const next = done.with(at, done[at]! + 1);
       if (returned === Number.POSITIVE_INFINITY) waiting.push({ done: next, states });
       const part = model.partOf?.(input) ?? "";
-      const state = model.step(states.get(part) ?? model.initial, input, output);
+      // Not `??`: null may be a state.
+      const state = model.step(states.has(part) ? states.get(part)! : model.initial, input, output);
       if (state !== undefined) waiting.push({ done: next, states: new Map(states).set(part, state) });
     }
   }
