@@ -17,6 +17,10 @@ describe("a fleet in a storm", () => {
     expect(failures).toEqual([]);
   });
 
+  test("may have a single agent, which no partition can split", () => {
+    expect(playFleet({ seed: 1, agents: 1 }).failure?.detail).toBeUndefined();
+  });
+
   test("keeps the longer of two overlapping hangs", () => {
     // With this seed an agent once woke before it could read its messages, and declared others dead.
     expect(playFleet({ seed: 86325353013315 }).failure).toBeUndefined();

@@ -275,7 +275,7 @@ const faults: readonly Fault[] = [
   (stormy, agent, random) => stormy.cut([agent], [random.pick(stormy.fleet.agents)], random.chance(0.5)),
   (stormy, _agent, random) => {
     const mixed = random.shuffled(stormy.fleet.agents);
-    const size = random.between(1, mixed.length - 1);
+    const size = random.between(1, Math.max(1, mixed.length - 1));
     stormy.cut(mixed.slice(0, size), mixed.slice(size), random.chance(0.3));
   },
   (stormy) => {
