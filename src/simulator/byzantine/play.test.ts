@@ -33,6 +33,10 @@ describe("a group with liars", () => {
     }
   });
 
+  it("may have a liar that withholds messages from its only peer", () => {
+    expect(playByzantine(1, { members: 2, liars: 1, lies: ["withholds"], steps: 2 }).liars).toHaveLength(1);
+  });
+
   // Not five: two liars can't split them, since any two quorums still share a correct member.
   it.each([4, 6, 7])("of %i is split by one liar too many, and the checks find that", (members) => {
     const liars = byzantineQuorum(members).faulty + 1;

@@ -72,7 +72,7 @@ const lies: Readonly<Record<LieName, MakeLie>> = {
     const kinds = new Set(
       prng.shuffled(["prePrepare", "prepare", "commit", "newView", "decisions"]).slice(0, 3),
     );
-    const left = new Set(prng.shuffled(others).slice(0, prng.between(1, others.length - 1)));
+    const left = new Set(prng.shuffled(others).slice(0, prng.between(1, Math.max(1, others.length - 1))));
     return (message, to) => (left.has(to) && kinds.has(message.kind) ? nothing : [message]);
   },
 
