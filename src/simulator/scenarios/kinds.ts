@@ -86,8 +86,7 @@ function readLinks(reader: Reader): Resolve<readonly Link[]> | undefined {
 
 function measure(text: string, units: Readonly<Record<string, number>>): number | undefined {
   const [, amount, unit = ""] = /^(\d+(?:\.\d+)?)([a-zA-Z]+)$/.exec(text) ?? [];
-  const size = units[unit];
-  return size === undefined ? undefined : Number(amount) * size;
+  return Object.hasOwn(units, unit) ? Number(amount) * units[unit]! : undefined;
 }
 
 function wholeNumber(text: string): number | undefined {

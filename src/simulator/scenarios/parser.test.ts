@@ -35,6 +35,7 @@ describe("an error in a scenario", () => {
       '10: expected the end of the line, or "for", but this is "fro". Did you mean "pause AGENTS for TIME"?',
     ],
     ["pause a1 for 5", '14: expected a time such as 200ms, 5s or 2min, but this is "5"'],
+    ["wait 5toString", '6: expected a time such as 200ms, 5s or 2min, but this is "5toString"'],
     ["  wait", "7: expected a time such as 200ms, 5s or 2min, but the line ends here"],
     ["cut a1", '7: expected "->" or "<->", but the line ends here'],
     ["put color", '10: expected a value, or "nothing", but the line ends here'],
