@@ -159,7 +159,7 @@ export class JournalChecker {
     }
     demand(next > kept.durable, `record ${kept.durable} was durable, and is gone`);
     demand(
-      first <= kept.neededFrom || found.length === 0,
+      first <= kept.neededFrom,
       `records from ${kept.neededFrom} on are needed, and come back from ${first} on`,
     );
     // Lost record numbers may be used again, for other records.

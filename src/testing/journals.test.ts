@@ -104,6 +104,13 @@ describe("a journal with a flaw fails the test for that flaw", () => {
     expect(await failedBy(flaw)).toContain(title);
   });
 
+  it("a journal that recovers no records fails the test of crashes", async () => {
+    const failed = await failedBy((journal) => ({
+      recover: (group) => ({ ...journal.recover(group), records: [] }),
+    }));
+    expect(failed).toContain("records that were reported durable survive every crash");
+  });
+
   it("each test of the suite has a flaw that fails it", () => {
     const titles: string[] = [];
     runJournalTests((title) => titles.push(title), journalOn(memoryDisk));
