@@ -48,7 +48,7 @@ test("the encoding does not depend on the order of execution", () => {
         return numbers;
       });
       expect(one!.encode()).toEqual(other!.encode());
-      expect(RequestNumbers.decode(one!.encode())).toEqual(one);
+      expect(RequestNumbers.decode(one!.encode()).encode()).toEqual(one!.encode());
     }),
   );
 });

@@ -396,11 +396,11 @@ describe("a snapshot from a peer", () => {
   test("R32: if the log has its entries by now, they are committed and applied", () => {
     const { cluster, left, file } = snapshotFor();
     cluster.tell(left, "a1", append(1, [1, 1], 1, runOf(2, 1, 1, 1, 1, 1, 1, 1)));
-    const { records } = left;
+    const recordCount = left.records.length;
     expect(left.core).toMatchObject({ lastIndex: 8, commitIndex: 1 });
     cluster.snapshots.arrive(left, a1, file);
     expect(left.core).toMatchObject({ lastIndex: 8, commitIndex: 7, base: undefined });
-    expect(left.records).toHaveLength(records.length);
+    expect(left.records).toHaveLength(recordCount);
     expect(cluster.take(is("appendMatched")), "R34: its entries are not durable yet").toEqual([]);
     cluster.sync(left);
     expect(cluster.take(is("appendMatched")).map(({ message }) => message)).toContainEqual({
