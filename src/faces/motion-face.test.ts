@@ -81,6 +81,7 @@ describe("a motion", () => {
     [{ rule: "loudest" }, "rule is none of majority, unanimity"],
     [{ rule: { atLeast: [0.66, 1] } }, "atLeast takes a share like [2, 3]"],
     [{ voters: [] }, "a vote needs at least one voter"],
+    [{ voters: "ann" }, "voters is not a list"],
     [{ voters: { ann: 0.5 } }, "the weight of ann has to be a whole number"],
     [{ quorum: 9 }, "the quorum has to be a whole number from 1 to 3"],
     [{ closesInMs: 0 }, "closesInMs is not a whole number"],

@@ -233,7 +233,8 @@ function motionArgument(motion: unknown): Details {
     return isRecord(given.voters) ? Object.entries(given.voters) : given.voters;
   });
   const rule = given.number === undefined ? (given.rule ?? "majority") : undefined;
-  const quorum = given.quorum ?? usualQuorum(new Map(voters as [string, number][]));
+  const weights = new Map((isList(voters) ? voters : []) as readonly [string, number][]);
+  const quorum = given.quorum ?? usualQuorum(weights);
   const argument = checkedJson({ ...given, rule, voters, quorum }) as Details;
   const error = motionError(argument);
   if (error === undefined) return argument;
