@@ -76,6 +76,22 @@ describe("a motion", () => {
     expect(missing).toEqual([["ann", "bob"], ["bob"]]);
   });
 
+  it("is streamed until the watch's signal aborts, which ends the loop without an error", async () => {
+    const { join, during } = world();
+    const ann = join("ann");
+    for (const name of ["merge:17", "merge:18"]) await during(100, ann.motions.open(name, motion));
+    const ending = new AbortController();
+    const names: string[] = [];
+    const read = async (): Promise<void> => {
+      for await (const { name } of ann.motions.watch({ from: 1, signal: ending.signal })) {
+        names.push(name);
+        ending.abort();
+      }
+    };
+    await during(100, read());
+    expect(names).toEqual(["merge:17"]);
+  });
+
   it.each([
     [{ choices: ["merge"] }, "a vote needs at least two choices"],
     [{ rule: "loudest" }, "rule is none of majority, unanimity"],

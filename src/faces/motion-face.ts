@@ -10,6 +10,7 @@ import {
   type OpenAnswer,
 } from "../state/index.ts";
 import { usualQuorum, type Ballot, type Outcome, type Rule, type Scale } from "../voting/index.ts";
+import { unlessEnded } from "./call.ts";
 import { orderedFor } from "./choice-order.ts";
 import { Claim, claimChecks } from "./claim.ts";
 import type { GroupClient } from "./group-client.ts";
@@ -194,7 +195,7 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
     async *watch(options) {
       const from = checkFrom("watch", options);
       for await (const { name, index } of table.news<{ readonly name: string }>("", from)) {
-        const motion = await get(name, { signal: from.signal });
+        const motion = await unlessEnded(get(name, { signal: from.signal }));
         if (motion !== undefined) yield { ...motion, index };
       }
     },
