@@ -3,11 +3,10 @@ import { expect, test } from "vitest";
 import { QuorateError } from "../core/errors.ts";
 import { checkCall } from "./options.ts";
 import { writeBytes } from "./pending-command.ts";
-import { LastSeen } from "./last-seen.ts";
-import { SessionClient } from "./session-client.ts";
-import { Waiters } from "./waiters.ts";
-import { FakeClock, settle } from "./test-clock.ts";
-import { FakeGateway } from "./test-gateway.ts";
+import type { SessionClient } from "./session-client.ts";
+import { type FakeClock, settle } from "./test-clock.ts";
+import type { FakeGateway } from "./test-gateway.ts";
+import { world } from "./test-session.ts";
 
 type Step =
   | { kind: "call"; count: number; timeoutMs: number; hasId: boolean; asLeader: boolean }
@@ -68,32 +67,15 @@ interface Made {
 
 class Run {
   readonly clock: FakeClock;
-  readonly gateway = new FakeGateway();
+  readonly gateway: FakeGateway;
   readonly session: SessionClient;
   readonly calls: Made[] = [];
 
   constructor(seed: number) {
-    this.clock = new FakeClock(seed);
-    const { clock, gateway } = this;
-    const waiters = new Waiters(clock);
-    this.session = new SessionClient({
-      gateway,
-      clock,
-      waiters,
-      lastSeen: new LastSeen(),
-      proposer: "ann",
-      unsettledMax: 8,
-      queuedMax: 40,
-    });
-    const { session } = this;
-    gateway.listen({
-      answered: (...told) => session.answered(...told),
-      refused: (...told) => session.refused(...told),
-      progressed: (...told) => session.progressed(...told),
-      interrupted: () => session.interrupted(),
-      statusChanged: () => {},
-      closed: () => {},
-    });
+    const { clock, gateway, session } = world({ unsettledMax: 8, queuedMax: 40 }, seed);
+    this.clock = clock;
+    this.gateway = gateway;
+    this.session = session;
   }
 
   /** Most faults concern an open session. */

@@ -15,8 +15,8 @@ export interface World {
   readonly waiters: Waiters;
 }
 
-export function world(limits: { unsettledMax?: number; queuedMax?: number } = {}): World {
-  const clock = new FakeClock();
+export function world(limits: { unsettledMax?: number; queuedMax?: number } = {}, seed?: number): World {
+  const clock = new FakeClock(seed);
   const gateway = new FakeGateway();
   const waiters = new Waiters(clock);
   const lastSeen = new LastSeen();
