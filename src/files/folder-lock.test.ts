@@ -199,6 +199,9 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
     onTestFinished(() => void vi.restoreAllMocks());
     expect((await failure(() => file.write(0, new Uint8Array(1)))).code).toBe("DATA_FOREIGN");
     expect((await failure(() => folder.disk.remove("x"))).code).toBe("DATA_FOREIGN");
+    // After a real suspension, the periodic check may run before the first write.
+    await new Promise((resolve) => folder.watch(resolve));
+    expect((await failure(() => file.write(0, new Uint8Array(1)))).code).toBe("DATA_FOREIGN");
     file.close();
     folder.close();
   });

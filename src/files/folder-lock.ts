@@ -149,8 +149,8 @@ export class FolderLock {
 
   #check(): void {
     const loss = this.loss();
-    this.#checkedAtMs = Date.now();
     if (loss === undefined) {
+      this.#checkedAtMs = Date.now();
       // If it fails, the next check tries again.
       this.#socket.keep().catch(() => {});
       void this.#rewrite();
