@@ -132,13 +132,17 @@ export async function isSilent(folder: string, number: number, forMs: number): P
   return true;
 }
 
-/** Opens the file, because network file systems update its attributes only then. */
-function stampOf(path: string): bigint {
-  const file = openSync(path, "r");
+/** Opens the file, because network file systems update its attributes only then. Undefined: a new owner has removed it. */
+function stampOf(path: string): bigint | undefined {
+  let file: number | undefined;
   try {
+    file = openSync(path, "r");
     return fstatSync(file, { bigint: true }).mtimeNs;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
   } finally {
-    closeSync(file);
+    if (file !== undefined) closeSync(file);
   }
 }
 
