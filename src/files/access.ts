@@ -46,7 +46,7 @@ export function denied(path: string, cause: unknown): QuorateError {
     hint:
       owner === self
         ? `Give yourself the right to: chmod -R u+rwX ${shellQuoted(whole)}`
-        : `Do this as ${owner}: sudo -u ${shellQuoted(owner)} … Or end what ${owner} runs there (quorate down, as ${owner}), and make it yours: sudo chown -R ${self} ${shellQuoted(whole)}`,
+        : `Do this as ${owner}: sudo -u ${shellQuoted(owner)} … Or end what ${owner} runs there (quorate down, as ${owner}), and make it yours: sudo chown -R ${self.replace(/^#/, "")} ${shellQuoted(whole)}`,
     cause,
   });
 }
