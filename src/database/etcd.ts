@@ -51,7 +51,8 @@ export class Etcd implements Engine {
     const protocol = scheme === "etcds" ? "https" : "http";
     this.#members = hosts
       .split(",")
-      .map((host) => `${protocol}://${host.trim()}${/:\d+$/.test(host) ? "" : ":2379"}`);
+      .map((host) => host.trim())
+      .map((host) => `${protocol}://${host}${/:\d+$/.test(host) ? "" : ":2379"}`);
     this.#quota = Number(query.get("quota") ?? quotaDefault);
     const known = ["quota", ...(protocol === "https" ? Object.keys(tlsOptions) : [])];
     if (
