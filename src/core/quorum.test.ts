@@ -318,6 +318,7 @@ describe("weighted quorums", () => {
     ] as const) {
       expect(() => of([...weights], threshold)).toThrow(expect.objectContaining({ code: "BAD_OPTION" }));
     }
+    expect(() => of([1, 1, 2], 5)).toThrow("from 3 to the total weight 4");
     expect(of([1, 1, 2], 3)).toEqual({ weights: mapOf(agents(3), [1, 1, 2]), threshold: 3 });
   });
 

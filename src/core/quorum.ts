@@ -206,7 +206,8 @@ export function weighted(quorum: WeightedQuorum): WeightedQuorum {
     throw badQuorum("The weights add up to more than can be counted exactly.");
   const { threshold } = quorum;
   if (!Number.isSafeInteger(threshold) || threshold * 2 <= total || threshold > total) {
-    throw badQuorum(`A threshold of ${threshold} is not more than half of the total weight ${total}.`);
+    const range = `from ${Math.floor(total / 2) + 1} to the total weight ${total}`;
+    throw badQuorum(`A threshold of ${threshold} is not a whole number ${range}.`);
   }
   return { weights: new Map(quorum.weights), threshold };
 }
