@@ -76,7 +76,7 @@ export function writeClusterFile(path: string, file: ClusterFile): void {
 export function readClusterFile(path: string): ClusterFile {
   const value = readJsonFile(path, "cluster file");
   const joining = value["format"] === formats.joining;
-  if (!joining) checkFormat(path, value["format"], formats.founding);
+  if (value["format"] !== formats.founding) checkFormat(path, value["format"], formats.joining);
   try {
     const cluster = clusterIdFrom(String(value["cluster"]));
     const agents = (value["agents"] as readonly AgentAddress[]).map(({ id, address, publicKey }) => {
@@ -128,12 +128,12 @@ export function readJsonFile(path: string, what: string): Record<string, unknown
   throw corrupt(path, undefined);
 }
 
-/** Throws `DATA_VERSION` unless the file has the known format. */
+/** Throws `DATA_VERSION` unless the file has the format `known`, the newest that this version reads. */
 export function checkFormat(path: string, found: unknown, known: number): void {
   if (found === known) return;
   throw notDone(
     "DATA_VERSION",
-    `${path} has format ${String(found)}; this version reads ${known}.`,
+    `${path} has format ${String(found)}; this version reads up to ${known}.`,
     "Use the version of quorate that wrote it.",
   );
 }

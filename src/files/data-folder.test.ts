@@ -108,6 +108,13 @@ describe("a data folder", () => {
     expect((await failure(async () => DataFolder.open(join(path, "a")))).code).toBe("DATA_CORRUPT");
   });
 
+  test("of a later format is rejected with the newest format that this version reads", async () => {
+    const path = temporaryFolder();
+    writeFileSync(join(path, "identity.json"), '{"format":3}');
+    expect((await failure(() => readIdentity(path))).message).toContain("up to 2.");
+    expect((await failure(() => readClusterFile(join(path, "identity.json")))).message).toContain("up to 2.");
+  });
+
   test.each([
     ["{", "DATA_CORRUPT"],
     ["[]", "DATA_VERSION"],

@@ -118,8 +118,8 @@ function writeIdentity(path: string, identity: Identity): void {
 export function readIdentity(path: string): Identity {
   const file = join(path, files.identity);
   const value = readJsonFile(file, "agent's identity");
-  const format = value["format"] === formats.withRules ? formats.withRules : formats.first;
-  if (format === formats.first) checkFormat(file, value["format"], formats.first);
+  const format = value["format"] === formats.first ? formats.first : formats.withRules;
+  checkFormat(file, value["format"], format);
   try {
     const publicKey = new Uint8Array(Buffer.from(String(value["publicKey"]), "base64url"));
     if (publicKey.length !== publicKeyBytes) throw new RangeError("a public key has 32 bytes");
