@@ -51,9 +51,8 @@ describe("orders", () => {
     world.settle();
     const results = given(world, add);
     world.group.close();
-    results.push(...given(world, handOver));
-    expect(results).toEqual([]);
-    const late = given(world, add);
+    const late = given(world, handOver);
+    expect([...results, ...late]).toEqual([]);
     world.settle();
     expect([...results, ...late]).toEqual([{ kind: "closed" }, { kind: "closed" }]);
     expect(world.core.heard).toEqual([]);

@@ -58,12 +58,14 @@ describe("promises", () => {
     };
     world.say("1");
     world.turn();
+    world.core.onDurable = (_, out) => out.sends.push(hello("heard"));
     const { callbacks } = world.journal;
     callbacks.onDurable(main, recordNumber(1));
     expect(world.core.heard).toEqual(["receive 1"]);
     world.turn();
     world.turn();
     expect(world.core.heard).toEqual(["receive 1", "durable 1"]);
+    expect(world.sent).toEqual(["b: 1", "b: heard"]);
   });
 
   it("D3: do not wait for recovered records, which are durable", () => {

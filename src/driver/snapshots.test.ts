@@ -105,7 +105,10 @@ describe("a snapshot", () => {
     world.core.onReceive = (_, out) => out.commits.push({ run: runOf(1, 10), digestAfter: false });
     world.say("commit");
     world.turn();
-    world.apply(12);
+    world.core.onReceive = (_, out) => out.commits.push({ run: runOf(11, 12), digestAfter: false });
+    world.say("commit");
+    world.turn();
+    expect(world.files()).toEqual([file(10, "temporary")]);
     world.group.takeSnapshot((result) => taken.push(result));
     world.settle();
     expect(taken).toMatchObject([{ kind: "taken", snapshot: { index: 12 } }]);
