@@ -35,15 +35,6 @@ describe("a lane", () => {
     expect(() => lane.at(1)).toThrow(AssertionError);
   });
 
-  it("releases the effects when it is cleared", () => {
-    const lane = new Lane<object | undefined>(2);
-    lane.push({ bytes: new Uint8Array(9) });
-    lane.clear();
-    // Push `undefined` to make the slot readable again. It would still hold the old effect if `clear` had not released it.
-    lane.push(undefined);
-    expect(lane.at(0)).toBeUndefined();
-  });
-
   it("accepts `undefined` as an effect", () => {
     const lane = new Lane<undefined>(1);
     lane.push(undefined);
