@@ -13,10 +13,10 @@ export function read(state: PbftState): Ticket {
   return ticket;
 }
 
-/** Submits a request for the gathered reads, if none is in flight. */
+/** Submits a request for the gathered reads, if none is in flight. Request numbers are reserved at the first wake. */
 function orderReads(state: PbftState): void {
   const { gatheringReads: ticket, orderingReads } = state;
-  if (ticket === undefined || orderingReads !== undefined || !canSubmit(state)) return;
+  if (!state.woken || ticket === undefined || orderingReads !== undefined || !canSubmit(state)) return;
   state.gatheringReads = undefined;
   state.orderingReads = { ticket, number: submitRequest(state, emptyBytes).number };
 }

@@ -69,6 +69,18 @@ describe("no answer comes too early", () => {
     expect([answered(member), member.texts]).toEqual([1, ["x"]]);
   });
 
+  test("B13: a read before the first wake waits for it, and then gets a reserved request number", () => {
+    const member = new TestMember();
+    member.read();
+    expect([member.records, member.sent]).toEqual([[], []]);
+    member.wake();
+    member.settle();
+    const { request } = member.sentOf("request")[0]!;
+    expect(answered(member)).toBe(0);
+    member.decide(1, member.batch([request]));
+    expect(answered(member)).toBe(1);
+  });
+
   test("pitfall 54: nothing is applied before a quorum has committed it, even if all members accepted it", () => {
     const member = TestMember.woken();
     const batch = member.batch("x");
