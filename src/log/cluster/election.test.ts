@@ -1,7 +1,7 @@
 /** Elections: pre-votes, votes, election timeouts, and when a leader steps down. */
 import { describe, expect, test } from "vitest";
 import { never, type LogIndex, type Term } from "../../core/index.ts";
-import { TestCluster, type TestAgent } from "./test-cluster.ts";
+import { TestCluster, woken, type TestAgent } from "./test-cluster.ts";
 import {
   kindOf,
   mechanism,
@@ -13,14 +13,6 @@ import {
 } from "./test-mechanism.ts";
 
 const kinds = (cluster: TestCluster): string[] => cluster.wire.map(({ message }) => message.kind);
-
-/** After the first wakes, before any election. */
-function woken(options: ConstructorParameters<typeof TestCluster>[0] = {}): TestCluster {
-  const cluster = new TestCluster(options);
-  for (const agent of cluster.agents) cluster.wake(agent);
-  cluster.settle();
-  return cluster;
-}
 
 function campaign(cluster: TestCluster, agent: TestAgent): void {
   cluster.step(agent, (core, out) => core.campaign(cluster.now, out));

@@ -13,11 +13,9 @@ import {
 } from "../../core/index.ts";
 import type { ReplicatedLog } from "../replicated-log.ts";
 import { createCore, preVoteAnswerOf, voteAnswer } from "./test-mechanism.ts";
-import { append, runOf, TestCluster, texts, type Envelope } from "./test-cluster.ts";
+import { append, is, runOf, TestCluster, texts, type Envelope } from "./test-cluster.ts";
+import { started } from "./test-membership.ts";
 
-const started = (options: ConstructorParameters<typeof TestCluster>[0] = {}): TestCluster =>
-  new TestCluster(options).start();
-const is = (kind: string) => (sent: Envelope) => sent.message.kind === kind;
 const to = (id: string) => (sent: Envelope) => sent.to === id;
 
 describe("limits", () => {

@@ -4,11 +4,9 @@
  */
 import { describe, expect, test } from "vitest";
 import { never, type LogIndex, type Term } from "../../core/index.ts";
-import { heartbeatMs, TestCluster, texts, type Envelope } from "./test-cluster.ts";
+import { heartbeatMs, is, TestCluster, texts, type Envelope } from "./test-cluster.ts";
 import { leftBehind, modeOf } from "./test-stories.ts";
 import { asleep, electionTimeoutMaxMs, hibernation, kinds, sentWithin, sleeps } from "./test-sleep.ts";
-
-const is = (kind: string) => (sent: Envelope) => sent.message.kind === kind;
 
 const isAppendToThird = ({ to, message }: Envelope): boolean => to === "a3" && message.kind === "append";
 

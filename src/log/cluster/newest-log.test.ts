@@ -4,13 +4,19 @@
  */
 import { assert, describe, expect, test } from "vitest";
 import type { Term } from "../../core/index.ts";
-import { runOf, TestCluster, type ClusterOptions, type Envelope, type TestAgent } from "./test-cluster.ts";
+import {
+  is,
+  leads,
+  runOf,
+  TestCluster,
+  type ClusterOptions,
+  type Envelope,
+  type TestAgent,
+} from "./test-cluster.ts";
 import { mechanism } from "./test-mechanism.ts";
 import { cutOff, inForce, started, stepUntil } from "./test-membership.ts";
 import { decide, leftBehind } from "./test-stories.ts";
 
-const is = (kind: string) => (sent: Envelope) => sent.message.kind === kind;
-const leads = (agent: TestAgent): boolean => agent.core.role === "leader";
 const termsOf = (agent: TestAgent): number[] => agent.log.map(({ term }) => term);
 const times = (count: number, term: number): number[] => Array.from({ length: count }, () => term);
 

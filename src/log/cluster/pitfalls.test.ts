@@ -10,7 +10,8 @@ import {
   type Ticket,
 } from "../../core/index.ts";
 import type { LogProtocol } from "../messages.ts";
-import { runOf, TestCluster, texts, type Envelope, type TestAgent, append } from "./test-cluster.ts";
+import { append, is, runOf, texts, woken, type TestAgent, type TestCluster } from "./test-cluster.ts";
+import { started } from "./test-membership.ts";
 import {
   grants,
   kindOf,
@@ -19,18 +20,6 @@ import {
   voteAnswer,
   voteRequest,
 } from "./test-mechanism.ts";
-
-type Options = ConstructorParameters<typeof TestCluster>[0];
-
-const started = (options: Options = {}): TestCluster => new TestCluster(options).start();
-const is = (kind: string) => (sent: Envelope) => sent.message.kind === kind;
-
-function woken(options: Options = {}): TestCluster {
-  const cluster = new TestCluster(options);
-  for (const agent of cluster.agents) cluster.wake(agent);
-  cluster.settle();
-  return cluster;
-}
 
 /** Has won its pre-vote and campaigns. Nothing is durable yet. */
 function becomeCandidate(cluster: TestCluster, agent: TestAgent): void {

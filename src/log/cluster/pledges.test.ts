@@ -5,8 +5,8 @@
 import { describe, expect, test } from "vitest";
 import type { LogIndex, Micros, Term } from "../../core/index.ts";
 import type { HeartbeatAnswer } from "../messages.ts";
-import { heartbeatMs, TestCluster, type TestAgent } from "./test-cluster.ts";
-import { is, longestMs, pledging, shortestMs } from "./test-leases.ts";
+import { heartbeatMs, is, TestCluster, type TestAgent } from "./test-cluster.ts";
+import { longestMs, pledging, shortestMs } from "./test-leases.ts";
 import { grants, kindOf, preVoteRequestOf, voteAnswer, voteRequest, type End } from "./test-mechanism.ts";
 
 const pledge = (shortestMs * 1000) as Micros;

@@ -1,14 +1,12 @@
 /** The preferred voter campaigns first and gets the leadership. Without it, another one leads soon (R42). */
 import { describe, expect, test } from "vitest";
 import { assert, AssertionError, type LogIndex, type Term } from "../../core/index.ts";
-import { TestCluster, type ClusterOptions, type Envelope, type TestAgent } from "./test-cluster.ts";
+import { is, leads, TestCluster, type ClusterOptions, type TestAgent } from "./test-cluster.ts";
 import { kindOf, preVoteAnswerOf } from "./test-mechanism.ts";
 import { inForce, stepUntil } from "./test-membership.ts";
 
 const electionTimeoutMaxMs = 300;
 const settledMs = 10 * electionTimeoutMaxMs;
-const is = (kind: string) => (sent: Envelope) => sent.message.kind === kind;
-const leads = (agent: TestAgent): boolean => agent.core.role === "leader";
 
 /** Agent 1 leads and has told all followers the priorities of the others. */
 function started(priorities: readonly number[], options: ClusterOptions = {}): TestCluster {

@@ -1,9 +1,7 @@
 /** Linearizable reads without log entries, at the leader and through followers. */
 import { describe, expect, test } from "vitest";
 import { limits, type LogIndex, type Refusal, type Term, type Ticket } from "../../core/index.ts";
-import { TestCluster, type Envelope, type TestAgent } from "./test-cluster.ts";
-
-const is = (kind: string) => (sent: Envelope) => sent.message.kind === kind;
+import { is, TestCluster, type Envelope, type TestAgent } from "./test-cluster.ts";
 
 function ticketOf(result: { kind: "ticket"; ticket: Ticket } | Refusal): Ticket {
   if (result.kind !== "ticket") throw new Error(`refused: ${result.kind}`);

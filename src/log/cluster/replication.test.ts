@@ -12,12 +12,9 @@ import {
   type Term,
 } from "../../core/index.ts";
 import type { Append, AppendRejected } from "../messages.ts";
-import { command, runOf, TestCluster, texts, type Envelope, type TestAgent } from "./test-cluster.ts";
+import { command, is, runOf, TestCluster, texts, type Envelope, type TestAgent } from "./test-cluster.ts";
+import { started } from "./test-membership.ts";
 
-type Options = ConstructorParameters<typeof TestCluster>[0];
-
-const started = (options: Options = {}): TestCluster => new TestCluster(options).start();
-const is = (kind: string) => (sent: Envelope) => sent.message.kind === kind;
 const to = (id: string) => (sent: Envelope) => sent.to === id;
 
 function entry(index: number, term: number, text = "x"): Run {

@@ -19,14 +19,7 @@ import { encodeAnchor } from "../fields.ts";
 import type { LogProtocol, LogRecord } from "../messages.ts";
 import type { ReplicatedLog } from "../replicated-log.ts";
 import { createCore, kindOf, voteAnswer, voteRequest } from "./test-mechanism.ts";
-import {
-  runOf,
-  type Envelope,
-  type TestAgent,
-  type TestCluster,
-  append,
-  type Content,
-} from "./test-cluster.ts";
+import { append, is, runOf, type Content, type TestAgent, type TestCluster } from "./test-cluster.ts";
 import type { SnapshotFile } from "./test-agent.ts";
 import {
   a1,
@@ -40,7 +33,6 @@ import {
   started,
 } from "./test-stories.ts";
 
-const is = (kind: string) => (sent: Envelope) => sent.message.kind === kind;
 describe("a snapshot taken by this agent", () => {
   test("R30, R31: the log is compacted once the record of the snapshot is durable", () => {
     const cluster = started();

@@ -460,6 +460,20 @@ function envelope(from: AgentId, send: Send<Word>): Envelope {
   return { from, to: send.to as AgentId, channel: send.channel, message: send.message };
 }
 
+export function is(kind: string): (sent: Envelope) => boolean {
+  return (sent) => sent.message.kind === kind;
+}
+
+export const leads = (agent: TestAgent): boolean => agent.core.role === "leader";
+
+/** After the first wakes, before any election. */
+export function woken(options: ClusterOptions = {}): TestCluster {
+  const cluster = new TestCluster(options);
+  for (const agent of cluster.agents) cluster.wake(agent);
+  cluster.settle();
+  return cluster;
+}
+
 /** The commands in a log, without the leader's own entries. */
 export function texts(log: readonly Entry[]): string[] {
   return log.map(({ text }) => text).filter((text) => text !== "" && !text.startsWith("members "));

@@ -6,16 +6,10 @@ import {
   heartbeatMs,
   TestCluster,
   type ClusterOptions,
-  type Envelope,
   type TestAgent,
 } from "./test-cluster.ts";
 
 export const [shortestMs, longestMs] = electionTimeoutMs;
-
-export const is =
-  (kind: string) =>
-  (sent: Envelope): boolean =>
-    sent.message.kind === kind;
 
 /** Agent 1 leads, and all others have pledged. That takes two heartbeats: the first only writes the pledge's length. */
 export function pledging(options: ClusterOptions = {}): TestCluster {

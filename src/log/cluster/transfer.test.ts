@@ -4,14 +4,10 @@
  */
 import { describe, expect, test } from "vitest";
 import { type AgentId, type Term } from "../../core/index.ts";
-import { TestCluster, texts, type Envelope, type TestAgent } from "./test-cluster.ts";
+import { is, leads, TestCluster, texts, type ClusterOptions, type Envelope } from "./test-cluster.ts";
+import { started } from "./test-membership.ts";
 import { kindOf, mechanism, preVoteAnswerOf, voteRequest, type End } from "./test-mechanism.ts";
 
-type Options = ConstructorParameters<typeof TestCluster>[0];
-
-const is = (kind: string) => (sent: Envelope) => sent.message.kind === kind;
-const started = (options: Options = {}): TestCluster => new TestCluster(options).start();
-const leads = (agent: TestAgent): boolean => agent.core.role === "leader";
 const busy = { kind: "busy", because: "transfer" } as const;
 
 /** The agents that were asked to campaign, in order. */
@@ -20,7 +16,7 @@ function campaignRequests(cluster: TestCluster): string[] {
 }
 
 /** A transfer to agent 2 whose messages are still in flight. */
-function handingOver(options: Options = {}): TestCluster {
+function handingOver(options: ClusterOptions = {}): TestCluster {
   const cluster = started(options);
   expect(cluster.transfer(cluster.agent(1), 2)).toEqual({ kind: "accepted" });
   return cluster;

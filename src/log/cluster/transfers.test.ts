@@ -4,10 +4,8 @@
  */
 import { describe, expect, test } from "vitest";
 import { agentId, AssertionError, type Term } from "../../core/index.ts";
-import { texts, type Envelope } from "./test-cluster.ts";
+import { is, texts } from "./test-cluster.ts";
 import { decide, index, leftBehind, modeOf, said, snapshotFor, started, type Story } from "./test-stories.ts";
-
-const is = (kind: string) => (sent: Envelope) => sent.message.kind === kind;
 
 describe("a leader and a follower that lags far behind", () => {
   test("R35: the follower gets entries as long as the journal has them, however old", () => {

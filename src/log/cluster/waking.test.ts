@@ -4,11 +4,9 @@
  */
 import { describe, expect, test } from "vitest";
 import { type LogIndex, type Term, type Ticket } from "../../core/index.ts";
-import { command, heartbeatMs, TestCluster, texts, type Envelope, type TestAgent } from "./test-cluster.ts";
+import { command, heartbeatMs, is, TestCluster, texts, type TestAgent } from "./test-cluster.ts";
 import { kindOf, preVoteAnswerOf, preVoteRequestOf, voteRequest } from "./test-mechanism.ts";
 import { asleep, electionTimeoutMaxMs, hibernation, kinds, sentWithin, sleeps } from "./test-sleep.ts";
-
-const is = (kind: string) => (sent: Envelope) => sent.message.kind === kind;
 
 const preVote = preVoteRequestOf(2, [1, 1]);
 
