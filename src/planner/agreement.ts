@@ -33,13 +33,13 @@ export interface Obstacle {
   readonly change: string;
 }
 
-/** What a decision asks of a log. */
+/** The log operations of one decision. */
 export interface Work {
   readonly writes: number;
-  /** How many of them a decision waits for, one after the other. */
+  /** How many of these writes are sequential. */
   readonly writesInTurn: number;
   readonly reads: number;
-  /** How often a statement is made, checked or put into a certificate, one after the other. */
+  /** Sequential operations on statements: signing, verifying, adding to a certificate. */
   readonly statements: number;
 }
 
@@ -73,8 +73,8 @@ export function gossip(
 }
 
 /**
- * The logs, fewest members first. Multi-Paxos has more members than Raft, and still waits for only `failures + 1` of them, so it does not
- * wait for slow ones.
+ * Candidates for Raft, Multi-Paxos and PBFT, in this order. Multi-Paxos has more members than Raft but still waits for only
+ * `failures + 1`, so slow members matter less.
  */
 export function logs(stakes: CheckedStakes, measured: Measured, work: Work): readonly Candidate[] {
   const { failures } = stakes;
@@ -91,7 +91,7 @@ export function logs(stakes: CheckedStakes, measured: Measured, work: Work): rea
   });
   const least = 2 * failures + 1;
   const raft = costed(ordered("raft", least));
-  // Only a deadline is worth more members. Without one, we cost the smallest such group, to say why not.
+  // Extra members pay off only if Raft misses the deadline. Otherwise we cost one Paxos group, to explain its rejection.
   const most = Math.min(limits.votersMax, raft.p99Ms > stakes.deadlineMs ? Infinity : least + 1);
   const more = Array.from({ length: Math.max(0, most - least) }, (_, at) => least + at + 1);
   const members = 3 * failures + 1;
@@ -102,7 +102,7 @@ export function logs(stakes: CheckedStakes, measured: Measured, work: Work): rea
       mechanism: "pbft",
       members,
       needed: byzantineQuorum(members).quorum,
-      // It orders a read as it does a write.
+      // PBFT orders reads like writes.
       messages: (work.writes + work.reads) * pbftMessages(members),
       write: (delays) => pbftWrite(members, delays),
       read: (delays) => pbftWrite(members, delays),
@@ -114,7 +114,7 @@ export function logs(stakes: CheckedStakes, measured: Measured, work: Work): rea
 interface Shape extends Pick<Candidate, "mechanism" | "members" | "threshold" | "needed" | "messages"> {
   readonly write: (delays: Delays) => number;
   readonly read: (delays: Delays) => number;
-  /** What the largest group tolerates. */
+  /** Failures that the largest allowed group tolerates. */
   readonly faultyMax: number;
 }
 

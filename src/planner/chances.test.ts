@@ -1,10 +1,10 @@
-/** Goal: each formula is right. Method: we count all cases beside it, and compare with published figures. */
+/** Goal: each formula is right. Method: we enumerate all cases, and compare with published figures. */
 import { describe, expect, it } from "vitest";
 import { Prng } from "../core/prng.ts";
 import { atLeastErr, missesWrite, noQuorum, oddsByYeses, type Voters } from "./chances.ts";
 import { delaysOf, fastest, latencyOf, logWrite } from "./latency.ts";
 
-/** All subsets of so many, as bits. */
+/** All subsets of `count` items, as bit masks. */
 const subsets = (count: number): number[] => Array.from({ length: 2 ** count }, (_, bits) => bits);
 const sizeOf = (bits: number): number => bits.toString(2).replaceAll("0", "").length;
 
@@ -22,29 +22,32 @@ function chanceOf(bits: number, { voters, errorRate, together }: Voters): number
 const sumOf = (all: readonly number[], voters: Voters): number =>
   all.reduce((sum, bits) => sum + chanceOf(bits, voters), 0);
 
-describe("beside all cases", () => {
-  it.each([0, 0.1, 0.3, 0.9])("errors and odds of voters that err together by %d", (together) => {
-    for (const count of [1, 2, 5, 8]) {
-      const voters = { voters: count, errorRate: 0.2, together };
-      const exactly = (errors: number) =>
-        sumOf(
-          subsets(count).filter((bits) => sizeOf(bits) === errors),
-          voters,
-        );
-      for (let least = 0; least <= count; least++) {
-        expect(atLeastErr(least, voters)).toBeCloseTo(
+describe("compared with an enumeration", () => {
+  it.each([0, 0.1, 0.3, 0.9])(
+    "errors and odds of voters whose errors have a correlation of %d",
+    (together) => {
+      for (const count of [1, 2, 5, 8]) {
+        const voters = { voters: count, errorRate: 0.2, together };
+        const exactly = (errors: number) =>
           sumOf(
-            subsets(count).filter((bits) => sizeOf(bits) >= least),
+            subsets(count).filter((bits) => sizeOf(bits) === errors),
             voters,
-          ),
-          10,
-        );
-        expect(oddsByYeses(voters)[least]! / (exactly(count - least) / exactly(least))).toBeCloseTo(1, 8);
+          );
+        for (let least = 0; least <= count; least++) {
+          expect(atLeastErr(least, voters)).toBeCloseTo(
+            sumOf(
+              subsets(count).filter((bits) => sizeOf(bits) >= least),
+              voters,
+            ),
+            10,
+          );
+          expect(oddsByYeses(voters)[least]! / (exactly(count - least) / exactly(least))).toBeCloseTo(1, 8);
+        }
       }
-    }
-    const both = atLeastErr(2, { voters: 2, errorRate: 0.2, together });
-    expect((both - 0.2 ** 2) / (0.2 * 0.8)).toBeCloseTo(together, 10);
-  });
+      const both = atLeastErr(2, { voters: 2, errorRate: 0.2, together });
+      expect((both - 0.2 ** 2) / (0.2 * 0.8)).toBeCloseTo(together, 10);
+    },
+  );
 
   it("no quorum, and reads that miss a write", () => {
     for (let members = 1; members <= 7; members++) {
@@ -77,7 +80,7 @@ describe("beside all cases", () => {
     ).toBeCloseTo(1 / 4 + 1 / 3, 1);
   });
 
-  it("a measured tail is drawn as it was measured", () => {
+  it("sampled delays have the measured median and 99th percentile", () => {
     const { p50Ms, p99Ms } = latencyOf(delaysOf({ roundTripMs: 0, syncMs: 1, syncMsP99: 4 }).sync);
     expect([p50Ms, p99Ms / 4]).toEqual([expect.closeTo(1, 1), expect.closeTo(1, 0.6)]);
   });
@@ -92,12 +95,12 @@ describe("published figures", () => {
   it("quoracle: a grid of two rows of three has the load 0.375 with a quarter of reads, and resiliences 1 and 2", () => {
     const share = (quorum: number): number => 1 - missesWrite(6, quorum, 1);
     expect(0.25 * share(3) + 0.75 * share(2)).toBeCloseTo(0.375, 12);
-    // A system that bears f failures is down with a chance of the order p^(f + 1).
+    // A system that tolerates f failures is down with a chance of the order p^(f + 1).
     const resilience = (down: number): number => Math.round(Math.log(down) / Math.log(1e-4)) - 1;
     expect([noQuorum(3, 3, 1e-4) ** 2, 2 * noQuorum(3, 1, 1e-4)].map(resilience)).toEqual([1, 2]);
   });
 
-  it("Flexible Paxos: of ten, writes to three go on with seven down, and elections by eight bear two", () => {
+  it("Flexible Paxos: of ten members, a write quorum of three tolerates seven failures, an election quorum of eight two", () => {
     const bears = (quorum: number): number =>
       Math.round(Math.log(noQuorum(10, quorum, 1e-9)) / Math.log(1e-9)) - 1;
     expect([bears(3), bears(8), missesWrite(10, 3, 8)]).toEqual([7, 2, 0]);

@@ -1,4 +1,4 @@
-/** The chances that a plan rests on. Each is exact for its model: `chances.test.ts` counts all cases beside it. */
+/** The probabilities behind a plan. Each is exact for its model: `chances.test.ts` checks them by enumeration. */
 
 /** `errorRate`: each voter's share of wrong answers. `together`: the correlation of two voters' errors, from 0 to 1. */
 export interface Voters {
@@ -7,12 +7,12 @@ export interface Voters {
   readonly together: number;
 }
 
-/** At the ends of their ranges, rates give 0 / 0. */
+/** Keeps rates away from 0 and 1, where they would give 0 / 0. */
 const margin = 1e-12;
 
 /**
  * The logarithm of the chance that exactly 0, 1, … all voters err. This is the beta-binomial distribution, and with `together: 0` the
- * binomial one. We use logarithms because with hundreds of voters the chances are too small for a number.
+ * binomial one. We use logarithms because the chances underflow with hundreds of voters.
  */
 function logChancesOfErrors({ voters, errorRate, together }: Voters): readonly number[] {
   const rate = Math.min(Math.max(errorRate, margin), 1 - margin);
@@ -34,7 +34,7 @@ export function atLeastErr(count: number, voters: Voters): number {
     .reduce((sum, log) => sum + Math.exp(log), 0);
 }
 
-/** For 0, 1, … all yeses: how many times more often they come for a good proposal than for a bad one. */
+/** The likelihood ratio of a good proposal to a bad one, for each number of yeses from 0. */
 export function oddsByYeses(voters: Voters): readonly number[] {
   const logs = logChancesOfErrors(voters);
   return logs.map((log, yeses) => Math.exp(logs[voters.voters - yeses]! - log));

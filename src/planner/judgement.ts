@@ -1,6 +1,6 @@
 /**
- * How many yeses a vote needs. We say yes where that costs less than no: once the yeses are `wrong / missed` times more likely for a good
- * proposal than for a bad one. Before the vote, we take both for equally likely.
+ * How many yeses a vote needs. Yes costs less than no once the likelihood ratio of a good proposal to a bad one reaches
+ * `wrong / missed`. We assume equal priors.
  */
 import { atLeastErr, oddsByYeses } from "./chances.ts";
 import type { Judgement, Risks } from "./stakes.ts";
@@ -10,7 +10,7 @@ import { figure, percent } from "./words.ts";
 export type Jury = Judgement & { readonly liars: number };
 
 export interface Threshold {
-  /** 0: no vote makes a no the better answer. */
+  /** 0: yes is the better answer whatever the voters say. */
   readonly yeses: number;
   readonly wrong: number;
   readonly missed: number;
@@ -23,7 +23,7 @@ const tolerance = 1 - 1e-9;
 const savingMin = 0.1;
 const votersTriedMax = 25;
 
-/** By the number of yeses, up to that of the honest voters. Each liar's yes may be among them. */
+/** The odds by number of yeses, up to the number of honest voters. We assume that all liars are among the yeses. */
 function oddsOf({ liars, ...judgement }: Jury): readonly number[] {
   const voters = Math.max(0, judgement.voters - liars);
   return [...Array.from({ length: liars }, () => 0), ...oddsByYeses({ ...judgement, voters })].slice(
@@ -48,7 +48,7 @@ export function thresholdFor(judgement: Jury): Threshold | undefined {
   return { yeses, wrong, missed, cost: (wrong * judgement.wrong + missed * judgement.missed) / 2 };
 }
 
-/** Who has a say, and what that costs. */
+/** How many vote or check, the threshold, and the cost. */
 export interface Say {
   readonly members: number;
   readonly yeses: number;
@@ -70,7 +70,7 @@ export function voteOf(judgement: Jury, threshold: Threshold): Say {
   };
 }
 
-/** For a fact, which an agent that works gets right. */
+/** For a matter of fact, which every correct agent gets right. */
 export function checksOf(failures: number): Say {
   const because = [`Of ${failures + 1} that have checked it, at least one has not failed.`];
   return { members: 2 * failures + 1, yeses: failures + 1, risks: {}, cost: 0, because, changes: [] };
@@ -106,7 +106,7 @@ function voteChanges(judgement: Jury, { yeses }: Threshold): string[] {
   ];
 }
 
-/** For a judgement without a threshold. */
+/** Why a person must decide if no threshold is enough. */
 export function personReasons(judgement: Jury): { because: string[]; changes: string[] } {
   const { voters, errorRate, together, wrong, missed, liars } = judgement;
   if (errorRate >= 0.5) {

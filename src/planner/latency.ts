@@ -1,12 +1,12 @@
 /**
- * How long a decision takes, and how many messages. We draw the delays of one decision after the other, from a fixed seed: waiting for
- * the fastest few of several has no short formula once rounds follow each other. `npm run bench -- planner` checks the results.
+ * The latency and messages of a decision. We sample delays from a fixed seed, since successive rounds that each wait for a
+ * quorum have no closed formula. `npm run bench -- planner` checks the results.
  */
 import { Prng } from "../core/prng.ts";
 import { byzantineQuorum } from "../core/quorum.ts";
 import { type GossipTimings, sendsMax } from "../gossip/timings.ts";
 
-/** Usual times of a message there and back, and of a sync. Without the times that 99 % stay within, we assume a quiet machine. */
+/** Typical times of a round trip and a sync. Without 99th percentiles, we assume a quiet machine. */
 export interface Measured {
   readonly roundTripMs: number;
   readonly syncMs: number;
@@ -16,7 +16,7 @@ export interface Measured {
   readonly verifyMs?: number | undefined;
 }
 
-/** Each call gives another time, in milliseconds. */
+/** Times in milliseconds. Each call of a function draws a new one. */
 export interface Delays {
   /** A message in one direction. */
   readonly hop: () => number;
@@ -35,7 +35,7 @@ export interface Latency {
 
 const draws = 4000;
 
-/** 99 % of a normal distribution are below so many standard deviations. */
+/** The 99th percentile of a normal distribution, in standard deviations. */
 const deviationsP99 = 2.326;
 
 /** Half of each time is fixed and half is exponential, as in the simulator; with a measured tail it is log-normal. */
@@ -63,9 +63,9 @@ export function latencyOf(draw: () => number): Latency {
   return { meanMs, p50Ms: sorted[draws / 2]!, p99Ms: sorted[draws * 0.99]! };
 }
 
-/** When the first `count` of these times have passed. */
+/** The `count`-th smallest of these times; 0 for a count of 0. */
 export function fastest(count: number, times: readonly number[]): number {
-  // With so few, to count is faster than to sort.
+  // For so few times, counting is faster than sorting.
   let least = count === 0 ? 0 : Infinity;
   for (const time of times) {
     let passed = 0;
@@ -89,12 +89,12 @@ export function logMessages(members: number): number {
   return 3 * (members - 1);
 }
 
-/** Before a linearizable read, the leader asks just a quorum whether it still leads. That needs no disk. */
+/** Before a linearizable read, the leader confirms its leadership with just a quorum. That needs no disk. */
 export function logRead(quorum: number, delays: Delays): number {
   return logWrite(quorum, quorum, { ...delays, sync: () => 0 });
 }
 
-/** PBFT, at the primary: three rounds, and a member syncs before it speaks in one. */
+/** PBFT, at the primary: three rounds, and a member syncs before it sends in each. */
 export function pbftWrite(members: number, { hop, sync, sign, verify }: Delays): number {
   const { quorum } = byzantineQuorum(members);
   const checks = (quorum - 1) * verify;
@@ -117,8 +117,8 @@ export function pbftMessages(members: number): number {
 }
 
 /**
- * Until all agents have a value. Each that has it tells `gossipFanout` others in each interval, so it spreads as an epidemic does: the
- * mean is a harmonic sum, and the slow runs are those whose first or last agent waits long.
+ * Time until all agents have a value. Each agent that has it sends it to `gossipFanout` peers per interval, as in an epidemic.
+ * The mean is a harmonic sum; the tail comes from long waits for the first or the last agent.
  */
 export function gossipSpread(agents: number, timings: GossipTimings, hopMs: number): Latency {
   // With so few agents, the writer tells all in its next interval.

@@ -30,7 +30,7 @@ function planAgreement(stakes: CheckedStakes, measured: Measured): Plan {
   const all = logs(stakes, measured, { writes: 1, writesInTurn: 1, reads: 0, statements: 0 });
   const log = all.find(isUsable);
   const loose = gossip(stakes, measured);
-  // Where no log will do, gossip is the answer only if it would be so anyway, or if old values were allowed.
+  // If no log is usable, we choose gossip only if it costs no more than Raft, or if `staleMs` allows stale values.
   const logCost = log?.cost ?? (stakes.staleMs === undefined ? all[0]!.cost : Number.MAX_VALUE);
   const chosen = isUsable(loose) && loose.cost <= logCost ? loose : log;
   const rejected = rejections([loose, ...all], chosen);
@@ -66,12 +66,12 @@ function planAgreement(stakes: CheckedStakes, measured: Measured): Plan {
 
 /**
  * Votes and statements are rows of a log. One write opens a vote; for a certificate, one write fixes the time and a read fetches it. We
- * plan for the worse case twice. Answers that come apart each have their own messages. Answers that come at once take two writes: the first
- * is synced alone, and the others together.
+ * assume the worst case for each figure. For messages, answers arrive separately. For latency, they arrive at once and take two
+ * writes: the first is synced alone, the others together.
  */
 function workOf(answers: number, proof: boolean): Work {
   const writes = { writes: answers + 1, writesInTurn: Math.min(answers, 2) + 1 };
-  // Clients sign at the same time. An agent takes one statement after the other.
+  // Clients sign in parallel. An agent handles their statements sequentially.
   return { ...writes, reads: proof ? 1 : 0, statements: proof ? 1 + 2 * answers : 0 };
 }
 
@@ -182,7 +182,7 @@ function logChanges(
   ];
 }
 
-/** One for each other mechanism: by its usable candidate, or else by its last, which is its fastest. */
+/** Why each other mechanism lost, judged by its first usable candidate, or else by its last and fastest. */
 function rejections(candidates: readonly Candidate[], chosen: Candidate | undefined): Rejected[] {
   const mechanisms = new Set(candidates.map(({ mechanism }) => mechanism));
   return [...mechanisms]
@@ -208,7 +208,7 @@ function rejections(candidates: readonly Candidate[], chosen: Candidate | undefi
     });
 }
 
-/** We would rather have more time than more trust, and no more members than a deadline needs. */
+/** Suggests a later deadline first (the fastest group, then the smallest), then fewer failures, then more trust. */
 function impossible(all: readonly Candidate[], rejected: readonly Rejected[], more: readonly string[]): Plan {
   const only = (kind: Obstacle["kind"]): Candidate[] =>
     all.filter(({ obstacles }) => obstacles.length === 1 && obstacles[0]!.kind === kind);

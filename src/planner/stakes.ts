@@ -9,9 +9,9 @@ export interface Stakes {
   readonly disagreement: number;
   /** The cost of each second of waiting. */
   readonly delayPerSecond: number;
-  /** What members may do. Default `crash`. */
+  /** How members may fail. Default `crash`. */
   readonly faults?: "crash" | "lies" | undefined;
-  /** How many may do so at once. Default 1. */
+  /** How many may fail at once. Default 1. */
   readonly failures?: number | undefined;
   /** 99 % of the decisions have to be made within this time. */
   readonly deadlineMs?: number | undefined;
@@ -32,7 +32,7 @@ export interface Judgement {
   readonly voters: number;
   /** Each voter's share of wrong answers, from 0 to 1. */
   readonly errorRate: number;
-  /** How far their errors go together, from 0 to 1. `worthOfVotes` measures it as `correlation`. */
+  /** The correlation of their errors, from 0 to 1. `worthOfVotes` measures it as `correlation`. */
   readonly together: number;
 }
 
@@ -57,7 +57,7 @@ export interface Risks {
 interface Reasons {
   readonly because: readonly string[];
   readonly rejected: readonly Rejected[];
-  /** Which other input gives another answer. For `impossible`, the smallest changes that would do. */
+  /** Which other inputs would change the answer. For `impossible`, the smallest changes that would do. */
   readonly changes: readonly string[];
 }
 
@@ -71,10 +71,10 @@ export interface Choice {
   /** From the call to its answer, without the time that voters think. */
   readonly p50Ms: number;
   readonly p99Ms: number;
-  /** Between agents, for a decision that is made alone. Under load, decisions share them. */
+  /** Messages between agents for a single decision. Under load, batched decisions share them. */
   readonly messages: number;
   readonly risks: Risks;
-  /** Expected, for one decision. */
+  /** The expected cost of one decision. */
   readonly cost: number;
 }
 

@@ -1,4 +1,4 @@
-/** Numbers in the sentences of a plan. The model is not good for more than two digits. */
+/** Formats the numbers of a plan. The model is accurate to two digits at best. */
 
 export function figure(value: number): string {
   return String(Number(value.toPrecision(2)));
