@@ -1,4 +1,4 @@
-/** What may be asked, who may vote, and what a ballot may say. All weights and shares are whole numbers, so all count alike. */
+/** Questions, electorates and ballots. Weights and shares are integers, so every agent gets the same count. */
 import { measurementError, stepsOf, type Measurement } from "./scale.ts";
 
 /** `atLeast: [2, 3]`: two thirds of the weight that was cast, abstentions not counted. */
@@ -10,7 +10,7 @@ export type Rule =
   | "approval"
   | "schulze";
 
-/** One choice, several that are all right, a ranking with equals in one place, a number, or nothing. */
+/** One choice, several approved ones, a ranking that may have ties, a number, or an abstention. */
 export type Ballot =
   | { readonly choice: string }
   | { readonly choices: readonly string[] }
@@ -18,7 +18,7 @@ export type Ballot =
   | { readonly number: number }
   | { readonly abstain: true };
 
-/** Who may vote, and how much has to come together. Fixed when a vote opens. */
+/** The voters with their weights, the quorum and the vetoes. Fixed when a vote opens. */
 export interface Electorate {
   readonly weights: ReadonlyMap<string, number>;
   /** How much weight has to answer. Abstentions count. */
@@ -90,7 +90,7 @@ export function ballotError(ballot: Ballot, question: Question): string | undefi
   return new Set(named).size < named.length ? "a choice is named twice" : undefined;
 }
 
-/** A ballot as a ranking, best first. Choices that are all right share the first place. */
+/** A ballot as a ranking, best first. Approved choices share the first place. */
 export function placesOf(ballot: Ballot): readonly (readonly string[])[] {
   if ("choice" in ballot) return [[ballot.choice]];
   if ("choices" in ballot) return [ballot.choices];

@@ -1,4 +1,4 @@
-/** Goal: the outcome lies within what the voters said that are neither wrong nor lying. */
+/** Goal: the outcome stays within the range of the voters that are neither wrong nor lying. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { usualQuorum, type Ballot, type Electorate } from "./ballots.ts";
@@ -22,7 +22,7 @@ function vote(
 }
 
 describe("a number", () => {
-  test("is the median, with who was left out", () => {
+  test("is the median, and names the voters that were left out", () => {
     expect(vote([5, 7, 900])).toEqual({
       kind: "measured",
       value: 7,
@@ -61,7 +61,7 @@ describe("a number", () => {
     expect(measurementError({ number: { min: 3, max: 1, step: 1 } })).toContain("min < max");
   });
 
-  test("lies within what the others said, whatever as many as the outliers say", () => {
+  test("stays within the honest range if no more voters lie than are trimmed", () => {
     const number = fc.nat(1000);
     fc.assert(
       fc.property(

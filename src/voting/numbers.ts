@@ -1,7 +1,6 @@
 /**
- * Votes on a number. The outliers are left out at each end, and the outcome is the middle between the lowest and the highest
- * that remain. So it lies within what the others said, though that many voters are wrong or lie. If as many as possible are
- * left out, this is the median.
+ * Votes on a number. We trim the weight `outliers` at each end, and take the midpoint of the remaining range. So if at most
+ * that weight is wrong or lies, the outcome is within the range of the correct voters. Maximal trimming gives the median.
  */
 import type { Ballots, Electorate } from "./ballots.ts";
 import { numberAt, stepsOf, type Measurement } from "./scale.ts";
@@ -51,13 +50,13 @@ export function middleOf(
   };
 }
 
-/** The first number with more than this weight up to it. */
+/** The first number, in steps, at which the cumulative weight exceeds `out`. */
 function firstBeyond(said: readonly Said[], out: number): number {
   let weight = 0;
   return said.find((one) => (weight += one.weight) > out)!.steps;
 }
 
-/** Half of a whole number; of an odd one, the even neighbour. */
+/** Halves an integer, rounding half to even. */
 function halfToEven(sum: number): number {
   const half = Math.floor(sum / 2);
   return sum % 2 !== 0 && half % 2 !== 0 ? half + 1 : half;

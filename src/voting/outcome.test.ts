@@ -66,7 +66,7 @@ describe("a choice", () => {
     expect(result("majority", "aa-", electorate([1, 1, 1], ["v3"]))).toBe("approve");
   });
 
-  test("by approval is the one that most find right", () => {
+  test("by approval is the one with the most approvals", () => {
     const given = new Map<string, Ballot>([
       ["v1", { choices: ["approve", "later"] }],
       ["v2", { choices: ["later"] }],
@@ -153,7 +153,7 @@ describe("any vote", () => {
     );
   });
 
-  /** All that the missing voters can do. */
+  /** All ways in which the missing voters can vote. */
   function completions(text: string): string[] {
     const at = text.indexOf(" ");
     if (at === -1) return [text];
@@ -163,14 +163,14 @@ describe("any vote", () => {
   }
 });
 
-describe("what is asked and answered", () => {
+describe("validation", () => {
   test.each([
     [electorate([]), "a vote needs at least one voter"],
     [electorate([1, 0.5]), "the weight of v2 has to be a whole number from 1 to 1000000"],
     [electorate([1, 1], [], 3), "the quorum has to be a whole number from 1 to 2, the weight of all voters"],
     [electorate([1], ["eve"]), "eve has a veto, but is no voter"],
     [electorate([2, 1], ["v2"]), undefined],
-  ])("an electorate is refused with its fault (%#)", (voters, expected) => {
+  ])("an invalid electorate is refused with a reason (%#)", (voters, expected) => {
     expect(electorateError(voters)).toBe(expected);
   });
 
@@ -183,7 +183,7 @@ describe("what is asked and answered", () => {
     expect(questionError({ choices, rule: { atLeast: [2, 3] } })).toBeUndefined();
   });
 
-  test("a ballot names choices that there are, as the rule takes them", () => {
+  test("a ballot must name existing choices, in a form that the rule accepts", () => {
     const ask = (rule: Rule, ballot: Ballot): string | undefined => ballotError(ballot, { choices, rule });
     expect(ask("majority", { choice: "maybe" })).toBe("maybe is none of the choices: approve, reject, later");
     expect(ask("majority", { choices: ["approve"] })).toBe("this vote takes one choice, not several");

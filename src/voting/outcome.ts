@@ -1,5 +1,5 @@
 /**
- * Ballots in, an outcome out. The order of the ballots does not matter. A tie is told, never broken.
+ * Ballots in, an outcome out. The order of the ballots does not matter. A tie is reported, never broken.
  *
  * {@link isDecided} says whether further ballots can still change the outcome, so that a vote can close early.
  */
@@ -57,8 +57,8 @@ export function outcomeOf(question: Question, electorate: Electorate, ballots: B
 }
 
 /**
- * Whether the outcome stays as it is, whatever the missing voters do: chosen, and the same choice, or undecided. Rankings
- * and numbers are decided once all have answered.
+ * Whether the missing voters can no longer change the outcome: the same choice wins, or none can. Rankings and numbers are
+ * decided only once all have answered.
  */
 export function isDecided(question: Question, electorate: Electorate, ballots: Ballots): boolean {
   const count = countOf(question, electorate, ballots);
@@ -74,7 +74,7 @@ export function isDecided(question: Question, electorate: Electorate, ballots: B
   }
   return choices.every((choice) => !canWin(choice));
 
-  /** With all missing votes for this choice. */
+  /** Whether the choice wins if it gets all missing votes. */
   function canWin(choice: string): boolean {
     const weight = count.tally[choice]! + open;
     const strongestRival = count.tally[choice] === first ? second : first;
@@ -82,7 +82,7 @@ export function isDecided(question: Question, electorate: Electorate, ballots: B
     return hasShare && objectors(electorate, ballots, choice) === 0;
   }
 
-  /** Even if all missing votes go to its strongest rival. */
+  /** Whether it still wins if its strongest rival gets all missing votes. */
   function staysFirst(choice: string): boolean {
     const weight = count.tally[choice]!;
     return weight > second + open && reaches(rule, weight, count.cast + open);
@@ -123,7 +123,7 @@ function rankingOf(
   return sums.map((sum) => choices.filter((choice) => tally[choice] === sum));
 }
 
-/** Whether this much of what was cast is enough by the rule, provided that it is the most. */
+/** Whether the leading choice, with `weight` out of `cast`, meets the rule's threshold. */
 function reaches(rule: Rule, weight: number, cast: number): boolean {
   if (typeof rule === "object") {
     const [part, whole] = rule.atLeast;
@@ -135,7 +135,7 @@ function reaches(rule: Rule, weight: number, cast: number): boolean {
   return rule === "schulze" || weight > 0;
 }
 
-/** How many voters with a veto have answered, and not for this choice. */
+/** How many voters with a veto have voted against this choice. Abstentions don't count. */
 function objectors({ vetoes }: Electorate, ballots: Ballots, choice: string): number {
   return [...vetoes].filter((voter) => {
     const ballot = ballots.get(voter);

@@ -1,4 +1,4 @@
-/** The numbers that voters may name. We count in whole steps, because decimal fractions have no exact form. */
+/** The numbers that voters may name. We count in whole steps, because decimal fractions are inexact as floats. */
 
 export type Scale = {
   readonly min: number;
@@ -10,7 +10,7 @@ export type Scale = {
 /** A question for a number. */
 export type Measurement = {
   readonly number: Scale;
-  /** How much weight may be far off, or lie: so much is left out at each end. By default as much as possible. */
+  /** The weight to trim at each end, for voters that are far off or lie. Default: as much as possible. */
   readonly outliers?: number;
 };
 
@@ -35,7 +35,7 @@ export function stepsOf(number: number, { min, max, step }: Scale): number | und
   return number >= min && number <= max && isWhole(steps) ? Math.round(steps) : undefined;
 }
 
-/** The number so many steps above `min`, with as many decimals as `min` and `step` have. */
+/** The number `steps` steps above `min`, with as many decimals as `min` and `step` have. */
 export function numberAt(steps: number, { min, step }: Scale): number {
   const decimals = Math.max(decimalsOf(min), decimalsOf(step));
   return Number((min + steps * step).toFixed(Math.min(decimals, 100)));

@@ -48,7 +48,7 @@ describe("other elections", () => {
     expect(ranked("ABC", "1 B[AC]")).toBe("B>A=C");
   });
 
-  test("three that beat each other alike share the first place", () => {
+  test("three choices in a cycle of equal wins share the first place", () => {
     expect(ranked("ABC", "1 ABC", "1 BCA", "1 CAB")).toBe("A=B=C");
   });
 });

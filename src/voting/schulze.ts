@@ -35,7 +35,7 @@ export function strongestPaths(preferred: readonly (readonly number[])[]): numbe
   return strength;
 }
 
-/** The choices in their order, best first; those that nothing tells apart share a place. */
+/** The choices in their order, best first; tied choices share a place. */
 export function schulzeRanking(
   choices: readonly string[],
   ballots: Iterable<WeightedRanking>,

@@ -1,4 +1,4 @@
-/** Goal: voters that err together are told from others. Method: votes that can be counted by hand, and drawn ones. */
+/** Goal: correlated errors are detected. Method: small examples, and random votes. */
 import { describe, expect, test } from "vitest";
 import { Prng } from "../core/index.ts";
 import { worthOfVotes, type PastVote } from "./worth.ts";
@@ -37,7 +37,7 @@ describe("the worth of votes", () => {
     expect(worthOfVotes([])).toMatchObject({ correlation: undefined, independentVoters: undefined });
   });
 
-  test("finds how far errors go together: nine voters that share 0.45 of them are worth two", () => {
+  test("estimates the correlation of errors: at 0.45, nine voters are worth two", () => {
     const random = new Prng(1);
     const past = Array.from({ length: 20_000 }, (): PastVote => {
       const common = random.chance(0.3);

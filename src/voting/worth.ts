@@ -1,6 +1,6 @@
 /**
- * What votes were worth, from past ones whose right answer is known by now. Voters that err together add little: nine that
- * agree in their errors can be worth two. `n / (1 + (n - 1) * r)` voters without that would have done as well, where `r` is
+ * Rates voters by past votes whose right answer is now known. Voters with correlated errors add little: nine can be worth
+ * two. `n / (1 + (n - 1) * r)` independent voters would have done as well, where `r` is
  * the mean correlation of two voters' errors (L. Kish, "Survey Sampling", 1965, for the size of a sample).
  */
 
@@ -19,13 +19,13 @@ export interface VoterRecord {
 export interface Worth {
   /** Fewest errors per vote first. */
   readonly voters: readonly VoterRecord[];
-  /** From 0, errors have nothing to do with each other, to 1, always the same ones. Undefined without errors to compare. */
+  /** From 0 (independent errors) to 1 (always the same errors). Undefined without errors to compare. */
   readonly correlation: number | undefined;
-  /** So many voters with independent errors would have done as well. */
+  /** This many voters with independent errors would have done as well. */
   readonly independentVoters: number | undefined;
   /** How often the most named answer was right. A tie is not. */
   readonly panelRight: number;
-  /** Votes in which only one of both was right: the panel, or its best voter alone. */
+  /** Votes in which the panel was right and its best voter was not, and the reverse. */
   readonly onlyPanelRight: number;
   readonly onlyBestRight: number;
   readonly bestAloneWouldDo: boolean;
@@ -54,7 +54,7 @@ export function worthOfVotes(past: readonly PastVote[]): Worth {
   };
 }
 
-/** A voter may have any name, also that of a property which every object has. */
+/** Own properties only: a voter may be named `constructor`. */
 function answerOf({ said }: PastVote, voter: string): string | undefined {
   return Object.hasOwn(said, voter) ? said[voter] : undefined;
 }
@@ -72,7 +72,7 @@ function byErrors(a: VoterRecord, b: VoterRecord): number {
   return a.errors * b.votes - b.errors * a.votes || b.votes - a.votes || (a.voter < b.voter ? -1 : 1);
 }
 
-/** Over all pairs of voters that erred at times and were right at times. Chance may make it negative: that counts as 0. */
+/** Over all pairs in which both voters were sometimes right and sometimes wrong. A negative mean counts as 0. */
 function meanCorrelation(names: readonly string[], past: readonly PastVote[]): number | undefined {
   const found = names.flatMap((one, at) =>
     names.slice(at + 1).flatMap((other) => correlationOf(one, other, past) ?? []),
