@@ -9,7 +9,7 @@ export interface JournalPlace {
   open(callbacks: JournalCallbacks): DriverJournal;
   /**
    * Simulates a crash of the agent. The journals that were opened before are not used again. Records that were not
-   * reported durable may be lost; the test finds more if some are.
+   * reported durable may be lost. The suite finds more bugs if some really are.
    */
   crash(): void | Promise<void>;
   /** Called after the test, to clean up. */

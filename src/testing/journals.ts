@@ -58,9 +58,9 @@ export function runJournalTests(test: TestFunction, subject: JournalSubject): vo
       await forSeeds(subject, async (prng) => {
         const place = await subject.createPlace();
         try {
-          const keeper = new JournalChecker(place);
-          await run(keeper, prng);
-          await keeper.close();
+          const checker = new JournalChecker(place);
+          await run(checker, prng);
+          await checker.close();
         } finally {
           await place.remove?.();
         }
@@ -72,77 +72,77 @@ export function runJournalTests(test: TestFunction, subject: JournalSubject): vo
 const recordBytesMax = 2000;
 
 /** Appends some records to random groups. */
-function appendSome(keeper: JournalChecker, prng: Prng, countMax: number): void {
+function appendSome(checker: JournalChecker, prng: Prng, countMax: number): void {
   for (let count = prng.between(1, countMax); count > 0; count--) {
-    keeper.append(prng.pick(keptGroups), noise(prng, prng.pick([0, 1, 100, recordBytesMax])));
+    checker.append(prng.pick(keptGroups), noise(prng, prng.pick([0, 1, 100, recordBytesMax])));
   }
 }
 
-const journalTests: Readonly<Record<string, (keeper: JournalChecker, prng: Prng) => Promise<void>>> = {
-  "a new journal is empty, and numbers records from 1": async (keeper) => {
+const journalTests: Readonly<Record<string, (checker: JournalChecker, prng: Prng) => Promise<void>>> = {
+  "a new journal is empty, and numbers records from 1": async (checker) => {
     for (const group of keptGroups) {
-      demand(keeper.of(group).next === 1, "a new journal holds something already");
-      keeper.append(group, new Uint8Array(1));
+      demand(checker.of(group).next === 1, "a new journal holds something already");
+      checker.append(group, new Uint8Array(1));
     }
-    await keeper.settled();
+    await checker.settled();
   },
 
-  "records come back as they were, in order": async (keeper, prng) => {
+  "records come back as they were, in order": async (checker, prng) => {
     for (let restarts = 0; restarts < 3; restarts++) {
-      appendSome(keeper, prng, 50);
-      await keeper.settled();
-      await keeper.close();
-      keeper.open();
-      for (const group of keptGroups) keeper.checkRead(group, keeper.of(group).neededFrom);
+      appendSome(checker, prng, 50);
+      await checker.settled();
+      await checker.close();
+      checker.open();
+      for (const group of keptGroups) checker.checkRead(group, checker.of(group).neededFrom);
     }
   },
 
-  "records that were reported durable survive every crash": async (keeper, prng) => {
+  "records that were reported durable survive every crash": async (checker, prng) => {
     for (let restarts = 0; restarts < 20; restarts++) {
       for (let turns = prng.between(1, 5); turns > 0; turns--) {
-        appendSome(keeper, prng, 10);
-        if (prng.chance(0.8)) keeper.flush();
+        appendSome(checker, prng, 10);
+        if (prng.chance(0.8)) checker.flush();
         if (prng.chance(0.5)) await pause(0);
-        if (prng.chance(0.3)) await keeper.settled();
+        if (prng.chance(0.3)) await checker.settled();
       }
-      await keeper.crash();
-      keeper.check();
+      await checker.crash();
+      checker.check();
     }
   },
 
-  "records are read from any number on": async (keeper, prng) => {
+  "records are read from any number on": async (checker, prng) => {
     for (let rounds = 0; rounds < 5; rounds++) {
-      appendSome(keeper, prng, 30);
-      await keeper.settled();
-      for (const group of keptGroups) keeper.checkRead(group, prng.between(1, keeper.of(group).next));
+      appendSome(checker, prng, 30);
+      await checker.settled();
+      for (const group of keptGroups) checker.checkRead(group, prng.between(1, checker.of(group).next));
     }
   },
 
-  "needed records stay while others are appended and released": async (keeper, prng) => {
+  "needed records stay while others are appended and released": async (checker, prng) => {
     const idle = keptGroups[0]!;
-    for (let count = 0; count < 5; count++) keeper.append(idle, noise(prng));
+    for (let count = 0; count < 5; count++) checker.append(idle, noise(prng));
     for (let rounds = 0; rounds < 60; rounds++) {
-      appendSome(keeper, prng, 20);
-      await keeper.settled();
+      appendSome(checker, prng, 20);
+      await checker.settled();
       for (const group of keptGroups.slice(1)) {
-        keeper.release(group, prng.between(keeper.of(group).neededFrom, keeper.of(group).next));
+        checker.release(group, prng.between(checker.of(group).neededFrom, checker.of(group).next));
       }
-      if (prng.chance(0.1)) await keeper.crash();
+      if (prng.chance(0.1)) await checker.crash();
     }
-    await keeper.crash();
-    for (const group of keptGroups) keeper.checkRead(group, keeper.of(group).neededFrom);
+    await checker.crash();
+    for (const group of keptGroups) checker.checkRead(group, checker.of(group).neededFrom);
   },
 
-  "a group that restarts its journal has none of its earlier records": async (keeper, prng) => {
+  "a group that restarts its journal has none of its earlier records": async (checker, prng) => {
     const [anew] = keptGroups as readonly [GroupName];
-    appendSome(keeper, prng, 30);
-    await keeper.settled();
-    const before = keeper.of(anew).next;
-    keeper.beginAnew(anew);
-    keeper.append(anew, noise(prng));
-    await keeper.settled();
-    await keeper.crash();
-    demand(keeper.of(anew).found === 1, "a group that began anew has earlier records");
-    demand(keeper.of(anew).next === before + 1, "a group that began anew has other numbers");
+    appendSome(checker, prng, 30);
+    await checker.settled();
+    const before = checker.of(anew).next;
+    checker.beginAnew(anew);
+    checker.append(anew, noise(prng));
+    await checker.settled();
+    await checker.crash();
+    demand(checker.of(anew).found === 1, "a group that began anew has earlier records");
+    demand(checker.of(anew).next === before + 1, "a group that began anew has other numbers");
   },
 };

@@ -44,7 +44,7 @@ describe("links over TCP", () => {
 interface Flaw {
   readonly events?: (events: NetworkEvents) => Partial<NetworkEvents>;
   readonly network?: (network: Network) => Partial<Network>;
-  /** What happens beside the closing of one end. */
+  /** A side effect of closing one end. */
   readonly closing?: (ends: readonly LinkEnd[]) => void;
 }
 
@@ -139,7 +139,7 @@ describe("a link with a flaw fails the test for that flaw", () => {
   });
 
   it.each(Object.entries(flaws))("%s", async (title, flaw) => {
-    // The suite waits ten seconds for what this flaw keeps from happening.
+    // With this flaw the suite runs into its timeout of ten seconds.
     if (flaw.closing !== undefined) skipTime(3000, 3000, 3000);
     expect(await failedBy(flaw)).toContain(title);
   });

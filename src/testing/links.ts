@@ -108,7 +108,7 @@ class TestAgent implements LinkedAgent {
   };
 
   get network(): Network {
-    if (this.end === undefined) throw new Error("the agent is linked");
+    if (this.end === undefined) throw new Error(`connect() returned no end for ${this.id}`);
     return this.end.network;
   }
 }
@@ -283,7 +283,7 @@ const linkTests: Readonly<Record<string, (net: TestNetwork, prng: Prng) => Promi
     );
     net.send(one, other.id, "stream", { number: 1, bytes: noise(prng) });
     await net.arrives(one, third, { number: 2, bytes: noise(prng) });
-    demand(one.linked.has(third.id), "the remaining agents are still linked");
+    demand(one.linked.has(third.id), "the remaining agents are no longer linked");
   },
 };
 

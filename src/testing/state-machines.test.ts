@@ -60,7 +60,7 @@ describe("the map", () => {
 
 type Call = readonly [name: string, argument: (prng: Prng) => Json];
 
-/** A machine of rows, by what may be asked of it. */
+/** A test subject for a table machine with these commands and questions. */
 function ofRows(
   parts: TableMachineParts,
   commands: readonly Call[],
@@ -189,35 +189,35 @@ const anyContext = { index: 1, proposer: "ann", time: 0, random: () => 0.5 };
 /** For each test of the suite, the flaw that must fail it. */
 const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
   "answers depend only on commands, not on clocks, random numbers or the machine": {
-    "it throws dice": (machine) => ({
+    "it uses Math.random": (machine) => ({
       apply: (command, context) => (Math.random() < 0.2 ? 1 : machine.apply(command, context)),
     }),
-    "it looks at a clock": (machine) => ({
+    "it reads a clock": (machine) => ({
       apply: (command, context) => [machine.apply(command, context) ?? null, new Date().getFullYear()],
     }),
-    "it sorts as people do where it runs": (machine) => ({
+    "it sorts by the local locale": (machine) => ({
       apply: (command, context) => {
         machine.apply(command, context);
         return ["öl", "oz"].toSorted((one, other) => one.localeCompare(other));
       },
     }),
-    "it writes numbers as people do where it runs": (machine) => ({
+    "it formats numbers by the local locale": (machine) => ({
       query: (question) => new Intl.NumberFormat().format(Number(machine.query(question)) + 0.5),
     }),
-    "it looks at the day by the time zone where it runs": (machine) => ({
+    "it uses the local time zone": (machine) => ({
       apply: (command, context) => {
         machine.apply(command, context);
         return new Date(context.time).getHours();
       },
     }),
-    "it looks at a clock when the logged time jumps": (machine) => ({
+    "it reads a clock when the logged time jumps": (machine) => ({
       clockWasSet: () => {
         machine.apply(draw, { ...anyContext, time: new Date().getFullYear() });
       },
     }),
   },
   "a refused command changes nothing": {
-    "it is refused half-way": (machine) => ({
+    "it throws after it has changed the state": (machine) => ({
       apply: (command, context) => {
         const answer = machine.apply(command, context);
         if (context.index % 5 === 0) throw new Error("on second thoughts, no");
@@ -226,7 +226,7 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
     }),
   },
   "a question changes nothing": {
-    "questions are counted": (machine) => ({
+    "a query applies a command": (machine) => ({
       query: (question) => {
         machine.apply(draw, anyContext);
         return machine.query(question);
@@ -237,7 +237,7 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
     "it is always the same": () => ({ digest: () => new Uint8Array(16) }),
   },
   "a snapshot restores the state, however it is cut into pieces": {
-    "a part of the state stays what it was": (machine) => ({
+    "install does nothing": (machine) => ({
       *restoring(pieces) {
         const { digest } = yield* machine.restoring(pieces);
         return { digest, install: () => {} };
@@ -245,14 +245,14 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
     }),
   },
   "a snapshot does not change after it was taken": {
-    "it is made as it is read": (machine) => ({
+    "it is created lazily": (machine) => ({
       *snapshot() {
         yield* machine.snapshot();
       },
     }),
   },
   "a damaged snapshot is rejected or has another digest, and does not change the state": {
-    "it is in place before it is looked at": (machine) => ({
+    "it is installed before its digest is checked": (machine) => ({
       *restoring(pieces) {
         const restored = yield* machine.restoring(pieces);
         restored.install();
@@ -266,7 +266,7 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
     }),
   },
   "invalid bytes are rejected with a MalformedError": {
-    "whatever the parser throws goes through": ({ commands }) => ({
+    "the decoder throws a RangeError": ({ commands }) => ({
       commands: withFlaw(commands, {
         decode: (bytes) => {
           try {

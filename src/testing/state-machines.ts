@@ -355,7 +355,7 @@ function isInverse<T>(codec: Codec<T>, bytes: Uint8Array, what: string): void {
   demand(equalBytes(again, bytes), `a ${what} that was written, read and written again has other bytes`);
 }
 
-/** All changes that the machine still has, read in portions. */
+/** All changes that the machine still has, read in pages. */
 function changesOf(
   machine: Pick<AnyStateMachine, "changes">,
   filter: Uint8Array,
@@ -364,9 +364,9 @@ function changesOf(
   const found: MachineChange[] = [];
   for (let from = 1; ;) {
     const result = machine.changes?.(filter, from, changesMax);
-    demand(result !== undefined, "a machine with a filter can be watched: it has `changes`");
+    demand(result !== undefined, "the test has a `filter`, but the machine has no `changes`");
     if (result.kind === "compacted") {
-      demand(result.earliest > from, "what is still known begins later than what was asked for");
+      demand(result.earliest > from, "`changes` answers `compacted`, but `earliest` is not above `from`");
       from = result.earliest;
     } else {
       // Changes of one index are never split, so the last index may exceed the limit.

@@ -7,7 +7,7 @@ export async function failures(register: (test: TestFunction) => void): Promise<
   register((title, run) => tests.push({ title, run }));
   const failed: string[] = [];
   for (const { title, run } of tests) {
-    // oxlint-disable-next-line no-await-in-loop -- as a runner does it
+    // oxlint-disable-next-line no-await-in-loop -- one test at a time, like a runner
     await run().catch(() => failed.push(title));
   }
   return failed;
