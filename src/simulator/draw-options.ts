@@ -103,7 +103,7 @@ class Swarm {
       snapshots: {
         logBytes: prng.pick([200, 1000, 1000, 5000, 30_000]),
         patienceMax: prng.pick([1, 1.5, 4]),
-        // A state that remembers request ids is long. Sending it in the smallest pieces would take minutes.
+        // A state that remembers request ids is large. Sending it in the smallest pieces would take minutes.
         pieceBytes: prng.pick(happens(clients.restarts) ? [1000, 100_000] : [64, 200, 1000, 100_000]),
         extraSteps: prng.pick([0, 0, 30, 1000]),
       },
@@ -242,7 +242,7 @@ class Swarm {
     if (!prng.chance(0.4)) return plainWorld.holders;
     const everything = ["lock", "turns", "seats", "gate", "gate", "task", "task", "vote", "areas"] as const;
     return {
-      // A line needs a holder and two who wait.
+      // Testing the order of a line takes a holder and two waiters.
       count: prng.between(3, 5),
       wanted: prng.chance(0.3) ? everything : [prng.pick(everything)],
       ttlMillis: prng.pick([150, 500, 1500]),

@@ -10,7 +10,7 @@ const swarm = seeds.map((seed) => drawOptions(seed));
 const kinds: Readonly<Record<string, (options: SimulationOptions) => boolean>> = {
   loss: ({ network }) => network.lossRate > 0,
   repetition: ({ network }) => network.repeatRate > 0,
-  "repetition from another time": ({ network, links }) =>
+  "late duplicates": ({ network, links }) =>
     network.repeatRate > 0 && !network.ordered && links.repeatDelayMicros > 0,
   reordering: ({ network }) => !network.ordered,
   "late messages": ({ network }) => network.spikeRate > 0,
@@ -49,7 +49,7 @@ const kinds: Readonly<Record<string, (options: SimulationOptions) => boolean>> =
 };
 
 describe("the swarm", () => {
-  it.each(Object.entries(kinds))("draws %s, and draws runs without", (_name, isDrawn) => {
+  it.each(Object.entries(kinds))("draws runs with and without %s", (_name, isDrawn) => {
     const count = swarm.filter(isDrawn).length;
     expect(count).toBeGreaterThanOrEqual(8);
     expect(count).toBeLessThanOrEqual(seeds.length - 40);

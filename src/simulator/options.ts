@@ -12,7 +12,10 @@ import { never, type Recurring } from "./faults/recurring.ts";
 import type { Wanted } from "./holders/lease-use.ts";
 import type { Scenario } from "./scenarios/parser.ts";
 
-/** Distribution of delays around their mean. `heavyTailed` (Pareto): most are short, but one in a hundred is at least ten times the mean. So waiting for several messages mostly means waiting for a slow one. */
+/**
+ * Distribution of delays around their mean. `heavyTailed` (Pareto): most are short, but one in a hundred is over nine times the
+ * mean. So the slowest message dominates a wait for several.
+ */
 export type DelayKind = "exponential" | "constant" | "uniform" | "heavyTailed";
 
 export interface NetworkOptions {
@@ -71,8 +74,8 @@ export interface DiskFaultOptions {
 }
 
 /**
- * Durable data is damaged: bits flip, or a write went to another place. The agent continues for at most `lastsSeconds`, then its machine
- * loses power. See `fault-atlas.ts`.
+ * Durable data is damaged: bits flip, or a write went to another place. The agent continues for `lastsSeconds` on average,
+ * then its machine loses power. See `fault-atlas.ts`.
  */
 export interface DamageOptions extends Recurring {
   /** Whether damaged agents are removed from the group, begin anew and are added again. Otherwise they stay out. */
@@ -113,10 +116,10 @@ export interface LogParameters {
 export interface SnapshotOptions {
   /** An agent takes a snapshot once this much was applied since the last one. */
   readonly logBytes: number;
-  /** An agent may wait until up to this many times `logBytes` was applied. At least 1, where all agents take theirs at the same entry. */
+  /** An agent may wait for up to this multiple of `logBytes`. At least 1; with 1, all take theirs at the same entry. */
   readonly patienceMax: number;
   readonly pieceBytes: number;
-  /** Extra steps, one each turn, that restoring a snapshot takes: simulated states are short. */
+  /** Extra turns that a restore takes, since simulated states are small. */
   readonly extraSteps: number;
 }
 
@@ -133,7 +136,7 @@ export interface HolderOptions {
   readonly stops: Recurring;
   /** In this share of the stops their clocks stop too, 0 to 1. */
   readonly suspendedShare: number;
-  /** Probability of either fault just after it has checked its clock, or has done something and not yet reported it, 0 to 1. */
+  /** Probability, 0 to 1, that a process ends or stops right after a clock check, or between an action and its report. */
   readonly badMoments: number;
 }
 
@@ -143,7 +146,7 @@ export interface SimulationOptions extends TimeFaultOptions {
   /** Undefined: majorities. */
   readonly quorums?: QuorumSizes | undefined;
   readonly agents: number;
-  /** This many agents speak the first wire version until they restart, as in the middle of an upgrade. */
+  /** This many agents speak an earlier wire version until they restart, as in the middle of an upgrade. */
   readonly earlierAgents: number;
   /** Leader priority of each agent; empty: all the same. */
   readonly priorities: readonly number[];
@@ -173,11 +176,11 @@ export interface SimulationOptions extends TimeFaultOptions {
   readonly campaigns: Recurring;
   /** An operator asks the leader to transfer leadership. */
   readonly transfers: Recurring;
-  /** An operator asks for other members: several at once, sensible or not. */
+  /** An operator requests membership changes: several at once, sensible or not. */
   readonly memberChanges: Recurring;
   /** Probability of a fault just as an agent is elected, restores a snapshot, gets other members and so on, 0 to 1. */
   readonly badMoments: number;
-  /** The last so many agents are not founders: they know no peers until they are added as members. */
+  /** This many agents, the last ones, are not founders: they know no peers until they are added as members. */
   readonly joiners: number;
   readonly disk: DiskOptions;
   readonly diskFaults: DiskFaultOptions;
@@ -201,7 +204,7 @@ export interface SimulationChoices {
   readonly seconds?: number | undefined;
   /** `swarm`, the default: no, some or all kinds of faults. `storm`: all kinds, all the time. `light`: no faults and little load, for measuring. */
   readonly profile?: "swarm" | "storm" | "light" | undefined;
-  /** Runs in the scenario's world, without random faults. Only `mechanism` counts of the other choices. */
+  /** Runs in the scenario's world, without random faults. Of the other choices only `mechanism` applies. */
   readonly scenario?: Scenario | undefined;
 }
 

@@ -75,7 +75,7 @@ describe("the scenarios", () => {
     ["raft", 2],
   ] as const;
 
-  // Every third one in `npm test`, and by turns with each mechanism.
+  // `npm test` plays every third scenario, and alternates between the mechanisms.
   const chosen = playsAllSeeds ? scenarios : scenarios.filter((_, at) => at % 3 === 0);
   it.each(chosen.map((scenario, at) => [scenario.title, scenario, at] as const))(
     "%s",

@@ -25,7 +25,7 @@ export interface Attempt {
 /** Yields runs to try, receives their results, and returns the last plan that failed. */
 type Steps<Value> = Generator<Attempt, Value, RunResult>;
 
-/** A smaller run may take longer to fail: up to so many times the steps. */
+/** A smaller run may take longer to fail: up to this multiple of the steps. */
 const stepsFactor = 3;
 const roundsMax = 4;
 const otherSeeds = 40;

@@ -58,7 +58,7 @@ describe("a run", () => {
     expect(sum((one) => one.lost)).toBeGreaterThan(0);
   });
 
-  it("without faults elects once, and again on request, and loses no message", () => {
+  it("without faults has one election plus the final leadership transfer, and loses no message", () => {
     const { counts, failure } = new Simulation(drawOptions(1, { profile: "light", seconds: 5 })).run();
     expect(failure).toBeUndefined();
     expect(counts).toMatchObject({ elections: 2, lost: 0, crashes: 0 });

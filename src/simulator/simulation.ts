@@ -80,7 +80,7 @@ export interface RunResult {
   readonly counts: RunCounts;
   /** The faults that were injected, in order. */
   readonly misfortunes: readonly InjectedFault[];
-  /** Over all inputs and outputs, in order. */
+  /** Covers all inputs and outputs, in order. */
   readonly hash: string;
 }
 

@@ -5,7 +5,7 @@ import { AgentClock } from "./agent-clock.ts";
 import { EventQueue } from "../world/event-queue.ts";
 
 describe("an agent's clocks", () => {
-  it("a timer never fires before its own clock shows the instant, and at most 3 µs after", () => {
+  it("a timer fires at most 1 µs early and 3 µs late by its own clock", () => {
     const rate = fc.double({ min: 0.95, max: 1.05, noNaN: true });
     fc.assert(
       fc.property(
@@ -44,7 +44,7 @@ describe("an agent's clocks", () => {
     expect(clock.delayUntil((monotonic + 10) as Micros)).toBe(10);
   });
 
-  it("only the wall clock jumps", () => {
+  it("setting the wall clock does not move the monotonic clock", () => {
     const clock = new AgentClock(new EventQueue(), { rate: 1, origin: 500, wallOffset: 0 });
     const [monotonic, wall] = [clock.monotonic(), clock.wall()];
     clock.jumpWall(-60_000_000);

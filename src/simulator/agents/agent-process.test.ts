@@ -20,7 +20,7 @@ function begun() {
 }
 
 describe("an agent's process", () => {
-  it("with a long turn sends and receives only at the end of the turn", () => {
+  it("delays sends and inputs until the end of a long turn", () => {
     const { events, process, told, tell, settle } = begun();
     process.stall(1000);
     process.turn(0, () => {
@@ -45,7 +45,7 @@ describe("an agent's process", () => {
     expect(told.at(-1)).toBe("the next one leaves at 1000");
   });
 
-  it("that ends during a long turn sends nothing of it", () => {
+  it("sends nothing from a long turn during which it ends", () => {
     const { events, process, told, tell, settle } = begun();
     process.stall(1000);
     process.turn(0, () => process.output(tell("an answer leaves")));

@@ -11,7 +11,7 @@ export class AgentProcess {
   #pauses = 0;
   /** Tasks that wait until it resumes. */
   #held: (() => void)[] = [];
-  /** Completed disk operations that wait too. The disk itself drops those that a crash made void. */
+  /** Completed disk operations that wait too. The disk itself drops those from before a crash. */
   #heldDisk: (() => void)[] = [];
   /** Length of the next turn. */
   #stallMicros = 0;

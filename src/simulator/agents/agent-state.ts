@@ -20,7 +20,7 @@ import { areaParts } from "../../state/areas.ts";
 import { statementParts } from "../../state/statements.ts";
 import { simulatedVerifier } from "../byzantine/simulated-keys.ts";
 
-/** We compare digests at every so many entries. */
+/** We compare digests at multiples of this index. */
 const digestEvery = 8;
 
 /** The rules version that the group starts with. With earlier agents in the cluster, it is the first. */

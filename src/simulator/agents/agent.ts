@@ -49,7 +49,7 @@ const segmentBytes = 64 * 1024;
 const blockBytesMax = 32 * 1024;
 /** Mean time between two pieces of a snapshot. */
 const snapshotStepMicros = 300;
-/** An ordered network keeps the order within a number. We don't simulate the batching of `lazy`. */
+/** An ordered network keeps the order among channels of the same number. We don't simulate the batching of `lazy`. */
 const channelNumbers: Readonly<Record<Channel, number>> = {
   urgent: 0,
   lazy: 0,
@@ -57,7 +57,7 @@ const channelNumbers: Readonly<Record<Channel, number>> = {
   bulk: 2,
   datagram: 3,
 };
-/** An input of the driver, not of the core, in the running hash. */
+/** Stands for transfer and rules messages in the running hash: the driver handles them, not the core. */
 const transferNumber = 14;
 
 /** Why an agent stopped by itself, or stopped hosting its group. */
@@ -78,7 +78,7 @@ export class SimulatedAgent {
   version: WireVersion;
   /**
    * `hidden`: a disk is damaged, and no read has shown it yet. `found`: the agent found damage at a start and does not host its
-   * group. After another crash the damage may no longer show, until the agent votes again.
+   * group. After another crash the damage may no longer show. A successful start or a repair resets this.
    */
   damage: "none" | "hidden" | "found" = "none";
   readonly #stage: Stage;

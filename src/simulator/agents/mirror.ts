@@ -1,6 +1,6 @@
 /**
- * Follows an agent's state from its records on their way into the journal: as the core has it, and as the disk was reported
- * to have it. The checks compare the agent's messages and status with this, so they trust neither the core nor the journal.
+ * Rebuilds an agent's state from the records that it writes to its journal: once from all of them, once from the durable
+ * ones. The checks compare the agent's messages and status with this, so they trust neither the core nor the journal.
  */
 import { entryIndex, entryLength, entryPayload, entryTerm, isMembersEntry } from "../../core/entry.ts";
 import { present } from "../../core/assert.ts";
@@ -120,7 +120,7 @@ export interface LastEntry {
   readonly term: number;
 }
 
-/** Whether a log that ends with `one` is older than one that ends with `other` (Raft, section 5.4.1). We don't use the cores' function, since it is under test. */
+/** Whether log `one` is less up to date than `other` (Raft, section 5.4.1). The cores' own function is under test. */
 export function isBehind(one: LastEntry, other: LastEntry): boolean {
   return one.term === other.term ? one.index < other.index : one.term < other.term;
 }

@@ -48,10 +48,10 @@ type Callable = (...given: readonly unknown[]) => unknown;
 
 const innerOf = Symbol("inner");
 
-/** An object whose members are those of its `[innerOf]`. One serves all of a class, or calls to them could not be optimized. */
+/** Prototypes that forward to `[innerOf]`. All wrappers of a class share one, so that the engine can optimize their calls. */
 const delegates = new WeakMap<object, object>();
 
-/** `inner` with other members in place of some. The rest works on `inner` itself, private fields included. */
+/** Wraps `inner` and overrides `members`. All other members run on `inner` itself, so private fields work. */
 export function replacing<Inner extends object>(inner: Inner, members: Partial<Inner>): Inner {
   const prototype = Object.getPrototypeOf(inner) as object;
   const key = prototype === Object.prototype ? inner : prototype;

@@ -35,9 +35,9 @@ export interface ByzantineOptions {
   /** Maximum time to apply entries and to take a snapshot, in microseconds. */
   readonly applyMicros: number;
   readonly snapshotMicros: number;
-  /** For slow links. */
+  /** Multiplies the timeouts, for slow links. */
   readonly timeoutFactor: number;
-  /** Of the names of the members. */
+  /** Prefix of the members' names. */
   readonly prefix: string;
   readonly trace?: TraceSink | undefined;
 }
@@ -166,7 +166,7 @@ export class ByzantineGroup {
     );
   }
 
-  /** No name may come twice. */
+  /** Names must be unique in a run. */
   proposeNamed(member: Member, names: readonly string[]): void {
     const first = this.#nextCommand;
     this.#nextCommand += names.length;

@@ -33,14 +33,14 @@ export type GroupMessage = PbftMessage | PbftPromise;
 export interface TakenSnapshot {
   readonly snapshot: Snapshot;
   readonly entries: readonly Uint8Array[];
-  /** The entries are others that happen to have the same digest, so only the hash reveals them. */
+  /** Simulates a collision: wrong entries pass the digest check, so only the hash reveals them. */
   readonly collides?: true;
 }
 
 /** Reading of wall clocks at the start. */
 export const wallStart = 1_000_000_000;
 
-/** One in so many messages is encoded and decoded. That is slow, and finds errors soon enough. */
+/** Every n-th message is encoded and decoded. Doing it for all is slow, and a sample finds errors soon enough. */
 const encodedEvery = 16;
 
 export class Member {
@@ -83,7 +83,7 @@ export class Member {
     return this.#core;
   }
 
-  /** Another one after each crash. */
+  /** Increases with each crash. */
   get life(): number {
     return this.#process.life;
   }

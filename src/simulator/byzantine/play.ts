@@ -20,6 +20,7 @@ export interface ByzantineChoices {
   readonly lies?: readonly LieName[];
   /** Number of requests and reads before the faults end. */
   readonly steps?: number;
+  /** `none`: no random loss, duplication or initial clock error. Crashes, cuts and other faults still happen. */
   readonly faults?: "none" | "drawn";
   readonly trace?: TraceSink | undefined;
 }
@@ -43,7 +44,7 @@ export interface ByzantineResult {
   readonly members: number;
   readonly liars: readonly AgentId[];
   readonly counts: ByzantineCounts;
-  /** Over the outcome of the run. The same seed has the same hash. */
+  /** Covers the outcome of the run. The same seed has the same hash. */
   readonly hash: string;
   readonly failure?: Failure;
 }
@@ -147,7 +148,7 @@ function waitFor(group: ByzantineGroup, end: number, missing: () => readonly str
   }
 }
 
-/** An idle group must send no messages. An exception is a member that has left a view in which the others continue: it repeats that until they follow. */
+/** An idle group must be silent, unless a member has left the current view alone: it resends its view change. */
 function checkQuiet(group: ByzantineGroup): void {
   if (group.liars.size > 0) return;
   group.run(quietAfterMicros);

@@ -17,7 +17,7 @@ export class SignatureWatch {
   readonly #state: PbftState;
   readonly #liars: Pick<ReadonlySet<AgentId>, "has">;
   readonly #signed = new Map<string, Uint8Array>();
-  /** The view for which each member has left all earlier ones. */
+  /** By member: the highest view for which it has sent a view change. */
   readonly #left = new Map<AgentId, Term>();
   /** A member sends one message to all others, which we check once. */
   #last: GroupMessage | undefined;

@@ -91,19 +91,19 @@ function agreesWithTheDefinition<State, Input, Output>(
 }
 
 describe("the verdict", () => {
-  it("is that of the definition, for any register", () => {
+  it("matches a brute-force search for random register histories", () => {
     agreesWithTheDefinition(register, registerInput, registerOutput);
   });
 
-  it("is that of the definition, for any map", () => {
+  it("matches a brute-force search for random map histories", () => {
     agreesWithTheDefinition(mapModel, mapInput, mapOutput);
   });
 
-  it("is that of the definition, for any queue", () => {
+  it("matches a brute-force search for random queue histories", () => {
     agreesWithTheDefinition(queueModel, queueInput, queueOutput);
   });
 
-  it("is that of the definition, for any lease", () => {
+  it("matches a brute-force search for random lease histories", () => {
     agreesWithTheDefinition(leaseModel, leaseInput, leaseOutput);
   });
 
@@ -123,7 +123,7 @@ describe("the verdict", () => {
     });
   });
 
-  it("names the wrong part, even if others are right or undecided", () => {
+  it("names the wrong part, even if an earlier part is right", () => {
     const put = (key: string, value: string): MapInput => ({ kind: "put", key, value });
     const verdict = checkLinearizable(mapModel, [
       call(1, [0, 1], put("a", "x"), { kind: "written" }),

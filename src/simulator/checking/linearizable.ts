@@ -54,7 +54,7 @@ function explained<State, Input, Output>(
   operations: readonly Operation<Input, Output>[],
   known: DeadEnd<State, Input, Output>,
 ): NotLinearizable<Input, Output> {
-  // With `values` the search stops before the contradiction is visible, which would be hard to understand.
+  // Search again without `values`: its pruning stops before the contradiction shows, which makes reports confusing.
   const { values: _, ...model } = knowing;
   const found = search(model, operations, explainStepsMax);
   assert(found.kind !== "order", "`values` of a model don't change the verdict");

@@ -24,7 +24,7 @@ export type Value = string | number;
 /** How calls use the single value of an object. This saves most of the search if few values are equal. */
 export interface ValueUse<State, Input, Output> {
   readonly of: (state: State) => Value;
-  /** The value that must have been there for this output, or without an output for the call to have any effect. Null: any value. Undefined: unknown. */
+  /** The value that the call must find to give this output or, without one, to take effect. Null: any. Undefined: unknown. */
   readonly found: (input: Input, output: Output | undefined) => Value | null | undefined;
   /** The new value if the call has any effect. Null: it never changes the value. Undefined: unknown. */
   readonly left: (input: Input) => Value | null | undefined;
@@ -39,9 +39,12 @@ export interface Model<State, Input, Output> {
   readonly keyOf: (state: State) => string | number;
   /** Operations of different parts are independent, and are checked separately. */
   readonly partOf?: (input: Input) => string;
-  /** Whether an operation that can take effect in this state may do so at once: if it works at any later position in an order, it must also work here. This holds for reads. It saves most of the search with many concurrent reads. */
+  /**
+   * Whether the search may commit to an operation that fits this state, without backtracking: any valid order stays valid
+   * with the operation moved here. True of reads. It saves most of the search with many concurrent reads.
+   */
   readonly isEager?: (state: State, input: Input, output: Output) => boolean;
-  /** What the answers tell about the order of operations besides the times, for example by versions or log indexes. It saves most of the search with many concurrent writes. */
+  /** The order that answers reveal, as by versions or log indexes. It saves most of the search with many concurrent writes. */
   readonly places?: (
     operations: readonly Operation<Input, Output>[],
   ) => (operation: Operation<Input, Output>) => Place | undefined;

@@ -24,13 +24,13 @@ export const queueModel: Model<readonly QueueItem[], QueueInput, QueueOutput> = 
     return correct.kind === "empty" ? state : state.slice(1);
   },
   keyOf: (state) => JSON.stringify(state),
-  // Not for removals: another client may need this item, while this one could take the next equal one.
+  // Not for dequeued items: another client may need this item, while this one could take the next equal one.
   isEager: (_, __, output) => output.kind === "empty",
   places,
   answer,
 };
 
-/** Items were added in the order in which they were removed. So the place of an item that was added once is the time of its removal, or the end if it was never removed. */
+/** Items are enqueued in the order of their dequeues. So a unique item's place is the time of its dequeue, or else the end. */
 function places(
   operations: readonly Operation<QueueInput, QueueOutput>[],
 ): (operation: Operation<QueueInput, QueueOutput>) => Place | undefined {

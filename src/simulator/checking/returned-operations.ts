@@ -64,7 +64,7 @@ export class ReturnedOperations<Input, Output> {
     return this.operations[this.#first]!.returned;
   }
 
-  /** The next operation after `at` that could take effect now, by time of return; `end`: none. We try those first that must return first, since that is mostly right. */
+  /** The next operation after `at` that could take effect now; `end`: none. Earliest return first, which is usually right. */
   after(at: number): number {
     const latest = this.latest;
     let nearest = this.end;
@@ -151,7 +151,7 @@ export class ReturnedOperations<Input, Output> {
   }
 }
 
-/** An operation gets the lowest free slot at its call, and frees it at its return. */
+/** An operation gets a free slot at its call, and frees it at its return. */
 function assignSlots(
   operations: readonly Operation<unknown, unknown>[],
   byCall: Int32Array,

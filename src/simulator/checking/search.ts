@@ -1,15 +1,15 @@
 /**
  * Searches for an order of one part's operations that explains all answers: each operation must take effect at one moment between its call and
- * its return. This is the algorithm of Wing and Gong ("Testing and Verifying Concurrent Objects", 1993) with the memory of Lowe ("Testing for
- * Linearizability", 2017): the rest only depends on the state and on which operations are in the order, so we try no such pair twice. It is a
- * depth-first search without recursion.
+ * its return. This is the algorithm of Wing and Gong ("Testing and Verifying Concurrent Objects", 1993) with the memoization of
+ * Lowe ("Testing for Linearizability", 2017): the rest only depends on the state and on which operations are in the order, so we
+ * try no such pair twice. It is a depth-first search without recursion.
  *
  * These optimizations don't change the verdict:
  * - A read that fits the state enters the order at once, without alternatives. It changes nothing for the others, so if it works later in an
  *   order, it also works here (`Model.isEager`).
  * - Of equal operations with equal answers, we try the one that must return first: in any valid order, they can be exchanged.
- * - Operations of unknown outcome come last. Of two ways to the same pair, the one that used fewer of them can do all that the other can. So we
- *   only try a pair again if it used fewer or others.
+ * - Operations of unknown outcome are tried last. A path that used a subset of them dominates another path to the same pair,
+ *   so we revisit a pair only if no earlier path dominates the new one.
  * - An operation of unknown outcome must be useful at once: if the next operation leads to the same state without it, we try the order without it.
  * - We never overwrite a value that an operation must still find, if no later operation writes it again (`value-tracker.ts`).
  * - Operations whose answers reveal their order come in that order (`Model.places`).
@@ -25,7 +25,7 @@ const seenMax = 10_000_000;
 /** An operation in the order, linked to those before it. */
 interface Link<State> {
   readonly before: Link<State> | undefined;
-  /** Position of an operation that returned; above `end`, a kind of those that did not. */
+  /** Below `end`: the position of a returned operation. Above: `end + 1` plus the kind of one with unknown outcome. */
   readonly taken: number;
   readonly state: State;
   readonly key: string | number;
@@ -178,7 +178,7 @@ class Search<State, Input, Output> {
     return this.#link(last, taken, state, key, false);
   }
 
-  /** Undefined: this state was already tried. */
+  /** Undefined: this state was already tried, or overwrites a value that is still needed. */
   #link(
     before: Link<State>,
     taken: number,

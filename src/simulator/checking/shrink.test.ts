@@ -68,7 +68,7 @@ describe("a wrong history", () => {
     expect(shrinkHistory(mapModel, [put, cas, get])).toEqual([cas, get]);
   });
 
-  it("is required: a correct one does not shrink", () => {
+  it("is the only kind that shrinks: a correct history gives undefined", () => {
     expect(shrinkHistory(register, [write(1, [0, 1], 1), read(1, [2, 3], 1)])).toBeUndefined();
   });
 

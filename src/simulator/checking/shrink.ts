@@ -8,7 +8,7 @@ import { checkLinearizable, partsOf } from "./linearizable.ts";
 import { stepsMaxDefault, type CheckOptions, type Model, type Operation } from "./operations.ts";
 import { search } from "./search.ts";
 
-/** The remaining operations, all of one part and ordered by their calls; undefined if the history is linearizable. */
+/** The remaining operations, all of one part and ordered by their calls; undefined unless the history is certainly wrong. */
 export function shrinkHistory<State, Input, Output>(
   model: Model<State, Input, Output>,
   operations: readonly Operation<Input, Output>[],

@@ -69,7 +69,10 @@ export class ValueTracker<State, Input, Output> {
     return this.#of(after) !== value;
   }
 
-  /** The kinds of unknown outcome that are useful now, in rising order: they write a value that an operation must find. Any other effect can happen later or never. */
+  /**
+   * The kinds of unknown outcome worth trying now, in rising order: they write a value that an operation must find. The
+   * others can take effect later or never.
+   */
   wanted(used: Used): readonly number[] {
     const { kinds } = this.#unanswered;
     const { end, latest } = this.#answered;

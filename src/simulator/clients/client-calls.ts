@@ -20,7 +20,7 @@ export class ClientCalls<Input, Output> {
   readonly #invariant: Invariant;
   readonly #check: (calls: readonly Operation<Input, Output>[]) => Verdict<Input, Output>;
   readonly #calls: ClientCall<Input, Output>[] = [];
-  /** The search for a matching order of the calls took too long. */
+  /** The linearizability search reached its step limit. */
   isUnjudged = false;
 
   /** `check` judges the whole history by `invariant`. */

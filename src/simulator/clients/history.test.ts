@@ -129,7 +129,7 @@ describe("an acknowledgement", () => {
     violates("acknowledgedKept", () => history.answered(3, 1, encodeAnswer("answered", 10, encodeText("y"))));
   });
 
-  it("may name another session for the same request once the first is closed", () => {
+  it("of a repeated open may name a new session once the first is closed", () => {
     const opens = (index: number): Uint8Array => encodeAnswer("answered", index, encodeText(`${index}`));
     for (const index of [10, 20]) cluster.entries.set(index, entry(0, 77));
     history.answered(77, 0, opens(10));
@@ -138,7 +138,7 @@ describe("an acknowledgement", () => {
     expect(history.answered(77, 0, opens(20))).toMatchObject({ kind: "answered", index: 20 });
   });
 
-  it("is not an answer that says that nothing was done", () => {
+  it("is not checked if the answer says that the command did not run", () => {
     expect(history.answered(3, 1, encodeAnswer("sessionExpired", 10)).kind).toBe("sessionExpired");
   });
 });

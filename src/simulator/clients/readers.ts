@@ -1,4 +1,4 @@
-/** Clients that read from one agent after the other: the log, and the changes of the map. They must get everything once, in order and unchanged. */
+/** Clients that read the log and the map's changes, round robin over the agents. They must get all once, in order, unchanged. */
 import { equalBytes, readUint32 } from "../../core/bytes.ts";
 import { entryIndex, entryLength } from "../../core/entry.ts";
 import type { LogIndex } from "../../core/ids.ts";

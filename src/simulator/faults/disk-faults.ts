@@ -5,7 +5,7 @@ import { isTolerable } from "./fault-atlas.ts";
 import { happens, lastsOr } from "./recurring.ts";
 import type { Stage } from "../stage.ts";
 
-/** A failure hits one of this many next operations. */
+/** A failure hits one of the next n operations. */
 const operationsAhead = 20;
 
 export class DiskFaults {

@@ -55,7 +55,7 @@ export class FaultSchedule {
     this.#kept = kept === undefined ? undefined : new Set(kept);
   }
 
-  /** The generator of the current fault. Get it anew each time. */
+  /** The generator of the current fault. Don't cache it. */
   get prng(): Prng {
     return this.#prng;
   }
@@ -94,7 +94,7 @@ export class FaultSchedule {
     });
   }
 
-  /** Runs a consequence of the current fault after a random delay, even when all are over. */
+  /** Runs a consequence of the current fault after a random delay, even after `isOver`. */
   after(meanSeconds: number, task: () => void): void {
     const own = this.#prng.fork();
     this.#events.after(own.exponential(meanSeconds * 1_000_000), () => this.#with(own, task));

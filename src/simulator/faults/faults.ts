@@ -34,7 +34,7 @@ export class Faults {
   readonly #momentFaults: readonly ((agent: SimulatedAgent) => void)[];
   /** Agents that restart after a crash. */
   #recovering: readonly SimulatedAgent[];
-  /** Agents that were asked for other members and have not answered, with their number of crashes at that time. */
+  /** Agents with an unanswered membership change, and their number of crashes when they were asked. */
   readonly #asked = new Set<{ readonly agent: SimulatedAgent; readonly crashes: number }>();
 
   constructor(stage: Stage) {
@@ -70,7 +70,7 @@ export class Faults {
     return this.#stage.faultSchedule;
   }
 
-  /** Whether a request for other members has no answer yet. */
+  /** Whether a requested membership change has no answer yet. */
   get areMembersChanging(): boolean {
     return [...this.#asked].some(({ agent, crashes }) => agent.crashes === crashes);
   }

@@ -1,6 +1,6 @@
 /**
- * Requests to the recovered cluster: a snapshot of each member, and a leadership transfer. They find leftovers of a run that only
- * block later requests.
+ * Requests to the recovered cluster: a snapshot of each member, and a leadership transfer. They reveal leftover state whose only
+ * effect is to block later requests.
  */
 import type { Members } from "../../core/members.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";

@@ -12,7 +12,7 @@ export function happens({ everySeconds }: Recurring): boolean {
   return everySeconds !== Number.POSITIVE_INFINITY;
 }
 
-/** How long it lasts; `seconds` for a fault that does not recur but has another cause. */
+/** The fault's mean duration, or `seconds` if that is 0, as for a fault that only something else triggers. */
 export function lastsOr({ lastsSeconds }: Recurring, seconds: number): number {
   return lastsSeconds || seconds;
 }

@@ -39,11 +39,14 @@ export interface FleetOptions {
   readonly repetition?: number;
   /** Share of messages that are encoded and decoded, which also checks their size. Default 0.01. */
   readonly encoded?: number;
-  /** If set, all messages use streams, as for agents with keys. A stream repeats data that is held up by a cut after longer and longer waits, and later messages wait behind it. After this silence it is replaced by a new one. If absent, messages during a cut are lost. */
+  /**
+   * If set, all messages use streams, as for agents with keys. During a cut a stream retransmits with exponential backoff, and
+   * later messages queue up. After this much silence it is replaced and its data lost. If absent, a cut loses messages.
+   */
   readonly streamSilenceMsMax?: number;
   /** Whether all agents know each other at the start. Otherwise they join through the first. Default true. */
   readonly knowEachOther?: boolean;
-  /** Of the names of the agents. Default `agent_`. */
+  /** Prefix of the agents' names. Default `agent_`. */
   readonly prefix?: string;
   readonly trace?: TraceSink | undefined;
   readonly onEvent?: (agent: FleetAgent, event: GossipEvent, now: Micros) => void;
@@ -55,9 +58,9 @@ export class FleetAgent {
   readonly place: number;
   core: Gossip;
   isUp = true;
-  /** Its messages, and those to it, take so many times as long. */
+  /** Multiplies the delay of messages from and to it. */
   delayFactor = 1;
-  /** When its core is woken next, at the latest. */
+  /** The next wake-up, which may be earlier than the core's deadline. */
   wake: Scheduled | undefined;
   /** Until then it does nothing. It handles its inputs afterwards. */
   stalledUntil: Micros = 0 as Micros;
@@ -76,7 +79,7 @@ export class FleetAgent {
   }
 }
 
-/** Initial delay before a stream repeats lost data. */
+/** A stream's initial retransmission timeout. */
 const firstWaitMicros = 200_000;
 
 const start = microsFromMs(1_000_000);
@@ -266,7 +269,7 @@ export class Fleet {
     return Math.max(core.deadline, stalledUntil + 1) - start;
   }
 
-  /** Deadlines mostly move later, so a wake-up that is too early stays. */
+  /** Keeps a wake-up that is too early instead of rescheduling it: deadlines mostly move later. */
   #schedule(agent: FleetAgent): void {
     const dueAt = this.#dueAt(agent);
     if (agent.wake !== undefined && agent.wake.time <= dueAt) return;
@@ -317,7 +320,7 @@ export class Fleet {
     return held !== undefined || isCut;
   }
 
-  /** Repeats held data after longer and longer waits, until the link is whole or the stream is given up. */
+  /** Retransmits with exponential backoff, until the link heals or the stream times out. */
   #sendAgain(link: string, waitMicros: number, givenUpAt: number): void {
     this.queue.after(Math.min(waitMicros, givenUpAt - this.queue.now), () => {
       const isCut = this.#cuts.has(link);

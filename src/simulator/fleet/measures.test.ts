@@ -31,7 +31,7 @@ describe("a rumour in synchronous rounds", () => {
     ["push-pull", 1, 6.82, 4.6],
     ["push", 3, 6, 7],
     ["push-pull", 3, 4, 7.7],
-  ] as const)("by %s with %d at a time takes %d rounds", (calls, fanout, rounds, sends) => {
+  ] as const)("by %s with a fanout of %d takes %d rounds", (calls, fanout, rounds, sends) => {
     const [roster, random] = [fullRoster(count), new Prng(1)];
     const spreads = Array.from({ length: 200 }, () => spreadInRounds(roster, calls, fanout, random));
     expectNear(spreads.reduce((sum, spread) => sum + spread.rounds, 0) / spreads.length, rounds);
@@ -91,7 +91,7 @@ describe("a fleet", () => {
     expect(events).toEqual([]);
   });
 
-  test("sends two messages a second and agent while nothing changes", () => {
+  test("sends two messages per agent and second while nothing changes", () => {
     const fleet = new Fleet({ seed: 1, count, timings });
     fleet.run(90_000);
     expect(fleet.sent / count / 90).toBeLessThan(2.05);

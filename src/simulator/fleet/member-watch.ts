@@ -39,7 +39,7 @@ export class MemberWatch {
     this.#sendsMax = timings.retransmitFactor * Math.ceil(Math.log10(count + 1));
   }
 
-  /** Call this before an input of an agent, and before its end. */
+  /** Records the agent's current claim about itself. Call this before it crashes or restarts. */
   recordOwnClaim({ core }: FleetAgent): void {
     const { card } = core.membership;
     const before = this.#said.get(card.member);
@@ -117,7 +117,10 @@ export class MemberWatch {
 /** A few are enough for a report; a large fleet may have a million. */
 const disagreementsMax = 5;
 
-/** What the agents disagree about. Each active agent must know all other active ones as alive, with their newest claims, and must not consider any other as present. Empty: they agree. */
+/**
+ * What the agents disagree about; empty: nothing. Each present agent must list all other present ones as alive, with their
+ * newest claims, and no absent one as alive or suspect.
+ */
 export function disagreements({ agents }: Fleet): readonly string[] {
   const found: string[] = [];
   for (const agent of agents.filter(({ isPresent }) => isPresent)) {

@@ -22,7 +22,7 @@ describe("a fleet in a storm", () => {
   });
 
   test("keeps the longer of two overlapping hangs", () => {
-    // With this seed an agent once woke before it could read its messages, and declared others dead.
+    // With this seed, a shortened hang would wake an agent before its messages, and it would declare others dead.
     expect(playFleet({ seed: 86325353013315 }).failure).toBeUndefined();
     const fleet = new Fleet({ seed: 1, count: 2, timings: gossipProfiles.local });
     const [agent] = fleet.agents as [FleetAgent];
@@ -34,7 +34,7 @@ describe("a fleet in a storm", () => {
     expect([agent.stalledUntil, agent.overloadedUntil]).toEqual([ends, ends]);
   });
 
-  test("always gives the same run, and another seed another one", () => {
+  test("gives the same run for the same seed, and another run for another seed", () => {
     const [first, again, other] = [5, 5, 6].map((seed) => playFleet({ seed, agents: 8 }));
     expect(again).toEqual(first);
     expect(other?.hash).not.toBe(first?.hash);

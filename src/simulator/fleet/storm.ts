@@ -33,7 +33,7 @@ export interface FleetResult {
   readonly seed: number;
   readonly agents: number;
   readonly counts: FleetStormCounts;
-  /** Over the whole run. The same seed has the same hash. */
+  /** Covers the whole run. The same seed has the same hash. */
   readonly hash: string;
   /** Its `agents` are the first disagreements. */
   readonly failure?: Failure;
@@ -131,7 +131,7 @@ class StormyFleet {
     }
   }
 
-  /** Ends the faults. Leaving agents end, hanging ones continue, and the first agent, through which others join, is started. Other agents that are down stay down. */
+  /** Ends the faults: leaving agents stop, hanging ones resume. Of those that are down, only the first, the seed, restarts. */
   calm(): void {
     const { fleet } = this;
     this.note("all is calm");

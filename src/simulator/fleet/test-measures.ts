@@ -1,4 +1,4 @@
-/** Measures of gossip fleets as in the literature: how fast updates spread, how fast all agents detect a crash, and how many healthy agents are declared dead. */
+/** The usual measures of gossip: dissemination time, failure detection time, and false positives. */
 import type { AgentId } from "../../core/index.ts";
 import type { GossipTimings } from "../../gossip/index.ts";
 import { Fleet, type FleetAgent, type FleetOptions } from "./fleet.ts";

@@ -23,7 +23,7 @@ export function fullRoster(count: number): Roster {
   return roster;
 }
 
-/** Starts with one agent that knows the update. In each round all agents call `fanout` peers. Agents learn only what the other side knew before the round. */
+/** One agent starts with the update. In each round all call `fanout` peers, and exchange what they knew before the round. */
 export function spreadInRounds(roster: Roster, calls: Calls, fanout: number, random: Prng): Spread {
   const agents = roster.all();
   const knowing = new Set<MemberState>([random.pick(agents)]);

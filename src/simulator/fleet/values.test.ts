@@ -1,4 +1,4 @@
-/** Goal: all agents come to read every write, whatever fails. Method: simulated fleets, next to a plain model. */
+/** Goal: all agents eventually read every write, whatever fails. Method: simulated fleets, compared with a plain model. */
 import { describe, expect, test } from "vitest";
 import { limits, Prng, type Json } from "../../core/index.ts";
 import { deltaBytes } from "../../gossip/codec.ts";

@@ -1,6 +1,6 @@
 /**
- * Each agent certifies from its own state, however far it lags, and the real verifier reads that. An agent that lies then seals what the
- * log never said: the verifier must refuse it. None of this draws a random number, so it changes no run.
+ * Each agent issues a certificate from its own state, however stale, and the real verifier checks it. Then we seal forged records
+ * with the agent's key, which the verifier must reject. None of this draws a random number, so it changes no run.
  */
 import type { Content, JsonObject, Signed, SigningKey, Subject } from "../../attestation/dsse.ts";
 import { toBase64Url } from "../../core/byte-text.ts";
@@ -27,7 +27,7 @@ export function keyOf(name: string): SigningKey {
   return { publicKey, sign: (message) => cheapHash([publicKey, message]) };
 }
 
-/** The verdict of the agent's state: by its certificate if it can give one. `forgeries` are lists of statements that prove nothing. */
+/** The agent's local verdict, from a verified certificate if possible. `forgeries`: lists of statements that must not verify. */
 export function verdictOf(
   agent: SimulatedAgent,
   question: JsonObject,

@@ -55,7 +55,7 @@ export function* passGate(process: HolderProcess, actions: GatedActions, name: s
   }
 }
 
-/** Runs the action and reports the outcome. Returns false if it has left that to others. */
+/** Runs the action and reports the outcome. Returns false if it withdraws instead. */
 function* act(
   process: HolderProcess,
   actions: GatedActions,

@@ -18,10 +18,10 @@ import type { Holding, LeaseLedger } from "./lease-ledger.ts";
 /** Time between renewals as a share of the TTL, as in the real clients. */
 export const renewalShare: number = 1 / 3;
 
-/** Calls `resume` with its result once it is over, if ever. */
+/** Starts a wait, and calls `resume` with its result if it ends. */
 type Wait = (resume: (result: unknown) => void) => void;
 
-/** What a process does, step by step. It is left at a wait if the process ends. */
+/** What a process does, as a coroutine. If the process ends, the script is abandoned at its current wait. */
 export type Script<Result = void> = Generator<Wait, Result, unknown>;
 
 /** The answer of a state machine, and the log index of the command. */
@@ -75,13 +75,13 @@ export class HolderProcess {
     return this.client.name;
   }
 
-  /** Begins what the process does in this life. */
+  /** Starts the main script of this life. */
   begin(script: Script): void {
     this.#script = script;
     this.run(script);
   }
 
-  /** Runs another script beside that one. */
+  /** Runs a script concurrently with any others. */
   run(script: Script): void {
     const resume = (result?: unknown): void => {
       const step = script.next(result);
@@ -108,7 +108,7 @@ export class HolderProcess {
     yield (resume) => this.after(ttlShare, () => resume(undefined));
   }
 
-  /** The same at a bad moment: the process may stop or end right now. */
+  /** Like `pause`, but may inject a fault that stops or ends the process right now. */
   *work(ttlShare: number): Script {
     yield (resume) => {
       this.after(ttlShare, () => resume(undefined));
@@ -131,7 +131,7 @@ export class HolderProcess {
     return answered as Answered<Answer>;
   }
 
-  /** Sends a command that the machine should reject. */
+  /** Sends a command that the machine should reject. Returns whether it was accepted. */
   *isTaken(machine: string, call: string, argument: Json): Script<boolean> {
     const isTaken = yield (resume) => {
       const heard = this.#ofThisLife(resume);
@@ -239,7 +239,7 @@ export class Tenure {
     this.#askedAt = askedAt;
   }
 
-  /** The process hears that it no longer has it. */
+  /** The process learns that it has lost the grant. */
   end(): void {
     this.#isOver = true;
   }

@@ -47,7 +47,7 @@ describe("simulated holders", () => {
     expect(counts.certificates).toBeGreaterThan(5);
   });
 
-  it("finish with all of them at once", () => {
+  it("finish with a mix of leases, gates and tasks, and replay from the seed", () => {
     const { failure, counts, hash } = run(3, {});
     expect(failure?.detail).toBeUndefined();
     expect(counts.leases).toBeGreaterThan(0);

@@ -26,7 +26,7 @@ const promisedShare = 0.94;
 
 export class Holders {
   readonly ledger: LeaseLedger;
-  /** Areas count their tokens by themselves. */
+  /** Areas have their own sequence of tokens. */
   readonly #areaLedger: LeaseLedger;
   readonly actions: GatedActions = new GatedActions();
   readonly tasks: TaskLedger;
@@ -88,7 +88,7 @@ export class Holders {
     return found && `${found.name} ${found.doing ?? "has not checked the last tasks"}`;
   }
 
-  /** It uses one thing after the other. */
+  /** The main loop of a holder: one use after the other. */
   *#live(holder: HolderProcess): Script {
     const { options, faultSchedule, isIdle, prng } = this.#stage;
     for (;;) {

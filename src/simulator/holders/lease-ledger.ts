@@ -1,4 +1,4 @@
-/** Records all grants of leases, and simulates the resources that the leases protect. Since it sees all holders at once, it knows when two of them may rely on the same place. */
+/** Records all grants of leases, and simulates the protected resources. It detects two holders that rely on the same place. */
 import type { EventQueue } from "../world/event-queue.ts";
 import { Violation } from "../violation.ts";
 import type { Tenure } from "./holder-process.ts";

@@ -41,7 +41,7 @@ interface Grant {
 
 /** Delay between a check of the clock and the write that follows, and until the next check, as a share of the TTL. */
 const workShare = 0.1;
-/** Probability that it is finished at a check of its clock. */
+/** Probability that the holder stops working at each check of its clock. */
 const doneShare = 0.2;
 /** Mean delay before it asks again, as a share of the TTL. */
 const waitShare = 1 / 6;
@@ -82,8 +82,8 @@ export function* workUnder(
 }
 
 /**
- * In line it keeps its place by asking again in time. If it hears before that it holds the lease, it has it for as long as its place in
- * line was valid. Sometimes it gives up.
+ * A waiter keeps its place in line by asking again in time. If it is notified of a grant in between, the lease lasts only as long
+ * as that place would have. Sometimes it gives up.
  */
 function* acquire(use: LeaseUse): Script<Grant | undefined> {
   const { process, lease, claim } = use;

@@ -61,7 +61,7 @@ export class Statements {
     }
   }
 
-  /** Each would meet the policy if the verifier missed one thing. */
+  /** Each forgery would meet the policy if the verifier skipped one check. */
   #forgeries(): (readonly Signed[])[][] {
     const [liar = "", victim = "", third = liar] = this.names;
     const said = (by: string, number: number, key = by, subject = about.subject) =>

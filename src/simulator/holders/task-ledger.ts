@@ -17,7 +17,7 @@ export interface Claim {
 export class TaskLedger {
   /** The workers of tasks. A claim counts as a lease of the task, or of the turn of its key. */
   readonly holdings: LeaseLedger;
-  /** The group follows the newest rules from the start: tasks may wait for others, and workers end in good order. */
+  /** The group follows the newest rules from the start: tasks may wait for others, and workers may shut down gracefully. */
   readonly hasNewRules: boolean;
   readonly #claims: Claim[] = [];
   /** Indexes of declined claims. */
@@ -72,7 +72,7 @@ export class TaskLedger {
     this.#claims.push(claim);
   }
 
-  /** The worker has declined it, or ended in good order. */
+  /** The worker has declined the task, or shut down gracefully. */
   declined({ index }: Claim): void {
     this.#declined.add(index);
   }

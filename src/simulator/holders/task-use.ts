@@ -125,8 +125,8 @@ function* finish(
 }
 
 /**
- * There is no task to claim. If none is left, each one enqueued before must have been acknowledged, or be a dead letter. These are removed, and
- * with them goes what others wait for.
+ * There is no task to claim. If none is left, each one enqueued before must have been acknowledged, or be a dead letter.
+ * We remove dead letters, so that no task waits for them any more.
  */
 function* isEmpty(process: HolderProcess, ledger: TaskLedger): Script<boolean> {
   const [{ ready, delayed, blocked, claimed }, index] = yield* ask<QueueState>(process, "look", {});

@@ -1,6 +1,6 @@
 /**
  * Votes on a motion. All processes are voters, and each casts ballots until it hears the outcome. A process may end while a ballot is on
- * its way: whether that one counts is open, but what was acknowledged must have replaced every earlier ballot.
+ * its way: that ballot may or may not count, but an acknowledged one must replace every earlier ballot.
  */
 import type { Json } from "../../core/json.ts";
 import type { CastAnswer, MotionState } from "../../state/motions.ts";
@@ -14,7 +14,7 @@ const opensForTtls = 4;
 interface Cast {
   /** The group has not acknowledged these. */
   readonly open: Set<string>;
-  /** The last one that it has. */
+  /** The last acknowledged ballot. */
   last?: string;
 }
 
@@ -35,7 +35,7 @@ export class Votes {
     return `motion-${this.closed + 1}`;
   }
 
-  /** What the first process to come asks. */
+  /** The arguments that open a motion. */
   asked(ttlMs: number): { readonly [field: string]: Json } {
     return {
       question: "Go on?",

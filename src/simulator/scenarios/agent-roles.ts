@@ -49,7 +49,7 @@ export class AgentRoles {
     return leader !== undefined && leader !== this.#oldLeader;
   }
 
-  /** An agent that does not lead. It stays the same until it becomes leader. */
+  /** An agent that does not lead: the same one each time, until it becomes leader. */
   follower(): SimulatedAgent {
     const leader = this.#leaderNow();
     if (this.#follower === undefined || this.#follower === leader) {

@@ -5,7 +5,7 @@ import { forAll, formOf, type Entry, type Given } from "./forms.ts";
 import { pass, throughout, within, type ScenarioRun, type Wait } from "./run.ts";
 import type { Actor, StoryRun } from "./story-run.ts";
 
-/** Acts at once. What it returns are the waits that follow, one after the other. */
+/** Acts at once, and returns the waits that follow, in order. */
 export type Command = Entry<(run: ScenarioRun, given: never) => Iterable<Wait> | void>;
 
 function command<const Text extends string>(

@@ -31,7 +31,7 @@ function state<const Text extends string>(
   return condition(text, (run, given) => () => holds(run, given));
 }
 
-/** A condition that only depends on whether this value is still the same as at its beginning. */
+/** A condition that holds while this value is the same as when the check began. */
 function unchanged(text: string, valueOf: (run: ScenarioRun) => unknown): Condition {
   return condition(text, (run) => {
     const before = valueOf(run);
@@ -39,7 +39,7 @@ function unchanged(text: string, valueOf: (run: ScenarioRun) => unknown): Condit
   });
 }
 
-/** With this many answers the cluster works, and it was not just one call that got through. */
+/** Enough answers to show that the cluster works, rather than that one call got through. */
 const answersExpected = 50;
 /** How far an agent may lag behind. */
 const lagSeconds = 0.1;

@@ -108,7 +108,7 @@ interface Miss {
 export class Reader {
   /** Number of agents in the scenario. */
   readonly agents: number;
-  /** Whether all that it has chosen works with every mechanism. */
+  /** Whether all forms chosen so far work with every mechanism. */
   isForAll = true;
   readonly #text: string;
   readonly #words: readonly Word[];

@@ -1,4 +1,4 @@
-/** One client at each agent, which never goes to another: for stories that show both sides of a partition. */
+/** One client per agent, without failover: for stories that show both sides of a partition. */
 import { sign } from "../../attestation/dsse.ts";
 import { statementContent } from "../../attestation/verdict.ts";
 import { decodeJson, type Json } from "../../core/json.ts";
@@ -30,7 +30,7 @@ export class LocalClients {
     this.#clients[agent.index]!.run({ input: { kind: "put", key, value: JSON.stringify(value) }, settled });
   }
 
-  /** In a vote of all these clients, by majority. */
+  /** Casts a ballot in a majority vote among these clients. */
   cast(agent: SimulatedAgent, choice: "yes" | "no"): void {
     const [name, count] = ["vote", this.#clients.length];
     const voters = this.#clients.map((client) => [client.name, 1]);
@@ -62,7 +62,7 @@ export class LocalClients {
     this.#call(agent, "motions", "cast", { name, ballot: { choice } }, told);
   }
 
-  /** A statement on a release, which a majority of these clients has to affirm. */
+  /** Signs a statement on a release, which a majority of these clients has to affirm. */
   attest(agent: SimulatedAgent, verdict: "affirm" | "deny"): void {
     const names = this.#clients.map(({ name }) => name);
     const [by, atLeast] = [names[agent.index]!, majority(names.length)];

@@ -21,9 +21,9 @@ export interface Scenario {
   /** Changes the default options, which have three agents, a healthy network and busy clients. */
   readonly world: (usual: SimulationOptions) => SimulationOptions;
   readonly script: Script;
-  /** The one that it names, if any. */
+  /** The mechanism that it names, if any. */
   readonly mechanism?: StoryMechanism | undefined;
-  /** Its first line that only Raft and Multi-Paxos know. */
+  /** Its first line that needs Raft or Multi-Paxos. */
   readonly needsLog?: Place | undefined;
   readonly linesBeforeCommands?: number;
 }
@@ -32,7 +32,7 @@ interface Line {
   readonly place: Place;
   readonly text: string;
   readonly words: readonly Word[];
-  /** Set when it is read. */
+  /** Whether it works with every mechanism. Set by parsing. */
   isForAll?: boolean;
 }
 

@@ -86,7 +86,7 @@ export class ScenarioRun implements StoryRun {
     return (this.#client ??= this.newClient());
   }
 
-  /** It makes no calls by itself. `home`: it uses this agent only. */
+  /** Adds a client that only makes the calls it is given. `home`: the only agent that it uses. */
   newClient(home?: SimulatedAgent): SimulatedClient {
     const client = new SimulatedClient(this.#stage, this.#clients.length, home?.index);
     this.#clients.push(client);

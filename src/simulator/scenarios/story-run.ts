@@ -15,7 +15,7 @@ export interface HeldValue {
   readonly index?: number;
 }
 
-/** A message to or from a slow agent takes so many times as long. */
+/** Multiplies the delay of messages from and to a slow agent. */
 export const slowFactor = 5;
 
 export interface StoryRun {
@@ -34,7 +34,7 @@ export interface StoryRun {
   heal(): void;
   lie(agent: Actor): void;
   connectClients(): void;
-  /** By a client that stays with this agent. */
+  /** Writes through a client that only uses this agent. */
   putAt(agent: Actor, key: string, value: string): void;
   /** From the agent's own state, which may be stale. Undefined: it gives no answer. */
   valueAt(agent: Actor, key: string): HeldValue | undefined;
@@ -53,7 +53,7 @@ export class ShownValues<Agent extends Actor> {
     this.#agents = agents;
   }
 
-  /** A client asks. Returns what to call once it has its answer. */
+  /** Traces a client's request. Returns a callback that traces the answer. */
   asked(agent: Agent, key: string, value: string, read: (agent: Agent) => HeldValue | undefined): () => void {
     const trace = this.#trace;
     if (!this.#keys.has(key)) this.#watch(key, read);
@@ -61,7 +61,7 @@ export class ShownValues<Agent extends Actor> {
     return () => trace?.write("told", agent.name, { key, value });
   }
 
-  /** Also without a trace, so that a run has the same steps either way. */
+  /** Polls the key. The timer runs without a trace too, so that a run has the same steps either way. */
   #watch(key: string, read: (agent: Agent) => HeldValue | undefined): void {
     this.#keys.add(key);
     const shown = new Map<Agent, string | undefined>();

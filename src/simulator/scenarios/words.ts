@@ -6,7 +6,7 @@ export interface Word {
   readonly column: number;
   /** Position of its last character. */
   readonly end: number;
-  /** A quoted word is never a sign or a keyword. */
+  /** A quoted word is never a sign or a fixed word of a form. */
   readonly quoted: boolean;
 }
 

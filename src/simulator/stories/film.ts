@@ -1,4 +1,4 @@
-/** A trace, sorted for looking at any moment of it: each agent's state, the links, and the messages on their way. */
+/** A trace indexed by time: each agent's state, the links, and the messages in flight. */
 import type { TraceLine } from "../tracing/trace-words.ts";
 import { firstPosition } from "../../core/search.ts";
 
@@ -15,7 +15,7 @@ export interface AgentView {
   readonly isSlow?: boolean;
   readonly isLiar?: boolean;
   readonly diskHangsUntil?: number;
-  /** Of the key that changed last. */
+  /** Value and index of the key that changed last. */
   readonly value?: string | undefined;
   readonly index?: number | undefined;
   /** What its client waits for. */
@@ -39,7 +39,7 @@ interface Links {
   readonly cut: ReadonlySet<string>;
 }
 
-/** Of a long run we keep the last so many messages, at least half of them. All other lines stay. */
+/** At this many messages we drop the older half. All other lines stay. */
 const flightsMax = 100_000;
 
 type Change = (line: TraceLine, before: AgentView) => Partial<AgentView>;
@@ -94,17 +94,17 @@ export class Film {
     return this.#links[Math.max(0, countUpTo(this.#links, time) - 1)]!.cut;
   }
 
-  /** Those that were sent between two moments. */
+  /** The messages sent after `from`, up to and including `to`. */
   flightsIn(from: number, to: number): readonly Flight[] {
     return this.flights.slice(countUpTo(this.flights, from), countUpTo(this.flights, to));
   }
 
-  /** The lines behind one moment, up to another. */
+  /** The lines after `from`, up to and including `to`. */
   between(from: number, to: number): readonly TraceLine[] {
     return this.lines.slice(countUpTo(this.lines, from), countUpTo(this.lines, to));
   }
 
-  /** Up to `count` lines that fit, the last at or before this moment. */
+  /** The last `count` matching lines at or before `time`. */
   before(time: number, count: number, fits: (line: TraceLine) => boolean): readonly TraceLine[] {
     const found: TraceLine[] = [];
     for (let at = countUpTo(this.lines, time) - 1; at >= 0 && found.length < count; at--)
@@ -119,7 +119,7 @@ export class Film {
   }
 
   /**
-   * For how long, up to this moment, running agents had different values that no log puts into an order. An agent that only lags in a log
+   * Total time before `until` in which running agents had different values that no log orders. An agent that only lags in a log
    * does not count: it answers no read until it has caught up.
    */
   twoMindsMicros(until: number): number {

@@ -66,7 +66,7 @@ export class GossipRun extends SmallRun {
     if (agent.condition === "paused") this.#fleet.resume(this.#agent(agent));
   }
 
-  /** Gossip has none. */
+  /** Gossip uses no disk. */
   hangDisk(): void {}
 
   setSlow(agent: Actor, isSlow: boolean): void {

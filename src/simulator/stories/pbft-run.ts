@@ -81,7 +81,7 @@ export class PbftRun extends SmallRun {
     this.#group.setCut(this.#member(from).id, this.#member(to).id, isLost);
   }
 
-  /** Liars tell the last of the others something else than the rest. */
+  /** Liars equivocate: the last of the other members gets different batches than the rest. */
   lie(agent: Actor): void {
     const { id } = this.#member(agent);
     this.#collusion ??= new Collusion(this.#group.names.filter((name) => name !== id).slice(-1));

@@ -54,7 +54,7 @@ class SmallPlay implements Play {
     trace: TraceSink | undefined,
   ) {
     this.#seed = seed;
-    // Its hash is that of its trace, without the last line, which tells it.
+    // The hash covers the trace except its last line, which contains the hash.
     this.#run = new Run(drawOptions(seed, { scenario }), (line) => {
       if (this.#phase !== "over") this.#hash.addAll(line);
       trace?.(line);

@@ -21,7 +21,7 @@ const valuesAt = ({ film }: Screening, time: number): unknown[] =>
   film.agentsAt(time).map(({ value }) => value);
 
 describe("the stories of the page", () => {
-  test.each(Object.entries(stories))("%s comes true", (_name, { mechanism, story }) => {
+  test.each(Object.entries(stories))("%s meets its expectations", (_name, { mechanism, story }) => {
     for (const each of mechanism === "all" ? mechanisms : [mechanism])
       for (const seed of seedsTo(3))
         expect(played(story, each, Infinity, seed).end).not.toHaveProperty("violated");
@@ -34,7 +34,7 @@ describe("the stories of the page", () => {
     expect(new Set(valuesAt(played(stories[name]!.story, "raft", 2e6), 2e6))).toEqual(new Set([value]));
   });
 
-  test.each(mechanisms)("%s, split in halves, waits or is of two minds, and then agrees", (mechanism) => {
+  test.each(mechanisms)("%s blocks or diverges in an even partition, and agrees after it", (mechanism) => {
     const screening = played(sideBySide, mechanism, 4e6);
     const isGossip = mechanism === "gossip";
     expect(valuesAt(screening, 1.9e6)).toEqual(
@@ -65,7 +65,7 @@ describe.each(mechanisms)("a line that is added to a story with %s", (mechanism)
   });
 });
 
-test("a line that only Raft and Paxos know is refused for the others, with its place", () => {
+test("a line that needs Raft or Paxos is refused for other mechanisms, with its line number", () => {
   expect(() => played("title: x\nwait 1s\nelect a1", "pbft", 0)).toThrow(
     /story:3.*for raft and paxos, not for pbft/,
   );

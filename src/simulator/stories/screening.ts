@@ -1,4 +1,4 @@
-/** One run for the page: what a link says, played as far as the viewer has come. */
+/** One run for the page: defined by a link, and simulated only as far as the viewer has watched. */
 import { playByzantine } from "../byzantine/play.ts";
 import type { LieName } from "../byzantine/liars/lies.ts";
 import { drawOptions } from "../draw-options.ts";
@@ -32,7 +32,7 @@ export class Screening {
   readonly mechanism: StoryMechanism;
   /** The last line of the trace, once the run is over. */
   end: TraceLine | undefined;
-  /** When the story's last line was through; undefined until then. */
+  /** When the story's last line finished; undefined until then. */
   toldAt: number | undefined;
   readonly #play: Play | undefined;
   /** The lines before the first command. */
@@ -75,7 +75,7 @@ export class Screening {
     return this.end?.time ?? Math.round((this.#play?.simulatedSeconds ?? 0) * 1e6);
   }
 
-  /** Returns false if `steps` were too few to get there. */
+  /** Runs until `time`. Returns false if that needs more than `steps` events. */
   playTo(time: number, steps: number = Infinity): boolean {
     for (let left = steps; this.end === undefined && this.time < time; left -= 20) {
       if (left <= 0) return false;

@@ -9,7 +9,7 @@ export interface SmallWorld {
   readonly events: EventQueue;
   readonly trace: Trace | undefined;
   readonly agents: readonly Actor[];
-  /** Between a client and its agent, as in the world of Raft. */
+  /** Delay between a client and its agent, as in runs with Raft. */
   readonly latencyMicros: number;
 }
 

@@ -7,7 +7,7 @@ export interface Failure {
   readonly error: unknown;
   /** One line for each agent, with its state at the time of the failure. */
   readonly agents: readonly string[];
-  /** What went wrong before, a line each, for runs that can't be traced. */
+  /** The faults before the failure, one per line. Only for random runs of PBFT and gossip. */
   readonly story: readonly string[];
 }
 

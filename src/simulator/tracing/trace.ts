@@ -65,7 +65,7 @@ export class Trace {
     this.#shown.set(agent, now);
   }
 
-  /** For PBFT and gossip, of whose messages we show the fields that are numbers or names. */
+  /** Traces a message of PBFT or gossip, with its primitive fields only. */
   passed(name: "send" | "receive", from: string, to: string, message: object): void {
     const facts = Object.entries(message).filter(
       ([, value]) => typeof value !== "object" && value !== undefined,

@@ -201,7 +201,7 @@ describe("an acknowledgement", () => {
   });
 });
 
-describe("counting copies", () => {
+describe("counting replicas", () => {
   it("commits nothing of an earlier term", () => {
     cluster
       .entries([0, 1, 2], [1, 1])
@@ -260,7 +260,7 @@ describe("commits", () => {
     violates("commitDurability", () => cluster.push(1, { kind: "entries", run: run(2, [3]) }));
   });
 
-  it("leave alone a member that does not know their term yet, and follows an earlier leader", () => {
+  it("don't bind a member that is still in an earlier term", () => {
     cluster.entries([0, 1, 2], [1]).votes(2, 3, [1, 2]);
     for (const agent of [1, 2]) cluster.push(agent, { kind: "entries", run: run(2, [3]) }).sync(agent);
     cluster.step(2, { role: "leader", term: term(3), commitIndex: logIndex(2) });
@@ -396,7 +396,7 @@ describe("promises", () => {
 describe("restarts", () => {
   const state: LogRecord = { kind: "hardState", term: term(2), votedFor: names[1]! };
 
-  it("may find more than what was durable", () => {
+  it("may lose records that were not yet durable", () => {
     cluster
       .push(0, state)
       .sync(0)

@@ -1,4 +1,4 @@
-/** Checks that a leader without a reachable quorum, or with a disk that hangs, steps down soon (R90), and that its uncommitted entries stay bounded (R16). */
+/** Checks that a leader with no quorum or a hanging disk steps down soon (R90), and bounds its uncommitted entries (R16). */
 import { entryHeaderBytes } from "../../core/entry.ts";
 import { jointVoteResult } from "../../core/quorum.ts";
 import type { AgentId } from "../../core/ids.ts";

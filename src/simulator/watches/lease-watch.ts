@@ -38,7 +38,7 @@ export class LeaseWatch {
     }
   }
 
-  /** Checks each voter that the lease counts on: it must not be free to vote before the lease ends, even if other voters would still suffice. */
+  /** No voter that the lease counts on may be free to vote before the lease ends, even if the others would suffice. */
   #checkPledges(leader: SimulatedAgent): void {
     for (const id of this.#stage.names) {
       const boundMicros = this.#boundMicrosOf(id, leader);

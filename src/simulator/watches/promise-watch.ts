@@ -26,7 +26,7 @@ export class PromiseWatch {
     if (!ends.has(agent)) ends.set(agent, end);
   }
 
-  /** Whether the leader of `term`, whose own log ended at `leaders`, has adopted the log of `agent` or a newer one. True for Raft, which has no such promises. */
+  /** Whether the leader's log, ending at `leaders`, is at least as new as that of `agent` at its promise. Always true for Raft. */
   hasAdopted(agent: AgentId, term: number, leaders: LastEntry): boolean {
     const ends = this.#ends.get(term);
     if (ends === undefined) return true;

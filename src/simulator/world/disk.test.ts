@@ -444,7 +444,7 @@ describe("faults", () => {
 });
 
 describe("a simulated disk", () => {
-  it("does the same again with the same seed", () => {
+  it("is deterministic for a seed", () => {
     const life = (seed: number): string => {
       const { disk, clock } = stage(seed);
       const file = durableFile(disk, "a", 8192, 0);
@@ -461,7 +461,7 @@ describe("a simulated disk", () => {
     expect(life(1)).not.toBe(life(2));
   });
 
-  it("has names as in a folder", () => {
+  it("reports EEXIST and ENOENT like a real folder", () => {
     const { disk } = stage();
     disk.open("a", "create");
     expect(() => disk.open("a", "create")).toThrow(expect.objectContaining({ code: "EEXIST" }));

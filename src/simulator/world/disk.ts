@@ -23,7 +23,7 @@ export interface SimulatedDiskOptions {
   /** Room for all files together. Beyond it, writes fail with `ENOSPC`. */
   readonly capacityBytes?: number;
   readonly afterFailedSync?: AfterFailedSync;
-  /** Called after a rename: the journal reuses a segment, or a snapshot is complete. `isDurable`: whether the file's contents would survive a power failure. */
+  /** Called after a rename, as of a reused segment or a finished snapshot. `isDurable`: its contents survive a power failure. */
   readonly renamed?: (name: string, isDurable: boolean) => void;
 }
 
@@ -89,7 +89,7 @@ export class SimulatedDisk implements Disk {
     this.#faults.set(number, fault);
   }
 
-  /** Lets the next sync of any file fail. */
+  /** Lets the next asynchronous sync of any file fail. */
   failNextSync(fault: DiskFault): void {
     this.#nextSync = fault;
   }

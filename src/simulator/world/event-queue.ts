@@ -1,4 +1,4 @@
-/** The simulated time: a queue of events. Events at the same instant run in the order in which they were scheduled, so a run depends only on its seed. */
+/** Simulated time, as a queue of events. Simultaneous events run first in, first out, so a run depends only on its seed. */
 import { assert } from "../../core/assert.ts";
 import { never, type Micros } from "../../core/ids.ts";
 import { Queue } from "../../core/queue.ts";

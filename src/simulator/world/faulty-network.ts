@@ -46,7 +46,7 @@ interface FaultyNetworkOptions {
 
 export class FaultyNetwork {
   readonly counts: NetworkCounts = { sent: 0, delivered: 0, lost: 0, repeated: 0 };
-  /** By agent: its messages, and those to it, take so many times as long. */
+  /** By agent: multiplies the delay of messages from and to it. */
   readonly delayFactors: Map<number, number> = new Map();
   readonly #o: FaultyNetworkOptions;
   /** Whether a direction is cut, by `from * agents + to`. */

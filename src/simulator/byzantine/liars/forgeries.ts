@@ -60,7 +60,7 @@ function withProof(change: ViewChange, alter: (proof: PreparedProof) => Prepared
   return { ...change, prepared: change.prepared.map((proof, at) => (at === 0 ? alter(proof) : proof)) };
 }
 
-/** Uses the same forgery each time: a group may survive one, but not its repetition. */
+/** Uses the same forgery each time: some bugs only show when it is repeated. */
 export function changeForger(tools: LiarTools): (change: ViewChange) => ViewChange {
   const forge = tools.prng.pick(changeForgeries);
   return (change) => tools.signedChange(forge(change, tools));

@@ -76,7 +76,7 @@ const lies: Readonly<Record<LieName, MakeLie>> = {
     return (message, to) => (left.has(to) && kinds.has(message.kind) ? nothing : [message]);
   },
 
-  /** Delays proposals by about as much as a primary may before it is replaced. */
+  /** Delays proposals by roughly the view change timeout. */
   isSlow: (tools) => {
     const delay = tools.prng.between(20_000, 400_000);
     return (message, to) => {
