@@ -1,4 +1,4 @@
-/** Who may do what in a group, and who did what. */
+/** A group's roles, and its audit log. */
 import * as v from "valibot";
 
 import { unlessEnded } from "../faces/call.ts";
@@ -9,7 +9,7 @@ import { route, type Route } from "./route.ts";
 import { next } from "./shapes.ts";
 
 const prefixes = v.optional(
-  v.pipe(v.array(v.string()), v.description("The role holds only for keys and names that begin so.")),
+  v.pipe(v.array(v.string()), v.description("Limits the role to keys and names with these prefixes.")),
 );
 const wanted = v.strictObject({ role: v.picklist(["read", "write", "admin"]), prefixes });
 const grant = v.object({
@@ -24,35 +24,39 @@ const changed = v.object({ before: v.nullable(grant) });
 const logged = v.object({
   index: v.number(),
   timeMs: v.number(),
-  proposer: v.pipe(v.string(), v.description("The name that the client gave.")),
+  proposer: v.pipe(v.string(), v.description("The name that the client claimed.")),
   via: v.picklist(["agent", "local", "certificate", "token", "unknown"]),
-  proven: v.optional(v.pipe(v.string(), v.description("The name of its certificate or token."))),
+  proven: v.optional(
+    v.pipe(v.string(), v.description("The name proven by the client's certificate or token.")),
+  ),
   state: v.string(),
   command: v.string(),
   names: v.array(v.string()),
-  role: v.optional(v.pipe(v.string(), v.description("Of a grant. `none` is a revocation."))),
-  applied: v.pipe(v.boolean(), v.description("False: it was refused, or a repeat.")),
+  role: v.optional(
+    v.pipe(v.string(), v.description("For a grant: the role granted. `none` is a revocation.")),
+  ),
+  applied: v.pipe(v.boolean(), v.description("False if the command was refused or was a duplicate.")),
 });
 
 export const accessRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/access",
-    does: "Lists the roles that the group has decided on.",
+    does: "Lists the roles granted in the group.",
     answer: v.object({ grants: v.array(grant) }),
     run: async (request) => ({ grants: await request.group().log.access.list(callOf(request)) }),
   }),
   route({
     method: "GET",
     path: "/v1/me",
-    does: "Says which role the client has, and which name it has proven.",
+    does: "Returns the client's role and authenticated name.",
     answer: v.object({ name: v.optional(v.string()), role: grant.entries.role, prefixes }),
     run: async (request) => request.group().log.access.me(callOf(request)),
   }),
   route({
     method: "PUT",
     path: "/v1/access/{name}",
-    does: "Sets the role of a name's certificate or token.",
+    does: "Sets the role of the certificate or token with this name.",
     body: wanted,
     answer: changed,
     run: async (request) => {
@@ -64,12 +68,12 @@ export const accessRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/access/{name}/token",
-    does: "Makes a token for a name, in place of an earlier one.",
+    does: "Creates a token for this name, replacing any earlier one.",
     body: wanted,
-    answer: v.object({ token: v.pipe(v.string(), v.description("Nobody can look it up later.")) }),
+    answer: v.object({ token: v.pipe(v.string(), v.description("Shown only once.")) }),
     run: async (request) => {
       const { path, body, group } = request;
-      // A repeat makes another token, which replaces the one whose answer was lost.
+      // A retry creates a new token, which replaces the one whose response was lost.
       const options = { ...callOf(request), requestId: undefined, prefixes: body.prefixes };
       return { token: await group().log.access.newToken(path.name, body.role, options) };
     },
@@ -77,7 +81,7 @@ export const accessRoutes: readonly Route[] = [
   route({
     method: "DELETE",
     path: "/v1/access/{name}",
-    does: "Takes all rights from a name, and closes its connections.",
+    does: "Revokes all rights of this name, and closes its connections.",
     answer: changed,
     run: async (request) => ({
       before: (await request.group().log.access.revoke(request.path.name, callOf(request))) ?? null,
@@ -86,7 +90,7 @@ export const accessRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/log",
-    does: "Reads who changed what, and when, or streams it.",
+    does: "Reads or streams the audit log: who changed what, and when.",
     query: waiting,
     answer: v.object({ commands: v.array(logged), next }),
     run: async ({ query: { from, wait }, group, within }) => {

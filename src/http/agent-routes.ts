@@ -1,4 +1,4 @@
-/** The agent itself: whether it runs and serves, its groups, and what this API can do. */
+/** The agent itself: liveness, readiness, metrics and status. */
 import * as v from "valibot";
 
 import { notDone } from "../core/errors.ts";
@@ -20,14 +20,14 @@ export const agentRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/healthz",
-    does: "Answers as long as the agent runs.",
+    does: "Liveness check: returns 200 while the agent runs.",
     answer: v.object({ agent: v.string(), version: v.string() }),
     run: async ({ agent }) => ({ agent: agent.id, version: programVersion }),
   }),
   route({
     method: "GET",
     path: "/readyz",
-    does: "Answers 200 if each of the agent's groups has a leader that it can reach.",
+    does: "Readiness check: returns 200 if the agent knows a leader in each of its groups.",
     answer: v.object({ agent: v.string(), groups: v.array(v.string()) }),
     run: async ({ agent }) => {
       const waiting = agent.leaderless();
@@ -42,7 +42,7 @@ export const agentRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/metrics",
-    does: "Measures the agent and its groups, for Prometheus.",
+    does: "Returns Prometheus metrics of the agent and its groups.",
     needs: "read",
     type: "text/plain; version=0.0.4; charset=utf-8",
     answer: v.string(),
@@ -51,7 +51,7 @@ export const agentRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/status",
-    does: "Says how the agent and its groups are.",
+    does: "Returns the status of the agent and its groups.",
     answer: v.object({ agent: v.string(), address: v.string(), version: v.string(), groups: v.array(group) }),
     run: async ({ agent }) => ({
       agent: agent.id,

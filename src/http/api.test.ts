@@ -76,7 +76,7 @@ test("an action runs once, and its receipt is kept", async () => {
   });
 });
 
-test("web pages of others are refused, and bodies that they could send unasked", async () => {
+test("cross-origin requests are refused, and so are bodies that need no CORS preflight", async () => {
   expect(await agent.ask("GET", "/v1/map", undefined, { origin: "http://evil.example" })).toMatchObject({
     status: 403,
   });
@@ -92,7 +92,7 @@ test("what a state machine refuses comes as a bad request, with its reason", asy
   });
 });
 
-test("a body is stored as it is meant, or refused", async () => {
+test("a body is stored without loss, or refused", async () => {
   const put = async (body: string | Buffer): Promise<number> => {
     const headers = { "content-type": "application/json" };
     return (await fetch(`${agent.url}/v1/map/name`, { method: "PUT", headers, body })).status;
@@ -132,7 +132,7 @@ test.each(["src/../notes", "./notes", "src\\notes"])("the name %s in a path stay
   expect(JSON.parse(answer!.body)).toMatchObject({ key, value: "meant" });
 });
 
-test("a time to wait that no call takes is refused", async () => {
+test("a timeout or wait above the limit is refused", async () => {
   for (const query of ["timeout=2d", "from=1&wait=90d"])
     expect(await agent.ask("GET", `/v1/map?${query}`)).toMatchObject({ status: 400 });
 });

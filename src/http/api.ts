@@ -1,4 +1,4 @@
-/** Answers one request: finds its route, checks it, runs it, and writes what came out. */
+/** Handles one request: finds its route, validates it, runs it, and writes the response. */
 import { isUtf8 } from "node:buffer";
 import { STATUS_CODES, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
@@ -25,11 +25,11 @@ const table = routes.map((route) => {
   return { route, parts: route.path.split("/"), query, byDefault: v.safeParse(query, {}) };
 });
 
-/** The word behind /v1 rules out most routes. */
+/** Indexed by the path segment after /v1, which rules out most routes. */
 const rowsByWord = new Map<string | undefined, Row[]>();
 for (const row of table) rowsByWord.set(row.parts[2], [...(rowsByWord.get(row.parts[2]) ?? []), row]);
 
-/** Who sends a request, and what is there for it. */
+/** The client that sent a request, and the agent and handles that serve it. */
 export interface Caller {
   readonly agent: AgentRuntime;
   readonly callers: Callers;
@@ -47,7 +47,7 @@ export async function answer(
   let used: CallerGroup | undefined;
   try {
     const { method = "GET", headers } = request;
-    // Not by `URL`: it would take the key a/../b for b.
+    // Not parsed with `URL`, which would normalize the key a/../b to b.
     const [, pathname = "", search = ""] = /^(?:https?:\/\/[^/]*)?([^?]*)(.*)/.exec(request.url ?? "/") ?? [];
     const { row, path } = find(method === "HEAD" ? "GET" : method, pathname);
     const { route } = row;
@@ -108,7 +108,7 @@ function untilAnswered(response: ServerResponse, gone: AbortSignal): AbortSignal
 
 type Row = (typeof table)[number];
 
-/** `lastEvent`: browsers send it when they connect to a stream again. */
+/** `lastEvent`: the Last-Event-ID header, which browsers send when they reconnect to a stream. */
 function queryOf({ query, byDefault }: Row, search: string, lastEvent: unknown): v.InferOutput<Row["query"]> {
   if (search === "" && lastEvent === undefined && byDefault.success) return byDefault.output;
   const asked = single(new URLSearchParams(search));
@@ -116,7 +116,7 @@ function queryOf({ query, byDefault }: Row, search: string, lastEvent: unknown):
   return checked("The query", query, asked);
 }
 
-/** In whose name the client acts. A certificate or token proves one name, and no other. */
+/** The name that the client acts under. A client with a certificate or token may use only that name. */
 function nameOf(as: string | undefined, proven: string | undefined): string {
   if (proven === undefined || as === undefined || as === proven) return as ?? proven ?? "http";
   throw notDone(
@@ -143,7 +143,7 @@ function find(
   throw new HttpError("NOT_FOUND", `There is no ${pathname}.`, "/v1/openapi.json describes all paths.");
 }
 
-/** The named parts of a path. A name at the end takes all that is left. */
+/** The path parameters. One at the end takes the rest of the path, slashes included. */
 function match(parts: readonly string[], given: readonly string[]): Record<string, string> | undefined {
   const path: Record<string, string> = {};
   for (const [at, part] of parts.entries()) {
@@ -165,7 +165,7 @@ function decoded(part: string): string {
   }
 }
 
-/** Refuses a name that is there twice: the client means one of them, and we can't know which. */
+/** Rejects a duplicate query parameter: we can't know which value the client means. */
 function single(searchParams: URLSearchParams): Record<string, string> {
   const query: Record<string, string> = {};
   for (const [name, value] of searchParams) {
@@ -189,8 +189,8 @@ function checked<Schema extends v.GenericSchema>(
 }
 
 /**
- * The body as it was sent, with its defaults. Valibot's own copy lacks keys like `constructor`: a transaction would
- * neither compare nor write them. The handles check what stands under such keys.
+ * The body as sent, plus defaults. Valibot's copy drops keys like `constructor`, so a transaction would neither compare nor
+ * write them. The handles validate the values under such keys.
  */
 function checkedBody(schema: v.GenericSchema, body: unknown): unknown {
   const copy = checked("The body", schema, body);
@@ -198,7 +198,7 @@ function checkedBody(schema: v.GenericSchema, body: unknown): unknown {
 }
 
 function readBody(request: IncomingMessage): Promise<Buffer> {
-  // A web page of another origin can send a form or a text without asking the browser, but no JSON.
+  // A page of another origin can send a form or plain text without a CORS preflight, but not JSON.
   if (!/^application\/json\b/i.test(request.headers["content-type"] ?? "")) {
     const hint = "Send Content-Type: application/json. With curl, --json does that.";
     throw new HttpError("BAD_TYPE", "The body is not said to be JSON.", hint);
@@ -209,7 +209,7 @@ function readBody(request: IncomingMessage): Promise<Buffer> {
     const take = (piece: Buffer): void => {
       length += piece.length;
       if (length <= limits.batchBytesMax) return void pieces.push(piece);
-      // To destroy the request would close the connection before the client hears why.
+      // Destroying the request would close the connection before the client gets the error.
       request.off("data", take);
       pieces.length = 0;
       const hint = "Store large data elsewhere, and its name here.";
@@ -240,12 +240,12 @@ export function refuse(response: ServerResponse, error: unknown): void {
   if (problem.retryAfterMs !== undefined)
     response.setHeader("retry-after", Math.ceil(problem.retryAfterMs / 1000));
   if (problem.status === 401) response.setHeader("www-authenticate", "Bearer");
-  // Most clients read no answer before they have sent their whole body. What is left of it is read and forgotten.
+  // Most clients send their whole body before they read the response, so drain the rest.
   response.req.resume();
   send(response, problem.status, "application/problem+json", problem);
 }
 
-/** For bytes that are no request. */
+/** Responds to bytes that don't parse as HTTP, or that arrive too slowly. */
 export function refuseUnreadable(error: Error, socket: Duplex): void {
   const hint = "Send HTTP/1.1, with headers of at most 16 KiB.";
   const isLate = (error as NodeJS.ErrnoException).code === "ERR_HTTP_REQUEST_TIMEOUT";
@@ -262,7 +262,7 @@ export function refuseUnreadable(error: Error, socket: Duplex): void {
 }
 
 function send(response: ServerResponse, status: number, type: string, value: unknown): void {
-  // As a text, Node sends it in one piece with the head.
+  // Node sends a string body in the same write as the headers.
   const body = typeof value === "string" ? value : `${JSON.stringify(value)}\n`;
   response.writeHead(status, {
     "content-type": type,
@@ -270,6 +270,6 @@ function send(response: ServerResponse, status: number, type: string, value: unk
     "cache-control": "no-store",
   });
   response.end(body);
-  // A client that reads nothing for so long is cut off.
+  // Disconnect a client that stops reading.
   if (response.writableLength > 0) response.setTimeout(limits.clientUnreadMsMax);
 }

@@ -23,7 +23,7 @@ const holder = v.object({
   areas,
   intent: v.optional(v.string()),
   shared: v.boolean(),
-  token: v.pipe(v.number(), v.description("0 while it waits.")),
+  token: v.pipe(v.number(), v.description("The fencing token; 0 while waiting.")),
   sinceMs: v.number(),
   heardMs: v.number(),
   remainingMs: v.number(),
@@ -67,8 +67,8 @@ export const areaRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/areas",
-    does: "Lists who holds areas or waits for them, or streams who gets and loses them.",
-    query: { ...reading, ...waiting, area: optional(v.string(), "Only those that overlap this one.") },
+    does: "Lists the holders and waiters of areas, or streams changes of holders.",
+    query: { ...reading, ...waiting, area: optional(v.string(), "Only areas that overlap this one.") },
     answer: v.object({ holders: v.array(holder), next }),
     run: async (request) => {
       const { areas: face } = request.group().log.state;
@@ -85,7 +85,7 @@ export const areaRoutes: readonly Route[] = [
   route({
     method: "PUT",
     path: "/v1/areas",
-    does: "Takes all of these areas or none; again with the same claim: renews them. As a stream, they are held until the client leaves. Areas under one ?as= never conflict.",
+    does: "Acquires all of these areas or none. Repeat with the same claim to renew. A stream renews them until the client disconnects. Areas under one ?as= never conflict.",
     query: claiming,
     body: wanted,
     answer: v.object({ areas, claim, token, ttlMs: v.number() }),
@@ -102,7 +102,7 @@ export const areaRoutes: readonly Route[] = [
   route({
     method: "DELETE",
     path: "/v1/areas",
-    does: "Releases the areas of a claim, or leaves the line.",
+    does: "Releases the areas of a claim, or stops waiting for them.",
     query: { claim },
     answer: v.object({ released: v.boolean() }),
     run: async (request) => {
@@ -116,7 +116,7 @@ export const areaRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/areas/evict",
-    does: "Takes the areas from a holder that is known to be gone, by its token.",
+    does: "Evicts the holder with this fencing token. Use it when the holder is known to be gone.",
     body: v.strictObject({ token }),
     answer: v.object({ evicted: v.boolean() }),
     run: async (request) => ({

@@ -1,4 +1,4 @@
-/** Handles of an agent's groups, one for each client that sends requests: what it does is done in its name. */
+/** Caches a group handle for each HTTP client, so that its requests run under its name and rights. */
 import type { AgentRuntime } from "../agent/agent.ts";
 import { groupName } from "../core/ids.ts";
 import { FleetClient } from "../faces/fleet-client.ts";
@@ -17,11 +17,11 @@ import type { AreaHolder } from "../state/areas.ts";
 import { gateTable } from "../faces/gate-face.ts";
 import type { GateState } from "../state/index.ts";
 
-/** More would keep memory for clients that are gone. */
+/** Limits the cache, which would otherwise keep the handles of clients that are gone. */
 const openMax = 1000;
 
 export interface CallerGroup {
-  /** How many requests use it at the moment. */
+  /** Requests in progress. */
   requests: number;
   readonly hub: GroupHub;
   readonly client: GroupClient;
@@ -36,13 +36,13 @@ export interface CallerGroup {
 export interface SharedValues {
   readonly client: FleetClient;
   readonly values: SharedFace;
-  /** In front of their keys, where `client` is asked. */
+  /** The key prefix to add when using `client` directly. */
   readonly space: string;
 }
 
 export class Callers {
   readonly #agent: AgentRuntime;
-  /** The one that was used last is at the end. */
+  /** Least recently used first. */
   readonly #open = new Map<string, CallerGroup>();
   #last: { name: string; id: ClientId; proposer: string; group: CallerGroup } | undefined;
   #fleet: FleetClient | undefined;
@@ -64,7 +64,7 @@ export class Callers {
     return group;
   }
 
-  /** Never one that is in use: its streams would end. The limit on connections bounds those. */
+  /** Skips handles in use, whose streams would end. The connection limit bounds their number. */
   #closeOldest(newest: CallerGroup): void {
     for (const group of this.#open.values())
       if (group.requests === 0 && group !== newest) return void group.log.close();
@@ -96,7 +96,7 @@ export class Callers {
     };
   }
 
-  /** `name`: that of the group to which the values belong. */
+  /** `name`: the group that the values belong to. */
   shared(name: string): SharedValues {
     const { fleet, id } = this.#agent;
     if (fleet === undefined)

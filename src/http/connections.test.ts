@@ -41,7 +41,7 @@ async function expectHealth(agent: AgentByHttp): Promise<void> {
   });
 }
 
-test("a request that comes byte by byte is answered, and others meanwhile", async () => {
+test("a request that arrives byte by byte is answered, and does not block others", async () => {
   const agent = await runningAgent();
   const client = new Client(agent);
   for (const byte of health) {
@@ -58,7 +58,7 @@ test("silent connections keep nobody out", async () => {
   await expectHealth(agent);
 });
 
-test("a pool may open as many connections as it may have, before it uses any", async () => {
+test("a pool may open connections up to the limit before it uses any", async () => {
   const agent = await runningAgent();
   const pool = Array.from({ length: limits.clientConnectionsMax - 1 }, () => new Client(agent));
   await Promise.all(pool.map(async ({ socket }) => once(socket, "connect")));
@@ -68,7 +68,7 @@ test("a pool may open as many connections as it may have, before it uses any", a
   await Promise.all(pool.map(async (client) => client.reads('"agent":"a"')));
 });
 
-test("of too many connections the idle ones are closed; when all are in use, a further client is told so", async () => {
+test("at the connection limit, idle ones are closed; if all are busy, a new client gets 429", async () => {
   const agent = await runningAgent();
   const openMax = limits.clientConnectionsMax;
   const isOpen = ({ socket }: Client): boolean => !socket.closed;
@@ -83,7 +83,7 @@ test("of too many connections the idle ones are closed; when all are in use, a f
     busy.push(new Client(agent, longPoll));
     if (count % 100 === 0) await once(busy[count]?.socket as Socket, "connect");
   }
-  // `fetch` may take a connection of its own again that the agent is just closing.
+  // `fetch` may reuse a connection that the agent is just closing.
   const healthStatus = async (): Promise<number> =>
     agent.ask("GET", "/healthz").then(
       ({ status }) => status,
@@ -95,7 +95,7 @@ test("of too many connections the idle ones are closed; when all are in use, a f
   await until(async () => (await healthStatus()) === 200, "there is room again");
 });
 
-test("a request that does not end is closed", async () => {
+test("a request whose headers never end gets 408", async () => {
   const agent = await runningAgent();
   const client = new Client(agent, health.slice(0, -2));
   const trickle = setInterval(() => client.socket.write("x: y\r\n"), 100);
@@ -103,13 +103,13 @@ test("a request that does not end is closed", async () => {
   await client.reads("408 Request Timeout");
 });
 
-test("a body that is too large is refused, and the client hears it although it sends first", async () => {
+test("an oversized body gets 413, even if the client sends all of it before it reads", async () => {
   const agent = await runningAgent();
   const value = "x".repeat(20 * limits.batchBytesMax);
   expect(await agent.ask("PUT", "/v1/map/a", value)).toMatchObject({ status: 413, code: "TOO_LARGE" });
 });
 
-test("a client that asks on and on without reading is closed", async () => {
+test("a client that pipelines too many requests is disconnected", async () => {
   const agent = await runningAgent();
   const client = new Client(agent, longPoll.repeat(100));
   await once(client.socket, "close");

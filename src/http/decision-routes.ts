@@ -1,4 +1,4 @@
-/** Decided values: what the log of a group has besides the commands of its state. */
+/** Decided values: the entries of a group's log that are not state machine commands. */
 import * as v from "valibot";
 
 import { badOption } from "../core/arguments.ts";
@@ -11,10 +11,10 @@ import { optional, waiting, whole } from "./query.ts";
 import { route, type Request, type Route } from "./route.ts";
 import { json, next } from "./shapes.ts";
 
-const id = v.pipe(v.string(), v.description("The request id: that of Idempotency-Key, or a new one."));
-const index = v.pipe(v.number(), v.description("The place in the log."));
+const id = v.pipe(v.string(), v.description("The request id: the Idempotency-Key, or a generated one."));
+const index = v.pipe(v.number(), v.description("The log index."));
 
-/** The next values from `from` on. Without it: the oldest that the log still has, at once. */
+/** The next values, starting at `from`. Without `from`: the oldest values still in the log, without waiting. */
 async function read({
   query: { from, wait },
   group,
@@ -39,7 +39,7 @@ export const decisionRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/decisions",
-    does: "Has a value decided. The body is the value.",
+    does: "Proposes the body as a value, and waits until it is decided.",
     body: json,
     answer: v.object({ id, value: json }),
     run: async (request) => {
@@ -50,7 +50,7 @@ export const decisionRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/decisions",
-    does: "Reads decided values in their order, or streams them.",
+    does: "Reads or streams decided values in log order.",
     query: waiting,
     answer: v.object({
       entries: v.array(v.object({ index, value: json, proposer: v.string() })),
@@ -62,7 +62,7 @@ export const decisionRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/decisions/{id}",
-    does: "Says what was decided under a request id.",
+    does: "Returns the value decided under a request id.",
     answer: v.object({ id, value: json }),
     run: async (request) => {
       const { path, group } = request;
@@ -76,10 +76,10 @@ export const decisionRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/certificates",
-    does: "Gives the proof of a decision, which the members of a pbft group have signed.",
+    does: "Returns the certificate of a decision, signed by the members of a pbft group.",
     query: {
       id: optional(v.string(), "The request id of the decision."),
-      index: optional(whole, "Or its place in the log, such as the version of a key."),
+      index: optional(whole, "Instead of `id`: its log index, such as the version of a key."),
     },
     answer: v.object({
       certificate: v.pipe(v.string(), v.description("In base64: the file that `quorate cert verify` takes.")),

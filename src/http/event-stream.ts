@@ -6,9 +6,9 @@ import { endsWithin } from "../platform/ends-within.ts";
 import { problemOf } from "./problem.ts";
 import type { Event } from "./route.ts";
 
-/** Proxies close connections that are silent for long, and this is how we notice that a client has gone. */
+/** Heartbeats keep proxies from closing an idle connection, and reveal a client that is gone. */
 const beatMs = 15_000;
-/** A client that reads nothing for so long is cut off. It can go on after its last event. */
+/** A client that reads nothing for this long is disconnected. It can resume after its last event. */
 const unreadMsMax = 30_000;
 
 /** `signal` aborts when the client has gone. */

@@ -1,6 +1,6 @@
 /**
- * Goal: `/v1/openapi.json` is true. Method: call every route of the table, and compare each answer with the route's schema: it has all fields, and no
- * others than are described.
+ * Goal: `/v1/openapi.json` is accurate. Method: call every route, and check that each response has exactly the fields that its
+ * schema describes.
  */
 import * as v from "valibot";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -202,7 +202,7 @@ test("roles and the log", async () => {
   expect(await call("GET /v1/access")).toEqual({ grants: [{ name: "ci", role: "none" }] });
 });
 
-test("all others that answer JSON, which need no more than their path", async () => {
+test("all other JSON routes, which need only their path", async () => {
   for (const { method, path, type } of routes)
     if (type === undefined && !called.has(`${method} ${path}`)) await call(`${method} ${path}`);
 });

@@ -1,4 +1,4 @@
-/** The metrics that there are, and Prometheus' text format. */
+/** The list of metrics, and Prometheus' text format. */
 
 /** By name: the type, and what is measured. `docs/monitoring.md` has the same table. */
 export const metrics = {
@@ -55,12 +55,12 @@ type Labels = Readonly<Record<string, string>>;
 export class Exposition {
   readonly #samples = new Map<string, string[]>();
 
-  /** Undefined: not known, so there is no sample. */
+  /** An undefined value adds no sample. */
   add(name: MetricName, value: number | boolean | undefined, labels: Labels = {}): void {
     if (value !== undefined) this.#add(name, name, Number(value), labels);
   }
 
-  /** `counts`: how many were in each bucket. The last one has no bound. */
+  /** `counts`: observations per bucket, not cumulative. The last bucket has no upper bound. */
   addHistogram(name: MetricName, bounds: readonly number[], counts: readonly number[], sum: number): void {
     let total = 0;
     for (const [at, count] of counts.entries()) {

@@ -55,7 +55,7 @@ test("a client that sends a single byte, and waits, holds nobody up", async () =
   await waiting;
 });
 
-test("clients that break off leave nothing behind", async () => {
+test("clients that disconnect midway leak no memory", async () => {
   const usage = async () => {
     await turn();
     collectGarbage();

@@ -1,4 +1,4 @@
-/** Gates: actions that run at most once. A client begins one, does what it has to, and finishes with a receipt. */
+/** Gates: actions that run at most once. A client calls begin, runs the action, and calls finish with a receipt. */
 import * as v from "valibot";
 
 import { entering, isWaiting } from "../faces/gate-entry.ts";
@@ -16,7 +16,7 @@ const gate = v.looseObject({
   name: v.string(),
   kind: v.pipe(
     v.picklist(["open", "running", "inDoubt", "ran"]),
-    v.description("`inDoubt`: it may have run. Find out, then resolve it."),
+    v.description("`inDoubt`: the action may have run. Find out, then resolve the gate."),
   ),
   by: v.string(),
   since: v.number(),
@@ -24,12 +24,14 @@ const gate = v.looseObject({
   receipt: v.optional(json),
   approvals: v.optional(
     v.looseObject({
-      args: v.pipe(json, v.description("What the approvers approve.")),
+      args: v.pipe(json, v.description("The arguments to approve.")),
       from: v.array(v.string()),
       needed: v.number(),
       given: v.array(v.string()),
       refused: v.optional(v.object({ by: v.string(), reason: v.string() })),
-      runs: v.optional(v.pipe(v.number(), v.description("Under a rule: how often it was begun before."))),
+      runs: v.optional(
+        v.pipe(v.number(), v.description("For a gate under a rule: the number of earlier runs.")),
+      ),
     }),
   ),
 });
@@ -41,7 +43,7 @@ const rule = v.union([
   v.object({ gates: v.string(), ...statements }),
 ]);
 
-/** What an action may be answered that must not run now. */
+/** The error for an action that must not run now. */
 function refusalOf(
   name: string,
   answer: Exclude<EnterAnswer, { readonly kind: "yours" | "alreadyRan" | "showArguments" }>,
@@ -85,7 +87,7 @@ export const gateRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/gates/{name}",
-    does: "Says whether an action has run, and its receipt.",
+    does: "Returns a gate's state, with the receipt if its action has run.",
     query: { ...reading, ...waiting },
     answer: v.looseObject({ ...gate.entries, next }),
     run: async (request) => {
@@ -105,7 +107,7 @@ export const gateRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/gates/{name}/begin",
-    does: "Asks to run an action. `run`: do it now, then finish. `alreadyRan`: don't; there is its receipt. The same claim again is the same run.",
+    does: "Asks to run an action. On `run`, run it now and call finish. On `alreadyRan`, use the receipt instead. Repeating with the same claim continues the same run.",
     query: claiming,
     body: v.strictObject({
       args: v.optional(json),
@@ -148,7 +150,7 @@ export const gateRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/gates/{name}/finish",
-    does: "Keeps the receipt of an action that has run. Without it, the gate is in doubt when its time is over.",
+    does: "Stores the receipt of an action that has run. Without this call, the gate is in doubt once its ttl expires.",
     query: { claim },
     body: v.strictObject({ receipt: v.optional(json) }),
     answer: v.object({ name: v.string(), finished: v.literal(true) }),
@@ -170,7 +172,7 @@ export const gateRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/gates/{name}/resolve",
-    does: "Settles a gate in doubt: with a receipt if the action ran; without, it may run again.",
+    does: "Resolves a gate in doubt. Give the receipt as `ran` if the action ran; without `ran`, it may run again.",
     body: v.strictObject({ token, ran: v.optional(json) }),
     answer: v.object({ name: v.string(), resolved: v.boolean() }),
     run: async (request) => {
@@ -186,13 +188,15 @@ export const gateRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/gates/{name}/approve",
-    does: "Approves an action with exactly these arguments, in the name of this client.",
+    does: "Approves an action with exactly these arguments, under this client's name.",
     body: v.strictObject({
       args: v.optional(json),
       runs: v.optional(
         v.pipe(
           v.number(),
-          v.description("`approvals.runs` as you saw it, or 0: then it counts for no later run."),
+          v.description(
+            "`approvals.runs` as you saw it, or 0. Keeps the approval from counting for a later run.",
+          ),
         ),
       ),
     }),
@@ -209,7 +213,7 @@ export const gateRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/gates/{name}/refuse",
-    does: "Says no to an action, in the name of this client. Its callers get the reason.",
+    does: "Refuses an action, under this client's name. Its callers get the reason.",
     body: v.strictObject({
       reason: v.string(),
       args: v.optional(v.pipe(json, v.description("Refuse only if these are its arguments."))),
@@ -230,7 +234,7 @@ export const gateRoutes: readonly Route[] = [
   route({
     method: "DELETE",
     path: "/v1/gates/{name}",
-    does: "Forgets a gate, so that its action can run again. Not while it is running or in doubt.",
+    does: "Deletes a gate, so that its action can run again. Has no effect while it is running or in doubt.",
     answer: v.object({ name: v.string(), forgotten: v.boolean() }),
     run: async (request) => {
       const { name } = request.path;
@@ -250,7 +254,7 @@ export const gateRoutes: readonly Route[] = [
   route({
     method: "PUT",
     path: "/v1/gate-rules/{gates}",
-    does: "Sets who must approve the actions with names like `refund:*`, whatever their callers say.",
+    does: "Sets who must approve the gates that match a pattern like `refund:*`. Callers can't override it.",
     body: v.union([v.strictObject(approvers), v.strictObject(statements)]),
     answer: rule,
     run: async (request) => {

@@ -1,4 +1,4 @@
-/** Asks the members of a group how they are, as `quorate doctor` does. */
+/** Queries the health of a group's members, as `quorate doctor` does. */
 import type { AgentRuntime } from "../agent/agent.ts";
 import { remotePlace } from "../client/diagnosis/agent-place.ts";
 import type { Finding } from "../client/diagnosis/findings.ts";
@@ -41,7 +41,7 @@ export async function healthOf(agent: AgentRuntime, group: string): Promise<Heal
       .map((view) => memberRow(view, group, committed))
       .toSorted((a, b) => (a.id < b.id ? -1 : 1)),
     findings: [
-      // That too few voters run is the cause of the other problems.
+      // A lost quorum comes first, because it causes the other problems.
       ...findings.filter(({ level }) => level === "problem").toSorted((a, b) => isCause(b) - isCause(a)),
       ...findings.filter(({ level }) => level === "warning"),
     ],

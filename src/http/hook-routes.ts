@@ -14,13 +14,16 @@ export const hookRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/hooks/{kind}",
-    does: "Answers a hook of Claude Code or Codex. Only on the Unix socket, since it runs git in the folder that is named.",
+    does: "Handles a hook of Claude Code or Codex. Only on the Unix socket, because it runs git in the folder that the request names.",
     isSocketOnly: true,
     query: {
-      pid: optional(v.pipe(v.string(), v.digits()), "The host's process, if it runs one session at a time."),
+      pid: optional(
+        v.pipe(v.string(), v.digits()),
+        "The coding agent's process id, if it runs one session at a time.",
+      ),
       worktrees: optional(
         v.picklist(["tell", "refuse"]),
-        "What to do about the same file in another worktree. Default: tell",
+        "What to do if another worktree has claimed the same file. Default: tell",
       ),
     },
     body: hookEvent,

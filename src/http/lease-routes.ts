@@ -18,7 +18,7 @@ const lease = {
   ),
   waiting: v.number(),
 };
-const query = { ...claiming, places: withDefault(whole, "1", "How many may hold it at once.") };
+const query = { ...claiming, places: withDefault(whole, "1", "The maximum number of concurrent holders.") };
 type Asked = Request<"/v1/leases/{name}", typeof query>;
 
 interface Held {
@@ -70,7 +70,7 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/leases",
-    does: "Lists the leases that are held or waited for.",
+    does: "Lists the leases that have holders or waiters.",
     query: { ...reading, ...waiting },
     answer: v.object({ leases: v.array(v.object(lease)), next }),
     run: async (request) => {
@@ -85,7 +85,7 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/leases/{name}",
-    does: "Says who holds a lease, and how many wait, or streams who gets and loses it.",
+    does: "Returns a lease's holders and its number of waiters, or streams changes of holders.",
     query: { ...reading, ...waiting },
     answer: v.object({ ...lease, next }),
     run: async (request) => {
@@ -103,7 +103,7 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "PUT",
     path: "/v1/leases/{name}",
-    does: "Takes a lease; again with the same claim: renews it. As a stream, it is held and renewed until the client leaves.",
+    does: "Acquires a lease. Repeat with the same claim to renew it. A stream renews it until the client disconnects.",
     query,
     answer: v.object({ name: v.string(), claim, token, place: v.number(), ttlMs: v.number() }),
     run: acquire,
@@ -124,7 +124,7 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "DELETE",
     path: "/v1/leases/{name}",
-    does: "Releases a lease, or leaves the line.",
+    does: "Releases a lease, or stops waiting for it.",
     query: { claim },
     answer: v.object({ name: v.string(), released: v.boolean() }),
     run: async (request) => {
@@ -142,7 +142,7 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/leases/{name}/evict",
-    does: "Takes a lease from a holder that is known to be gone, by its token.",
+    does: "Evicts the holder with this fencing token. Use it when the holder is known to be gone.",
     body: v.strictObject({ token }),
     answer: v.object({ name: v.string(), evicted: v.boolean() }),
     run: async (request) => {

@@ -11,11 +11,11 @@ import { json, next } from "./shapes.ts";
 
 const version = v.pipe(v.number(), v.description("The log index of the key's last write."));
 const entry = { key: v.string(), value: json, version };
-const expected = optional(whole, "Only if the key has this version; 0: if it is absent.");
+const expected = optional(whole, "Only if the key has this version. 0 means that the key must not exist.");
 
 async function* events(changes: AsyncIterable<MapChange<Json>>): AsyncIterable<Event> {
   for await (const { more, ...change } of changes) {
-    // A client that breaks off within a transaction gets all of its changes again.
+    // A client that disconnects in the middle of a transaction gets all of its changes again.
     yield { id: String(more === true ? change.index : change.index + 1), data: change };
   }
 }
@@ -37,9 +37,9 @@ export const mapRoutes: readonly Route[] = [
     query: {
       ...reading,
       ...waiting,
-      prefix: withDefault(v.string(), "", "Only keys that begin so."),
-      after: optional(v.string(), "The last key of the page before."),
-      limit: optional(whole, "How many keys at most."),
+      prefix: withDefault(v.string(), "", "Only keys with this prefix."),
+      after: optional(v.string(), "The last key of the previous page."),
+      limit: optional(whole, "The maximum number of keys to return."),
     },
     answer: v.object({ entries: v.array(v.object(entry)), more: v.boolean(), next }),
     run: async (request) => {
@@ -115,7 +115,7 @@ export const mapRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/map",
-    does: "Writes several keys at once, or none if one of the compared keys has another version.",
+    does: "Writes and deletes keys atomically, if every key in `compare` has the given version.",
     body: v.strictObject({
       compare: v.optional(v.record(v.string(), v.number())),
       put: v.optional(v.record(v.string(), json)),

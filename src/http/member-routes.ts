@@ -1,4 +1,4 @@
-/** Who takes part in a group, and who leads it. */
+/** Membership and leadership of a group. */
 import * as v from "valibot";
 
 import { callOf } from "./news.ts";
@@ -43,8 +43,8 @@ export const memberRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/transfer",
-    does: "Has another member lead, without an election.",
-    query: { to: optional(v.string(), "Who. Default: the voter whose log is furthest.") },
+    does: "Transfers leadership to another voter, without waiting for an election timeout.",
+    query: { to: optional(v.string(), "The new leader. Default: the voter with the most up-to-date log.") },
     answer: v.object({ leader: v.string() }),
     run: async (request) => ({
       leader: await request.group().log.transferLeadership(request.query.to, callOf(request)),

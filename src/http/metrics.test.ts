@@ -1,6 +1,6 @@
 /**
- * Goal: an agent says how it and its groups are, in words that the page and the examples share. Method: a running agent with something of everything. What
- * Prometheus itself makes of it is in `test/integration/monitoring.test.ts`.
+ * Goal: an agent's metrics are right, and match the docs and examples. Method: a running agent with tasks and leases.
+ * `test/integration/monitoring.test.ts` tests with Prometheus itself.
  */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -32,23 +32,20 @@ test("an agent counts what its groups hold, also where a name has quotes", async
   }
 });
 
-test("docs/monitoring.md says of each metric what the agent says", () => {
+test("docs/monitoring.md has the same help text for each metric as the agent", () => {
   const rows = [...read("docs/monitoring.md").matchAll(/^\| `([a-z_]+)` +\| (.*?) +\|$/gm)];
   expect(rows.map(([, name, help]) => [name, help])).toEqual(
     Object.entries(metrics).map(([name, [, help]]) => [name, help]),
   );
 });
 
-test.each(["alerts.yml", "dashboard.json"])(
-  "examples/monitoring/%s asks only for metrics that there are",
-  (file) => {
-    const names = read(`examples/monitoring/${file}`).match(/\b(?:quorate|process)_\w+/g) ?? [];
-    expect(names.length).toBeGreaterThan(10);
-    for (const name of names) expect(Object.keys(metrics)).toContain(name.replace(/_bucket$/, ""));
-  },
-);
+test.each(["alerts.yml", "dashboard.json"])("examples/monitoring/%s uses only metrics that exist", (file) => {
+  const names = read(`examples/monitoring/${file}`).match(/\b(?:quorate|process)_\w+/g) ?? [];
+  expect(names.length).toBeGreaterThan(10);
+  for (const name of names) expect(Object.keys(metrics)).toContain(name.replace(/_bucket$/, ""));
+});
 
-test("docs/monitoring.md says of each alert what to do", () => {
+test("docs/monitoring.md covers each alert", () => {
   const alerts = [...read("examples/monitoring/alerts.yml").matchAll(/alert: (\w+)/g)].map(
     ([, name]) => name,
   );

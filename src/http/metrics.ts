@@ -1,4 +1,4 @@
-/** What an agent measures of itself and its groups. All of it is read here: a scrape asks no other agent. */
+/** Collects the metrics of an agent and its groups. All reads are local: a scrape contacts no other agent. */
 import type { AgentRuntime } from "../agent/agent.ts";
 import type { GroupHub } from "../agent/group-hub.ts";
 import { syncBoundsMs } from "../files/sync-times.ts";
@@ -68,7 +68,7 @@ async function addState(to: Exposition, hub: GroupHub): Promise<void> {
   tallies.set(hub, found);
   const [counted, queues] = await Promise.all([
     found.count(),
-    // The first page: empty queues are forgotten, so there are few.
+    // One page is enough: empty queues are deleted, so there are few.
     askTable<readonly Backlog[]>(hub, "queues", "backlog", {}),
   ]);
   for (const [name, count] of counted) to.add(name, count, { group });

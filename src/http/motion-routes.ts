@@ -36,7 +36,10 @@ const asked = v.strictObject({
   quorum: v.optional(v.number()),
   sealed: v.optional(v.boolean()),
   signed: v.optional(
-    v.pipe(v.boolean(), v.description("Keeps a record. The agent signs for those that vote by HTTP.")),
+    v.pipe(
+      v.boolean(),
+      v.description("Keeps a signed record of the vote. The agent signs on behalf of HTTP voters."),
+    ),
   ),
   closesInMs: v.optional(v.number()),
   vetoes: v.optional(names),
@@ -63,7 +66,7 @@ const motion = {
   number: v.optional(scale),
   closesAtMs: v.number(),
   sha256: v.optional(v.string()),
-  missing: v.pipe(names, v.description("Voters that have not answered.")),
+  missing: v.pipe(names, v.description("Voters that have not voted yet.")),
   outcome: v.optional(outcome),
   ballots: v.optional(v.array(v.object({ voter: v.string(), ballot, reason: v.optional(v.string()) }))),
 };
@@ -80,7 +83,7 @@ export const motionRoutes: readonly Route[] = [
     query: {
       ...reading,
       ...waiting,
-      mine: withDefault(flag, "false", "Only open ones that wait for this client's ballot."),
+      mine: withDefault(flag, "false", "Only open motions that wait for this client's ballot."),
     },
     answer: v.object({ motions: v.array(v.object(motion)), next }),
     run: async (request) => {
@@ -97,8 +100,8 @@ export const motionRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/motions/{name}/outcome",
-    does: "Says what came out of a vote. `null`: it is still open.",
-    query: { wait: optional(time, "How long to wait until it closes. Default: not at all") },
+    does: "Returns the outcome of a motion, or `null` while it is open.",
+    query: { wait: optional(time, "How long to wait for the motion to close. Default: no wait") },
     answer: v.object({ name: v.string(), outcome: v.nullable(outcome) }),
     run: async (request) => {
       const table = request.group().motions;
@@ -118,7 +121,7 @@ export const motionRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/motions/{name}",
-    does: "Says how a motion stands.",
+    does: "Returns the state of a motion.",
     query: { ...reading, ...waiting },
     answer: v.object({ ...motion, next }),
     run: async (request) => {
@@ -136,7 +139,7 @@ export const motionRoutes: readonly Route[] = [
   route({
     method: "PUT",
     path: "/v1/motions/{name}",
-    does: "Opens a vote. The same question again is the same motion.",
+    does: "Opens a motion. Repeating the same request is idempotent.",
     body: asked,
     answer: v.object({ name: v.string(), kind: v.picklist(["open", "closed"]) }),
     run: async (request) => {
@@ -150,7 +153,7 @@ export const motionRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/motions/{name}/cast",
-    does: "Votes in the name of this client. The last ballot before the close counts.",
+    does: "Casts a ballot under this client's name. Its last ballot before the close counts.",
     body: v.strictObject({ ballot, reason: v.optional(v.string()) }),
     answer: v.object({ name: v.string(), counted: v.literal(true) }),
     run: async (request) => {
@@ -180,7 +183,7 @@ export const motionRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/motions/{name}/close",
-    does: "Closes a motion before its time. The ballots cast so far count.",
+    does: "Closes a motion early. The ballots cast so far count.",
     answer: v.object({ name: v.string(), closed: v.boolean() }),
     run: async (request) => {
       const { name } = request.path;
@@ -190,7 +193,7 @@ export const motionRoutes: readonly Route[] = [
   route({
     method: "DELETE",
     path: "/v1/motions/{name}",
-    does: "Forgets a closed motion, so that its name is free.",
+    does: "Deletes a closed motion, so that its name can be reused.",
     answer: v.object({ name: v.string(), forgotten: v.boolean() }),
     run: async (request) => {
       const { name } = request.path;

@@ -1,4 +1,4 @@
-/** Long polls: answers that wait until there is something new. */
+/** Long polling: responses that wait for a change. */
 import { QuorateError } from "../core/errors.ts";
 import type { Call, ReadAt, ReadCall, WatchOptions } from "../faces/options.ts";
 import type { CallerGroup } from "./callers.ts";
@@ -17,7 +17,7 @@ interface Waiting extends Asked {
 }
 
 export function callOf({ timeoutMs, requestId, signal }: Asked): Call {
-  // By default a call ends within seconds, so we spare it the signal: its listeners keep the garbage collector busy.
+  // With the default timeout a call ends within seconds, so omit the signal: its listeners keep the garbage collector busy.
   return { timeoutMs, requestId, signal: timeoutMs === undefined ? undefined : signal };
 }
 
@@ -26,8 +26,8 @@ export function atOf({ query }: { readonly query: { readonly local: boolean } })
 }
 
 /**
- * Reads once `changes` has one from the index that the client gave, or its time is over. `next` is where to go on: everything that changed after this
- * answer has at least that index.
+ * If the query has `from`, first waits for a change at or after that index, or until `wait` is over. Then reads. `next` is
+ * where to resume: every later change has at least that index.
  */
 export async function readWithNews<T extends object>(
   request: Waiting,
@@ -46,12 +46,12 @@ async function firstOf(changes: AsyncIterable<unknown>): Promise<void> {
   try {
     for await (const _ of changes) return;
   } catch (error) {
-    // So much has changed since then that the log has forgotten it.
+    // A compacted log means that much has changed, so read at once.
     if (!(error instanceof QuorateError) || error.code !== "COMPACTED") throw error;
   }
 }
 
-/** As server-sent events. There may be several of one index, so a client that comes back gets those of the last one again. */
+/** Changes as server-sent events. Several may share an index, so a client that reconnects gets those of its last index again. */
 export async function* eventsOf(changes: AsyncIterable<{ readonly index: number }>): AsyncIterable<Event> {
   for await (const change of changes) yield { id: String(change.index), data: change };
 }

@@ -1,4 +1,4 @@
-/** Goal: tools that read OpenAPI take the description of the API. Method: the official JSON schema of OpenAPI 3.1, by way of a validator. */
+/** Goal: OpenAPI tools accept our document. Method: a validator with the official JSON schema of OpenAPI 3.1. */
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { expect, test } from "vitest";
 

@@ -40,11 +40,11 @@ function operationOf(route: Route): object {
   const key = parameter(
     "header",
     "Idempotency-Key",
-    { type: "string", maxLength: 64, description: "Applies the command once, whichever agent gets it." },
+    { type: "string", maxLength: 64, description: "Retries with the same key apply once, at any agent." },
     false,
   );
   const problem = {
-    description: "A problem, with what to do next.",
+    description: "An error, with a hint on what to do next.",
     content: { "application/problem+json": { schema: { $ref: "#/components/schemas/Problem" } } },
   };
   return {

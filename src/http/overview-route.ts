@@ -1,4 +1,4 @@
-/** All that the agent's page shows, in one answer. Pages ask once a second, so they share what the agent has read. */
+/** Everything that the agent's page shows, in one response. Pages poll once a second, so they share cached reads. */
 import * as v from "valibot";
 
 import { orderedFor } from "../faces/choice-order.ts";
@@ -11,7 +11,7 @@ import { optional, whole, withDefault } from "./query.ts";
 import { route, type Route } from "./route.ts";
 
 type Lists = Omit<Rows, "isCurrent">;
-/** The first rows of a list, and how many fit the search. */
+/** The first rows of a list, and how many match the search. */
 export type Part<Row> = { readonly rows: readonly Row[]; readonly total: number };
 
 export type Overview = { readonly [List in keyof Lists]: Part<Lists[List][number]> } & {
@@ -25,12 +25,12 @@ export type Overview = { readonly [List in keyof Lists]: Part<Lists[List][number
   readonly health: Health | null;
 };
 
-/** Work whose result serves all requests for a while. */
+/** Caches the result of some work for all requests, and runs the work only once at a time. */
 class Shared<T> {
   #running: Promise<T> | undefined;
   #done: { value: T; index: number; atMs: number; tookMs: number } | undefined;
 
-  /** The last result, unless it is out of date by far. */
+  /** The last result, unless it is far out of date. */
   get last(): T | undefined {
     return this.#done && performance.now() - this.#done.atMs < 5 * freshMs ? this.#done.value : undefined;
   }
@@ -62,11 +62,11 @@ const part = v.object({ rows: v.array(v.looseObject({ name: v.string() })), tota
 export const overviewRoute: Route = route({
   method: "GET",
   path: "/v1/overview",
-  does: "Says what waits for people, who does what, and how the group is. It serves the page, and changes with it.",
+  does: "Returns what waits for people, who does what, and the group's health. Made for the agent's page, so its shape may change.",
   query: {
-    search: withDefault(v.string(), "", "Only rows that have this text."),
-    rows: withDefault(v.pipe(whole, v.maxValue(rowsMax)), "50", "How many rows of each list."),
-    gate: optional(v.string(), "Also this gate, in whatever state."),
+    search: withDefault(v.string(), "", "Only rows that contain this text."),
+    rows: withDefault(v.pipe(whole, v.maxValue(rowsMax)), "50", "The maximum number of rows in each list."),
+    gate: optional(v.string(), "Also return this gate, whatever its state."),
   },
   answer: v.looseObject({ approvals: part, motions: part, doubts: part, dead: part, activity: part }),
   run: async ({ query, agent, group, groupOfAgent }): Promise<Overview> => {

@@ -14,11 +14,11 @@ import type { CallerGroup } from "./callers.ts";
 export type ShownGate = GateState & { readonly missing: readonly string[] };
 export type DeadLetter = Omit<DeadTask, "value"> & { readonly name: string; readonly value: string };
 
-/** Something that a client holds, or that waits. Times are in milliseconds since 1970. */
+/** Something that a client holds or waits for, or a queue. Times are in milliseconds since 1970. */
 export interface ActivityRow {
   readonly kind: "area" | "lock" | "task" | "queue";
   readonly name: string;
-  /** Of a task. */
+  /** Tasks only. */
   readonly id?: number;
   readonly client?: string;
   /** Absent unless it is held. */
@@ -42,7 +42,7 @@ export interface Rows {
 }
 
 const groupAnswerMs = 1500;
-/** We read the tasks of so many queues. */
+/** We read the tasks of at most this many queues. */
 const queuesMax = 100;
 const valueCharactersMax = 300;
 

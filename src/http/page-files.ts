@@ -8,7 +8,7 @@ import { gzipSync } from "node:zlib";
 import { refuse } from "./api.ts";
 import { HttpError } from "./problem.ts";
 
-/** Files of libraries, beside the file that Node would load. */
+/** Library files, found in the folder of each package's entry point. */
 const libraries: Readonly<Record<string, readonly [name: string, file: string]>> = {
   "page/preact.js": ["preact", "preact.mjs"],
   "page/htm.js": ["htm", "htm.mjs"],
@@ -21,7 +21,7 @@ const types: Readonly<Record<string, string>> = {
   ".svg": "image/svg+xml",
 };
 
-/** Only our own files run, nothing is sent elsewhere, and no other page can frame this one to steal a click. */
+/** Only our own scripts run, nothing is sent elsewhere, and no other page can frame this one (clickjacking). */
 const safety = {
   "content-security-policy":
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; " +

@@ -4,7 +4,7 @@ import * as v from "valibot";
 import { errorCodes, QuorateError, type Code, type ErrorOutcome } from "../core/errors.ts";
 import { describeError } from "../platform/logger.ts";
 
-/** What only HTTP can miss or get wrong. */
+/** Errors that only the HTTP API has. */
 const httpErrors = {
   BAD_REQUEST: [400, "The request does not fit the description of the API."],
   BAD_TOKEN: [401, "The token is malformed, unknown or revoked."],
@@ -49,7 +49,7 @@ export interface Problem {
   readonly retryAfterMs?: number | undefined;
 }
 
-/** For the description of the API. */
+/** For the OpenAPI document. */
 export const problemSchema: v.GenericSchema<Problem> = v.object({
   status: v.number(),
   title: v.string(),
@@ -57,17 +57,17 @@ export const problemSchema: v.GenericSchema<Problem> = v.object({
   detail: v.string(),
   outcome: v.pipe(
     v.picklist(["notDone", "unknown"]),
-    v.description("`unknown`: it may have taken effect; repeat it with the same Idempotency-Key."),
+    v.description("`unknown`: the request may have taken effect. Retry with the same Idempotency-Key."),
   ),
   hint: v.string(),
   requestId: v.optional(v.string()),
   found: v.optional(
-    v.pipe(v.unknown(), v.description("What is there instead, such as the current version.")),
+    v.pipe(v.unknown(), v.description("The state that was found instead, such as the current version.")),
   ),
   retryAfterMs: v.optional(v.number()),
 });
 
-/** Thrown by a route's function: certainly without effect. */
+/** Thrown by a route's handler when the request certainly had no effect. */
 export class HttpError extends Error {
   override readonly name = "HttpError";
   readonly code: keyof typeof httpErrors;

@@ -53,7 +53,7 @@ export const proofRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/statements/revoke",
-    does: "Takes back a statement of this client, for good.",
+    does: "Permanently revokes one of this client's statements.",
     body: v.strictObject({ id: v.string(), reason: v.string() }),
     answer: v.object({ revoked: v.boolean() }),
     run: async (request) => {
@@ -64,7 +64,7 @@ export const proofRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/statements/certify",
-    does: "Gives a certificate that the statements meet a policy. If they don't, `found` says what is missing.",
+    does: "Returns a certificate that the statements meet a policy. If they don't, the error's `found` says what is missing.",
     query: reading,
     body: question,
     answer: envelope,
@@ -85,7 +85,7 @@ export const proofRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/gates/{name}/receipt",
-    does: "Gives a certificate of an action that has run: who allowed which arguments, and what came out.",
+    does: "Returns a certificate of an action that has run: who approved which arguments, and the result.",
     answer: envelope,
     run: async (request) =>
       decodeJson(await request.group().log.state.gates.receipt(request.path.name, readOf(request))) as object,
@@ -93,7 +93,7 @@ export const proofRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/motions/{name}/record",
-    does: "Gives a certificate of a closed motion with signed ballots.",
+    does: "Returns a certificate of a closed motion with signed ballots.",
     answer: envelope,
     run: async (request) =>
       decodeJson(
@@ -103,7 +103,7 @@ export const proofRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/keys",
-    does: "Gives the public keys with which certificates are verified.",
+    does: "Returns the public keys that verify certificates.",
     answer: v.looseObject({
       cluster: v.string(),
       agents: v.array(v.object({ id: v.string(), publicKey: v.string() })),

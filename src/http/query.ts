@@ -1,10 +1,10 @@
-/** The parts of queries. A query is text, so each kind of value is read from one. */
+/** Schemas of query parameters. Each parses its value from a string. */
 import * as v from "valibot";
 
 import { limits } from "../core/limits.ts";
 import { timeFrom } from "../core/time-text.ts";
 
-/** A part of a query. `T`: what it is read as. */
+/** A query parameter that parses to `T`. */
 export type Part<T> = v.GenericSchema<string | undefined, T>;
 
 export const whole: v.GenericSchema<string, number> = v.pipe(
@@ -52,17 +52,17 @@ export const common: {
   group: withDefault(v.string(), "main", "The group."),
   as: optional(
     v.pipe(v.string(), v.minLength(1)),
-    "The name in which the client acts. Default: that of its certificate or token; without any, http",
+    "The name that the client acts under. Default: the name of its certificate or token, otherwise http",
   ),
-  timeout: optional(waitTime, "How long to wait for the group. Default: 5s"),
+  timeout: optional(waitTime, "How long to wait for the group's answer. Default: 5s"),
 };
 
-/** For routes that can wait for news: `?from=INDEX&wait=30s`. */
+/** For routes that support long polling: `?from=INDEX&wait=30s`. */
 export const waiting: { readonly from: Part<number | undefined>; readonly wait: Part<number> } = {
-  from: optional(whole, "The `next` of an earlier answer: wait for changes since then."),
-  wait: withDefault(waitTime, "30s", "How long to wait for changes."),
+  from: optional(whole, "Wait for a change since the response that had this `next`."),
+  wait: withDefault(waitTime, "30s", "With `from`: how long to wait for a change."),
 };
 
 export const reading: { readonly local: Part<boolean> } = {
-  local: withDefault(flag, "false", "Answer from this agent's own copy, which may be behind."),
+  local: withDefault(flag, "false", "Read this agent's own copy, which may be stale."),
 };

@@ -1,4 +1,4 @@
-/** Task queues. A worker takes a task, does it, and says that it is done. */
+/** Task queues. A worker takes a task, does it, and acknowledges it. */
 import * as v from "valibot";
 
 import { checkTtlMs } from "../faces/keep-alive.ts";
@@ -29,10 +29,10 @@ const deadTask = v.object({
 });
 const heldTask = v.strictObject({ id, token });
 
-/** What a worker may say of the task that it has. */
+/** What a worker can report about a task that it holds. */
 const reports = {
-  done: ["acknowledge", "Says that a task is done."],
-  renew: ["extend", "Keeps a task for longer."],
+  done: ["acknowledge", "Marks a task as done."],
+  renew: ["extend", "Renews the worker's claim on a task."],
   back: ["giveBack", "Gives a task back for another attempt."],
 } as const;
 
@@ -61,9 +61,7 @@ export const queueRoutes: readonly Route[] = [
       key: v.optional(
         v.pipe(v.string(), v.description("Tasks with the same key are done one at a time, in order.")),
       ),
-      after: v.optional(
-        v.pipe(v.array(v.number()), v.description("Ids of tasks that have to be done before.")),
-      ),
+      after: v.optional(v.pipe(v.array(v.number()), v.description("Ids of tasks that must be done first."))),
       delayMs: v.optional(v.number()),
       attemptsMax: v.optional(v.number()),
     }),
@@ -78,7 +76,7 @@ export const queueRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/queues/{name}/take",
-    does: "Takes the next task. `null`: there was none.",
+    does: "Claims the next task. `task` is `null` if there is none.",
     query: claiming,
     answer: v.object({
       name: v.string(),
@@ -143,7 +141,7 @@ export const queueRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/queues/{name}/dead",
-    does: "Lists the tasks whose last attempt failed.",
+    does: "Lists the dead tasks: those whose last attempt failed.",
     query: reading,
     answer: v.object({ name: v.string(), tasks: v.array(deadTask) }),
     run: async (request) => {
@@ -155,7 +153,7 @@ export const queueRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/queues/{name}/tasks/{id}",
-    does: "Says where a task is, and what it waits for.",
+    does: "Returns a task's state, and the tasks that it waits for.",
     query: reading,
     answer: place,
     run: async (request) => {
@@ -173,7 +171,7 @@ export const queueRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/queues/{name}/retry",
-    does: "Adds a task again whose last attempt failed.",
+    does: "Enqueues a dead task again.",
     body: v.strictObject({ id }),
     answer: v.object({ name: v.string(), id }),
     run: async (request) => {
@@ -190,7 +188,7 @@ export const queueRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/queues/{name}/remove",
-    does: "Deletes a task whose last attempt failed.",
+    does: "Deletes a dead task.",
     body: v.strictObject({ id }),
     answer: v.object({ name: v.string(), removed: v.boolean() }),
     run: async (request) => {

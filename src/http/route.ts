@@ -1,6 +1,6 @@
 /**
- * One row of the table of routes: what a request looks like, what it does, and what it answers. From the table come the checks, the types of the
- * functions, and `/v1/openapi.json`.
+ * One row of the route table: a request's shape, its handler, and its response. Validation, the handlers' types and
+ * `/v1/openapi.json` all derive from the table.
  */
 import type { GenericSchema, InferOutput } from "valibot";
 
@@ -18,24 +18,27 @@ export interface Request<Path = string, Query = unknown, Body = unknown> {
   };
   readonly body: Body extends GenericSchema ? InferOutput<Body> : undefined;
   readonly agent: AgentRuntime;
-  /** The group that the query names, as the client uses it. Throws `NOT_FOUND`. */
+  /** The group that the query names, with the client's name and rights. Throws `NOT_FOUND`. */
   readonly group: () => CallerGroup;
-  /** The same in another name. */
+  /** The same group, under another name. */
   readonly groupAs: (name: string) => CallerGroup;
-  /** The same with all rights. The route must check what its client may see and do. */
+  /** The same group, with all rights. The route must check what its client may see and do. */
   readonly groupOfAgent: () => CallerGroup;
-  /** What agents share by gossip under the name that the query has as its group. Throws `NOT_FOUND`. */
+  /** The gossiped values of the group that the query names. Throws `NOT_FOUND`. */
   readonly shared: () => SharedValues;
   readonly timeoutMs: number | undefined;
   /** From `Idempotency-Key`: a command is applied once, whichever agent gets it. */
   readonly requestId: string | undefined;
-  /** Aborts when the client has gone. One for all requests of a connection, except for streams: a signal costs more than a write. */
+  /**
+   * Aborts when the client disconnects. Except for streams, a connection's requests share one: a signal costs more than a
+   * write.
+   */
   readonly signal: AbortSignal;
-  /** A signal that also aborts after so long, and once the request is answered. */
+  /** A signal that also aborts after `ms`, or once the request is answered. */
   readonly within: (ms: number) => AbortSignal;
 }
 
-/** A server-sent event. A client that comes back sends the `id` of the last one that it got. */
+/** A server-sent event. A client that reconnects sends the `id` of the last one that it got. */
 export interface Event {
   readonly id?: string | undefined;
   readonly data: unknown;
@@ -43,27 +46,27 @@ export interface Event {
 
 interface RouteOf<Path, Query, Body> {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
-  /** Like `/v1/map/{key}`. A name at the end also takes slashes. */
+  /** Like `/v1/map/{key}`. A parameter at the end may contain slashes. */
   readonly path: Path;
   /** A sentence for the reference. */
   readonly does: string;
   readonly query?: Query;
   readonly body?: Body;
-  /** Tests compare what `run` answers with it. */
+  /** Tests validate the result of `run` against this schema. */
   readonly answer: GenericSchema;
-  /** The role that it needs, if it uses what belongs to no group. Groups check their own requests. */
+  /** The role required by a route that belongs to no group. Groups check their own requests. */
   readonly needs?: "read" | "write";
   readonly isSocketOnly?: true;
-  /** The media type of an answer that is a text. Default: JSON. */
+  /** The media type of a text response. Default: JSON. */
   readonly type?: string;
   run(request: Request<Path, Query, Body>): Promise<object | string>;
-  /** Answers clients that accept `text/event-stream`, until they leave. */
+  /** Serves clients that accept `text/event-stream`, until they disconnect. */
   stream?(request: Request<Path, Query, Body>): AsyncIterable<Event>;
 }
 
 export type Route = RouteOf<string, Fields | undefined, GenericSchema | undefined>;
 
-/** Has the compiler check that a route's function fits what is asked. */
+/** Lets the compiler check a route's handler against its path, query and body. */
 export function route<
   const Path extends string,
   Query extends Fields = Readonly<Record<never, never>>,

@@ -23,7 +23,7 @@ export const routes: readonly Route[] = [
   ...leaseRoutes,
   ...areaRoutes,
   ...hookRoutes,
-  // Before the routes whose names take all that is left of a path.
+  // These must precede the routes whose last parameter takes the rest of the path.
   ...proofRoutes,
   ...gateRoutes,
   ...queueRoutes,
@@ -38,7 +38,7 @@ export const routes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/openapi.json",
-    does: "Describes this API.",
+    does: "Returns the OpenAPI document of this API.",
     answer: v.looseObject({ openapi: v.string() }),
     run: async () => (await import("./openapi.ts")).openApi(routes) as { readonly openapi: string },
   }),

@@ -1,4 +1,4 @@
-/** The HTTP server of an agent. It listens nowhere: the agent hands over the connections to its port and its Unix socket that begin like HTTP. */
+/** An agent's HTTP server. It does not listen itself: the agent hands it the connections that start with HTTP. */
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 
@@ -15,7 +15,7 @@ import { tokenBytes } from "../net/token.ts";
 import { type ClientId, clientIds, deniedStart } from "../state/access.ts";
 import { isForPage, sendPage } from "./page-files.ts";
 
-/** Requests of one connection that wait for their answers. Hardly any client sends the next one before it has the last answer. */
+/** The limit on pipelined requests per connection. Hardly any client pipelines. */
 const waitingMax = 8;
 
 interface Guest {
@@ -23,11 +23,11 @@ interface Guest {
   /** Oldest first, as they are answered. */
   readonly waiting: ServerResponse[];
   readonly gone: AbortController;
-  /** Who has sent requests through it: a proxy uses one connection for many. Each with what stops watching its rights. */
+  /** The clients seen on this connection (a proxy uses one for many), each with a function that stops watching its rights. */
   readonly clients: Map<ClientId, Cancel>;
 }
 
-/** Takes one connection after the other. Without any, it leaves no timer behind. */
+/** Returns a function that accepts a connection. While there are no connections, the server keeps no timer. */
 export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visitor) => void {
   const callers = new Callers(agent);
   const guests = new Map<Socket, Guest>();
@@ -37,7 +37,7 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
     requestTimeout: 60_000,
     keepAliveTimeout: 60_000,
     connectionsCheckingInterval: 1000,
-    // Node would refuse these without saying why.
+    // Node would reject a request without Host, and give no reason.
     requireHostHeader: false,
   };
   const server = createServer(options, (request, response) => {
@@ -64,7 +64,7 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
   const leave = (socket: Socket): void => {
     const guest = guests.get(socket);
     guest?.gone.abort();
-    // Node tells only the first of several.
+    // Node emits `close` only on the first of several pipelined responses.
     for (const response of guest?.waiting.splice(0) ?? []) response.emit("close");
     for (const stop of guest?.clients.values() ?? []) stop();
     guests.delete(socket);
@@ -77,7 +77,7 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
       const open = [...guests.keys()].filter(({ destroyed }) => !destroyed);
       if (open.length >= limits.clientConnectionsMax) return turnAway(socket);
     }
-    // Only a server that listens looks for requests that take too long.
+    // Node enforces request timeouts only after `listening`.
     if (guests.size === 0) server.emit("listening");
     guests.set(socket, { visitor, waiting: [], gone: new AbortController(), clients: new Map() });
     socket.once("close", () => leave(socket));
@@ -85,7 +85,7 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
   };
 }
 
-/** Before it has sent a whole request: what waits for that would need memory as well. */
+/** Responds without waiting for the request, which would take memory too. */
 function turnAway(socket: Socket): void {
   const problem = problemOf(
     notDone(
@@ -127,7 +127,7 @@ function identify(
   return client instanceof Promise ? client.then(worded) : worded(client);
 }
 
-/** What a browser needs to sign in or out. Anybody who reaches the port may ask for it, so the body must be small. */
+/** Requests that a browser needs to sign in or out. Anybody who reaches the port may send them, so the body must be small. */
 function isBeforeLogin(request: IncomingMessage): boolean {
   const { url = "", headers } = request;
   return (
@@ -147,7 +147,7 @@ function watch(
   { doorkeeper }: AgentRuntime,
 ): void {
   if (clients.has(client)) return;
-  // No request of an earlier client is under way.
+  // No earlier client has a request in progress, so stop watching them.
   if (waiting.length === 1) {
     for (const stop of clients.values()) stop();
     clients.clear();
@@ -159,8 +159,8 @@ function watch(
 }
 
 /**
- * Refuses what a web page of another origin sends through the browser of a person on this machine: browsers say where a request
- * comes from, and a foreign name that stands for this machine (DNS rebinding) is in `Host`.
+ * Rejects cross-origin requests from a browser on this machine. `Origin` reveals the foreign page, and `Host` reveals a foreign
+ * name that resolves to this machine (DNS rebinding).
  */
 function foreignOrigin({ headers, socket }: IncomingMessage): QuorateError | undefined {
   const { host = "localhost", origin } = headers;

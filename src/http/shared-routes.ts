@@ -8,7 +8,7 @@ import { flag, optional, time, waiting, withDefault, type Part } from "./query.t
 import { route, type Event, type Request, type Route } from "./route.ts";
 import { json } from "./shapes.ts";
 
-/** Each agent counts changes itself, so this names the agent too. */
+/** Each agent numbers changes on its own, so a mark also names the agent. */
 const mark = v.pipe(
   v.string(),
   v.regex(/^\d{1,15}@./, "Give the `next` of an earlier answer"),
@@ -19,20 +19,20 @@ const mark = v.pipe(
 );
 type Mark = v.InferOutput<typeof mark>;
 
-const next = v.pipe(v.string(), v.description("Give it as `from` to wait for what comes after this answer."));
+const next = v.pipe(v.string(), v.description("Pass it as `from` to wait for changes after this response."));
 const version = v.pipe(
   v.string(),
-  v.description("Give it as `after` to any agent: it answers once it has it."),
+  v.description("Pass it as `after` to any agent, which then waits until it has this write."),
 );
 
-const group = withDefault(v.string(), "shared", "Values of other groups are others.");
+const group = withDefault(v.string(), "shared", "The group. Each group has its own shared values.");
 const watching: {
   readonly from: Part<Mark | undefined>;
   readonly wait: Part<number>;
   readonly group: Part<string>;
 } = {
   ...waiting,
-  from: optional(mark, "The `next` of an earlier answer: wait for changes since then."),
+  from: optional(mark, "Wait for a change since the response that had this `next`."),
   group,
 };
 
@@ -41,13 +41,13 @@ const changing = {
   seenBy: withDefault(
     v.picklist(["self", "majority", "all"]),
     "self",
-    "How many agents must have it before this one answers.",
+    "Which agents must have the write before this one responds.",
   ),
 };
 
 type Watching = Pick<Request<"", typeof watching>, "query" | "shared" | "signal" | "within">;
 
-/** What has changed since then; without `from`, all values first. */
+/** The changes since `from`. Without `from`, all values come first. */
 async function* changes(
   { shared, signal }: Watching,
   prefix: string,
@@ -75,13 +75,13 @@ async function* events(
 ): AsyncIterable<Event> {
   for await (const { changes: all, through } of changes(request, prefix, request.query.from)) {
     const meant = all.filter(({ key }) => isMeant(key));
-    // A client that breaks off in the middle of them gets all of them again.
+    // A client that disconnects in the middle of a batch gets the whole batch again.
     for (const [at, data] of meant.entries())
       yield { id: at === meant.length - 1 ? textOf(through) : undefined, data };
   }
 }
 
-/** Waits for a change if the client says since when. Resolves to where to go on. */
+/** Waits for a change if the query has `from`. Resolves to the mark at which to resume. */
 async function newsOf(request: Watching, prefix: string, isMeant: (key: string) => boolean): Promise<string> {
   const { from, wait } = request.query;
   if (from !== undefined)
@@ -101,8 +101,8 @@ export const sharedRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/shared",
     needs: "read",
-    does: "Lists the values that agents share by gossip, as this one knows them, or streams them and their changes.",
-    query: { ...watching, prefix: withDefault(v.string(), "", "Only keys that begin so.") },
+    does: "Lists this agent's copy of the values shared by gossip, or streams them and their changes.",
+    query: { ...watching, prefix: withDefault(v.string(), "", "Only keys with this prefix.") },
     answer: v.object({ entries: v.array(v.object({ key: v.string(), value: json })), next }),
     run: async (request) => {
       const { shared, signal, timeoutMs, query } = request;
@@ -119,7 +119,7 @@ export const sharedRoutes: readonly Route[] = [
     does: "Reads a shared value, or streams its changes.",
     query: {
       ...watching,
-      after: optional(v.string(), "Wait until this agent has the change of this version."),
+      after: optional(v.string(), "Wait until this agent has the write with this version."),
     },
     answer: v.object({ key: v.string(), value: json, next }),
     run: async (request) => {
@@ -137,11 +137,15 @@ export const sharedRoutes: readonly Route[] = [
     method: "PUT",
     path: "/v1/shared/{key}",
     needs: "write",
-    does: "Shares a value: the other agents have it a moment later, and the last write wins. The body is the value.",
+    does: "Writes a shared value. It spreads by gossip, and the last write wins. The body is the value.",
     query: {
       ...changing,
-      ttl: optional(time, "It ends so long after this. Default: never"),
-      endsWithAgent: withDefault(flag, "false", "It ends with this agent."),
+      ttl: optional(time, "Time to live, counted from this write. Default: unlimited"),
+      endsWithAgent: withDefault(
+        flag,
+        "false",
+        "The value expires when this agent leaves, dies or restarts.",
+      ),
     },
     body: json,
     answer: v.object({ key: v.string(), version }),

@@ -37,7 +37,7 @@ test("decided values come in their order, from the first one on", async () => {
   expect(await events("/v1/decisions", 1, two!.id)).toEqual([two]);
 });
 
-test("shared values go on after the last event that the client has", async () => {
+test("a stream of shared values resumes after Last-Event-ID", async () => {
   await agent.ask("PUT", "/v1/shared/load", 1);
   const [first] = await events("/v1/shared/load", 1);
   expect(first).toMatchObject({ data: { key: "load", value: 1 } });
@@ -45,7 +45,7 @@ test("shared values go on after the last event that the client has", async () =>
   expect(await events("/v1/shared", 1, first!.id)).toMatchObject([{ data: { key: "load" } }]);
 });
 
-test("a long poll goes on, however many other clients come and go", async () => {
+test("a long poll survives the eviction of other clients' handles", async () => {
   const { version } = await agent.ask("PUT", "/v1/map/awaited", 1);
   const waiting = agent.ask("GET", `/v1/map/awaited?as=patient&from=${Number(version) + 1}`);
   for (let number = 0; number <= 1001; number++) await agent.ask("GET", `/v1/members?as=other-${number}`);
@@ -53,13 +53,13 @@ test("a long poll goes on, however many other clients come and go", async () => 
   expect(await waiting).toMatchObject({ value: 2 });
 });
 
-test("motions are told when they open", async () => {
+test("a stream reports a motion that opens", async () => {
   const { next } = await agent.ask("GET", "/v1/motions");
   await agent.ask("PUT", "/v1/motions/m", { question: "Go?", choices: ["yes", "no"], voters: ["ann"] });
   expect(await events(`/v1/motions?from=${String(next)}`, 1)).toMatchObject([{ data: { name: "m" } }]);
 });
 
-test("a lease tells who gets it", async () => {
+test("a stream reports who acquires a lease", async () => {
   const waiting = events("/v1/leases/deploy?from=1", 1);
   await agent.ask("PUT", "/v1/leases/deploy?as=ann");
   expect(await waiting).toMatchObject([{ data: { kind: "held", holder: "ann" } }]);

@@ -1,11 +1,11 @@
-/** Goal: to count a large table takes several looks, and each gives a true number. Method: a group whose gates come one to a page. */
+/** Goal: counting a large table takes several scrapes, and each gives a valid number. Method: a group with one gate per page. */
 import { expect, test } from "vitest";
 import { encodeWith } from "../core/index.ts";
 import { callCodec, resultCodec } from "../state/calls.ts";
 import { decodeQuestion, encodeAnswer, type Json } from "../state/index.ts";
 import { Tallies } from "./tallies.ts";
 
-test("what does not fit into one look is counted in the next ones; until then the last whole count holds", async () => {
+test("a count continues over several scrapes, which meanwhile report the last complete count", async () => {
   let gates: readonly string[] = ["inDoubt", "ran", "inDoubt", "inDoubt", "inDoubt", "ran"];
   const tallies = new Tallies({
     query: (question, _at, done) => {

@@ -13,10 +13,10 @@ import {
 } from "../state/index.ts";
 import type { MetricName } from "./exposition.ts";
 
-/** There may be a million gates. So one look reads so many pages of each table, and the next one goes on from there. */
+/** There may be a million gates, so one scrape reads at most this many pages per table. The next scrape continues from there. */
 const pagesMax = 4;
 
-/** What is used of a `GroupHub`. */
+/** The part of a `GroupHub` that we use. */
 type Asked = Pick<GroupHub, "query">;
 type Count = readonly [MetricName, number];
 type Page<Row> = { readonly next?: string } & Readonly<Record<string, readonly Row[]>>;
@@ -34,7 +34,7 @@ export async function askTable<Reply>(
   return answer?.kind === "answered" ? (decodeResult(answer.bytes) as Reply) : undefined;
 }
 
-/** What one row adds to a metric. What has ended is over, also if no command has noticed that yet. */
+/** What one row adds to a metric. An expired row counts as expired even if no command has noticed it yet. */
 type Measure<Row> = (row: Row, nowMs: number) => number;
 
 class Tally<Row> {
@@ -50,7 +50,7 @@ class Tally<Row> {
     this.#soFar = this.#measures.map(() => 0);
   }
 
-  /** As of the last time that all rows were read; in the first round, of those that were read so far. */
+  /** The counts of the last complete pass. During the first pass, the counts so far. */
   async count(hub: Asked): Promise<readonly Count[]> {
     for (let pages = 0; pages < pagesMax; pages++) {
       const argument = this.#after === undefined ? {} : { after: this.#after };
@@ -77,7 +77,7 @@ class Tally<Row> {
   }
 }
 
-/** Of one group. */
+/** The tallies of one group. */
 export class Tallies {
   readonly #hub: Asked;
   readonly #tables = [
@@ -100,7 +100,7 @@ export class Tallies {
     this.#hub = hub;
   }
 
-  /** Those who ask at the same time get the same answer, so no row is counted twice. */
+  /** Concurrent callers share one result, so no row is counted twice. */
   async count(): Promise<readonly Count[]> {
     this.#counting ??= this.#count().finally(() => (this.#counting = undefined));
     return this.#counting;

@@ -23,8 +23,8 @@ export interface AgentByHttp {
 }
 
 /**
- * It has a group `main`, and a group `signed` that decides by pbft. `keys`: its file of keys. Then `url` is one of HTTPS, and `ask` is refused: `fetch`
- * can show no certificate.
+ * The agent hosts a Raft group `main` and a pbft group `signed`. With `keys`, its key file, `url` uses HTTPS, and `ask` fails:
+ * `fetch` can't present a client certificate.
  */
 export async function agentByHttp(keys?: string): Promise<AgentByHttp> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-http-"));

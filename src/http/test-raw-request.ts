@@ -17,7 +17,7 @@ export function rawRequest(
     const socket = connect(port, "127.0.0.1", () => socket.write(bytes));
     const timer = setTimeout(() => socket.destroy(), leavesAfterMs);
     socket.on("data", (piece) => pieces.push(piece));
-    // What matters is what has come before.
+    // Only the bytes received before an error matter.
     socket.on("error", () => {});
     socket.on("close", () => {
       clearTimeout(timer);
