@@ -114,7 +114,7 @@ describe("without keys", { timeout: 60_000 }, () => {
     expect(await fate(connect({ agents: addresses, token: newToken() }))).toBe(denied);
   });
 
-  test("the socket and the port are admin until the group decides otherwise; agents stay so among themselves", async () => {
+  test("clients of the socket and the port are admins until the group decides otherwise; agents remain admins", async () => {
     const { own, addresses, folder } = await cluster(["a", "b", "c"]);
     const { log: bySocket } = await client({ agents: [join(folder, "b", "agent.sock")], pin: true });
     const { log: byPort } = await client({ agents: addresses });

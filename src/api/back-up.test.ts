@@ -157,10 +157,10 @@ describe("a backup", { timeout: 60_000 }, () => {
   });
 
   test.each<[string, (one: Cluster) => Partial<BackUpOptions>, string]>([
-    ["of a group that there is not", () => ({ group: "other" }), "GROUP_MISMATCH"],
-    ["over a file that is there", () => ({ path: folder }), "DATA_EXISTS"],
-    ["into a folder that there is not", () => ({ path: join(folder, "nowhere", "backup") }), "DENIED"],
-    ["given up before it began", () => ({ signal: AbortSignal.abort() }), "ABORTED"],
+    ["of an unknown group", () => ({ group: "other" }), "GROUP_MISMATCH"],
+    ["to a path that exists", () => ({ path: folder }), "DATA_EXISTS"],
+    ["into a missing folder", () => ({ path: join(folder, "nowhere", "backup") }), "DENIED"],
+    ["with an aborted signal", () => ({ signal: AbortSignal.abort() }), "ABORTED"],
   ])("%s is refused, and leaves nothing", async (_what, change, code) => {
     const one = await cluster(1);
     await (await clientOf(one)).state.map.put("k", "v");
@@ -290,7 +290,7 @@ describe("restored", { timeout: 60_000 }, () => {
     }
   });
 
-  test("request ids and versions of the old group are not valid in the new one", async () => {
+  test("log indexes and later versions of the old group are not reused in the new one", async () => {
     const one = await cluster(1);
     const before = await clientOf(one);
     const kept = await before.state.map.put("kept", "as it was");
@@ -365,7 +365,7 @@ describe("restored", { timeout: 60_000 }, () => {
     expect(readdirSync(join(dataDir, "snapshots"))).toEqual([]);
   });
 
-  test("a folder in use, and a backup that is damaged, are refused", async () => {
+  test("a data folder that is in use or not initialized is refused", async () => {
     const one = await cluster(1);
     await (await clientOf(one)).state.map.put("k", "v");
     await backedUp(one);

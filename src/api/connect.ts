@@ -53,8 +53,8 @@ export interface Host extends AsyncDisposable {
     spec: GroupSpec<M, S>,
   ): Mechanisms<S>[M];
   /**
-   * A group like those of `quorate up`: Raft, with a map, leases, gates and queues in `state`. Without a name: `main`,
-   * the group that `quorate up` creates.
+   * A group like those of `quorate up`: Raft, with all built-in states (map, leases, gates, queues …) in `state`. Without a
+   * name: `main`, the group that `quorate up` creates.
    */
   group(name?: string): Log<StandardState>;
   /** Closes all handles and connections; an agent also stops its members. Idempotent. */
@@ -75,18 +75,18 @@ export interface LogAccess extends Pick<PbftHandleOptions<StateKinds>, "isMember
   readonly signer?: Signer | undefined;
 }
 
-/** All that an agent and a client have in common: their open handles, which are closed with them. */
+/** What agents and clients share: they track their open handles, and close them on `close`. */
 export abstract class GroupHost implements Host {
   readonly #clients = new Set<WeakRef<GroupClient>>();
   /**
-   * Ends what is left of handles that were dropped without `close`. Their sessions stay open in the group, because a
-   * request id may still name one.
+   * Cleans up after handles that were garbage-collected without `close`. Their sessions stay open in the group, because a
+   * request id may still refer to one.
    */
   readonly #dropped = new FinalizationRegistry<() => void>((end) => end());
   readonly #fleets = new Set<GossipHandle>();
   #isClosed = false;
 
-  /** Opens the way to a group with a log. `isChosen`: the caller gave a specification, so an existing group must fit it. */
+  /** Opens a gateway to a group with a log. `isChosen`: the caller gave a specification, so an existing group must match it. */
   protected abstract openLog(group: GroupName, spec: CheckedSpec, isChosen: boolean): LogAccess;
   protected abstract openFleet(): FleetAccess;
   protected abstract end(): Promise<void>;
@@ -104,7 +104,7 @@ export abstract class GroupHost implements Host {
     if (checked.mechanism === "gossip") return this.#fleetHandle(group, checked);
     const { gateway, proposer, signer, ...access } = this.openLog(group, checked, isChosen);
     const { mechanism, kinds } = checked;
-    // No function here may name `client`: all of them would keep it in memory.
+    // No closure here may mention `client`: they share one scope, so all of them would keep it alive.
     const onClose = (): void => {
       this.#clients.delete(weak);
       gateway.close();
@@ -150,7 +150,7 @@ export class ClientHost extends GroupHost {
   /** Made for the first gossip handle, then shared by all of them. */
   #fleet: RemoteFleet | undefined;
 
-  /** `endMore`: closes what else belongs to it. */
+  /** `endMore`: closes any other resources of this host. */
   constructor(pool: ClientPool, name: string, signer: Signer | undefined, endMore?: () => Promise<void>) {
     super();
     this.#endMore = endMore;
@@ -192,12 +192,12 @@ export async function connect(options: ConnectOptions = {}): Promise<Host> {
   return host;
 }
 
-/** The same for commands, whose users want to know at once that no agent runs. */
+/** Like `connect`, but fails at once if no agent runs, even with `timeoutMs`. For the command line. */
 export async function connectNow(options: ConnectOptions): Promise<Host> {
   return openHost(checkConnect(options), "fail");
 }
 
-/** While replicas in a database change over, a longer pause would add to the time without an answer. */
+/** The longest retry delay for replicas in a database: a longer one would prolong the outage of a takeover. */
 export const takeoverRetryMs = 150;
 
 const attempts = new Attempts(nodeFaceClock, new Waiters(nodeFaceClock));

@@ -538,9 +538,9 @@ describe("quorums", () => {
   });
 
   test.each([
-    ["that need not meet", "paxos", { replicationQuorum: 2, electionQuorum: 3 }, "need not share one"],
-    ["of more than there are", "paxos", { replicationQuorum: 6 }, "is 6, of 5 voting members"],
-    ["by which two could lead", "paxos", { electionQuorum: 2 }, "is 2, of 5 voting members"],
+    ["that need not intersect", "paxos", { replicationQuorum: 2, electionQuorum: 3 }, "need not share one"],
+    ["larger than the group", "paxos", { replicationQuorum: 6 }, "is 6, of 5 voting members"],
+    ["that allow two leaders", "paxos", { electionQuorum: 2 }, "is 2, of 5 voting members"],
     ["that are no number", "paxos", { electionQuorum: "4" }, 'electionQuorum is "4"'],
     ["with Raft", "raft", { replicationQuorum: 2 }, "more than half"],
   ])("%s are refused", (_, mechanism, quorums, message) => {

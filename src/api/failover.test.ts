@@ -19,7 +19,7 @@ const ledger = defineMachine({
   queries: { all: (state) => state.numbers },
 });
 
-test("when the leader's agent stops during a client's hundred calls, each is applied once, in order", async () => {
+test("when the leader's agent stops during a client's 300 calls, each is applied once, in order", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-failover-"));
   cleanUp.push(() => Promise.resolve(rmSync(folder, { recursive: true, force: true })));
   const ids = ["a", "b", "c"];

@@ -377,7 +377,7 @@ function checkFlag(flag: unknown = false, name: string = ""): boolean {
   throw badOption(`${name} is ${shown(flag)}.`, "Give true or false, or leave it out.");
 }
 
-/** Throws `UNKNOWN_MECHANISM`; the error names the mechanisms that exist or are planned. */
+/** Throws `UNKNOWN_MECHANISM`, with a hint that lists the built-in ones. */
 export function checkMechanism(name: unknown): Mechanism {
   const known: readonly Mechanism[] = [...hostedMechanisms, "gossip"];
   const found = known.find((mechanism) => mechanism === name);

@@ -125,7 +125,7 @@ class Member {
   readonly id: AgentId;
   handle: LogHandle<StateKinds> | undefined = undefined;
   running: RunningMember | undefined = undefined;
-  /** Of its newest start. */
+  /** The hub of the member's latest run. */
   hub: GroupHub | undefined = undefined;
   /** Settles once the member's last run has closed its files. */
   stopped: Promise<void> | undefined = undefined;
@@ -261,8 +261,8 @@ class InProcessGroup {
   }
 
   /**
-   * Starting takes a moment if there are files, or if the member's last run is still closing them. Until then, the
-   * handle talks to a hub without a group, and repeats what it asks.
+   * Starting takes a moment if there are files, or if the member's last run is still closing them. Until then, the handle talks
+   * to a hub without a group, and retries its requests.
    */
   #startLater(member: Member, dataDir: string | undefined): RunningMember {
     const before = member.stopped;
@@ -294,7 +294,7 @@ class InProcessGroup {
     };
   }
 
-  /** `early`: the gateway that the member's handle has already. */
+  /** `early`: a gateway that the member's handle is already using. */
   #launch(member: Member, storage: MemberStorage, early?: LocalGateway): RunningMember {
     const { mechanism, members, network, kinds, logger, electionTimeoutMs, heartbeatMs } = this.#options;
     const { replicationQuorum, electionQuorum } = this.#options;

@@ -114,7 +114,7 @@ const oddOptions: OddOptions = [
   ["a text for the signal", { signal: "abort" }, 'signal is "abort"'],
   ["a controller for the signal", { signal: new AbortController() }, "signal is an object (AbortController)"],
   ["a signal that can't be read", trapped("signal"), "signal"],
-  ["a signal that can't be asked", { signal: trapped("aborted") }, "signal"],
+  ["a signal whose `aborted` throws", { signal: trapped("aborted") }, "signal"],
 ];
 
 const oddWaits: OddOptions = [
@@ -137,7 +137,7 @@ const oddIds: OddOptions = [
   ["a symbol for the request id", { requestId: Symbol("r") }, "requestId is a symbol"],
   ["an object for the request id", { requestId: {} }, "requestId is an object"],
   ["a request id that is too long", { requestId: "x".repeat(65) }, "65 bytes"],
-  ["a request id of half a character", { requestId: "\ud800" }, "well-formed"],
+  ["a request id with a lone surrogate", { requestId: "\ud800" }, "well-formed"],
   ["a request id that looks like one of ours", { requestId: "@mine" }, '"@mine"'],
   ["a request id that can't be read", trapped("requestId"), "requestId"],
 ];
@@ -151,8 +151,8 @@ const oddReads: OddOptions = [
 const oddBeginnings: OddOptions = [
   ["a negative index", { from: -1 }, "from is -1"],
   ["an index that is no number", { from: Number.NaN }, "from is NaN"],
-  ["an index between two", { from: 1.5 }, "from is 1.5"],
-  ["an index without end", { from: Number.POSITIVE_INFINITY }, "from is Infinity"],
+  ["a fractional index", { from: 1.5 }, "from is 1.5"],
+  ["an infinite index", { from: Number.POSITIVE_INFINITY }, "from is Infinity"],
   ["a text for an index", { from: "1" }, 'from is "1"'],
   ["a bigint for an index", { from: 1n }, "from is 1n"],
   ["a symbol for an index", { from: Symbol("1") }, "from is a symbol"],
@@ -225,7 +225,7 @@ describe.each(sides)("options, on %s", (side) => {
   });
 });
 
-/** What no value of a log or a map can be. */
+/** Values that neither a log nor a map accepts. */
 const oddValues: readonly (readonly [
   what: string,
   value: unknown,
@@ -242,11 +242,16 @@ const oddValues: readonly (readonly [
   ["a promise of a value", Promise.resolve(1), "BAD_VALUE", "class"],
   ["a function deep within", { a: [{ b: () => 1 }] }, "BAD_VALUE", "function"],
   ["a hole", new Array(3), "BAD_VALUE", "undefined"],
-  ["what contains itself", cyclic(), "BAD_VALUE", "itself"],
+  ["a cyclic value", cyclic(), "BAD_VALUE", "itself"],
   ["a getter that throws", trapped("cents"), "BAD_VALUE", "raised by the user's own object"],
   ["a revoked proxy", revoked(), "BAD_VALUE", "revoked"],
   ["a text beyond the limit", "x".repeat(limits.entryBytesMax), "TOO_LARGE", "bytes"],
-  ["a text beyond what a text can be as JSON", new Array(600).fill("x".repeat(1e6)), "TOO_LARGE", "JSON"],
+  [
+    "a value whose JSON exceeds the maximum string length",
+    new Array(600).fill("x".repeat(1e6)),
+    "TOO_LARGE",
+    "JSON",
+  ],
 ];
 
 function cyclic(): unknown {
@@ -256,7 +261,7 @@ function cyclic(): unknown {
 }
 
 describe.each(sides)("values, on %s", (side) => {
-  test.each(oddValues)("nothing decides %s", async (_what, value, code, says) => {
+  test.each(oddValues)("every write refuses %s", async (_what, value, code, says) => {
     const log = untyped(logOf(side));
     await expectRefusal(() => log.propose(value), code, says);
     await expectRefusal(() => (log.submit(value) as { result(): unknown }).result(), code, says);
@@ -290,7 +295,7 @@ const oddKeys: readonly (readonly [
   ["a symbol", Symbol("k"), "BAD_VALUE", "key is a symbol"],
   ["an object", {}, "BAD_VALUE", "key is an object"],
   ["a list", ["k"], "BAD_VALUE", "key is an array"],
-  ["half a character", "\ud800", "BAD_VALUE", "well-formed"],
+  ["a lone surrogate", "\ud800", "BAD_VALUE", "well-formed"],
   ["a key beyond the limit", "k".repeat(limits.mapKeyBytesMax + 1), "TOO_LARGE", "bytes"],
   ["a key far beyond the limit", "k".repeat(1e7), "TOO_LARGE", "bytes"],
 ];
@@ -307,14 +312,19 @@ const oddCalls: readonly OddRow<Loose>[] = [
   ["learnDecision of an empty id", (log) => log.learnDecision(""), "BAD_OPTION", '""'],
   ["learnDecision of a number", (log) => log.learnDecision(5), "BAD_OPTION", "5"],
   ["learnDecision of a decision", (log) => log.learnDecision({ id: "x" }), "BAD_OPTION", "an object"],
-  ["learnDecision of half a character", (log) => log.learnDecision("\ud800"), "BAD_OPTION", "well-formed"],
+  ["learnDecision of a lone surrogate", (log) => log.learnDecision("\ud800"), "BAD_OPTION", "well-formed"],
   ["learnDecision of a long id", (log) => log.learnDecision("x".repeat(1e6)), "BAD_OPTION", "bytes"],
   ["cas without a version", (log) => log.state.map.cas("k"), "BAD_OPTION", "undefined"],
   ["cas with a text for a version", (log) => log.state.map.cas("k", "0", 1), "BAD_OPTION", '"0"'],
   ["cas with a negative version", (log) => log.state.map.cas("k", -1, 1), "BAD_OPTION", "-1"],
   ["cas with no number", (log) => log.state.map.cas("k", Number.NaN, 1), "BAD_OPTION", "NaN"],
   ["cas with a symbol", (log) => log.state.map.cas("k", Symbol("v"), 1), "BAD_OPTION", "a symbol"],
-  ["cas with what get gave", (log) => log.state.map.cas("k", { version: 1 }, 1), "BAD_OPTION", "an object"],
+  [
+    "cas with the result of get for a version",
+    (log) => log.state.map.cas("k", { version: 1 }, 1),
+    "BAD_OPTION",
+    "an object",
+  ],
   ["range with a number first", (log) => log.state.map.range({ from: 5 }), "BAD_OPTION", "from is 5"],
   [
     "range with a symbol last",
@@ -335,7 +345,7 @@ const oddCalls: readonly OddRow<Loose>[] = [
     "prefix is an object (RegExp)",
   ],
   ["range behind a number", (log) => log.state.map.range({ after: 5 }), "BAD_OPTION", "after is 5"],
-  ["range of half a character", (log) => log.state.map.range({ from: "\ud800" }), "BAD_VALUE", "well-formed"],
+  ["range of a lone surrogate", (log) => log.state.map.range({ from: "\ud800" }), "BAD_VALUE", "well-formed"],
   ["range of a huge key", (log) => log.state.map.range({ from: "k".repeat(1e6) }), "TOO_LARGE", "bytes"],
   ["range of no keys", (log) => log.state.map.range({ limit: 0 }), "BAD_OPTION", "limit is 0"],
   ["range of a text of keys", (log) => log.state.map.range({ limit: "5" }), "BAD_OPTION", 'limit is "5"'],
@@ -345,7 +355,12 @@ const oddCalls: readonly OddRow<Loose>[] = [
     "BAD_OPTION",
     "limit is 1000000000",
   ],
-  ["range by two ways", (log) => log.state.map.range({ prefix: "a", from: "a" }), "BAD_OPTION", "prefix"],
+  [
+    "range with both prefix and from",
+    (log) => log.state.map.range({ prefix: "a", from: "a" }),
+    "BAD_OPTION",
+    "prefix",
+  ],
   ["range with a misspelt bound", (log) => log.state.map.range({ prefx: "a" }), "BAD_OPTION", '"prefx"'],
   ["watch of a map without a prefix", (log) => log.state.map.watch(), "BAD_OPTION", "prefix is undefined"],
   [
@@ -355,7 +370,7 @@ const oddCalls: readonly OddRow<Loose>[] = [
     "prefix is an object",
   ],
   ["watch of a map with a number", (log) => log.state.map.watch(5), "BAD_OPTION", "prefix is 5"],
-  ["watch of half a character", (log) => log.state.map.watch("\ud800"), "BAD_VALUE", "well-formed"],
+  ["watch of a lone surrogate", (log) => log.state.map.watch("\ud800"), "BAD_VALUE", "well-formed"],
   [
     "an argument that is not as its schema says",
     (log) => log.state.counter.add("1"),
@@ -367,7 +382,7 @@ const oddCalls: readonly OddRow<Loose>[] = [
 ];
 
 describe.each(sides)("keys and other arguments, on %s", (side) => {
-  test.each(oddKeys)("no key is %s", async (_what, key, code, says) => {
+  test.each(oddKeys)("every map call refuses a key that is %s", async (_what, key, code, says) => {
     const { map: states } = untyped(logOf(side)).state;
     await expectRefusal(() => states.get(key), code, says);
     await expectRefusal(() => states.put(key, 1), code, says);

@@ -95,7 +95,7 @@ const optioned: readonly (readonly [what: string, options: unknown, says: string
   ["a misspelt name", { dataDirr: "x" }, /no option "dataDirr"/],
   ["a name of another function", { peers: [] }, /no option "peers"/],
   ["an unknown name without a value", { heartbeat: undefined }, /no option "heartbeat"/],
-  ["a network that is none", { network: {} }, "network"],
+  ["an invalid network", { network: {} }, "network"],
   ["null for the network", { network: null }, "network is null"],
   ["null for the state", { state: null }, "state is null"],
   ["an array of states", { state: [map()] }, "state is an array"],
@@ -108,7 +108,7 @@ const optioned: readonly (readonly [what: string, options: unknown, says: string
   ["an unknown kind", { state: { x: { kind: "mpa" } } }, 'state "x"'],
   ["a machine without queries", { state: { x: { version: 1, initial: () => 0, commands: {} } } }, "queries"],
   ["an empty state name", { state: { "": map() } }, '""'],
-  ["a state name of half a character", { state: { "\ud800": map() } }, "name for a state"],
+  ["a state name with a lone surrogate", { state: { "\ud800": map() } }, "name for a state"],
   ["a very long state name", { state: { ["x".repeat(1e6)]: map() } }, "name for a state"],
   ["an empty folder", { dataDir: "" }, "dataDir"],
   ["a number for the folder", { dataDir: 5 }, "dataDir is 5"],
@@ -255,10 +255,10 @@ describe("createConsensus", () => {
   test.each([
     ["no names", []],
     ["a name alone", ["a"]],
-    ["no word on whether", ["a", "b"]],
-    ["a text for whether", ["a", "b", "false"]],
+    ["no flag", ["a", "b"]],
+    ["a text for the flag", ["a", "b", "false"]],
     ["a number for a name", [1, "b", false]],
-  ])("a memory network does not cut what it is given with %s", async (_what, given) => {
+  ])("setConnected of a memory network refuses %s", async (_what, given) => {
     const network = untyped(new MemoryNetwork());
     await expectRefusal(() => network.setConnected(...given), "BAD_OPTION", "setConnected");
   });
@@ -286,8 +286,8 @@ const machines: readonly (readonly [what: string, machine: unknown, says: string
   ["null for queries", { ...whole, queries: null }, "queries"],
   ["a query that is no function", { ...whole, queries: { value: "n" } }, '"value"'],
   ["one name twice", { ...whole, commands: { x: () => 1 }, queries: { x: () => 2 } }, '"x"'],
-  ["a migration that is none", { ...whole, migrate: {} }, "migrate"],
-  ["schemas that are none", { ...whole, schemas: [] }, "schemas"],
+  ["a migration that is no function", { ...whole, migrate: {} }, "migrate"],
+  ["a list of schemas", { ...whole, schemas: [] }, "schemas"],
   ["a schema without a command", { ...whole, schemas: { add: {} } }, '"add"'],
   ["a misspelt name", { ...whole, comands: {} }, 'no part "comands"'],
   ["a getter that throws", trapped("version"), "version"],
@@ -306,7 +306,7 @@ describe("defineMachine", () => {
     await expectRefusal(() => javascript.defineMachine(machine), "BAD_OPTION", says);
   });
 
-  test.each(machines.slice(5))("what was not made by it is checked as well: %s", async (_what, x) => {
+  test.each(machines.slice(5))("a machine that bypasses it is checked as well: %s", async (_what, x) => {
     await expectRefusal(() => withOptions({ state: { x } }), "BAD_OPTION", 'state "x"');
   });
 

@@ -88,7 +88,7 @@ function descriptors(object: object): PropertyDescriptorMap {
   return Object.getOwnPropertyDescriptors(object);
 }
 
-/** A list of peers that is this one. */
+/** The option `peers` with this list. */
 function peers(...list: unknown[]): { peers: unknown[] } {
   return { peers: list };
 }
@@ -100,7 +100,7 @@ const oddStarts: readonly (readonly [what: string, given: object, code: Code, sa
   ["null for the address", { listen: null }, "BAD_OPTION", "listen is null"],
   ["an empty address", { listen: "" }, "BAD_OPTION", '""'],
   ["an address without a port", { listen: "127.0.0.1" }, "BAD_OPTION", '"127.0.0.1"'],
-  ["a port that is none", { listen: "127.0.0.1:99999" }, "BAD_OPTION", "99999"],
+  ["a port out of range", { listen: "127.0.0.1:99999" }, "BAD_OPTION", "99999"],
   ["a URL for the address", { listen: "tcp://127.0.0.1:7400" }, "BAD_OPTION", "tcp"],
   ["an address on another machine", { listen: "0.0.0.0:7400" }, "DENIED", "0.0.0.0"],
   ["null for the peers", { peers: null }, "BAD_OPTION", "peers are null"],
@@ -122,19 +122,19 @@ const oddStarts: readonly (readonly [what: string, given: object, code: Code, sa
   ["null for the addresses to join", { join: null }, "BAD_OPTION", "addresses to join are null"],
   ["one address to join, not a list", { join: b.address }, "BAD_OPTION", 'addresses to join are "127'],
   ["a peer to join", { join: [b] }, "BAD_OPTION", "addresses to join is an object"],
-  ["an address to join that is none", { join: ["b"] }, "BAD_OPTION", '"b" is not host:port'],
+  ["an invalid address to join", { join: ["b"] }, "BAD_OPTION", '"b" is not host:port'],
   ["an address to join beyond this machine", { join: ["10.0.0.2:7400"] }, "DENIED", "10.0.0.2"],
   ["an address to join at any free port", { join: ["127.0.0.1:0"] }, "BAD_OPTION", "port 0"],
   ["a function for the logger", { logger: () => {} }, "BAD_OPTION", "logger is a function"],
   ["a logger without methods", { logger: {} }, "BAD_OPTION", "logger"],
   ["a text for onFatal", { onFatal: "exit" }, "BAD_OPTION", 'onFatal is "exit"'],
   ["null for onFatal", { onFatal: null }, "BAD_OPTION", "onFatal is null"],
-  ["a version of the wire that there is not", { wireVersionMax: 4 }, "BAD_OPTION", "wireVersionMax is 4"],
-  ["a version of the wire in words", { wireVersionMax: "1" }, "BAD_OPTION", "wireVersionMax"],
-  ["time-outs upside down", { electionTimeoutMs: [300, 150] }, "BAD_OPTION", "electionTimeoutMs"],
+  ["an unknown wire version", { wireVersionMax: 4 }, "BAD_OPTION", "wireVersionMax is 4"],
+  ["a text for the wire version", { wireVersionMax: "1" }, "BAD_OPTION", "wireVersionMax"],
+  ["a timeout range in reverse order", { electionTimeoutMs: [300, 150] }, "BAD_OPTION", "electionTimeoutMs"],
   ["a text for the heartbeat", { heartbeatMs: "50" }, "BAD_OPTION", "heartbeatMs"],
   ["a priority above the limit", { electionPriority: 101 }, "BAD_OPTION", "electionPriority is 101"],
-  ["half a priority", { electionPriority: 0.5 }, "BAD_OPTION", "electionPriority is 0.5"],
+  ["a fractional priority", { electionPriority: 0.5 }, "BAD_OPTION", "electionPriority is 0.5"],
   ["a text for the priority", { electionPriority: "50" }, "BAD_OPTION", 'electionPriority is "50"'],
   ["a text for leases", { leaseReads: "yes" }, "BAD_OPTION", 'leaseReads is "yes"'],
   [
@@ -143,7 +143,7 @@ const oddStarts: readonly (readonly [what: string, given: object, code: Code, sa
     "BAD_OPTION",
     '"checkQuorum"',
   ],
-  ["the name of another function", { agents: ["127.0.0.1:7401"] }, "BAD_OPTION", '"agents"'],
+  ["an option of another function", { agents: ["127.0.0.1:7401"] }, "BAD_OPTION", '"agents"'],
 ];
 
 describe("Agent.start", () => {
@@ -152,7 +152,7 @@ describe("Agent.start", () => {
     await expectRefusal(() => javascript.Agent.start({ ...whole, ...given }), code, says);
   });
 
-  test("nothing of that has touched the folder or kept it locked", async () => {
+  test("the refused starts have neither changed the folder nor left it locked", async () => {
     expect(readdirSync(dataDir).toSorted()).toEqual(["identity.json", "journal", "key.pem", "snapshots"]);
     const agent = await Agent.start({ id: "a", dataDir, listen: "127.0.0.1:0" });
     await agent.close();
@@ -222,12 +222,12 @@ const oddConnects: readonly (readonly [what: string, given: object, code: Code, 
   ["an empty name", { name: "" }, "BAD_NAME", '""'],
   ["null for the name", { name: null }, "BAD_NAME", "null"],
   ["a name that is too long", { name: "n".repeat(65) }, "BAD_NAME", "nnn"],
-  ["a name of half a character", { name: "\ud800" }, "BAD_NAME", "is not a name"],
+  ["a name with a lone surrogate", { name: "\ud800" }, "BAD_NAME", "is not a name"],
   ["a text for pin", { pin: "no" }, "BAD_OPTION", 'pin is "no"'],
   ["null for pin", { pin: null }, "BAD_OPTION", "pin is null"],
   ["a text for the time", { timeoutMs: "5" }, "BAD_OPTION", 'timeoutMs is "5"'],
   ["endless time", { timeoutMs: Number.POSITIVE_INFINITY }, "BAD_OPTION", "timeoutMs is Infinity"],
-  ["a signal that is none", { signal: {} }, "BAD_OPTION", "signal is an object"],
+  ["an invalid signal", { signal: {} }, "BAD_OPTION", "signal is an object"],
 ];
 
 /** Accepts connections, but never answers. */
@@ -274,8 +274,8 @@ const oddGroups: readonly OddRow<ReturnType<typeof untyped<Host>>>[] = [
     "a symbol",
   ],
   ["options for a name", (host) => host.group({ mechanism: "raft" }), "BAD_NAME", "an object"],
-  ["null behind the name", (host) => host.group("main", null), "BAD_OPTION", "are null"],
-  ["a mechanism behind the name", (host) => host.group("main", "raft"), "BAD_OPTION", 'are "raft"'],
+  ["null for the spec", (host) => host.group("main", null), "BAD_OPTION", "are null"],
+  ["a text for the spec", (host) => host.group("main", "raft"), "BAD_OPTION", 'are "raft"'],
   ["no mechanism", (host) => host.group("main", {}), "UNKNOWN_MECHANISM", "undefined"],
   ["a misspelt mechanism", (host) => host.group("main", { mecanism: "raft" }), "BAD_OPTION", '"mecanism"'],
   [
@@ -328,7 +328,7 @@ const oddGroups: readonly OddRow<ReturnType<typeof untyped<Host>>>[] = [
     "state is null",
   ],
   [
-    "a state that is none",
+    "an invalid state",
     (host) => host.group("main", { mechanism: "raft", state: { x: 1 } }),
     "BAD_OPTION",
     'state "x" is 1',

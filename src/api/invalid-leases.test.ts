@@ -35,7 +35,7 @@ const names: readonly (readonly [what: string, name: unknown, says: string | Reg
   ["an empty name", "", 'is ""'],
   ["a number for a name", 7, "is 7"],
   ["a name with a zero character", "a\0b", String.raw`is "a\u0000b"`],
-  ["half a character for a name", "\ud800", String.raw`is "\ud800"`],
+  ["a lone surrogate for a name", "\ud800", String.raw`is "\ud800"`],
   ["a name that is too long", "é".repeat(128), /^The name of the .* is "é/],
   ["a revoked proxy for a name", revoked(), "is "],
 ];
@@ -63,7 +63,12 @@ const odd: readonly OddRow<Faces>[] = [
   ["options that can't be read", (face) => face.leases.acquire("x", trapped("ttlMs")), "BAD_OPTION", "ttlMs"],
   ["null for the time", (face) => face.leases.acquire("x", { ttlMs: null }), "BAD_OPTION", "ttlMs is null"],
   ["a text for the time", (face) => face.leases.tryAcquire("x", { ttlMs: "5" }), "BAD_OPTION", 'is "5"'],
-  ["half a place", (face) => face.leases.acquire("x", { places: 1.5 }), "BAD_OPTION", "places is 1.5"],
+  [
+    "a fractional number of places",
+    (face) => face.leases.acquire("x", { places: 1.5 }),
+    "BAD_OPTION",
+    "places is 1.5",
+  ],
   ["null for places", (face) => face.leases.acquire("x", { places: null }), "BAD_OPTION", "places is null"],
   [
     "a request id for a lease",
@@ -95,7 +100,7 @@ const odd: readonly OddRow<Faces>[] = [
   ],
   ["no approvers", (face) => face.gates.once("x", 1, run, { approvers: [] }), "BAD_OPTION", "approvers are"],
   [
-    "one twice",
+    "an approver twice",
     (face) => face.gates.once("x", 1, run, { approvers: ["a", "a"] }),
     "BAD_OPTION",
     "approvers are",

@@ -198,14 +198,14 @@ describe("at the port of an agent with keys", { timeout: 60_000 }, () => {
   });
 });
 
-describe("an address on another machine", () => {
-  test("can't be used by an agent with another agent's keys", async () => {
+describe("an agent does not start", () => {
+  test("with another agent's keys", async () => {
     const keys = await TestKeys.make("b");
     const told = await complaint(async () => single(join(keys.folder, "b.pem")));
     expect(told).toMatch(/^BAD_OPTION: .* not of agent a/);
   });
 
-  test("needs keys; an agent that listens on all interfaces also needs `advertise`", async () => {
+  test("with a remote address but no keys, or on all interfaces without `advertise`", async () => {
     const keys = await TestKeys.make("a");
     for (const more of [{ listen: "10.0.0.1:7400" }, { join: ["agents.example:7400"] }]) {
       expect(await complaint(async () => single(undefined, more))).toMatch(/^DENIED: .* `quorate keys`/);

@@ -1,4 +1,4 @@
-/** `Agent.start` for a data folder in a database. Its handles are clients of its own port, so they go on through every takeover. */
+/** `Agent.start` for a data folder in a database. Its handles are clients of its own port, so they survive takeovers. */
 import type { AgentOptions } from "../agent/agent.ts";
 import { Replica } from "../agent/replica.ts";
 import { ClientPool } from "../client/client-pool.ts";
@@ -23,7 +23,7 @@ export class ReplicaHost extends ClientHost {
   }
 
   static async start(options: AgentOptions): Promise<ReplicaHost> {
-    // Never called before the start is over.
+    // Never called before the start has finished, so `pool` is set.
     const onFatal = (error: Error): void => {
       pool.close(error instanceof QuorateError ? error : undefined);
       options.onFatal?.(error);

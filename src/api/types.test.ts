@@ -43,7 +43,7 @@ test("certificate() does not exist on a raft decision", () => {
   expectTypeOf<Submitted>().not.toHaveProperty("certificate");
 });
 
-test("planned mechanisms are absent", () => {
+test("a log has no startGossip, and a host has no policy", () => {
   expectTypeOf<Log>().not.toHaveProperty("startGossip");
   expectTypeOf<Host>().not.toHaveProperty("policy");
 });

@@ -1,4 +1,4 @@
-/** A backup from an agent into a file: taken, checked and put there whole, or not at all. */
+/** Fetches a backup from an agent, verifies it, and stores it in a file atomically. */
 import type { AnyStateMachine } from "../core/machine.ts";
 import { readBackup, type BackupReport } from "../files/backup/backup-file.ts";
 import { BackupWriter, refuseExisting } from "../files/backup/backup-writer.ts";
@@ -7,15 +7,15 @@ import { RemoteBackup, type RemoteBackupOptions } from "./remote-backup.ts";
 
 export interface BackUpOptions extends RemoteBackupOptions, ProgressListener {
   readonly path: string;
-  /** Where something has that name already. */
+  /** What to do if the file exists. */
   readonly existing: "keep" | "replace";
-  /** The state machines that are known here: with all of them the state itself is proven. */
+  /** The known state machines. If they cover the whole group, the state itself is verified too. */
   readonly machines: Readonly<Record<string, AnyStateMachine>>;
 }
 
 /**
- * Rejects with what `RemoteBackup.open` and its pieces do, with `DATA_EXISTS`, `DISK_FULL`, `DENIED`, and `DATA_CORRUPT`
- * where what came is not what it says. Nothing is left behind then.
+ * Rejects like `RemoteBackup.open` and `pieces`, or with `DATA_EXISTS`, `DISK_FULL` or `DENIED`, or with `DATA_CORRUPT` if
+ * verification fails. A failure leaves no file behind.
  */
 export async function backUp(options: BackUpOptions): Promise<BackupReport> {
   const { path, existing, signal, machines, onProgress } = options;

@@ -1,6 +1,6 @@
 /**
- * A client's connection to one agent, shared by all groups that are reached through it. Pipelined: requests leave as they
- * come, those of one turn of the event loop in one write, and answers come in any order.
+ * A client's connection to one agent, shared by all groups that use that agent. Requests are pipelined: those of one event loop
+ * turn leave in one write, and answers come in any order.
  */
 import type { Refusal } from "../core/boundary.ts";
 import { ByteReader, emptyBytes } from "../core/bytes.ts";
@@ -39,21 +39,19 @@ export interface LinkUser {
   answered(session: number, sequence: number, answer: Uint8Array): void;
   refused(session: number, sequence: number, refusal: Refusal): void;
   progressed(session: number, sequence: number, state: ProgressState): void;
-  /** The agent tells on its own that its status changed. */
+  /** The agent pushed a status change. */
   reported(report: StatusReport): void;
   /** The agent does not host the group, or no longer. */
   groupFailed(failure: Failure): void;
 }
 
-/**
- * `notInVersion`: the agent is not asked, since the version that it speaks has no such request. `unreadable`: what it answered makes no sense.
- */
+/** `notInVersion`: not sent, because the agent's wire version lacks this request. `unreadable`: the answer was malformed. */
 export type LinkFailure = Failure | "notInVersion" | "unreadable";
 
 interface Request<Kind extends RequestKind = RequestKind> {
   readonly kind: Kind;
   readonly answerKind: FrameKind;
-  /** Without an answer: the link broke, or the agent could not answer for the reason given. */
+  /** `answer` is undefined if the link broke, or if the request failed with `failure`. */
   readonly settle: (answer: Answers[Kind] | undefined, failure?: LinkFailure) => void;
 }
 
@@ -65,7 +63,7 @@ export interface ClientLinkOptions {
   /** For the agent's log. */
   readonly name: string;
   readonly opened: (welcome: Welcome) => void;
-  /** Called once, also where it was never opened. */
+  /** Called once, even if the link never opened. */
   readonly closed: (error: QuorateError) => void;
 }
 
@@ -79,7 +77,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     this.#flushScheduled = false;
     this.#connection.flush();
   };
-  /** What both sides speak. Until that is known, only what every version has may be said. */
+  /** The negotiated wire version; the lowest one until the handshake is done. */
   #version: WireVersion = wireVersionMin;
   #lastRequest = 0;
   #isOpen = false;
@@ -134,7 +132,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
   }
 
   /**
-   * Sends as many of the commands as there is room for; gives how many. If we sent all or none, a batch larger than the whole room would
+   * Sends as many commands as fit into the queue, and returns how many. With all or none, a batch larger than the queue would
    * never leave.
    */
   propose(user: LinkUser, commands: readonly Uint8Array[], options?: ProposeOptions): number {
@@ -164,7 +162,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     return taken;
   }
 
-  /** Asks a question of the table. `settle` is called once, unless it is cancelled before; without an answer where there is none. */
+  /** Sends a request of `net/requests.ts`. Calls `settle` once, with the answer or undefined, unless it is cancelled first. */
   ask<Kind extends RequestKind>(
     kind: Kind,
     group: string,
@@ -246,7 +244,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     }
     const request = this.#requests.get(number);
     if (request === undefined) {
-      // Taken back before the answer came; any other number was never given to a request.
+      // The request was cancelled before its answer came, unless its number was never issued.
       if (number > this.#lastRequest) throw new MalformedError("an answer to nothing that was asked");
       return;
     }
@@ -263,13 +261,13 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     try {
       return readToEnd<Answers[RequestKind]>(requestsIn[this.#version][kind].answer, reader, tail);
     } catch (error) {
-      // It ends the connection, like every malformed frame. The caller has to hear of it all the same.
+      // A malformed frame closes the connection, but the caller must still be told.
       if (error instanceof MalformedError) settle(undefined, "unreadable");
       throw error;
     }
   }
 
-  /** What an agent sends unasked. */
+  /** Handles a frame that the agent pushed without a request. */
   #told(frame: Frame, reader: ByteReader): void {
     const users = this.#users.get(frame.group) ?? [];
     if (frame.kind === "failed") {
@@ -281,7 +279,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     } else throw new MalformedError(`a frame of kind ${frame.kind} without a request`);
   }
 
-  /** 1 to 2^31; numbers of long polls that are still under way are skipped. */
+  /** From 1 to 2^31, then wraps. Skips numbers that long polls still use. */
   #nextNumber(): number {
     do this.#lastRequest = this.#lastRequest >= 0x8000_0000 ? 1 : this.#lastRequest + 1;
     while (this.#requests.has(this.#lastRequest));
@@ -291,7 +289,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
   #flushSoon(): void {
     if (this.#flushScheduled) return;
     this.#flushScheduled = true;
-    // Behind the promise callbacks of this turn, whose calls leave in the same write, and ahead of the next wait for events.
+    // Runs after this turn's promise callbacks, so that their calls share the write, and before the event loop waits again.
     process.nextTick(this.#flushNow);
   }
 }

@@ -6,7 +6,7 @@ import { failure, freePort } from "../../test/support/runtime.ts";
 import { ClientPool } from "./client-pool.ts";
 
 describe("connecting", () => {
-  test("a stopped process, which accepts and says nothing, keeps nobody from the next agent", async () => {
+  test("moves on to the next agent if one accepts the connection but never answers", async () => {
     const agent = await new FakeAgent("agent_1", await freePort()).start();
     agent.host();
     const port = await freePort();

@@ -1,4 +1,4 @@
-/** A client's links, one per agent, shared by the groups that it uses; and the addresses that it knows. */
+/** A client's links, one per agent and shared by its groups, and the agents' addresses. */
 import { QuorateError } from "../core/errors.ts";
 import { groupName } from "../core/ids.ts";
 import { dialAddress, formatAddress, isReachable, requireReach, type HostPort } from "../platform/address.ts";
@@ -10,17 +10,17 @@ import { Timer } from "../platform/timer.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
 
 export interface ClientOptions {
-  /** `host:port`, or the path of a Unix socket (whatever has a slash in it). At least one. */
+  /** At least one. Each is `host:port`, or the path of a Unix socket (anything with a slash). */
   readonly agents: readonly string[];
-  /** More addresses, asked for whenever we look for an agent: a client that was away for long may have missed new ones. */
+  /** Returns more addresses, on every search for an agent: a client that was away for long may have missed new ones. */
   readonly others?: (() => readonly string[]) | undefined;
-  /** Talk to addresses over TLS. Without them, only to those of this machine. */
+  /** Keys for TLS. Without them, the client connects only within this machine. */
   readonly credentials?: Credentials | undefined;
   /** Proves the client's name, instead of a certificate. */
   readonly token?: Uint8Array | undefined;
   /** Stay with the first agent that answers instead of following the leader. */
   readonly pin?: boolean;
-  /** Only agents of this cluster; otherwise whichever they belong to. */
+  /** Accept only agents of this cluster. Default: any cluster. */
   readonly cluster?: Uint8Array;
   /** For the agents' logs. */
   readonly name?: string;
@@ -42,7 +42,7 @@ interface Shared {
 }
 
 const defaultConnectTimeoutMs = 5000;
-/** If an agent is silent for so long, we ask the next one, too. */
+/** If an agent is silent for this long, we also try the next one. */
 const silenceMs = 200;
 
 export class ClientPool {
@@ -54,7 +54,7 @@ export class ClientPool {
   readonly #learnt = new Map<string, string>();
   #closed = false;
 
-  /** Does no I/O by itself. Throws `BAD_OPTION` where an address is none, `DENIED` where it is beyond this machine and there are no keys. */
+  /** Does no I/O. Throws `BAD_OPTION` for an invalid address, and `DENIED` for another machine's address without keys. */
   constructor(options: ClientOptions) {
     if (options.agents.length === 0) {
       throw new QuorateError("BAD_OPTION", "There is no agent to connect to.", {
@@ -73,13 +73,13 @@ export class ClientPool {
     this.retryMsMax = options.retryMsMax;
   }
 
-  /** Resolves once an agent answered. Rejects with `CANNOT_CONNECT`, `PROTOCOL`, `DENIED` … of the last that did not. */
+  /** Resolves once an agent answers. Otherwise rejects with the last failure: `CANNOT_CONNECT`, `PROTOCOL`, `DENIED` … */
   static async connect(options: ClientOptions): Promise<{ pool: ClientPool; report: StatusReport }> {
     const pool = new ClientPool(options);
     return { pool, report: await pool.open() };
   }
 
-  /** The same for a pool that is there already; closed meanwhile, it may never settle. */
+  /** Like `connect`, for an existing pool. May never settle if the pool is closed meanwhile. */
   async open(): Promise<StatusReport> {
     try {
       return (await this.find()).report;
@@ -90,8 +90,8 @@ export class ClientPool {
   }
 
   /**
-   * Asks one agent after another until one answers. We go on as soon as one has failed or has been silent for a while, since a suspended
-   * process accepts connections and stays silent. Rejects as `connect` does.
+   * Tries the agents in turn until one answers. Moves on after a failure or a short silence, because a suspended process
+   * accepts connections but never answers. Rejects like `connect`.
    */
   async find(): Promise<{ readonly target: string; readonly report: StatusReport }> {
     const { connectTimeoutMs: timeoutMs = defaultConnectTimeoutMs } = this.#options;
@@ -142,12 +142,12 @@ export class ClientPool {
     }
   }
 
-  /** Another client of this kind that starts with that agent and follows the leader. */
+  /** A new pool with the same options, which starts at that address and follows the leader. */
   at(address: string): ClientPool {
     return new ClientPool({ ...this.#options, agents: [address], pin: false });
   }
 
-  /** A new way into a group; closed with the pool. Throws `BAD_NAME`. */
+  /** A new gateway to a group, closed with the pool. Throws `BAD_NAME`. */
   gateway(group: string): RemoteGateway {
     const gateway = new RemoteGateway(this, groupName(group), () => this.#gateways.delete(gateway));
     this.#gateways.add(gateway);
@@ -155,7 +155,7 @@ export class ClientPool {
     return gateway;
   }
 
-  /** Uses the link to that address, dialling if there is none. Returns how to stop; the last one to stop closes it. */
+  /** Shares the link to that address, dialling if needed. Returns a function that releases it; the last release closes it. */
   watch(target: string, watcher: LinkWatcher): () => void {
     const shared = this.#links.get(target) ?? this.#dial(target);
     shared.watchers.add(watcher);
@@ -167,7 +167,7 @@ export class ClientPool {
     };
   }
 
-  /** Idempotent. `error`: what open calls end with. */
+  /** Idempotent. Open calls fail with `error`. */
   close(error?: QuorateError): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -186,7 +186,7 @@ export class ClientPool {
       cluster: this.#options.cluster ?? anyCluster,
       name: this.#options.name ?? "",
       opened: () => {
-        // Later, so that what the link itself does on opening is done.
+        // Deferred, so that the link finishes opening first.
         setImmediate(() => {
           for (const watcher of watchers) if (link.isOpen) watcher.opened(link);
         });
@@ -208,7 +208,7 @@ export class ClientPool {
       const settle = (action: () => void): void => {
         timer.clear();
         action();
-        // Later, so that the caller can use the same link.
+        // Deferred, so that the caller can reuse the link.
         setImmediate(stop);
       };
       const fail = (error: QuorateError): void => settle(() => reject(error));

@@ -18,9 +18,8 @@ export function folderOfEnvironment(): string | undefined {
 }
 
 /**
- * The folder that `QUORATE_DATA` names. If it is not set, or the caller says `from` where, the nearest `.quorate/` there or
- * above; undefined if there is none. A git worktree without one uses that of the main worktree. Throws `DENIED` where this
- * user may not look.
+ * The folder that `QUORATE_DATA` names. If that is unset or `from` is given: the nearest `.quorate/` in that folder or above,
+ * or undefined. A git worktree without one uses the main worktree's. Throws `DENIED` if this user may not read a folder.
  */
 export function findDataFolder(from?: string): string | undefined {
   const named = from === undefined ? folderOfEnvironment() : undefined;
@@ -29,7 +28,7 @@ export function findDataFolder(from?: string): string | undefined {
   return folders.map((folder) => join(folder, dataFolderName)).find(isPresent);
 }
 
-/** The same, or where the data of new agents belongs. */
+/** Like {@link findDataFolder}, but falls back to where a new data folder belongs. */
 export function newDataFolder(from?: string): string {
   const here = resolve(from ?? "");
   return findDataFolder(from) ?? join(projectAt(here).main ?? here, dataFolderName);
@@ -51,9 +50,9 @@ export function findAgentSockets(from?: string): readonly string[] {
 }
 
 /**
- * The sockets of the agents whose data is in this folder, or one folder below for each agent. Not all of them need to
- * answer. Throws `DATA_MISSING` where there is no such folder (undefined: none in `from` or above), `DENIED` where this user
- * may not look, and `CANNOT_CONNECT` where no agent in it has a socket.
+ * The sockets in this folder and its direct subfolders. Some may be stale. Throws `DATA_MISSING` if the folder does not exist
+ * (undefined: none was found in `from` or above), `DENIED` if this user may not read it, and `CANNOT_CONNECT` if there is no
+ * socket.
  */
 export function runningSocketsIn(folder: string | undefined, from: string = ""): readonly string[] {
   if (folder === undefined) {
@@ -94,14 +93,14 @@ export function credentialsIn(folder: string): Credentials | undefined {
     try {
       return new Credentials(path);
     } catch (error) {
-      // Its socket needs none, and `quorate doctor` says what is wrong with these.
+      // The agent's socket needs no keys, and `quorate doctor` reports what is wrong with these.
       if (!(error instanceof QuorateError)) throw error;
     }
   }
   return undefined;
 }
 
-/** Those in this folder, and one folder below. None where it is gone or can't be read. */
+/** The sockets in this folder and its direct subfolders. Empty if it is missing or unreadable. */
 export function agentSocketsIn(folder: string): readonly string[] {
   return placesIn(folder)
     .map((place) => findSocketPath(place, agentSocketName))

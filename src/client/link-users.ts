@@ -1,8 +1,11 @@
-/** Who uses a link for one group. An answer goes only to those that have sent a command of its session: a program may have thousands of handles. */
+/**
+ * The users of a link for one group. A program may have thousands of handles, so an answer goes only to those that have sent a
+ * command in its session.
+ */
 export class LinkUsers<User> {
   /** Each with its sessions. */
   readonly #all = new Map<User, number[]>();
-  /** Mostly one. A handle that repeats another's request uses that one's session. */
+  /** Usually one user per session. A handle that retries another handle's request uses that handle's session. */
   readonly #bySession = new Map<number, readonly User[]>();
 
   get size(): number {

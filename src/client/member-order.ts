@@ -1,6 +1,6 @@
 /**
- * A change of members, followed to its end: ordered, looked at until nothing of it is under way any more, and ordered once
- * more. The leader accepts what is so already without writing anything, and only once its configuration is decided.
+ * Follows a membership change to its end: orders it, polls the status until the change is complete, then orders it again. The
+ * leader accepts that second, no-op order without writing anything, but only once its configuration is committed.
  */
 import type { Refusal } from "../core/boundary.ts";
 import type { MemberChange } from "../core/members.ts";
@@ -9,20 +9,20 @@ import type { QuorateError } from "../core/errors.ts";
 
 /** `again`: not yet; try again a little later. */
 export type MemberOrderStep =
-  /** `seen`: what an agent said whose log has all of it. */
+  /** `seen`: the status of an agent whose log holds the whole change. */
   | { readonly kind: "decided"; readonly seen: GroupStatus }
   | { readonly kind: "again"; readonly refusal: Refusal | undefined }
   | { readonly kind: "denied"; readonly error: QuorateError }
   | { readonly kind: "tooOld" };
 
 export class MemberOrder {
-  /** It may have begun. */
+  /** The change may have begun. */
   begun = false;
   /** The last order has no answer yet. */
   isOut = false;
   readonly #gateway: Gateway;
   readonly #change: MemberChange;
-  /** What an agent said in whose log nothing of it is under way any more. */
+  /** The status of an agent in whose log the change is complete. */
   #seenAtRest: GroupStatus | undefined;
   #cancel: Cancel | undefined;
 
@@ -31,7 +31,7 @@ export class MemberOrder {
     this.#change = change;
   }
 
-  /** One attempt; `done` is called once, unless it is taken back. */
+  /** One attempt. Calls `done` once, unless it is cancelled. */
   attempt(done: (step: MemberOrderStep) => void): Cancel {
     this.#order(done);
     return () => this.#cancel?.();
@@ -66,7 +66,7 @@ export class MemberOrder {
   }
 }
 
-/** No change is under way, and each member is what the change says; of several steps for one member, the last counts. */
+/** No change is in progress, and each member has the requested role. Of several steps for one member, the last counts. */
 function isDone(status: GroupStatus, { steps }: MemberChange): boolean {
   if (status.outgoing !== undefined || status.next !== undefined) return false;
   const wanted = new Map(steps.map(({ id, kind }) => [id, kind]));

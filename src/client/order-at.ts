@@ -1,10 +1,13 @@
-/** An order that was given to one agent and is for another, the leader: brought there as by a client. */
+/** Forwards an order to the leader, over a client connection. */
 import type { GroupName } from "../core/ids.ts";
 import type { Order } from "../driver/orders.ts";
 import type { ClientPool } from "./client-pool.ts";
 import type { OrderOutcome } from "../net/gateway.ts";
 
-/** `there`: a client that starts with the leader; it is closed in the end. `lost` if there is no answer. `done` is called once, later. */
+/**
+ * `there`: a pool that starts at the leader, closed afterwards. Calls `done` once, asynchronously; with `lost` if no answer
+ * comes.
+ */
 export function orderAt(
   there: ClientPool,
   group: GroupName,

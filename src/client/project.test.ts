@@ -38,7 +38,7 @@ describe("a linked worktree", () => {
     expect(findDataFolder(at("feature"))).toBe(at("shop/.quorate"));
   });
 
-  test("goes on with agents of its own", () => {
+  test("prefers its own agents, if it has any", () => {
     const at = folderWith({ ...worktree, "shop/.quorate/": "", "feature/.quorate/": "" });
     expect(findDataFolder(at("feature/api/src"))).toBe(at("feature/.quorate"));
   });
@@ -66,7 +66,7 @@ describe("a linked worktree", () => {
     expect(findDataFolder(at("b"))).toBe(at(data));
   });
 
-  test("that git has forgotten is a folder like others", () => {
+  test("whose repository is gone counts as an ordinary folder", () => {
     const at = folderWith({ "feature/.git": "gitdir: ../gone/.git/worktrees/feature\n" });
     expect(newDataFolder(at("feature"))).toBe(at("feature/.quorate"));
   });

@@ -1,4 +1,4 @@
-/** A backup as a client reads it: an agent's snapshot of a group, piece by piece, several of them on their way at a time. */
+/** Reads an agent's snapshot of a group piece by piece, with several pieces in flight. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Refusal } from "../core/boundary.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
@@ -15,25 +15,25 @@ import type { Credentials } from "../net/tls/credentials.ts";
 import { deniedError } from "../net/gateway.ts";
 
 export interface RemoteBackupOptions {
-  /** Tried one after the other, again and again while none of them can. */
+  /** Tried in turn. The round is repeated while they lack a quorum or are overloaded. */
   readonly agents: readonly string[];
-  /** Theirs; absent: whichever. */
+  /** The agents' cluster. Default: any. */
   readonly cluster?: Uint8Array;
   readonly credentials?: Credentials | undefined;
   readonly token?: Uint8Array | undefined;
-  /** An agent's own id, if it is one that asks. */
+  /** The caller's id, if it is an agent. */
   readonly name?: string;
   readonly group: string;
   readonly at: ReadAt;
-  /** By when one of them has to have taken the snapshot. */
+  /** Time limit for an agent to take the snapshot. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
 
-/** Pieces on their way at a time: enough to keep a disk and a connection busy. */
+/** Pieces in flight: enough to keep a disk and a connection busy. */
 const window = 8;
 const retryMs = 100;
-/** An agent that is there reads a piece in milliseconds, whatever else it does. */
+/** Timeout for one piece. A live agent reads one in milliseconds, even under load. */
 const pieceMsMax = 30_000;
 
 export class RemoteBackup {
@@ -50,9 +50,8 @@ export class RemoteBackup {
   }
 
   /**
-   * Has one of the agents take a snapshot. Rejects with what one of them said: `CANNOT_CONNECT`, `NO_QUORUM`,
-   * `GROUP_MISMATCH`, `PROTOCOL`, `OVERLOADED`, `TIMEOUT`; with `DATA_MISSING` where nothing is decided yet, and with
-   * `ABORTED`.
+   * Asks the agents in turn for a snapshot. Rejects with `CANNOT_CONNECT`, `NO_QUORUM`, `GROUP_MISMATCH`, `PROTOCOL`,
+   * `OVERLOADED`, `TIMEOUT` or `ABORTED`, or with `DATA_MISSING` if nothing is decided yet.
    */
   static async open(options: RemoteBackupOptions): Promise<RemoteBackup> {
     const ends = endsWithin(options.signal, options.timeoutMs);
@@ -65,7 +64,7 @@ export class RemoteBackup {
           return await RemoteBackup.#openAt(agent, options, ends);
         } catch (error) {
           const { code } = error as QuorateError;
-          // What an agent says is worth more than that another one does not answer.
+          // Prefer an agent's own error to a failure to connect to another.
           if (!ends.aborted && (why === undefined || code !== "CANNOT_CONNECT")) why = error as QuorateError;
         }
       }
@@ -77,7 +76,7 @@ export class RemoteBackup {
     throw why ?? tooLate(options.timeoutMs);
   }
 
-  /** What is under way ends with the signal. */
+  /** Aborting `ends` closes the connection. */
   static async #openAt(
     agent: string,
     { group, at, cluster, credentials, token, name: self = "quorate-backup" }: RemoteBackupOptions,
@@ -107,14 +106,17 @@ export class RemoteBackup {
     }
   }
 
-  /** All pieces, in order. Rejects with `CANNOT_CONNECT` where the agent is gone, `TIMEOUT` where it hangs, and `DATA_CORRUPT` where its file is damaged. */
+  /**
+   * All pieces, in order. Rejects with `CANNOT_CONNECT` if the agent is gone, `TIMEOUT` if it hangs, and `DATA_CORRUPT` if its
+   * file is damaged.
+   */
   async *pieces(): AsyncGenerator<SnapshotPiece, void, undefined> {
     const count = pieceCount(this.snapshot);
     const underWay: Promise<SnapshotPiece>[] = [];
     for (let number = 0; number < count; number++) {
       while (underWay.length < window && number + underWay.length < count) {
         const piece = this.#piece(number + underWay.length);
-        // If the reader stops, failures of the pieces behind are of no interest.
+        // If the reader stops, nobody awaits the later pieces: ignore their failures.
         piece.catch(() => {});
         underWay.push(piece);
       }
@@ -137,7 +139,7 @@ export class RemoteBackup {
         clearTimeout(late);
         if (piece === undefined) reject(notAnswered(this.#agent, group, failure));
         else if (piece === null) reject(pieceLost(this.#agent, number));
-        // A copy: it waits for those before it, and the connection's bytes are not kept for so long.
+        // Copy: the piece waits for earlier ones, and the connection's buffer does not last that long.
         else resolve({ ...piece, bytes: piece.bytes.slice() });
       });
     });
@@ -159,7 +161,7 @@ async function askedOf(link: ClientLink, agent: string, group: GroupName, at: Re
   });
 }
 
-// ── why not ──
+// ── errors ──
 
 function tooLate(timeoutMs: number): QuorateError {
   return notDone(

@@ -1,4 +1,4 @@
-/** A fleet as a client sees it: through whichever agent answers, and through another one once that is gone. */
+/** A client's gateway to the fleet. Uses any agent that answers, and fails over to another. */
 import { BackOff } from "../platform/back-off.ts";
 import type { ClientLink, LinkFailure } from "./client-link.ts";
 import type { ClientPool } from "./client-pool.ts";
@@ -9,10 +9,10 @@ import { deniedStart } from "../state/access.ts";
 
 interface Asked {
   readonly request: FleetRequest;
-  /** Whether another agent may be asked the same where this one is gone without an answer. */
+  /** Whether the request may be retried at another agent if this one is lost before it answers. */
   readonly repeats: boolean;
   readonly done: FleetDone;
-  /** Takes it back at the agent; undefined while none is asked. */
+  /** Cancels the request at the agent. Undefined while it is not in flight. */
   cancel: Cancel | undefined;
 }
 
@@ -20,7 +20,7 @@ export class RemoteFleet implements FleetGateway {
   readonly #pool: ClientPool;
   readonly #waiting = new Set<Asked>();
   #link: ClientLink | undefined;
-  /** Gives up the agent, or the search for one; undefined: there is neither. */
+  /** Releases the current agent, or stops the search for one. Undefined if there is neither. */
   #leave: Cancel | undefined;
   readonly #backOff = new BackOff();
 
@@ -58,7 +58,7 @@ export class RemoteFleet implements FleetGateway {
     asked.cancel = link.ask("fleet", "", asked.request, (told, failure) => {
       asked.cancel = undefined;
       const answer = told ?? answerFor(failure);
-      // It stays, and is asked again at the next agent.
+      // Keep the request, and retry it at the next agent.
       if (isGone(answer) && asked.repeats) return;
       if (this.#waiting.delete(asked)) asked.done(isGone(answer) ? { kind: "lost" } : answer);
     });
@@ -100,7 +100,7 @@ export class RemoteFleet implements FleetGateway {
   }
 }
 
-/** Only `add` has another effect when it is repeated. Every other change can be sent again. */
+/** Every request is idempotent except `add`. */
 function isHarmlessTwice(request: FleetRequest): boolean {
   return request.kind !== "change" || request.change.kind !== "add";
 }

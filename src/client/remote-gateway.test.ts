@@ -77,7 +77,7 @@ describe("commands and their answers", () => {
     expect(log).toEqual(["answered 5/1 3", "answered 5/2 100", "refused 6/1 overloaded"]);
   });
 
-  test("progress comes back, between the answers, for what was handed in as tracked", async () => {
+  test("progress of tracked commands arrives in order with the answers", async () => {
     const { agents, groups } = await fakeCluster(1);
     const [group] = groups as [FakeGroup];
     const { gateway, log } = client({ agents: [agents[0]!.address] });
@@ -145,7 +145,7 @@ describe("commands and their answers", () => {
     expect(groups[0]!.proposals.length).toBeGreaterThan(5);
   });
 
-  test("more than may wait is refused at once, here", async () => {
+  test("commands beyond the queue limit are refused locally", async () => {
     const { agents, groups } = await fakeCluster(1);
     const { gateway, log } = client({ agents: [agents[0]!.address] });
     await until(() => log.includes("interrupted"), "an agent is found");
@@ -157,7 +157,7 @@ describe("commands and their answers", () => {
     await until(() => groups[0]!.proposals.length > 10, "the others arrive");
   });
 
-  test("of more in one go than may ever wait the first go all the same, in order", async () => {
+  test("of a batch larger than the whole queue, the first commands are still sent, in order", async () => {
     const { agents, groups } = await fakeCluster(1);
     const { gateway, log } = client({ agents: [agents[0]!.address] });
     await until(() => log.includes("interrupted"), "an agent is found");
@@ -223,7 +223,7 @@ describe("questions", () => {
     ]);
   });
 
-  test("may be taken back, there as well", async () => {
+  test("can be cancelled, before and after they are sent", async () => {
     const { agents, groups } = await fakeCluster(1);
     const { gateway, log } = client({ agents: [agents[0]!.address] });
     const early = gateway.query(question, "local", () => log.push("never"));
@@ -240,7 +240,7 @@ describe("questions", () => {
     expect(log).not.toContain("never");
   });
 
-  test("what only the leader can do is brought there, also by a client that stays with another agent", async () => {
+  test("a pinned client forwards an order to the leader", async () => {
     const { agents, groups } = await fakeCluster(2);
     leads(groups, 1);
     const { gateway, log } = client({ agents: [agents[0]!.address], pin: true });
@@ -255,7 +255,7 @@ describe("questions", () => {
     await until(() => got.length === 1, "the answer comes back");
     expect(got).toEqual([{ kind: "accepted" }]);
     expect(groups[0]!.orders).toHaveLength(1);
-    // Taken back, it leaves nobody at the leader.
+    // Cancelling closes the connection to the leader.
     const cancel = gateway.order(order, (result) => got.push(result));
     await until(() => groups[0]!.orders.length === 2, "asked again");
     groups[0]!.orders[1]!.done({ kind: "notLeader", leader: agents[1]!.id });
@@ -266,7 +266,7 @@ describe("questions", () => {
     expect(got).toHaveLength(1);
   });
 
-  test("survive the loss of their agent: they are asked again at the next one", async () => {
+  test("are retried at the next agent if theirs is lost", async () => {
     const { agents, groups } = await fakeCluster(2);
     const { gateway, log } = client({ agents: agents.map(({ address }) => address) });
     const got: unknown[] = [];
@@ -277,7 +277,7 @@ describe("questions", () => {
     await until(() => groups[0]!.queries.length === 1, "asked at the first");
     await agents[0]!.close();
     await until(() => groups[1]!.queries.length === 1, "asked at the second");
-    // A campaign is an act, not a question: it is not done again elsewhere.
+    // A campaign has side effects, so it is not retried elsewhere.
     expect(got).toEqual(["lost"]);
     groups[1]!.queries[0]!.done({ kind: "reply", bytes: answer });
     groups[1]!.apply(1, 1, answer, answer);
@@ -314,8 +314,8 @@ describe("finding the leader", () => {
     await until(() => groups[1]!.proposals.length === 1, "commands go to the leader");
   });
 
-  test("it looks again for agents that nobody has told it of, once the only one that it knew is gone", async () => {
-    // Of two that know nothing of each other, as where the second came while this client was stopped.
+  test("it calls `others` for new addresses once its only known agent is gone", async () => {
+    // The two agents don't know each other, as if the second had joined while this client was suspended.
     const [first, second] = (await Promise.all(
       ["agent_1", "agent_2"].map(async (id) => new FakeAgent(id, await freePort()).start()),
     )) as [FakeAgent, FakeAgent];
@@ -360,12 +360,12 @@ describe("finding the leader", () => {
     expect(gateway.problem()).toBeUndefined();
   });
 
-  test("an agent that knows of no leader for a second is left for one that does, also where the client has just begun", async () => {
+  test("it leaves an agent that has known no leader for a second for one that does, even right after connecting", async () => {
     const { agents, groups } = await fakeCluster(4);
     leads(groups, 0);
     const { gateway } = client({ agents: [agents[0]!.address] });
     await until(() => gateway.agent === "agent_1", "it finds the leader");
-    // Nobody answers there, and another one is cut off as well.
+    // Agent 2 is down, and agent 3 is cut off like agent 1.
     await agents[1]!.close();
     groups[0]!.lead("candidate", undefined, 2);
     groups[2]!.lead("candidate", undefined, 2);
@@ -377,7 +377,7 @@ describe("finding the leader", () => {
     expect(held.filter((line) => line.startsWith("status agent_3"))).toEqual([]);
   });
 
-  test("where nobody knows of a leader it stays with its agent, and goes on asking", async () => {
+  test("if no agent knows a leader, it stays with its agent and keeps asking the others", async () => {
     const { agents, groups } = await fakeCluster(2);
     for (const group of groups) group.lead("follower", undefined, 2);
     let rounds = 0;
@@ -399,7 +399,7 @@ describe("finding the leader", () => {
     await until(() => gateway.agent === "agent_2", "it goes where there is a leader at last");
   });
 
-  test("an agent that is gone is left for another one, also one whose address was only learnt", async () => {
+  test("it fails over from a lost agent, even to an address that it only learnt from a report", async () => {
     const { agents, groups } = await fakeCluster(3);
     leads(groups, 0);
     const { gateway } = client({ agents: [agents[0]!.address] });
@@ -409,10 +409,10 @@ describe("finding the leader", () => {
     expect(["agent_2", "agent_3"]).toContain(gateway.agent);
   });
 
-  test("an agent that stops answering is left as well", async () => {
+  test("it fails over from an agent that stops answering", async () => {
     const { agents, groups } = await fakeCluster(2);
     leads(groups, 0);
-    // Between client and agent 1 stands something that one day passes nothing on any more.
+    // A proxy between the client and agent 1, which later drops all traffic.
     let stuck = false;
     const middle = createServer((near) => {
       const far = connect(agents[0]!.port, "127.0.0.1");
@@ -435,18 +435,18 @@ describe("finding the leader", () => {
     await until(() => gateway.agent === "agent_2", "it is given up for the other one");
   });
 
-  test("an agent that accepts and says nothing, as a stopped process does, is passed over", async () => {
+  test("it skips an agent that accepts connections but never answers, like a suspended process", async () => {
     const { agents } = await fakeCluster(1);
     const silent = createServer(() => {});
     onTestFinished(() => void silent.close());
     const port = await freePort();
     await new Promise<void>((resolve) => silent.listen(port, "127.0.0.1", resolve));
     const { gateway } = client({ agents: [`127.0.0.1:${port}`, agents[0]!.address] });
-    // Well before the time is up in which it has to say hello.
+    // Well before the handshake times out.
     await until(() => gateway.agent === "agent_1", "the other one is asked", limits.handshakeMsMax / 2);
   });
 
-  test("a leader that says nothing is passed over, too, once the agent that named it is gone", async () => {
+  test("it skips a silent leader once the agent that named it is gone", async () => {
     const { agents, groups } = await fakeCluster(2);
     let dialled = false;
     const silent = createServer(() => (dialled = true));
@@ -462,7 +462,7 @@ describe("finding the leader", () => {
     await until(() => gateway.agent === "agent_2", "another one is asked", limits.handshakeMsMax / 2);
   });
 
-  test("an agent without the group is passed over, and named if no other has it", async () => {
+  test("it skips an agent without the group, and reports that if no other agent has it", async () => {
     const { agents } = await fakeCluster(1);
     const without = await new FakeAgent("agent_9", await freePort()).start();
     const { gateway } = client({ agents: [without.address, agents[0]!.address] });
@@ -473,7 +473,7 @@ describe("finding the leader", () => {
     expect(alone.problem()?.message).toContain("does not host a group main");
   });
 
-  test("an agent that has stopped taking part sends it elsewhere, and is named where there is no other", async () => {
+  test("it leaves a member that has stopped, and reports that if there is no other", async () => {
     const { agents, groups } = await fakeCluster(2);
     leads(groups, 0);
     const { gateway } = client({ agents: [agents[0]!.address] });
@@ -488,7 +488,7 @@ describe("finding the leader", () => {
     expect(pinned.status()?.contradiction).toMatchObject({ from: "agent_9" });
   });
 
-  test("a group that closes under way sends it elsewhere", async () => {
+  test("it fails over if its agent closes the group", async () => {
     const { agents, groups } = await fakeCluster(2);
     leads(groups, 0);
     const { gateway } = client({ agents: [agents[0]!.address] });
@@ -549,7 +549,7 @@ describe("connecting and closing", () => {
     expect(pool.addressOf("agent_1")).toBeUndefined();
   });
 
-  test("closing a gateway ends what is under way as lost, and leaves the others alone", async () => {
+  test("closing a gateway ends its open calls as lost, and leaves other gateways alone", async () => {
     const { agents, groups } = await fakeCluster(1);
     const { pool, gateway, log } = client({ agents: [agents[0]!.address] });
     const other = pool.gateway("main");

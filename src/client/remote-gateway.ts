@@ -1,6 +1,7 @@
 /**
- * The way into a group that other processes host. It finds an agent that hosts the group, follows the leader (unless it is pinned), and
- * moves on if an agent is gone. After each move it tells its listeners that unanswered commands may be lost, and asks open questions again.
+ * The gateway to a group that other processes host. It finds an agent that hosts the group, follows the leader (unless pinned),
+ * and fails over if the agent is lost. After each move it tells its listeners that unanswered commands may be lost, and resends
+ * open requests.
  */
 import type { Refusal } from "../core/boundary.ts";
 import { entrySequence, entrySession } from "../core/entry.ts";
@@ -32,14 +33,14 @@ import {
 import { requests, type Answers, type Questions, type RequestKind } from "../net/requests.ts";
 import { deniedStart } from "../state/access.ts";
 
-/** If the leader can't be reached, we try again after so long. */
+/** Retry delay if the leader can't be reached. */
 const leaderRetryMs = 1000;
-/** If an agent is silent for so long, we try the next one; in each further round we wait twice as long. */
+/** If an agent is silent for this long, we try the next one. The timeout doubles with each round. */
 const answerTimeoutMsMin = 300;
-/** By then an election is usually over. If not, this agent may be cut off from the others. */
+/** An election is usually over within this time. If not, this agent may be cut off from the others. */
 const leaderlessMsMax = 1000;
 
-/** A question under way, or waiting for an agent. */
+/** A request in flight, or waiting for an agent. */
 interface Call {
   /** Its number among this gateway's calls. */
   readonly number: number;
@@ -68,7 +69,7 @@ export class RemoteGateway extends AskingGateway {
   readonly #elsewhere = new Set<ClientPool>();
   #lastCall = 0;
   readonly #backOff: BackOff;
-  /** In use; it has answered. */
+  /** The agent in use. It has answered. */
   #current: Contact | undefined;
   /** Being tried: the first agent, the next one after a loss, or the leader. */
   #candidate: Contact | undefined;
@@ -185,7 +186,7 @@ export class RemoteGateway extends AskingGateway {
     const listeners = [...this.listeners];
     this.listeners.clear();
     setImmediate(() => {
-      // Only now: until then the caller could cancel them.
+      // Settle them only now, so that the caller can still cancel them after `close`.
       for (const call of this.#calls.toArray()) {
         if (this.#calls.delete(call.number) !== undefined) call.settle(undefined);
       }
@@ -228,14 +229,14 @@ export class RemoteGateway extends AskingGateway {
         this.#calls.delete(call.number);
         call.settle(answer, failure);
       }
-      // Otherwise it stays, and the next agent is asked.
+      // Otherwise keep the call, and retry it at the next agent.
       else if (failure !== undefined) this.#groupFailed(this.#current, failure);
     });
   }
 
   // ── finding an agent ──
 
-  /** Tries the next agent that may be better, unless one is tried already. After a round without success it waits a little. */
+  /** Tries the next agent that may be better, unless an attempt is in progress. Pauses after a round without success. */
   #seek(): void {
     clearTimeout(this.#retry);
     const targets = this.#closed || this.#candidate !== undefined ? undefined : this.#better();
@@ -246,7 +247,7 @@ export class RemoteGateway extends AskingGateway {
     else this.#try(target);
   }
 
-  /** Where an agent may be that is better than the one in use; undefined if there is none. */
+  /** Addresses that may be better than the agent in use. Undefined if there is no reason to search. */
   #better(): readonly string[] | undefined {
     const targets = this.#pool.targets();
     const current = this.#current;
@@ -285,14 +286,14 @@ export class RemoteGateway extends AskingGateway {
     contact.leave.push(
       this.#pool.watch(target, {
         opened: (link) => this.#opened(contact, link),
-        // Other agents would say the same, since the group has decided it.
+        // The group decides on roles, so other agents would deny us too.
         lost: (error) =>
           error.message.startsWith(deniedStart) ? this.close(error) : this.#drop(contact, error),
       }),
     );
   }
 
-  /** A stopped process accepts connections, and says nothing. We wait for it only while we have nobody else to ask, or need nobody. */
+  /** A suspended process accepts connections but never answers. Keep waiting only if there is no other agent, or we need none. */
   #startAnswerTimer(contact: Contact): void {
     this.#answerTimer = setTimeout(() => {
       const isNeeded = this.#current === undefined || this.#leaderlessSinceMs !== undefined;
@@ -349,7 +350,7 @@ export class RemoteGateway extends AskingGateway {
     this.#follow(now !== "");
   }
 
-  /** Goes on with the search for a better agent as far as the present one's report asks for it. */
+  /** Continues or stops the search for a better agent, depending on the current agent's report. */
   #follow(knowsLeader: boolean): void {
     if (knowsLeader) this.#tried = 0;
     this.#leaderlessSinceMs = knowsLeader ? undefined : (this.#leaderlessSinceMs ?? performance.now());
@@ -383,7 +384,7 @@ export class RemoteGateway extends AskingGateway {
     if (contact !== undefined) this.#drop(contact, withoutGroup(this.group, contact.target, failure));
   }
 
-  /** Uses or tries this agent no more. `because` is what callers are told while there is no other. */
+  /** Stops using or trying this agent. `because` is the error that callers get while there is no other. */
   #drop(contact: Contact, because: QuorateError | undefined = this.#problem): void {
     if (this.#closed) return;
     this.#problem = because;
@@ -401,7 +402,7 @@ export class RemoteGateway extends AskingGateway {
     setImmediate(() => this.#seek());
   }
 
-  // ── telling ──
+  // ── notifying listeners ──
 
   #learn(report: StatusReport): void {
     this.#pool.learn(report);
@@ -412,7 +413,7 @@ export class RemoteGateway extends AskingGateway {
   }
 }
 
-/** What a caller is told where no answer came. */
+/** The result for a request that got no answer. */
 function unanswered(kind: GatewayRequest, failure: LinkFailure | undefined): Results[GatewayRequest] {
   if (typeof failure === "object") return { kind: "lost", denied: deniedError(failure.denied) };
   if (failure === "notInVersion") return { kind: "tooOld" };

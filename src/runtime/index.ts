@@ -1,5 +1,5 @@
 /// <reference types="node" preserve="true" />
-/** The only folder that knows Node: files, sockets, keys, agents, clients. */
+/** `quorate/runtime`: the building blocks of agents and clients on Node, such as files, sockets and keys. */
 export { formatAddress, isLoopback, parseAddress, type HostPort } from "../platform/address.ts";
 export { AgentRuntime, type AgentOptions } from "../agent/agent.ts";
 export { agentSocketName } from "../files/socket-path.ts";

@@ -8,7 +8,7 @@ export interface Finding {
   readonly of: string;
   readonly level: Level;
   readonly what: string;
-  /** Not for what is fine. */
+  /** Absent if the level is `fine`. */
   readonly toDo?: string;
 }
 

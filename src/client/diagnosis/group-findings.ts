@@ -20,7 +20,7 @@ import { type Finding, Findings, grouped, names } from "./findings.ts";
 
 /** A member may lag this much under load. */
 const lagEntriesMax = 1000;
-/** Many election timeouts without hearing from a leader. */
+/** How long a member may go without hearing from a leader: many election timeouts. */
 const silenceMsMax = 2000;
 
 interface MemberStatus {

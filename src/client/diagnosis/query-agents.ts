@@ -13,7 +13,7 @@ import { tokenOfEnvironment } from "../../net/token.ts";
 
 /** Time limit for one agent's status, so that a hanging agent does not delay the answers of the others. */
 export const answerMsMax = 1500;
-/** An agent may host thousands of groups; we ask for this many. */
+/** An agent may host thousands of groups; we query at most this many. */
 const groupsMax = 32;
 
 /** One agent's answer, or why there is none. */
@@ -33,7 +33,7 @@ export interface AgentView {
   readonly isHeld?: boolean;
   /** By group name. A group whose status did not arrive in time is missing. */
   readonly groups: ReadonlyMap<string, GroupStatus>;
-  /** At least how far its wall clock is ahead of this machine's; negative if behind, 0 if unknown. */
+  /** A lower bound on how far its wall clock is ahead of this machine's; negative if behind, 0 if unknown. */
   readonly aheadMs: number;
 }
 
@@ -144,7 +144,7 @@ export async function queryAgent(place: AgentPlace, timeoutMs: number, group?: s
   }
 }
 
-/** A status needs no role. So we show a token only to get in at all: one of another cluster must not keep `up` from working. */
+/** A status needs no role, so we send a token only if we need one to connect: another cluster's token must not break `up`. */
 function forStatus(reach: Reach): ClientOptions {
   const token = reach.credentials?.party === nobody ? tokenOfEnvironment() : undefined;
   return { ...reach, token, pin: true, name: "quorate-status" };
@@ -196,8 +196,8 @@ export function linkedAgents({ links = [] }: StatusReport): readonly string[] {
 }
 
 /**
- * The agents that have a link to `id`, if we have none: it may run and decide with them, so we never call it lost. We ignore the links on this
- * machine, because our own attempts are more recent.
+ * If we can't reach `id`: the remote agents that can. It may be running and deciding with them, so we never call it lost. Links
+ * of local agents are ignored, because our own attempt is more recent.
  */
 export function agentsReaching(id: string, views: readonly AgentView[]): readonly string[] {
   const isSeen = views.some((view) => view.id === id && (view.isLocal || view.report !== undefined));
