@@ -1,4 +1,4 @@
-/** Where an agent listens, where others reach it, and where it looks for them: as its options say, checked before anything is opened. */
+/** An agent's listen, advertise and join addresses. They are validated before anything is opened. */
 import { badOption } from "../core/arguments.ts";
 import { agentId, type AgentId } from "../core/ids.ts";
 import {
@@ -15,11 +15,11 @@ export const defaultListen = "127.0.0.1:7400";
 export interface PlaceOptions {
   /** `host:port`. Default `127.0.0.1:7400`; port 0 stands for any free one, and `0.0.0.0` or `[::]` for every interface. */
   readonly listen?: string | undefined;
-  /** Where others reach it, if that is elsewhere: behind a container, a translated address, or where it listens everywhere. Port 0: the one it got. */
+  /** The address that others dial, if it differs: in a container, behind NAT, or on every interface. Port 0: the bound port. */
   readonly advertise?: string | undefined;
-  /** Where other agents listen, whichever they are: it asks who is there, for as long as it takes. Its own address may be among them. */
+  /** Addresses of other agents, whose ids need not be known. Retried until they answer. May include this agent's own. */
   readonly join?: readonly string[] | undefined;
-  /** The same where it is known who they are. */
+  /** Other agents whose ids are known. */
   readonly peers?: readonly { readonly id: string; readonly address: string }[] | undefined;
 }
 
@@ -30,7 +30,7 @@ export interface Places {
   readonly join: readonly HostPort[];
 }
 
-/** Throws `BAD_NAME`, `BAD_OPTION`, and `DENIED` for what is beyond this machine where there are no keys. */
+/** Throws `BAD_NAME` and `BAD_OPTION`, and `DENIED` for an address beyond this machine without keys. */
 export function checkPlaces(self: AgentId, options: PlaceOptions, credentials: object | undefined): Places {
   const listen = parseAddress(options.listen ?? defaultListen, "listen address");
   requireReach(listen, credentials, "listen address");
@@ -47,7 +47,7 @@ export function checkPlaces(self: AgentId, options: PlaceOptions, credentials: o
   return { listen, advertise, peers, join: checkJoin(advertise ?? listen, peers, options, credentials) };
 }
 
-/** Where others reach an agent that got `port`. */
+/** The advertised address of an agent that has bound `port`. */
 export function reachedAt({ listen, advertise }: Places, port: number): string {
   const { host, port: wanted } = advertise ?? { host: listen.host, port: 0 };
   return formatAddress({ host, port: wanted === 0 ? port : wanted });
@@ -64,7 +64,7 @@ function checkPeers(
   const takenBy = new Map(own.port === 0 ? [] : [[formatAddress(own), self]]);
   for (const { id, address } of options.peers ?? []) {
     const peer = agentId(id);
-    // A list of the whole cluster is welcome: this agent's own line is no peer.
+    // The list may name the whole cluster, so skip this agent.
     if (peer === self) continue;
     if (peers.has(peer)) {
       throw badOption(`The peer ${peer} is named twice.`, "Name each peer once, with one address.");
@@ -83,7 +83,7 @@ function checkPeers(
   return peers;
 }
 
-/** Addresses without names. We need not search for this agent or for peers that are named. */
+/** The join addresses, without this agent's own and those of named peers. */
 function checkJoin(
   own: HostPort,
   peers: ReadonlyMap<AgentId, HostPort>,

@@ -89,12 +89,12 @@ describe("one agent", () => {
     expect(values.at(-1)).toBe("d");
   });
 
-  test("leaves nothing behind when it is closed, and may be closed twice", async () => {
+  test("removes its socket and frees its port on close, and may be closed twice", async () => {
     const dataDir = folderFor("agent_1");
     const agent = await startAlone({ dataDir });
     await Promise.all([agent.close(), agent.close()]);
     expect(existsSync(agent.socketPath)).toBe(false);
-    // What is decided is noted in one, if there was time for anything to be.
+    // decided.json exists only if something was decided in time.
     const files = readdirSync(dataDir).filter((name) => name !== "decided.json");
     expect(files.toSorted()).toEqual([
       "identity.json",
@@ -108,7 +108,7 @@ describe("one agent", () => {
     expect(again.address).toBe(agent.address);
   });
 
-  test("tells who it is, where, and with whom", async () => {
+  test("reports its id, its address and its peers", async () => {
     const agent = await startAlone({ peers: [{ id: "agent_2", address: "127.0.0.1:7999" }] });
     expect(agent.agents).toEqual([
       { id: "agent_1", address: agent.address },
@@ -133,7 +133,7 @@ describe("one agent", () => {
     expect(agent.report(undefined).syncs?.count).toBeGreaterThan(0);
   });
 
-  test("has its socket for its own user only, in its folder however long the path, and makes it again where it is gone", async () => {
+  test("keeps an owner-only socket in its folder, however long the path, and recreates it if it is deleted", async () => {
     const parent = join(temporaryFolder(), "x".repeat(110));
     mkdirSync(parent);
     const agent = await startAlone({ dataDir: folderFor("agent_1", parent) });
@@ -186,9 +186,9 @@ describe("an agent that can't start says why, and leaves everything as it was:",
       { groups: [{ ...alone, members: ["agent_1", "b", "c", "d", "e", "f", "g", "h"] }] },
       "BAD_OPTION",
     ],
-    ["a group of no name", { groups: [{ ...alone, name: "" }] }, "BAD_NAME"],
+    ["a group with an empty name", { groups: [{ ...alone, name: "" }] }, "BAD_NAME"],
     ["one group twice", { groups: [alone, alone] }, "GROUP_MISMATCH"],
-    ["time-outs upside down", { electionTimeoutMs: [300, 150] }, "BAD_OPTION"],
+    ["a timeout range in reverse order", { electionTimeoutMs: [300, 150] }, "BAD_OPTION"],
     ["time-outs too short", { electionTimeoutMs: [1, 2] }, "BAD_OPTION"],
     ["heartbeats too rare", { heartbeatMs: 149 }, "BAD_OPTION"],
     ["heartbeats that are no number", { heartbeatMs: Number.NaN }, "BAD_OPTION"],
@@ -231,7 +231,7 @@ describe("an agent that can't start says why, and leaves everything as it was:",
 });
 
 describe("three agents", () => {
-  test("elect a leader, decide through any of them, and end up with the same", async () => {
+  test("elect a leader, decide through any of them, and reach the same state", async () => {
     const agents = await startThree();
     const addresses = agents.map(({ address }) => address);
     const following = await new TestSession((await clientOf(addresses)).gateway("main")).open();
@@ -279,7 +279,7 @@ describe("three agents", () => {
     expect(await decidedValues(back.gateway("main"), during)).toEqual(["before", "during"]);
   });
 
-  test("say what became of a campaign at each of them", async () => {
+  test("each report the end of their campaign", async () => {
     const agents = await startThree();
     await new TestSession((agents[0] as AgentRuntime).gateway("main")).open();
     const outcomes = await Promise.all(
@@ -302,7 +302,7 @@ describe("reads by lease", () => {
     const agents = await startThree({ leaseReads: true });
     const session = await new TestSession(agents[0]!.gateway("main")).open();
     const last = await session.decide("a");
-    // An idle group falls asleep, and no sleeping leader has one: so somebody is always at work.
+    // An idle group hibernates, and a hibernating leader holds no lease, so keep writing.
     let index = last;
     let atWork = true;
     const working = (async () => {
@@ -315,7 +315,7 @@ describe("reads by lease", () => {
     expect(index).toBeGreaterThan(last);
   });
 
-  test("off by default: nobody says so", async () => {
+  test("by default no agent holds a lease", async () => {
     const agents = await startThree();
     const session = await new TestSession(agents[0]!.gateway("main")).open();
     for (let times = 0; times < 30; times++) {
@@ -341,7 +341,7 @@ describe("finding an agent", () => {
     await new TestSession((await clientOf(findAgentSockets(deep))).gateway("main")).open();
   });
 
-  test("passes over one that was killed and left its socket behind", async () => {
+  test("skips the stale socket of an agent that was killed", async () => {
     const top = temporaryFolder();
     const folder = join(top, ".quorate");
     mkdirSync(join(folder, "agent_0"), { recursive: true });
@@ -357,7 +357,7 @@ describe("finding an agent", () => {
 });
 
 describe("a disk that fails", () => {
-  /** A disk in memory whose syncs or writes fail when told to. */
+  /** A disk in memory whose syncs fail on demand. */
   function failingDisk(scheduler: LoopScheduler): { disk: Disk; fail: { sync: boolean } } {
     const memory = new MemoryDisk({ soon: (task) => scheduler.soon(task) });
     beginJournal(memory, new Uint8Array(16), checksum);
@@ -385,7 +385,7 @@ describe("a disk that fails", () => {
     return { disk, fail };
   }
 
-  test("ends the agent: nothing is answered any more, everybody is told, once", async () => {
+  test("stops the agent: it answers nothing more, and tells each listener once", async () => {
     const scheduler = new LoopScheduler();
     const { disk, fail } = failingDisk(scheduler);
     const fatal: Error[] = [];
@@ -425,7 +425,7 @@ describe("a disk that fails", () => {
 });
 
 describe("a data folder that is removed while its agent runs", () => {
-  test("ends the agent, which acknowledges nothing more and leaves the next one in its place alone", async () => {
+  test("stops the agent, which leaves its successor's files alone", async () => {
     const dataDir = folderFor("agent_1");
     const fatal: Error[] = [];
     const logger = new Notes();
@@ -449,7 +449,7 @@ describe("a data folder that is removed while its agent runs", () => {
 });
 
 describe("the log of an agent", () => {
-  test("has a line for what people want to know, and the library itself prints nothing", async () => {
+  test("names its voters, its address and a missing peer once, without stack traces", async () => {
     const logger = new Notes();
     const agent = await startAlone({
       logger,

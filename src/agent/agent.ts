@@ -1,6 +1,6 @@
 /**
- * An agent: one process (or a part of one) that hosts members of groups. It has a data folder, listens on a TCP port and
- * on a Unix socket in that folder, keeps links to its peers, and serves clients on the same two.
+ * An agent: a process (or part of one) that hosts members of groups. It has a data folder, keeps links to its peers, and
+ * listens on a TCP port and on a Unix socket in that folder. Clients may use either.
  */
 import type { Socket } from "node:net";
 import type { Visitor } from "../net/tls/entrance.ts";
@@ -57,7 +57,7 @@ import type { ClientId } from "../state/access.ts";
 import { Doorkeeper } from "./doorkeeper.ts";
 import { BrowserCertificate } from "../net/tls/browser-certificate.ts";
 
-/** For how long an agent tries to reach the leader to which it passes an order on. */
+/** Connect timeout for forwarding an order to the leader. */
 const forwardMsMax = 1000;
 
 /** Replaces the network that the groups use. `identity`: the key with which it may sign. */
@@ -68,41 +68,44 @@ export type HttpEntry = (socket: Socket, visitor: Visitor, agent: AgentRuntime) 
 /** For a data folder that is a copy of one in a database. */
 export interface Storage {
   disks(folder: DataFolder): Pick<HostingOptions, "disk" | "snapshots" | "journal">;
-  /** Whether certainly no other replica has taken over. */
+  /** True only if it is certain that no other replica has taken over. */
   readonly isCurrent: () => boolean;
 }
 
 export interface AgentOptions extends GroupTuning, PlaceOptions {
   readonly id: string;
-  /** Made before, by `createDataFolder`. */
+  /** Must have been created by `createDataFolder`. */
   readonly dataDir: string;
-  /** A file with its keys, or a folder with one for each agent. Without: `keys.pem` in its data folder, if there is one. */
+  /** Its key file, or a folder with one for each agent. Default: `keys.pem` in its data folder, if that exists. */
   readonly keys?: string | undefined;
   /** Refuse a data folder of another cluster. */
   readonly cluster?: Uint8Array | undefined;
   readonly groups?: readonly GroupOptions[];
-  /** How it gossips with the others of its cluster. False: not at all. */
+  /** Gossip settings. `false` turns gossip off. */
   readonly gossip?: GossipTuning | false | undefined;
   /**
-   * Speak no version of the wire above this one, to agents and clients: until every agent of the cluster is upgraded, nothing
-   * is then done that older ones do not understand. Default: the newest.
+   * The highest wire version to use with agents and clients. During an upgrade, it keeps this agent from doing anything that
+   * older ones do not understand. Default: the newest.
    */
   readonly wireVersionMax?: WireVersion | undefined;
   /**
-   * Agents that will not come back. A group follows newer rules once all of its members know them; where every other one is started with their names, it
-   * does not wait for these. They can't take part any more then with an earlier program.
+   * Agents that will not come back. A group adopts newer rules once all members know them. If all other members list an agent
+   * here, the group does not wait for it; that agent then can't take part with an older program.
    */
   readonly lost?: readonly string[];
   /** Clients that prove no name are admins at this agent, whatever its groups have decided: for when all admins' tokens are lost. */
   readonly localAdmin?: boolean | undefined;
-  /** Takes connections that begin like HTTP. */
+  /** Takes the connections that start with HTTP. */
   readonly http?: HttpEntry | undefined;
   /** For members that misbehave in tests and demonstrations: all messages of the groups pass through it. */
   readonly speaksThrough?: SpeaksThrough;
   readonly storage?: Storage;
   /** Silent by default. */
   readonly logger?: Logger | undefined;
-  /** The disk failed, the data folder is gone or another's, or an invariant is broken: the agent has stopped for good, and its process should end. */
+  /**
+   * Called when the agent has stopped for good, so its process should end: the disk failed, the data folder was removed or
+   * taken over, or an invariant broke.
+   */
   readonly onFatal?: ((error: Error) => void) | undefined;
 }
 
@@ -135,8 +138,8 @@ export class AgentRuntime {
   #closing: Promise<void> | undefined;
 
   /**
-   * Makes all parts, in this order. Nothing listens, dials or hosts a group before `#open`, so a part may refer to those that are made after it.
-   * Throws what opening the journal and the agent's files throws.
+   * Creates all parts, in this order. Nothing listens, dials or hosts a group before `#open`, so a part may refer to later
+   * ones. Throws if the journal or the agent's files can't be opened.
    */
   private constructor(options: AgentOptions, checked: Checked) {
     this.id = checked.id;
@@ -166,10 +169,7 @@ export class AgentRuntime {
     });
   }
 
-  /**
-   * Rejects with what the folder, the address, the journal or an option is refused for: `DATA_*`, `ADDRESS_IN_USE`,
-   * `DENIED`, `BAD_OPTION`, `BAD_NAME`. Nothing stays open then.
-   */
+  /** Rejects with `DATA_*`, `ADDRESS_IN_USE`, `DENIED`, `BAD_OPTION` or `BAD_NAME`, and then leaves nothing open. */
   static async start(options: AgentOptions): Promise<AgentRuntime> {
     const id = agentId(options.id);
     const logger = options.logger === undefined ? silentLogger : withoutErrors(options.logger);
@@ -211,7 +211,7 @@ export class AgentRuntime {
     folder.watch((loss) => {
       asker.credentials?.refresh();
       if (loss !== undefined) this.#hosting.fail(loss);
-      // A clean-up job may have removed the socket. If this fails, the next look tries again.
+      // A clean-up job may have removed the socket. If this fails, the next check tries again.
       else if (!isSocketThere(this.socketPath)) this.#listenInFolder().catch(() => {});
     });
     this.#network.start();
@@ -265,7 +265,7 @@ export class AgentRuntime {
     return this.#network.status();
   }
 
-  /** Connections of clients, by what they speak. */
+  /** The number of client connections, by protocol. */
   get clients(): Readonly<Record<"quorate" | "http", number>> {
     return { quorate: this.#server.clientCount, http: this.#server.httpCount };
   }
@@ -274,7 +274,7 @@ export class AgentRuntime {
     return this.#checked.folder.disk.syncTimes;
   }
 
-  /** Brings one more group up. Throws as `Hosting.host` does. */
+  /** Starts hosting another group. Throws like `Hosting.host`. */
   host(group: GroupOptions): GroupHub {
     return this.#hosting.host(withTuning(group, this.#options));
   }
@@ -283,13 +283,13 @@ export class AgentRuntime {
     return this.#hosting.hub(group);
   }
 
-  /** Groups that this agent hosts and of which it does not know who leads. */
+  /** Hosted groups whose leader this agent does not know. */
   leaderless(): readonly GroupName[] {
     const hubs = this.groups.flatMap((name) => this.hub(name) ?? []);
     return hubs.filter((hub) => hub.leader === undefined).map((hub) => hub.name);
   }
 
-  /** A way into a hosted group from within this process. Throws `GROUP_MISMATCH` where it is not hosted here. */
+  /** An in-process gateway to a hosted group. Throws `GROUP_MISMATCH` if the group is not hosted here. */
   gateway(group: string, client?: ClientId): LocalGateway {
     const hub = this.hub(group);
     if (hub !== undefined) return new LocalGateway(hub, this.#checked.scheduler, client);
@@ -300,7 +300,7 @@ export class AgentRuntime {
     );
   }
 
-  /** Has the other members repair this agent's part of a group. False: no other agent is known. */
+  /** Asks the other members to repair this agent's member of a group. False if no other agent is known. */
   repair(group: GroupName, out: ((removedAt: LogEnd) => void) | undefined): boolean {
     const { logger, asker } = this.#checked;
     const peers = this.#network.peers.map(({ address }) => address);
@@ -324,7 +324,7 @@ export class AgentRuntime {
     return this.groups.some((name) => this.hub(name)?.status()?.members.includes(peer) === true);
   }
 
-  /** What clients are told. */
+  /** The status report for clients. */
   report(hub: GroupHub | undefined): StatusReport {
     const status = hub?.status();
     const { groups, agents } = this;
@@ -353,7 +353,7 @@ export class AgentRuntime {
     return this.#closing;
   }
 
-  /** First others take over what it leads. */
+  /** Hands over leadership before shutting down. */
   async #leave(): Promise<void> {
     for (const repair of this.#repairs) repair.close();
     this.#checked.folder.watch(() => {});
@@ -375,7 +375,7 @@ export class AgentRuntime {
     await this.#hosting.close();
     await closed;
     scheduler.close();
-    // If the folder is another agent's by now, so is all that lies in it.
+    // If another agent has taken over the folder, leave its files alone.
     if (folder.loss() === undefined) {
       this.#keys.flush();
       removeSocket(folder.path, agentSocketName);
@@ -556,7 +556,7 @@ function othersAmong(
   );
 }
 
-/** A group takes what the agent has, unless it has its own. */
+/** The agent's tuning is the default for each group. */
 function withTuning(group: GroupOptions, defaults: GroupTuning): GroupOptions {
   return {
     ...group,

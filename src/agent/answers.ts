@@ -1,4 +1,4 @@
-/** Who answers the questions of `net/requests.ts` at an agent that hosts the group. */
+/** The handlers for the requests of `net/requests.ts`, at an agent that hosts the group. */
 import type { Answers, Questions } from "../net/requests.ts";
 import type { Cancel } from "../net/gateway.ts";
 import type { GatewayRequest } from "../net/asking-gateway.ts";
@@ -6,9 +6,7 @@ import type { GroupHub } from "./group-hub.ts";
 import { type ClientId, questionOf } from "../state/access.ts";
 import { type GuardedRequest, objectionToRequest } from "./group-guard.ts";
 
-/**
- * Gives how to take the question back, if that is possible. `goOn` notes where the question would go on, in case it is put off and asked anew.
- */
+/** Returns a cancel function, if there is one. `goOn` records where to resume if the request is deferred and restarted. */
 export type Answer<Kind extends keyof Questions> = (
   hub: GroupHub,
   question: Questions[Kind],
@@ -36,7 +34,7 @@ export const answers: { readonly [Kind in GatewayRequest]: Answer<Kind> } = {
   },
 };
 
-/** Calls `begin` if the client may make this request, and `deny` if not, never at once. Gives how to take it back. */
+/** Calls `begin` if the client may make this request. Otherwise calls `deny`, asynchronously. Returns a cancel function. */
 export function ifAllowed<Kind extends GuardedRequest>(
   hub: GroupHub,
   client: ClientId,

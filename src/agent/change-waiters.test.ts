@@ -1,4 +1,4 @@
-/** Goal: however many wait, each hears exactly of the changes of its keys. Method: random changes, beside a search for each call alone. */
+/** Goal: each waiter gets exactly the changes of its keys. Method: random changes, compared with a separate search per waiter. */
 import { describe, expect, test } from "vitest";
 import type { Changes } from "../core/machine.ts";
 import { Prng } from "../core/prng.ts";
@@ -34,7 +34,7 @@ class State implements Watched {
 const letters = ["a", "b", "ä", "\0"];
 
 describe("calls that wait for changes", () => {
-  test.each([1, 2, 3, 4])("hear what a search for each alone finds: seed %i", (seed) => {
+  test.each([1, 2, 3, 4])("get the same changes as a separate search for each: seed %i", (seed) => {
     const prng = new Prng(seed);
     const state = new State();
     const waiters = new ChangeWaiters();
@@ -51,7 +51,7 @@ describe("calls that wait for changes", () => {
       open.add(call);
       const done = (changes: Changes): void => {
         const alone = state.changes(filter, call.from, 1000);
-        // After a long wait, the history of that time is gone. It has missed nothing there.
+        // After a long wait, the history at `from` is compacted. The waiter missed nothing there.
         const expected = alone.kind === "changes" ? alone : state.changes(filter, alone.earliest, 1000);
         expect(changes).toEqual(expected);
         expect(open.delete(call)).toBe(true);
@@ -63,7 +63,7 @@ describe("calls that wait for changes", () => {
       open.delete(call);
     };
     for (let round = 0; round < 400; round++) {
-      // Few at first, so that both ways to search are taken.
+      // Few waiters at first, so that both search strategies run.
       if (open.size < (round < 100 ? 5 : 60)) ask();
       for (let count = prng.between(0, 3); count > 0; count--)
         state.write(prng.chance(0.5) ? "map" : "leases", key(5));

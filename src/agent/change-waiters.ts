@@ -1,6 +1,6 @@
 /**
- * Calls that wait for changes of keys. Thousands may wait in line for a lock, and each applied entry concerns few of them. So we read
- * the new changes once, and look up who waits for them, by the start of the key.
+ * Calls that wait for keys to change. Thousands may wait for a lock, and each applied entry concerns few of them. So we read
+ * the new changes once, and look up their waiters by key prefix.
  */
 import type { Changes } from "../core/machine.ts";
 import { limits } from "../core/limits.ts";
@@ -14,24 +14,24 @@ export interface Watched {
 }
 
 export interface ChangesWanted {
-  /** A machine and the start of its keys: see `encodeMapFilter`. */
+  /** A machine name and a key prefix: see `encodeMapFilter`. */
   readonly filter: Uint8Array;
   readonly from: number;
-  /** Told even without a change, once other keys have changed after this time. */
+  /** After this time, the call is answered even without a matching change, provided that the log has reached `from`. */
   readonly dueAt: number;
   readonly done: (changes: Changes) => void;
-  /** Called when the call is taken back: there is no change up to this index. */
+  /** Called on cancellation, with the index up to which nothing matched. */
   readonly passed?: ((through: number) => void) | undefined;
 }
 
-/** Up to so many starts of keys are searched for one by one, which copies no other change. */
+/** Up to this many prefixes are searched one by one, which avoids copying unrelated changes. */
 const fewStarts = 8;
 
 interface Waiter extends ChangesWanted {
   readonly machine: Machine;
-  /** The filter as a text of one character for each byte, to be found in a map. */
+  /** The filter as a string of one character per byte, for use as a map key. */
   readonly start: string;
-  /** There was no news from `from` on when we last looked. Only later changes matter. */
+  /** The last check found no change at or after `from`, so only later changes matter. */
   isCurrent: boolean;
 }
 
@@ -39,11 +39,11 @@ interface Waiter extends ChangesWanted {
 class Machine {
   readonly name: string;
   readonly byStart = new Map<string, Set<Waiter>>();
-  /** How many different starts have this length. */
+  /** The number of distinct prefixes of each length. */
   readonly lengths = new Map<number, number>();
-  /** There is no news up to here for those who are current. Undefined before anybody is. */
+  /** Current waiters have no change up to this index. Undefined before the first check. */
   through: number | undefined;
-  /** The same before the present look. */
+  /** The value of `through` before the current check. */
   before = 0;
 
   constructor(name: string) {
@@ -88,7 +88,7 @@ export class ChangeWaiters {
     this.#newcomers.clear();
   }
 
-  /** Answers those for whom there is news. `now`: in the unit of `dueAt`. */
+  /** Answers the waiters that have a change or are due. `now`: in the unit of `dueAt`. */
   look(state: Watched, now: number): void {
     const awake = new Set(this.#newcomers);
     this.#newcomers.clear();
@@ -130,7 +130,7 @@ export class ChangeWaiters {
   }
 }
 
-/** Adds to `awake` who may wait for what has changed since the last time. */
+/** Adds to `awake` the waiters that the changes since the last check may concern. */
 function wake({ name, byStart, lengths, through }: Machine, state: Watched, awake: Set<Waiter>): void {
   if (through === undefined || through >= state.applied) return;
   for (let from = through + 1; byStart.size > fewStarts;) {

@@ -13,7 +13,7 @@ import { LoopScheduler } from "../platform/scheduler.ts";
 
 const scheduler = new LoopScheduler();
 
-test("who uses a member in its own process hears that it has stopped, and reads there no more; it tells how it is", async () => {
+test("a stopped member closes its in-process gateways and refuses reads, but still reports its status", async () => {
   const group = new FakeGroup();
   const hub = new GroupHub("main" as GroupName, systemClock, scheduler);
   group.observer = hub;
@@ -37,7 +37,7 @@ test("who uses a member in its own process hears that it has stopped, and reads 
   expect(hub.status()?.contradiction).toEqual(group.contradiction);
 });
 
-test("a member whose state is not the leader's answers nobody, unless it comes to lead or is given the leader's state", () => {
+test("a member whose state diverged answers nobody, until it leads or restores the leader's snapshot", () => {
   const group = new FakeGroup();
   const hub = new GroupHub("main" as GroupName, systemClock, scheduler);
   group.observer = hub;
@@ -69,7 +69,7 @@ test("a member whose state is not the leader's answers nobody, unless it comes t
   expect(hub.problem?.message).toContain(
     "the state of agent_1 is not that of the others, after the same entries up to 1",
   );
-  // Of several states one answers.
+  // If states differ, the leader's counts.
   group.lead("leader", "agent_1", 2);
   call(3);
   expect([hub.problem, answers, asked()]).toEqual([undefined, [1, 3], [1, 3]]);
@@ -79,7 +79,7 @@ test("a member whose state is not the leader's answers nobody, unless it comes t
   expect(hub.problem).toBeUndefined();
 });
 
-test("both entries are named by term and time, as far as that is known", () => {
+test("a contradiction names both entries by term, and by time if it is known", () => {
   const place = { from: "b" as AgentId, term: 3 as Term, decided: { term: 2 as Term, index: 9 as LogIndex } };
   const own = { term: 2 as Term, time: Date.UTC(2026, 0, 2) * 1000 };
   const entries = { kind: "entry", index: 4 as LogIndex, own, theirs: { term: 3 as Term } } as const;

@@ -1,4 +1,4 @@
-/** What an agent's log says of its disk, and when leadership goes to somebody who has room. Time and disk are the test's. */
+/** What an agent logs about its disk, and when it hands over leadership. The test controls time and disk. */
 import { expect, test } from "vitest";
 import { ManualTime } from "../../test/support/manual-time.ts";
 import { DiskWatch } from "./disk-watch.ts";
@@ -38,7 +38,7 @@ function watched(): {
   return { time, disk, sync, told, watch };
 }
 
-test("of a disk that is well nothing is said, and nothing is left behind", () => {
+test("a healthy disk causes no log line, and closing leaves no timer", () => {
   const { time, disk, told, watch } = watched();
   disk.syncingMs = 900;
   time.pass(60_000);
@@ -47,7 +47,7 @@ test("of a disk that is well nothing is said, and nothing is left behind", () =>
   expect(time.timers).toBe(0);
 });
 
-test("nobody is woken for a disk that is not in use, and the next sync is looked at again", () => {
+test("an idle disk needs no timer, and the next sync restarts the checks", () => {
   const { time, disk, sync, told, watch } = watched();
   time.pass(1000);
   expect(time.timers).toBe(0);
@@ -63,7 +63,7 @@ test("nobody is woken for a disk that is not in use, and the next sync is looked
   expect(time.timers).toBe(0);
 });
 
-test("a disk that hangs is told of once, and once that it goes on", () => {
+test("a hanging disk is logged once, and so is its recovery", () => {
   const { time, disk, told } = watched();
   disk.syncingMs = 1500;
   time.pass(1000);

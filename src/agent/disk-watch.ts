@@ -1,19 +1,19 @@
 /**
- * Checks an agent's disk once a second while it is in use, and logs when it hangs or fills up. The journal just waits for a disk that
- * hangs, and a follower goes on with a full one as long as it can: without this, operators would hear of it too late.
+ * Checks an agent's disk once a second while it is in use, and logs when it hangs or fills up. Otherwise operators would find
+ * out too late: the journal just waits for a hanging disk, and a follower carries on with a full one as long as it can.
  */
 import { microsFromMs, type Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, Scheduler } from "../driver/world.ts";
 import type { Logger } from "../platform/logger.ts";
 
-/** An agent whose disk is full hands over what it leads, and again no earlier than this. */
+/** An agent with a full disk hands over its leadership at most once in this time. */
 const handOverMs = 30_000;
 
 export interface WatchedDisk {
-  /** There is no room for another journal segment. That is found out only while something is written. */
+  /** There is no room for another journal segment. Only a write detects this. */
   isFull(): boolean;
-  /** For how long the oldest sync has been under way; 0 where none is. */
+  /** The age of the oldest sync in progress; 0 if there is none. */
   syncingMs(): number;
   /** Calls `tell` once: now if a sync is under way, else when the next one begins. */
   whenSyncing(tell: () => void): void;
@@ -27,12 +27,12 @@ export class DiskWatch {
   readonly #handOver: () => void;
   #isFull = false;
   #handsOverAt: Micros | undefined;
-  /** The longest that was seen of a sync that hangs; 0 where none does. */
+  /** How long the hanging sync had taken at the last check; 0 if none hangs. */
   #hungMs = 0;
   #stop = (): void => {};
   #isClosed = false;
 
-  /** `handOver`: have others lead what this agent leads; with a full disk it can only refuse what it is asked to decide. */
+  /** `handOver`: transfers this agent's leadership. A leader with a full disk can only refuse proposals. */
   constructor(clock: Clock, scheduler: Scheduler, log: Logger, disk: WatchedDisk, handOver: () => void) {
     this.#clock = clock;
     this.#scheduler = scheduler;
@@ -58,7 +58,7 @@ export class DiskWatch {
     });
   }
 
-  /** No sync is missed: one that began before has ended, or is under way. */
+  /** Sleeps until a sync is in progress. None is missed: an earlier one has ended, or is still in progress. */
   #rest(): void {
     this.#disk.whenSyncing(() => {
       if (!this.#isClosed) this.#wait();
@@ -73,7 +73,7 @@ export class DiskWatch {
       else this.#log.info("the disk has room again");
     }
     if (!isFull) return;
-    // The one that takes over may have no more room: then leadership must not go round and round.
+    // The successor's disk may be full too: don't pass leadership round in circles.
     if (this.#handsOverAt !== undefined && this.#clock.monotonic() < this.#handsOverAt) return;
     this.#handsOverAt = this.#inMs(handOverMs);
     this.#handOver();

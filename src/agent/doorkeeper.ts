@@ -29,7 +29,7 @@ export interface DoorkeeperOptions {
 /** What a client says of itself. */
 export interface Introduction {
   readonly token?: Uint8Array | undefined;
-  /** The name that it gives, if it also knows the cluster's id, as agents do. */
+  /** The name that it claims. Set only if it also knows the cluster's id, as agents do. */
   readonly asAgent?: string | undefined;
 }
 
@@ -39,7 +39,7 @@ interface Guest {
   readonly had: Map<GroupHub, Rights>;
 }
 
-/** For an unknown token we ask the groups with roles, and so many others: there may be thousands. */
+/** For an unknown token we ask the groups with roles, and at most this many others: there may be thousands. */
 const otherGroupsMax = 16;
 
 export class Doorkeeper {
@@ -66,7 +66,7 @@ export class Doorkeeper {
     if (party === undefined || (party.isAgent && isAgent(party.name))) {
       const isOne =
         asAgent !== undefined && isAgent(asAgent) && (party === undefined || party.name === asAgent);
-      // Programs take an agent's keys from its folder. That proves no more than the socket there does.
+      // Programs read an agent's keys from its folder, so those keys prove no more than the socket in that folder does.
       return isOne || localAdmin === true ? clientIds.agent : clientIds.local;
     }
     const client = clientIds.certificate(party.name);

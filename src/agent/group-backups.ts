@@ -1,4 +1,4 @@
-/** The backups of one group that clients read at this agent: each holds on to a snapshot's file until it is closed. */
+/** The backups of one group that clients are reading at this agent. Each keeps its snapshot file open until it is closed. */
 import { unreachable } from "../core/assert.ts";
 import { limits } from "../core/limits.ts";
 import type { HostedGroup, SnapshotTaken } from "../driver/hosted.ts";
@@ -9,7 +9,7 @@ import type { BackupAnswer, ReadAt } from "../net/requests.ts";
 
 export interface OpenBackup {
   readonly snapshot: FiledSnapshot;
-  /** Undefined where it is not what was written. */
+  /** Undefined if the piece is damaged or does not exist, or the backup is closed. */
   piece(number: number): SnapshotPiece | undefined;
   /** Idempotent. */
   close(): void;
@@ -28,7 +28,7 @@ export class GroupBackups {
     return this.#lastAtMs;
   }
 
-  /** Takes a snapshot, unless there is one as new, and opens it. `done` is called later; not once it was taken back. */
+  /** Takes a snapshot, unless the latest is current, and opens it. Calls `done` asynchronously, unless it is cancelled. */
   open(group: HostedGroup, at: ReadAt, done: (result: BackupResult) => void): Cancel {
     let isWanted = true;
     const inFlight = this.#open;
@@ -38,7 +38,7 @@ export class GroupBackups {
       else if (!isWanted) result.backup.close();
       if (isWanted) done(result);
     };
-    // A question like any other: once it is answered, this agent has applied all that was acknowledged before.
+    // A read barrier: after a linearizable read, this agent has applied everything that was acknowledged before.
     group.query(anyQuestion, at, (answer) => {
       if (answer.kind === "refused") end(answer);
       else if (inFlight >= limits.backupsMax) end(tooMany(inFlight));

@@ -1,6 +1,6 @@
 /**
- * Goal: a client can neither say who it is, nor use the session of another. Method: a hub with a real state and a group that the
- * test controls, and clients that write their own commands.
+ * Goal: a client can neither forge its identity nor use another client's session. Method: a hub with a real state and a fake
+ * group, and clients that write their own commands.
  */
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";

@@ -20,7 +20,7 @@ const needs: Readonly<Record<Exclude<GuardedRequest, "query" | "changes">, Need>
   order: { role: "admin" },
 };
 
-/** Why the client may not make this request, by what this agent has applied. */
+/** Why the client may not make this request, judged by the state applied at this agent. */
 export function objectionToRequest(
   access: Access | undefined,
   client: ClientId,
@@ -35,7 +35,7 @@ export function objectionToRequest(
   return objectionTo(access.rightsOf(client), needs[kind]);
 }
 
-/** The request for a new session, with who the client is. What the client wrote there itself is dropped. */
+/** The `openSession` command with the client's verified identity, which replaces whatever the client wrote there. */
 export function openingFor(client: ClientId, command: Uint8Array): Uint8Array {
   const header = {
     kind: "openSession",
@@ -47,8 +47,8 @@ export function openingFor(client: ClientId, command: Uint8Array): Uint8Array {
 }
 
 /**
- * What to tell a client that uses the session of another one: it would act with that one's rights, and hear its answers (S37).
- * Undefined if it may use it. An admin may learn the outcome of another program's command.
+ * The response to a client that uses another client's session, which would give it that client's rights and answers (S37).
+ * Undefined if it may use the session. An admin may learn the outcome of another program's command.
  */
 export function foreignSession(
   access: Access,
@@ -59,19 +59,19 @@ export function foreignSession(
   const number = entrySession(command, 0);
   const session = access.session(number);
   if (client === clientIds.agent || session?.client === client) return undefined;
-  // We have yet to learn whose it is.
+  // A session newer than our applied index has an owner that we don't know yet.
   if (session === undefined) return number > applied ? { kind: "notReady", agents: [] } : undefined;
   const isRepeat = entryKind(command, 0) === "command" && entrySequence(command, 0) <= session.last;
   const mayUse = access.rightsOf(client).role === "admin" && (isRepeat || !access.hasGrants);
   return mayUse ? undefined : encodeAnswer("sessionExpired", applied);
 }
 
-/** Why the client gets no session: it could use none, and might crowd out those of others. */
+/** Why the client gets no session: without a role it could not use one, and its sessions might evict those of others. */
 export function objectionToSession(access: Access | undefined, client: ClientId): string | undefined {
   return access && objectionTo(access.rightsOf(client), { role: "read", names: [] });
 }
 
-/** Under which number answers find their way to the sender. Nonces are negative, so that none can be taken for a session. */
+/** The key that routes an answer to its sender. Nonces are negated, so that they never collide with a session. */
 export function routeOf(session: number, sequence: number): number {
   return sequence === 0 ? -session : session;
 }

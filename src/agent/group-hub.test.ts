@@ -107,14 +107,14 @@ describe("answers", () => {
     expect(listener.log).toEqual([]);
   });
 
-  test("that a state which replaces this one holds already are asked for again at once", () => {
+  test("that a restored snapshot may hold are requested again at once", () => {
     const { group, hub, listener } = withListener();
     hub.propose(listener, [command(5, 1)]);
     group.restore(9);
     expect(listener.log).toEqual(["interrupted"]);
   });
 
-  test("do not come where the group can't go on: everybody hears why", () => {
+  test("stop if the group fails, and every user gets the error", () => {
     const { group, hub, listener } = withListener();
     const error = new QuorateError("DATA_CORRUPT", "The snapshot is damaged.", {
       outcome: "notDone",
@@ -125,7 +125,7 @@ describe("answers", () => {
     expect(hub.isClosed).toBe(true);
   });
 
-  test("the nonce of an opening is forgotten with its answer", () => {
+  test("the nonce of a session request is forgotten once it is answered", () => {
     const { group, hub, listener } = withListener();
     hub.propose(listener, [command(777, 0)]);
     group.apply(777, 0, answer);
@@ -144,7 +144,7 @@ describe("answers", () => {
     expect(group.proposals).toHaveLength(1);
   });
 
-  test("sessions are bounded: the one that was learnt first is forgotten, and learnt again", () => {
+  test("routes are bounded: the oldest is evicted, and its next command restores it", () => {
     const { group, hub, listener } = withListener();
     for (let session = 1; session <= limits.sessionRoutesMax + 1; session++)
       hub.propose(listener, [command(session, 1)]);
@@ -159,7 +159,7 @@ describe("answers", () => {
 });
 
 describe("progress", () => {
-  test("is asked for with the command, and goes to the user that proposed it", () => {
+  test("is requested with the command, and goes to the user that proposed it", () => {
     const { group, hub, listener } = withListener();
     const other = new Listener();
     hub.subscribe(other);
@@ -174,7 +174,7 @@ describe("progress", () => {
     expect(other.log).toEqual([]);
   });
 
-  test("is asked for no longer once the last one who proposed in the session has left", () => {
+  test("is no longer tracked once the session's last proposer has left", () => {
     const { group, hub, listener, leave } = withListener();
     const again = new Listener();
     const leaveAgain = hub.subscribe(again);
@@ -188,7 +188,7 @@ describe("progress", () => {
     expect([listener.log, again.log]).toEqual([[], []]);
   });
 
-  test("nor of a session that was forgotten because there are too many", () => {
+  test("is no longer tracked for a session whose route was evicted", () => {
     const { group, hub, listener } = withListener();
     for (let session = 1; session <= limits.sessionRoutesMax + 1; session++)
       hub.propose(listener, [command(session, 1)], { tracked: true });
@@ -197,7 +197,7 @@ describe("progress", () => {
 });
 
 describe("a change of leader", () => {
-  test("interrupts when somebody else leads, or in another term, but not for a mere change of role", () => {
+  test("interrupts users on a new leader or term, but not on a mere change of role", () => {
     const { group, listener } = withListener();
     group.lead("follower", "agent_2", 1);
     group.lead("candidate", undefined, 1);
@@ -218,7 +218,7 @@ describe("a change of leader", () => {
 });
 
 describe("the agent that hosts the group", () => {
-  test("hears of every leader, and of the end", () => {
+  test("is told of each new leader, and of the close", () => {
     const told: string[] = [];
     const group = new FakeGroup();
     const hub = new GroupHub("main" as GroupName, systemClock, scheduler, {
@@ -235,8 +235,8 @@ describe("the agent that hosts the group", () => {
   });
 });
 
-describe("changes and entries, asked for before they are there", () => {
-  test("changes come as soon as there is one, never at once", async () => {
+describe("long polls for changes and entries", () => {
+  test("changes come as soon as there is one, but never synchronously", async () => {
     const { group, hub } = hosted();
     const got: ChangesResult[] = [];
     group.apply(1, 1, answer, Uint8Array.of(1));
@@ -255,7 +255,7 @@ describe("changes and entries, asked for before they are there", () => {
     expect(got[1]).toMatchObject({ kind: "changes", through: 3, changes: [{ index: 3 }] });
   });
 
-  test("who waits for changes that don't come hears after a while how far that is, but not without news", async () => {
+  test("a waiter without changes gets the applied index on cancel, or with the first entry after a while", async () => {
     const now = { monotonic: 0 as Micros, wall: 0 as Micros };
     const { group, hub } = hosted({ monotonic: () => now.monotonic, wall: () => now.wall });
     const got: ChangesResult[] = [];
@@ -284,7 +284,7 @@ describe("changes and entries, asked for before they are there", () => {
     expect(got).toEqual([{ kind: "changes", changes: [], through: 3 }]);
   });
 
-  test("history that is gone is said to be gone", async () => {
+  test("a request for compacted history is answered with `compacted`", async () => {
     const { group, hub } = hosted();
     for (let index = 1; index <= 5; index++) group.apply(1, index, answer);
     group.earliest = 4;
@@ -298,7 +298,7 @@ describe("changes and entries, asked for before they are there", () => {
     ]);
   });
 
-  test("a state that is replaced by a later one wakes those who wait: what they missed is gone", async () => {
+  test("restoring a snapshot answers waiters with `compacted`", async () => {
     const { group, hub } = hosted();
     group.apply(1, 1, answer);
     const got: (ChangesResult | EntriesResult)[] = [];
@@ -335,7 +335,7 @@ describe("changes and entries, asked for before they are there", () => {
     ]);
   });
 
-  test("what is taken back does not come", async () => {
+  test("a cancelled poll gets no answer", async () => {
     const { group, hub } = hosted();
     let calls = 0;
     const cancel = hub.changes(question, 1, () => (calls += 1));
@@ -362,7 +362,7 @@ describe("a campaign", () => {
     steps(group);
     await turn();
     const soFar = [...got];
-    // One that goes on would look again and again, also while the tests of other files run.
+    // An unfinished campaign would keep polling, even during the tests of other files.
     hub.close();
     return soFar;
   }
@@ -382,7 +382,7 @@ describe("a campaign", () => {
     expect(got).toEqual([{ kind: "over", leading: true }]);
   });
 
-  test("is lost to another one, or to the leader that is still heard", async () => {
+  test("is lost to another candidate, or to a leader that is still alive", async () => {
     const lost = [{ kind: "over", leading: false }];
     expect(
       await campaign((group) => {
@@ -411,7 +411,7 @@ describe("a campaign", () => {
     expect(await campaign((group) => group.lead("follower", undefined, 5))).toEqual([]);
   });
 
-  test("that leaves everything as it is, for the leader is heard, is over after a while", async () => {
+  test("that changes nothing, because the leader is alive, ends after a timeout", async () => {
     const { group, hub } = hosted();
     group.lead("follower", "agent_2", 4);
     const got: CampaignResult[] = [];
@@ -420,7 +420,7 @@ describe("a campaign", () => {
     expect(got).toEqual([{ kind: "over", leading: false }]);
   });
 
-  test("is taken back", async () => {
+  test("can be cancelled", async () => {
     const { group, hub } = hosted();
     const got: CampaignResult[] = [];
     hub.campaign((result) => got.push(result))();
@@ -490,7 +490,7 @@ describe("the gateway over a hub", () => {
     expect(group.proposals.map(({ tracked }) => tracked)).toEqual([true, false]);
   });
 
-  test("tells of other members, and of both sets of voters while both must agree", () => {
+  test("reports membership changes, with both sets of voters during joint consensus", () => {
     const { group, gateway, listener } = opened();
     const [a, b, c] = ["a", "b", "c"] as AgentId[] as [AgentId, AgentId, AgentId];
     group.change({ ...membersOf([a], [b]), next: [a, b] });
@@ -512,7 +512,7 @@ describe("the gateway over a hub", () => {
     expect(gateway.status()).not.toHaveProperty("next");
   });
 
-  test("says what people are shown", async () => {
+  test("reports the group's status", async () => {
     const { group, gateway, listener } = opened();
     group.apply(1, 1, answer);
     group.lead("leader", "agent_1", 3);
@@ -546,7 +546,7 @@ describe("the gateway over a hub", () => {
     expect(got).toEqual([{ kind: "status", status: expected }]);
   });
 
-  test("answers questions once, and not after they are taken back", async () => {
+  test("answers a query once, and not after it is cancelled", async () => {
     const { group, gateway } = opened();
     const got: QueryResult[] = [];
     gateway.query(question, "linearizable", (result) => got.push(result));
@@ -557,7 +557,7 @@ describe("the gateway over a hub", () => {
     expect(got).toEqual([{ kind: "reply", bytes: answer }]);
   });
 
-  test("when it is closed, everything under way is lost, and the listener hears the last word", async () => {
+  test("on close, open calls end as lost, and the listener gets `closed`", async () => {
     const { group, hub, gateway, listener } = opened();
     const got: string[] = [];
     const note = (name: string) => (result: { kind: string }) => got.push(`${name} ${result.kind}`);

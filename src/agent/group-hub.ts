@@ -1,7 +1,7 @@
 /**
- * One hosted group and its users in this process: connections of clients and handles of this program. It passes the answer of each applied
- * entry to the user that proposed it, wakes users that wait for changes, and tells all of them when the leader changes. It works with
- * callbacks only, so that an answer costs no allocation.
+ * One hosted group and its users in this process: client connections and this program's handles. It routes each applied entry's
+ * answer to its proposer, wakes users that wait for changes, and announces leader changes. It uses only callbacks, so that an
+ * answer needs no allocation.
  */
 import type { Refusal } from "../core/boundary.ts";
 import type { ProgressState } from "../core/decision.ts";
@@ -60,11 +60,11 @@ import { isForRecord } from "./proofs/seals.ts";
 
 /** A user of the group in this process. */
 export interface Subscriber {
-  /** Who it is. */
+  /** The user's identity, for access control. */
   readonly client: ClientId;
   answered(session: number, sequence: number, answer: Uint8Array): void;
   refused(session: number, sequence: number, refusal: Refusal): void;
-  /** How far a tracked command has come. Also called if another proposer of this session has it tracked. */
+  /** The progress of a tracked command. Also called if another proposer in this session tracks it. */
   progressed(session: number, sequence: number, state: ProgressState): void;
   /** The leader changed: commands forwarded to the previous one may be lost. */
   interrupted(): void;
@@ -83,42 +83,42 @@ interface Poll {
   readonly check: () => boolean;
 }
 
-/** What the agent that hosts the group wants to know. */
+/** Callbacks and services of the agent that hosts the group. */
 export interface HubEvents {
   readonly orders?: OrderOptions;
   /** False: another replica may have decided more, so we answer no read (E3). */
   readonly isCurrent?: (() => boolean) | undefined;
   readonly closed?: () => void;
-  /** Another leader, or another term of the same one. */
+  /** There is a new leader, or the same leader in a new term. */
   readonly led?: (leader: string, term: number) => void;
   /** The members changed, or were just read from the journal. */
   readonly members?: (members: Members) => void;
-  /** A configuration is decided. After a restart we report the one in the snapshot, and those behind it. */
+  /** A configuration is committed. After a restart we report the snapshot's configuration, and all later ones. */
   readonly decided?: (index: LogIndex, members: Members) => void;
   /** The group is about to store newer rules. */
   readonly rulesComing?: () => void;
-  /** This agent's state is not the leader's after the same entries up to `index`. */
+  /** This agent's state differs from the leader's, although both applied the same entries up to `index`. */
   readonly diverged?: (index: number) => void;
   readonly parted?: (event: PartedEvent) => void;
-  /** What can be proven of the group, where its members sign what they say. */
+  /** Certificates and evidence, if the group's members sign their messages. */
   readonly proofs?: GroupProofs | undefined;
-  /** Signs the reply to a question, if that is for a record. */
+  /** Signs the reply to a query for a record. */
   readonly seal?: ((question: Uint8Array, reply: Uint8Array) => Uint8Array) | undefined;
   /** A member of the group is proven to have lied. Called once for each. */
   readonly lied?: ((found: FoundEvidence) => void) | undefined;
-  /** Rights of clients may have changed. Called before anything of a later state is answered. */
+  /** Clients' rights may have changed. Called before any answer from a later state. */
   readonly accessChanged?: (() => void) | undefined;
   readonly snapshot?: (news: SnapshotNews) => void;
   /** The group can't go on at this agent. */
   readonly failed?: (error: QuorateError) => void;
 }
 
-/** After so long, a watcher without changes is told how far it has come. */
+/** After this long, a watcher without changes gets an empty answer that advances its index. */
 const changesToldMs = 1000;
 const entriesBytesPerAnswerMax: number = limits.appendBytesMax;
-/** If a campaign does not change this agent's role, because it still hears a leader, it is over after so long. */
+/** A campaign that does not change this agent's role, because it still hears a leader, ends after this long. */
 const campaignCheckMs = 1000;
-/** An applied entry may still be on its way to the disk: then we look again after so long. */
+/** Polling interval for an applied entry that is not on disk yet. */
 const recordCheckMs = 5;
 
 export class GroupHub implements GroupObserver {
@@ -173,7 +173,7 @@ export class GroupHub implements GroupObserver {
     return this.#hosted?.leader;
   }
 
-  /** What each client may do, as of what is applied here. Undefined until the group is up. */
+  /** Each client's rights, as of this agent's applied index. Undefined until the group is up. */
   get access(): Access | undefined {
     return this.#access;
   }
@@ -190,7 +190,7 @@ export class GroupHub implements GroupObserver {
     return this.#hosted?.applied ?? 0;
   }
 
-  /** How often another agent took the lead, or the same one in a new term, since the group was brought up. The first counts. */
+  /** The number of new leaders and terms since the group started here, including the first. */
   get leaderChanges(): number {
     return this.#leaderChanges;
   }
@@ -212,15 +212,12 @@ export class GroupHub implements GroupObserver {
     return { index: found.first, term: entryTerm(found.bytes, 0) };
   }
 
-  /**
-   * The last index of the log when the group was brought up: entries up to there are older than all present users. Infinity before
-   * that.
-   */
+  /** The last log index when the group started here; Infinity until then. Entries up to it predate all current users. */
   get lastBefore(): number {
     return this.#lastBefore;
   }
 
-  // ── what the driver tells ──
+  // ── events from the driver ──
 
   applied(bytes: Uint8Array, offset: number, answer: Uint8Array): void {
     if (isMembersEntry(bytes, offset))
@@ -258,7 +255,7 @@ export class GroupHub implements GroupObserver {
     if (status === undefined || this.#closed) return;
     // A state that differs from the leader's matters only while another agent leads.
     if (status.divergedAt !== undefined) this.#lookForProblem();
-    // At once: a campaign has to see each role that this agent takes on.
+    // Synchronously: a campaign must see every role that this agent takes.
     this.#checkPolls();
     const led = status.leader === undefined ? "" : `${status.term} ${status.leader}`;
     const interrupted = led !== "" && led !== this.#led;
@@ -276,7 +273,7 @@ export class GroupHub implements GroupObserver {
     this.#tellStatus();
   }
 
-  /** Requests since the last answer may be part of the new state, and find their first answer there. */
+  /** The restored state may include unanswered commands. Their proposers retry, and get the stored answers. */
   restored(): void {
     this.#accessChanged();
     this.#lookForProblem();
@@ -323,7 +320,7 @@ export class GroupHub implements GroupObserver {
     for (const subscriber of this.#subscribers.keys()) subscriber.statusChanged();
   }
 
-  // ── what its users do ──
+  // ── calls from users ──
 
   subscribe(subscriber: Subscriber): Cancel {
     this.#subscribers.set(subscriber, new Set());
@@ -349,7 +346,7 @@ export class GroupHub implements GroupObserver {
     if (admitted.length > 0) this.#hosted.propose(admitted, { onlyAsLeader, tracked });
   }
 
-  /** Holds back the request for a session of a client without a role. It may have got one a moment ago. */
+  /** Holds back a session request from a client without a role until we have caught up: it may just have been granted one. */
   #isKeptOut(subscriber: Subscriber, opening: Uint8Array, options: ProposeOptions): boolean {
     if (objectionToSession(this.#access, subscriber.client) === undefined) return false;
     this.catchUp(() => {
@@ -360,7 +357,7 @@ export class GroupHub implements GroupObserver {
     return true;
   }
 
-  /** Answers a command in a session that is not the subscriber's. */
+  /** Turns down a command in a session that is not the subscriber's. */
   #isTurnedAway(subscriber: Subscriber, command: Uint8Array): boolean {
     const fate = this.#access && foreignSession(this.#access, subscriber.client, command, this.appliedIndex);
     if (fate === undefined) return false;
@@ -373,7 +370,7 @@ export class GroupHub implements GroupObserver {
     return true;
   }
 
-  /** Calls back once this agent has applied all that was acknowledged anywhere before; with false if it can't know. */
+  /** A read barrier: calls back once this agent has applied all acknowledged writes, or with false if it can't be sure. */
   catchUp(done: (isCurrent: boolean) => void): void {
     this.query(anyQuestion, "linearizable", ({ kind }) => done(kind === "reply"));
   }
@@ -401,9 +398,9 @@ export class GroupHub implements GroupObserver {
   }
 
   /**
-   * Answers once there is a change, or the history there is gone; never at once. It also answers without a change after a while in which
-   * other keys changed: otherwise the caller might ask again later, at another agent, from an index whose history is gone. `passed` hears
-   * how far there is no change, if the call is taken back.
+   * Answers asynchronously, once there is a change or the history at `from` is compacted. If only other keys change, it answers
+   * without changes after a while: otherwise the caller might later ask another agent for a compacted index. On cancellation,
+   * `passed` gets the index up to which nothing changed.
    */
   changes(
     filter: Uint8Array,
@@ -417,7 +414,7 @@ export class GroupHub implements GroupObserver {
     return cancel;
   }
 
-  /** Answers once an entry at `from` is applied; never at once. */
+  /** Answers once an entry at `from` is applied; never synchronously. */
   entries(from: number, done: (entries: LocalEntries) => void): Cancel {
     return this.#poll(() => {
       const earliest = this.#access?.readableFrom ?? 1;
@@ -435,7 +432,7 @@ export class GroupHub implements GroupObserver {
     });
   }
 
-  /** Answers once the entry at `index` is applied, and its record on disk; never at once. */
+  /** Answers once the entry at `index` is applied, and its record on disk; never synchronously. */
   certificate(index: number, done: (answer: CertificateAnswer) => void): Cancel {
     const { proofs } = this.#events;
     return this.#poll(() => {
@@ -446,7 +443,7 @@ export class GroupHub implements GroupObserver {
         if (index <= this.appliedIndex) this.#checkPollsIn(recordCheckMs);
         return false;
       } else if (held.kind === "compacted") done(held);
-      // The members have signed its place in the log, but it is no decision.
+      // The members signed the entry, but it was denied, so it is no decision.
       else if (this.#access?.wasDenied(index) === true) done({ kind: "noCommand" });
       else if (Math.max(index, 1) < earliest) done({ kind: "compacted", earliest });
       else {
@@ -470,7 +467,7 @@ export class GroupHub implements GroupObserver {
     return () => {};
   }
 
-  /** Campaigns, and says whether this agent leads when that is over. Never at once. */
+  /** Campaigns, and says whether this agent leads when that is over. Never synchronously. */
   campaign(done: (result: CampaignResult) => void): Cancel {
     const hosted = this.#hosted;
     if (hosted === undefined || this.#closed) return this.#refuse(done);
@@ -496,14 +493,14 @@ export class GroupHub implements GroupObserver {
     this.#orders.give(order, done);
   }
 
-  /** The same, wherever the leader is. */
+  /** Like `order`, but forwards to the leader. */
   orderAnywhere(order: Order, done: (result: OrderOutcome) => void): void {
     this.#orders.giveAnywhere(order, done);
   }
 
   /**
-   * Opens a snapshot of the group for reading: one that holds all that was acknowledged before, or what is applied here.
-   * Never at once.
+   * Opens a snapshot for reading. It holds all acknowledged writes, or with `local` what is applied here. Never answers
+   * synchronously.
    */
   backUp(at: ReadAt, done: (result: BackupResult) => void): Cancel {
     const hosted = at === "local" ? this.#hosted : this.#readable;

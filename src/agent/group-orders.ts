@@ -1,4 +1,4 @@
-/** Orders that are given at this agent for one group: to change its members, or to have another one lead. */
+/** Handles one group's orders at this agent: membership changes and leadership transfers. */
 import type { Address, AgentId, GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { newcomersOf, type MemberChange } from "../core/members.ts";
@@ -10,7 +10,10 @@ import type { OrderOutcome } from "../net/gateway.ts";
 export interface OrderOptions {
   /** Where agents listen, this one included, as far as it knows. */
   readonly addresses?: () => ReadonlyMap<AgentId, Address>;
-  /** Asks agents for their public keys; those that do not answer or show none are missing. Never rejects. Absent: no agent has one. */
+  /**
+   * Asks agents for their public keys, and omits those that show none or do not answer. Never rejects. Absent if agents have no
+   * keys.
+   */
   readonly askForKeys?: (agents: ReadonlyMap<AgentId, Address>) => Promise<ReadonlyMap<AgentId, Uint8Array>>;
   /** Whether this agent could reach that address. */
   readonly isWithinReach?: (address: Address) => boolean;
@@ -50,7 +53,7 @@ export class GroupOrders {
     else this.#changeMembers(group, order.change, done);
   }
 
-  /** The same, wherever the leader is. */
+  /** Like `give`, but forwards to the leader. */
   giveAnywhere(order: Order, done: (result: OrderOutcome) => void): void {
     const { forward } = this.#options;
     this.give(order, (result) => {

@@ -1,4 +1,4 @@
-/** What people and pages are shown of a group, from what its driver knows. */
+/** Converts the driver's status of a group into the one that clients see. */
 import type { HostedGroup, HostedStatus } from "../driver/hosted.ts";
 import type { GroupStatus, RulesReport } from "../net/gateway.ts";
 

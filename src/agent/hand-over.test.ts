@@ -1,4 +1,4 @@
-/** An agent that ends hands over first, and ends all the same where that does not work out. Time is the test's. */
+/** A stopping agent first hands over its leadership, and stops even if that fails. The test controls time. */
 import { describe, expect, test } from "vitest";
 import { FakeGroup } from "../../test/support/fake-group.ts";
 import { ManualTime } from "../../test/support/manual-time.ts";
@@ -25,8 +25,8 @@ const answer = (group: FakeGroup, result: Parameters<FakeGroup["orders"][number]
   group.orders[0]!.done(result);
 };
 
-describe("an agent that ends", () => {
-  test("and leads nothing is through at once, but never inside the call", () => {
+describe("the hand-over of a stopping agent", () => {
+  test("ends at once if it does not lead, but never synchronously", () => {
     const { time, group, ended, begin } = leading();
     group.lead("follower", "agent_2");
     begin();
@@ -35,7 +35,7 @@ describe("an agent that ends", () => {
     expect([ended(), group.orders]).toEqual([1, []]);
   });
 
-  test("is through as soon as it hears of the new leader, not when it only no longer leads", () => {
+  test("ends when the new leader is known, not when the old one steps down", () => {
     const { time, group, ended, begin } = leading();
     begin();
     answer(group, { kind: "accepted" });
@@ -48,7 +48,7 @@ describe("an agent that ends", () => {
     expect(ended()).toBe(1);
   });
 
-  test("waits for a hand-over that somebody else has begun", () => {
+  test("waits for a transfer that is already in progress", () => {
     const { group, ended, begin } = leading();
     begin();
     group.successor = "agent_3" as AgentId;
@@ -58,7 +58,7 @@ describe("an agent that ends", () => {
     expect(ended()).toBe(1);
   });
 
-  test("is through at once where nobody is ready, or members change just now", () => {
+  test("ends at once if no successor is ready, members are changing, or the group is closed", () => {
     for (const refusal of [
       { kind: "notReady", agents: [] },
       { kind: "busy", because: "memberChange" },
@@ -71,7 +71,7 @@ describe("an agent that ends", () => {
     }
   });
 
-  test("is through soon after the hand-over was given up", () => {
+  test("ends soon after the leader abandons the transfer", () => {
     const { time, group, ended, begin } = leading();
     begin();
     answer(group, { kind: "accepted" });
@@ -82,7 +82,7 @@ describe("an agent that ends", () => {
     expect(ended()).toBe(1);
   });
 
-  test("waits no longer than its limit, whether it is answered or not", () => {
+  test("times out, whether or not the order is answered", () => {
     for (const isAnswered of [true, false]) {
       const { time, group, ended, begin } = leading();
       begin();

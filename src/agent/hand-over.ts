@@ -5,10 +5,13 @@ import type { Clock, Scheduler } from "../driver/world.ts";
 import type { GroupHub } from "./group-hub.ts";
 import { clientIds } from "../state/access.ts";
 
-/** How often we check whether the attempt was given up: no event reports that. */
+/** How often we poll for an abandoned transfer: no event reports that. */
 const lookMs = 10;
 
-/** Hands one group over, if this agent leads it. Calls `done` once, later: another agent leads, none can take over, or it took too long. */
+/**
+ * Hands one group over, if this agent leads it. Calls `done` once, asynchronously: when another agent leads, when none can take
+ * over, or on timeout.
+ */
 export function handOver(hub: GroupHub, clock: Clock, scheduler: Scheduler, done: () => void): void {
   if (hub.status()?.role !== "leader") {
     scheduler.soon(done);
@@ -49,7 +52,7 @@ export function handOver(hub: GroupHub, clock: Clock, scheduler: Scheduler, done
   });
 }
 
-/** Another one leads; or the leader has given up, and still is. */
+/** Another agent leads, or this one has abandoned the transfer and still leads. */
 function isHandedOver(hub: GroupHub): boolean {
   const status = hub.status();
   if (status === undefined) return true;

@@ -1,4 +1,4 @@
-/** The core of a member and the codec of what it says, by mechanism. */
+/** Creates a member's core and message codec for each mechanism. */
 import { randomInt } from "node:crypto";
 import { present } from "../core/assert.ts";
 import { limits } from "../core/limits.ts";
@@ -35,13 +35,13 @@ export function codecOf(mechanism: HostedMechanism): MessageCodec {
   return mechanism === "pbft" ? pbftCodec : logCodec;
 }
 
-/** What a member has of earlier lives besides its journal. `removedAt`: it begins anew, in a group that has gone on without it. */
+/** What a member knows of earlier runs besides its journal. `removedAt`: the group removed it there, and it starts empty. */
 export interface Past {
   readonly removedAt?: LogEnd | undefined;
   readonly remembers?: Remembered | undefined;
 }
 
-/** Has the driver host this member. Throws what hosting throws. */
+/** Starts this member in the driver. Throws like `Driver.host`. */
 export function hostCore(
   driver: Driver,
   group: CheckedGroup,

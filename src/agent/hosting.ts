@@ -53,14 +53,14 @@ export interface HostingNetwork extends Network {
   unregister?(group: GroupName): void;
 }
 
-/** We note this often up to where groups have decided. After a crash, newer decisions may count as undecided. */
+/** How often we store each group's decided index. After a crash, newer decisions may count as undecided. */
 const decidedNotedMs = 2000;
 
 export interface HostingOptions extends OrderOptions {
   readonly self: AgentId;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** It holds a journal that has begun (`beginJournal`). If that is gone, we refuse the disk instead of making a new one. */
+  /** Must hold a journal (`beginJournal`). If the journal is missing, we refuse the disk instead of creating a new one. */
   readonly disk: Disk;
   /** For snapshots only. */
   readonly snapshots: Disk;
@@ -68,17 +68,17 @@ export interface HostingOptions extends OrderOptions {
   readonly journalId: Uint8Array;
   /** Smaller segments and blocks than `limits` has, for journals in memory or in a database. */
   readonly journal?: { readonly segmentBytes: number; readonly blockBytesMax: number };
-  /** For a data folder in a database: whether certainly no other replica has taken over. */
+  /** For a data folder in a database: true only if it is certain that no other replica has taken over. */
   readonly isCurrent?: (() => boolean) | undefined;
   /** The key with which this agent signs: needed for groups of `pbft`, and for certificates. */
   readonly identity?: MemberIdentity;
   /** The public key of another agent, if it is known. */
   readonly keyOf?: (agent: AgentId) => Uint8Array | undefined;
-  /** Makes the network, which tells what arrives through the events given. */
+  /** Creates the network, which reports incoming messages through `events`. */
   readonly network: (events: NetworkEvents) => HostingNetwork;
   /**
-   * This member has lost part of its memory. Asks the others to remove it, calls `out` once that is decided, and then asks them to add it
-   * again. Without `out` it only asks them to add it. False: no other agent is known.
+   * Called when this member has lost data. Asks the others to remove it, calls `out` once that is committed, and then asks them
+   * to add it again. Without `out`, only asks them to add it. False if no other agent is known.
    */
   readonly repair?: (group: GroupName, out: ((removedAt: LogEnd) => void) | undefined) => boolean;
   /** What the agent remembers of its groups besides journals and snapshots. Absent: nothing. */
@@ -91,7 +91,10 @@ export interface HostingOptions extends OrderOptions {
   readonly rulesComing?: () => void;
   /** A group has decided a change of its members. */
   readonly decided?: (group: GroupName, index: LogIndex, members: Members) => void;
-  /** A member of that group is proven to have lied. Gives where the proof is kept, for the log; undefined: in memory only. */
+  /**
+   * A member of that group is proven to have lied. Returns the path of the evidence, for the log; undefined if it is only in
+   * memory.
+   */
   readonly lied?: (group: GroupName, found: FoundEvidence) => string | undefined;
   /** The addresses of a group's members, as the group has decided them. */
   readonly members?: (addresses: ReadonlyMap<AgentId, Address>) => void;
@@ -155,8 +158,8 @@ export class Hosting {
   }
 
   /**
-   * Brings a group up from what the journal holds of it. Throws `BAD_OPTION`, `BAD_NAME`, `UNKNOWN_MECHANISM`,
-   * `GROUP_MISMATCH` where it is hosted already, and `DATA_CORRUPT` where its records or its snapshot are damaged; the others go on.
+   * Starts a group from its records in the journal. Throws `BAD_OPTION`, `BAD_NAME`, `UNKNOWN_MECHANISM`, `GROUP_MISMATCH` if
+   * it is hosted already, and `DATA_CORRUPT` if its records or snapshot are damaged. Other groups keep running.
    */
   host(options: GroupOptions): GroupHub {
     const group = checkGroup(this.self, options);
@@ -224,7 +227,7 @@ export class Hosting {
     return [...this.#hubs.keys()];
   }
 
-  /** Hands over all groups that this agent leads, as far as that can be done soon: before it closes, and while its disk is full. */
+  /** Tries, for a short time, to hand over all groups that this agent leads. Used before closing, and while the disk is full. */
   async handOver(): Promise<void> {
     const { clock, scheduler } = this.#options;
     const hubs = [...this.#hubs.values()];
@@ -250,7 +253,7 @@ export class Hosting {
     this.#options.onFatal(error);
   }
 
-  /** Ends every group, then the journal: what is gathered is written and synced first. Idempotent. */
+  /** Closes every group, then the journal, which first writes and syncs its buffered records. Idempotent. */
   async close(): Promise<void> {
     this.#closing ??= new Promise((resolve) => {
       this.#disk?.close();
@@ -280,7 +283,7 @@ export class Hosting {
     return true;
   }
 
-  /** A founding member with an empty memory was repaired, and stopped before it was added again. */
+  /** Resumes the repair of a founder that was emptied, and then stopped before it was added again. */
   #mayComeBack(group: CheckedGroup, hub: GroupHub): void {
     const isFounder = group.members.voters.length > 0;
     if (isFounder && hub.status()?.members.length === 0) this.#options.repair?.(group.name, undefined);
@@ -327,7 +330,7 @@ export class Hosting {
     this.#log.error(`${group}: ${this.self} takes no part any more: ${what}. ${afterContradiction(address)}`);
   }
 
-  /** Again and again, and at the end. */
+  /** Runs periodically, and on close. */
   #noteDecided(): void {
     const { memory } = this.#options;
     if (memory === undefined || this.#hasFailed) return;

@@ -1,8 +1,8 @@
 /**
- * Asks other agents while a group has no leader here, since this agent may lack knowledge. Of two agents, the one with the smaller name
- * dials. If it was away, or lost its memory of the group, it does not know agents that joined meanwhile. And an agent that shows another
- * key than before is refused, although its group may have taken it in again. Usually the leader reports both, but the leader may be the
- * agent that we can't reach.
+ * Queries other agents while a group has no leader here, because this agent's knowledge may be stale in two ways. First, it may
+ * not know agents that joined while it was away or before it lost its data; and of two agents, only the one with the smaller
+ * name dials. Second, it refuses a peer with a new key, although the group may have re-added that peer. Usually the leader
+ * reports both, but the leader may be the very agent that we can't reach.
  */
 import type { AgentId, GroupName, LogIndex } from "../core/ids.ts";
 import type { Members } from "../core/members.ts";
@@ -14,18 +14,18 @@ import type { AgentAddress } from "../files/cluster-file.ts";
 import type { Asker } from "../net/who-is-there.ts";
 
 export interface InquiryOptions extends Asker {
-  /** Groups of which this agent does not know who leads. */
+  /** Groups whose leader this agent does not know. */
   readonly groups: () => readonly GroupName[];
-  /** The others that it knows. */
+  /** The other agents that this one knows. */
   readonly agents: () => readonly AgentAddress[];
-  /** Those whom one of them knows. */
+  /** Receives the agents that a peer knows. */
   readonly met: (agents: readonly AgentAddress[]) => void;
   readonly decided: (group: GroupName, index: LogIndex, members: Members) => void;
 }
 
-/** An election is over by then, usually. */
+/** Interval between checks. An election is usually over within it. */
 const lookMs = 2000;
-/** We ask for snapshots less and less often while they bring nothing new: they cost other agents work. */
+/** Backoff between snapshot requests, which cost other agents work. */
 const snapshotWaitMs = { min: 2000, max: 600_000 };
 const snapshotMsMax = 5000;
 
@@ -43,7 +43,7 @@ export class Inquiry {
     this.#options = options;
   }
 
-  /** Checks from now on, at intervals, whether it has to ask. */
+  /** Starts the periodic checks. */
   start(): void {
     if (this.#end.signal.aborted) return;
     this.#timer = setTimeout(() => void this.#look().finally(() => this.start()), lookMs).unref();
@@ -72,7 +72,7 @@ export class Inquiry {
     this.#nextSnapshotsMs = performance.now() + this.#snapshotBackOff.next();
   }
 
-  /** One after the other, a single one each time: who answers first may know as little as this agent. */
+  /** Asks one agent per check, round-robin: the one that answers fastest may know as little as this agent. */
   async #askWhoIsThere(): Promise<void> {
     const { self, cluster, credentials, agents, met } = this.#options;
     const known = agents();
@@ -84,11 +84,11 @@ export class Inquiry {
     if (report !== undefined && !this.#end.signal.aborted) met(report.agents);
   }
 
-  /** Any snapshot of a group says who takes part, and by which key. */
+  /** Any snapshot of a group lists its members and their keys. */
   async #askWhoTakesPart(groups: readonly GroupName[], refused: AgentId): Promise<void> {
     const { self, cluster, credentials, decided } = this.#options;
     const { signal } = this.#end;
-    // The refused agent knows best whether it was taken in. If it is no member, it knows nothing, and we ask the next one.
+    // The refused agent knows best whether it was re-added. If it is no member, it has no snapshot, and we ask the next one.
     const known = this.#options.agents();
     const isRefused = ({ id }: AgentAddress): boolean => id === refused;
     const inOrder = [...known.filter(isRefused), ...known.filter((agent) => !isRefused(agent))];

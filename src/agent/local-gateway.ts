@@ -1,4 +1,4 @@
-/** The way into a group that this very process hosts. */
+/** The gateway to a group that this process hosts. */
 import type { QuorateError } from "../core/errors.ts";
 import type { GroupName } from "../core/ids.ts";
 import { NumberTable } from "../core/number-table.ts";
@@ -28,7 +28,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
   #hub: GroupHub;
   readonly #scheduler: Scheduler;
   #leave: Cancel;
-  /** What is under way, each with what to call where it ends as lost. */
+  /** Calls in progress, each with a function that ends it as lost. */
   readonly #calls = new NumberTable<() => void>();
   readonly #loseCalls = (): void => {
     const calls = this.#calls.toArray();
@@ -38,7 +38,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
   #lastCall = 0;
   #closed = false;
 
-  /** `client`: for whom it acts. Default: the program that hosts the agent, which may do everything. */
+  /** `client`: whose rights apply. Default: the program that hosts the agent, which may do everything. */
   constructor(hub: GroupHub, scheduler: Scheduler, client: ClientId = clientIds.agent) {
     super();
     this.client = client;
@@ -49,7 +49,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
     if (hub.problem !== undefined) scheduler.soon(() => this.closed(hub.problem));
   }
 
-  /** The group has come up under another hub. Callers repeat what they have asked the first one. */
+  /** Switches to the hub under which the group has started. Callers retry their open requests. */
   moveTo(hub: GroupHub): void {
     if (this.#closed) return;
     this.#leave();
@@ -83,7 +83,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
         this.#hub.orderAnywhere(order, settle);
       };
       if (this.client === clientIds.agent) return begin();
-      // The leader takes it as this agent's own order, so we must not judge by old roles.
+      // The leader sees the order as this agent's own, so we must check it against current roles.
       this.#hub.catchUp((isCurrent) => {
         if (isCurrent) ifAllowed(this.#hub, this.client, "order", order, begin, (why) => settle(denial(why)));
         else settle({ kind: "notLeader" });
@@ -109,7 +109,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
   now(done: (result: NowResult) => void): Cancel {
     const { appliedIndex: applied, lastBefore } = this.#hub;
     if (applied < lastBefore) {
-      // The end of its log may have come to nothing: only the group knows.
+      // The tail of the recovered log may never commit, so ask the group.
       return this.query(anyQuestion, "linearizable", (result) => {
         // There may be no leader yet. Once there is one, this agent may have applied entries that were proposed after the call.
         if (result.kind !== "reply") done({ kind: "lost", indexMax: lastBefore });
@@ -122,7 +122,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
     });
   }
 
-  /** Nothing is between this gateway and its group; but that may have stopped here. */
+  /** There is no connection that could fail, but the local member may have stopped. */
   problem(): QuorateError | undefined {
     return this.#hub.problem;
   }
@@ -131,7 +131,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
     this.closed();
   }
 
-  // ── what the hub tells ──
+  // ── events from the hub ──
 
   statusChanged(): void {
     const { problem } = this.#hub;
@@ -150,7 +150,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
     const listeners = [...this.listeners];
     this.listeners.clear();
     this.#scheduler.soon(() => {
-      // Not before: until now they may be taken back.
+      // Settle the calls only now, so that callers can still cancel them after closing.
       this.#loseCalls();
       for (const listener of listeners) listener.closed(error);
     });
@@ -158,7 +158,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
 
   // ── inside ──
 
-  /** `begin` gives what takes the question back, if there is such a thing. `done` is called at most once. */
+  /** `begin` returns a cancel function, if there is one. `done` is called at most once. */
   #call<R>(
     done: (result: R | Lost) => void,
     begin: (settle: (result: R | Lost) => void) => Cancel | undefined,

@@ -42,7 +42,7 @@ async function lived(): Promise<string> {
   return dataDir;
 }
 
-/** Every file with its text; who owned the folder last is no memory of the agent's. */
+/** Every file with its checksum, except the lock files, which are no part of the agent's state. */
 function image(folder: string): string[] {
   return readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && !entry.name.startsWith("owner."))
@@ -53,7 +53,7 @@ function image(folder: string): string[] {
     .toSorted();
 }
 
-/** Starts the agent twice: what it says, and that it left everything as it was. */
+/** Starts the agent twice, checks that no file changed, and returns the error. */
 async function refused(dataDir: string): Promise<Error & { code?: string; hint?: string }> {
   const before = image(dataDir);
   const error = await failure(async () => start(dataDir));
@@ -93,7 +93,7 @@ describe("an agent whose journal is gone", () => {
     expect((await failure(async () => DataFolder.open(dataDir))).code).toBe("DATA_MISSING");
   });
 
-  test("is refused with files that were cut to nothing", async () => {
+  test("is refused if its files were truncated to zero bytes", async () => {
     const dataDir = await lived();
     for (const name of readdirSync(join(dataDir, "journal"))) truncateSync(join(dataDir, "journal", name));
     const error = await refused(dataDir);
@@ -119,7 +119,7 @@ describe("an agent with a journal that is not its own", () => {
     expect((await refused(dataDir)).code).toBe("DATA_FOREIGN");
   });
 
-  test("is refused with the beginning of another agent's, so that nothing new can stand in for what is gone", async () => {
+  test("is refused with another agent's empty journal, so a new journal can't replace a lost one", async () => {
     const dataDir = await lived();
     const fresh = join(temporaryFolder(), "agent_1");
     createDataFolder(fresh, { agent: "agent_1" });

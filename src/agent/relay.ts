@@ -28,7 +28,7 @@ export class Relay {
     return (this.#server.address() as AddressInfo).port;
   }
 
-  /** With a new epoch, it closes the connections so far: their replica may hang. Undefined: no replica is active. */
+  /** A new epoch closes the existing connections, whose replica may hang. `target` is undefined if no replica is active. */
   passTo(target: HostPort | undefined, epoch = 0): void {
     if (epoch !== this.#epoch) for (const socket of this.#sockets) socket.destroy();
     this.#epoch = epoch;

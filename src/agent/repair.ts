@@ -1,7 +1,7 @@
 /**
- * A member whose journal or snapshot is damaged has forgotten some of what it promised: it must neither vote nor acknowledge.
- * The others take it out of the group; once that is decided, nothing that it ever promised counts any more, so it begins
- * anew with an empty memory, is taken in as a learner, and votes again when it has caught up.
+ * A member with a damaged journal or snapshot has forgotten some of its promises, so it must neither vote nor acknowledge. The
+ * others remove it from the group, which voids those promises once it is committed. Then it starts empty, rejoins as a learner,
+ * and votes again when it has caught up.
  */
 import type { Address, GroupName, LogIndex, Term } from "../core/ids.ts";
 import type { MemberChange, MemberStep } from "../core/members.ts";
@@ -14,15 +14,18 @@ import { MemberOrder, type MemberOrderStep } from "../client/member-order.ts";
 import type { Asker } from "../net/who-is-there.ts";
 
 export interface RepairOptions extends Asker {
-  /** Where it listens itself. */
+  /** This agent's address. */
   readonly address: () => string;
   readonly group: GroupName;
   /** Where the others listen. At least one. */
   readonly peers: readonly string[];
   readonly logger: Logger;
-  /** It takes no part any more, and that is decided; a log that says so ends there. It may begin anew. Absent where it has. */
+  /**
+   * Called once the removal is committed, with the end of a log that holds it. The member may then start empty. Absent if it
+   * already has.
+   */
   readonly out?: (removedAt: LogEnd) => void;
-  /** It votes again. */
+  /** Called once the member votes again. */
   readonly done: () => void;
 }
 
@@ -70,7 +73,7 @@ export class Repair {
     });
   }
 
-  /** Again and again, for as long as it takes the others to decide it. */
+  /** Retries the change until the others have committed it. */
   #become(kind: MemberStep["kind"], then: (seen: GroupStatus) => void): void {
     const { self, address } = this.#options;
     const change: MemberChange = {
@@ -93,7 +96,7 @@ export class Repair {
     attempt();
   }
 
-  /** The same reason is one line in the log, however often it is met. */
+  /** Logs a reason once, however often it repeats. */
   #complain(step: Exclude<MemberOrderStep, { readonly kind: "decided" }>): void {
     const whys = { tooOld: "their program is too old", denied: "they don't know it as an agent" };
     const why = step.kind === "again" ? (step.refusal?.kind ?? "") : whys[step.kind];

@@ -25,10 +25,10 @@ import { type AgentOptions, AgentRuntime, type Storage } from "./agent.ts";
 import { Relay } from "./relay.ts";
 
 const lookMs = 150;
-/** With so much of a lease left, its writer has missed a renewal by 200 ms. A standby begins to read then. */
+/** With this little of the lease left, the writer has missed a renewal by 200 ms, and a standby starts to prefetch. */
 const readEarlyMs = 900;
 const roomLookMs = 1000;
-/** To read a state blocks the process, so that it can't renew. For that time the lease is longer, by this much for each MB. */
+/** Loading a state blocks the process, so it can't renew the lease. We extend the lease for that time, by this much per MB. */
 const readMsPerMegabyte = 40;
 
 /** Makes the group's options, with empty state machines. */
@@ -50,7 +50,7 @@ export class Replica {
   #early: PartReader | undefined;
   #isLooking = false;
   #running: Promise<void> = Promise.resolve();
-  /** Ends its time as the active one. */
+  /** Ends this replica's turn as the active one. */
   #end: (error?: Error) => void = () => {};
   /** The last line about its role, which is not logged twice. */
   #told = "";
@@ -98,7 +98,7 @@ export class Replica {
     this.#groups.set(name, make);
   }
 
-  /** Another replica takes over at once. Idempotent. */
+  /** Releases the lease, so that another replica can take over at once. Idempotent. */
   async close(): Promise<void> {
     this.#closing.abort();
     this.#end();
@@ -174,7 +174,7 @@ export class Replica {
     }
   }
 
-  /** Drops what was read early if the head has changed. */
+  /** Reads the head. Drops prefetched parts if it has changed. */
   async #look(): Promise<Head | undefined> {
     this.#isLooking = true;
     try {
@@ -199,7 +199,7 @@ export class Replica {
         ? `waits until the lease of epoch ${epoch} is over`
         : `stands by: ${replica} has epoch ${epoch}${address === "" ? "" : `, and serves at ${address}`}`,
     );
-    // Our own address is that of an earlier process.
+    // If the head has our own address, an earlier process wrote it: don't relay to ourselves.
     const target =
       address !== this.address && isReachable(address, this.credentials) ? parseAddress(address) : undefined;
     this.#relay?.passTo(target, epoch);
@@ -232,14 +232,14 @@ export class Replica {
       dataDir: copy.path,
       listen: formatAddress(this.#listen),
       advertise: this.address,
-      // There is nobody to send them to.
+      // The only member has nobody to send datagrams to.
       gossip: gossip && { ...gossip, datagrams: false },
       storage,
       onFatal: (error) => this.#end(error.cause instanceof QuorateError ? error.cause : error),
     });
     this.#agent = agent;
     for (const make of this.#groups.values()) agent.host({ ...make(), members: [memberId] });
-    // A program opens its groups right after its start, so at the first takeover they are read later.
+    // A program opens its groups right after it starts, so at the first takeover they are loaded later: keep the long lease.
     const isRead = this.#groups.size > 0;
     await writer.flush({ address: this.address, ...(isRead && { leaseMs }) });
     const later = setTimeout(() => void writer.flush({ leaseMs }).catch(() => {}), readMs);
@@ -250,7 +250,7 @@ export class Replica {
     if (error !== undefined) throw error;
   }
 
-  /** False: that was said last. */
+  /** Logs the line unless it repeats the last one. Returns whether it did. */
   #tell(level: "info" | "warn", line: string): boolean {
     if (line === this.#told) return false;
     this.#told = line;

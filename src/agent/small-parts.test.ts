@@ -45,7 +45,7 @@ describe("addresses", () => {
     expect(error.hint).toContain("127.0.0.1:7400");
   });
 
-  test("beyond this machine nobody is talked to without keys", async () => {
+  test("an address beyond this machine needs keys", async () => {
     for (const address of ["127.0.0.1:1", "127.9.9.9:1", "[::1]:1", "localhost:1"]) {
       expect(isWithinReach(parseAddress(address), undefined)).toBe(true);
     }
@@ -72,7 +72,7 @@ describe("the back-off", () => {
 });
 
 describe("the scheduler", () => {
-  test("runs tasks soon, but never at once, and in order", async () => {
+  test("runs tasks in order, and never synchronously", async () => {
     const scheduler = new LoopScheduler();
     const order: string[] = [];
     await new Promise<void>((resolve) => {
@@ -86,7 +86,7 @@ describe("the scheduler", () => {
     expect(order).toEqual(["now", "a", "b"]);
   });
 
-  test("what a task asks for comes in the next turn, after what waits already", async () => {
+  test("a task that a task schedules runs in the next turn, after those already queued", async () => {
     const scheduler = new LoopScheduler();
     const order: string[] = [];
     await new Promise<void>((resolve) => {
@@ -102,7 +102,7 @@ describe("the scheduler", () => {
     expect(order).toEqual(["a", "b", "c"]);
   });
 
-  test("what is for afterwards comes behind all that runs now, or else that runs next", async () => {
+  test("afterBatch runs after the current batch, or after the next one if none is running", async () => {
     const scheduler = new LoopScheduler();
     const order: string[] = [];
     await new Promise<void>((resolve) => {
@@ -120,7 +120,7 @@ describe("the scheduler", () => {
     expect(order).toEqual(["a", "b", "c", "d", "e"]);
   });
 
-  test("a task that throws does not take those behind it along", async () => {
+  test("a task that throws does not stop the later ones", async () => {
     const scheduler = new LoopScheduler();
     const order: string[] = [];
     const thrown = new Promise((resolve) => {
@@ -140,7 +140,7 @@ describe("the scheduler", () => {
     expect(order).toEqual(["before", "behind", "later", "afterwards"]);
   });
 
-  test("what is for afterwards runs also where nothing else does, and where the last task throws", async () => {
+  test("afterBatch also runs if there is no other task, or the last task throws", async () => {
     const scheduler = new LoopScheduler();
     await new Promise<void>((resolve) => scheduler.afterBatch(resolve));
     const thrown = new Promise((resolve) => {
@@ -168,7 +168,7 @@ describe("the scheduler", () => {
     }
   });
 
-  test("what is cancelled, or waits when it closes, does not run", async () => {
+  test("tasks that are cancelled, or still queued on close, do not run", async () => {
     const scheduler = new LoopScheduler();
     let ran = 0;
     const soon = systemClock.monotonic();
@@ -186,7 +186,7 @@ describe("the scheduler", () => {
     expect(ran).toBe(0);
   });
 
-  test("keeps a process alive only while it is held, if it is made so", () => {
+  test("in `held` mode, keeps the process alive only while it is held", () => {
     const scheduler = new LoopScheduler("held");
     const timers = (): number => process.getActiveResourcesInfo().filter((name) => name === "Timeout").length;
     const before = timers();

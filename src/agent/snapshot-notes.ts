@@ -11,7 +11,7 @@ const reasons: Readonly<Record<Extract<SnapshotNews, { kind: "notReceived" }>["b
   silence: "nothing more came; what is here is gone on with when it is offered again",
 };
 
-/** Writes down what becomes of a group's snapshots. That one was taken is nothing to speak of. */
+/** Logs a group's snapshot events, except the routine one that a snapshot was taken. */
 export function noteSnapshot(log: Logger, group: GroupName, news: SnapshotNews): void {
   switch (news.kind) {
     case "taken":

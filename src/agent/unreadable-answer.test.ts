@@ -6,7 +6,7 @@ import { logIndex } from "../core/ids.ts";
 import type { AppliedRun } from "../driver/hosted.ts";
 import { ClientPool } from "../client/client-pool.ts";
 
-test("a question whose answer can't be read ends as lost, and the link with it; the next link answers", async () => {
+test("a malformed answer ends its request as lost and closes the link; the next link works", async () => {
   const agent = await new FakeAgent("agent_1", await freePort()).start();
   const group = agent.host();
   group.apply(1, 1, new Uint8Array(3));

@@ -17,7 +17,7 @@ import { askForKeys } from "../net/who-is-there.ts";
 const [a, b, c] = ["a", "b", "c"] as AgentId[] as [AgentId, AgentId, AgentId];
 const at = (port: number): Address => `127.0.0.1:${port}` as Address;
 
-test("asks agents for their keys; those that are others, do not answer or have none are missing", async () => {
+test("asks agents for their keys, and omits those with another id, no answer or no key", async () => {
   const dataDir = join(temporaryFolder(), a);
   const { publicKey } = createDataFolder(dataDir, { agent: a, cluster: testCluster });
   const agent = await AgentRuntime.start({ id: a, dataDir, listen: "127.0.0.1:0" });
@@ -39,7 +39,7 @@ describe("a hub", () => {
   const key = new Uint8Array(publicKeyBytes).fill(7);
   const asked: string[] = [];
 
-  /** Of a group of a and c, at a; b is there, and nobody else. */
+  /** The hub of agent a in a group of a and c. Only b answers a request for its key. */
   function hosted(events: HubEvents = {}): { group: FakeGroup; hub: GroupHub } {
     asked.length = 0;
     const group = new FakeGroup("main", a);
@@ -71,14 +71,14 @@ describe("a hub", () => {
     addresses: new Map([[id, at(2)]]),
   });
 
-  test("R28: that leads asks newcomers, and tells the group their keys", async () => {
+  test("R28: at the leader asks newcomers for their keys, and passes them to the group", async () => {
     const { group, hub } = hosted();
     await ordered(hub, group, joins(b));
     expect(asked).toEqual([`b ${at(2)}`]);
     expect(group.orders[0]?.order).toMatchObject({ change: { keys: new Map([[b, key]]) } });
   });
 
-  test("R28: takes in nobody who does not answer, or whose address nobody knows", async () => {
+  test("R28: refuses a newcomer that does not answer, or whose address is unknown", async () => {
     const { group, hub } = hosted();
     const silent = { kind: "notReady", agents: ["d"] };
     expect(await ordered(hub, group, joins("d" as AgentId))).toEqual([silent]);
@@ -87,7 +87,7 @@ describe("a hub", () => {
     expect(group.orders).toEqual([]);
   });
 
-  test("asks nobody about members, nor where another one leads, and takes no order once it is closed", async () => {
+  test("asks for no key of an existing member or at a follower, and refuses orders once it is closed", async () => {
     const { group, hub } = hosted();
     await ordered(hub, group, joins(c));
     group.lead("follower", c);
@@ -101,7 +101,7 @@ describe("a hub", () => {
     expect([results, group.orders.length]).toEqual([[{ kind: "closed" }], 2]);
   });
 
-  test("tells whom its group begins with, before anything is decided here", () => {
+  test("reports the group's initial members before anything is decided here", () => {
     const told: [number, Members][] = [];
     const { group } = hosted({ decided: (index, members) => told.push([index, members]) });
     expect(told).toEqual([[0, group.members]]);

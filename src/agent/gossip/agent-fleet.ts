@@ -52,7 +52,7 @@ export class AgentFleet {
     return this.#streams.accept(connection, member);
   }
 
-  /** `address` is where peers reach the agent, if not where it listens. `generation` numbers its life. */
+  /** `address` is where peers reach the agent. `generation` rises with each restart. */
   async start(
     { listensOn, address }: { readonly listensOn: string; readonly address: string },
     generation: number,

@@ -37,7 +37,7 @@ export class Datagrams {
   #socket: Socket | undefined;
   /** The socket can't send to addresses of the other family. */
   #isIPv6 = false;
-  /** Earlier programs ignore a number that they have seen. It starts at the time of day, so that it keeps rising after a restart. */
+  /** Older versions drop a number that they have seen. It starts from the wall clock, so that it keeps rising after a restart. */
   #number = Date.now() * 1000;
 
   constructor(options: DatagramsOptions) {
@@ -88,7 +88,7 @@ export class Datagrams {
     return true;
   }
 
-  /** Idempotent. What was sent still leaves, such as the message that this agent leaves. */
+  /** Idempotent. Queued datagrams are still sent, such as this agent's leave message. */
   close(): void {
     const socket = this.#socket;
     this.#socket = undefined;

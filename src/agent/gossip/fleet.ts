@@ -57,7 +57,7 @@ export class Fleet implements FleetGateway {
   readonly #unseen = new Map<Waiting, { readonly sequence: number; readonly by: SeenBy }>();
   readonly #keys = new KeyHistory();
   #membersRevision = 0;
-  /** Revisions count only within this life of this agent. */
+  /** Identifies this run of this agent. Revisions are comparable only within one run. */
   readonly #life: string;
   #isClosed = false;
 

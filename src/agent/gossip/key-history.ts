@@ -12,7 +12,7 @@ export class KeyHistory {
     this.#countMax = countMax;
   }
 
-  /** Of the last change. */
+  /** The revision of the last change. */
   get revision(): number {
     return this.#revision;
   }

@@ -90,9 +90,7 @@ class Stream implements ConnectionHandler, FrameSource {
     this.#connection?.close(reason);
   }
 
-  /**
-   * After a network cut TCP retries ever more rarely. So give up a connection if no answer comes: a new one is faster.
-   */
+  /** After a partition, TCP's retransmissions back off. So close a connection that gets no answer: a new one recovers sooner. */
   #flush(): void {
     const saysSomething = this.#queue.byteLength > 0;
     this.#connection?.flush();
@@ -169,7 +167,7 @@ export class Streams {
     return stream;
   }
 
-  /** Undefined if the address can't be dialled, as for a connection that was accepted and is closed. */
+  /** Undefined if the address can't be dialled, such as the name of an accepted connection that has closed. */
   #dial(to: Address): Stream | undefined {
     const { self, cluster, credentials } = this.#options;
     if (this.#isClosed || !isReachable(to, credentials)) return undefined;

@@ -35,7 +35,7 @@ export interface MemberlistCounts {
   ignored: number;
 }
 
-/** With port 0, how often we try another port because UDP and TCP do not both have it free. */
+/** With port 0: how many ports we try, to find one that is free for both UDP and TCP. */
 const portTriesMax = 16;
 
 export class MemberlistWire implements GossipWire {
@@ -105,7 +105,7 @@ export class MemberlistWire implements GossipWire {
     const packets = this.#packets;
     this.#packets = undefined;
     packets?.removeAllListeners("message");
-    // Node sends in the next tick, so what was sent still leaves, such as the message that this agent leaves.
+    // Node sends in the next tick. Close after that, so that queued datagrams such as the leave message still go out.
     process.nextTick(() => packets?.close());
   }
 

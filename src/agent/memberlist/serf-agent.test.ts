@@ -147,11 +147,11 @@ test("malformed messages are counted, and close only their own connection", asyn
 
 describe("an agent does not start", () => {
   test.each<[why: string, options: Partial<SerfOptions>]>([
-    ["with a name that others can't say", { name: "two words" }],
-    ["with a key that is none", { keys: [new Uint8Array(5)] }],
+    ["with an invalid name", { name: "two words" }],
+    ["with a key of the wrong length", { keys: [new Uint8Array(5)] }],
     ["with a label that takes too much of each datagram", { label: "x".repeat(65) }],
-    ["without a place that the others can be told", { listen: "0.0.0.0:0" }],
-    ["with a host's name for an address", { advertise: "example:7946" }],
+    ["on every interface without `advertise`", { listen: "0.0.0.0:0" }],
+    ["with a host name in `advertise`", { advertise: "example:7946" }],
   ])("%s", async (_, options) => {
     expect(await failure(async () => start("agent", options))).toMatchObject({ code: "BAD_OPTION" });
   });

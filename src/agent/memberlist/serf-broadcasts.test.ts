@@ -82,7 +82,7 @@ describe("one agent", () => {
     expect(me.hasLeft(agentId("b"))).toBe(false);
   });
 
-  test("takes messages for known that are too old to remember", () => {
+  test("treats messages that are too old to remember as seen", () => {
     const me = talk();
     const event = (time: number): UserEvent => ({ kind: "event", time, name: "deploy", payload });
     expect(me.hear(encodeSerf(event(1000))).message).toBeDefined();

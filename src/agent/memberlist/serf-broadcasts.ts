@@ -108,7 +108,7 @@ export class SerfBroadcasts {
     }
   }
 
-  /** Announces that this agent is here, or leaves. Without the latter, serf takes it for failed. */
+  /** Announces that this agent joins or leaves. Without a leave message, serf reports it as failed. */
   announce(kind: Intent["kind"]): Note {
     this.#isLeaving = kind === "leave";
     const time = this.#clock.tick();
@@ -179,7 +179,7 @@ export class SerfBroadcasts {
     this.#clock.witness(time);
     const isOverdue = time <= (this.#intents.get(member)?.time ?? 0);
     if (isOverdue) return undefined;
-    // An operator may have declared this agent gone. It contradicts.
+    // An operator may have declared this agent gone: refute that.
     if (member === this.#self)
       return kind === "leave" && !this.#isLeaving ? this.announce("join") : undefined;
     this.#intents.delete(member);

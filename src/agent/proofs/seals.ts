@@ -1,4 +1,4 @@
-/** An agent signs the records of its groups: that is its word that the log said so. */
+/** An agent signs its groups' records, to attest that they come from the log. */
 import { toBase64Url, toHex } from "../../core/byte-text.ts";
 import { concatBytes, hasAt } from "../../core/bytes.ts";
 import { decodeJson, encodeJson, type Json } from "../../core/json.ts";
@@ -26,7 +26,7 @@ export function isForRecord(question: Uint8Array): boolean {
   return hasAt(question, 1 + (question[0] ?? 0), recordCall);
 }
 
-/** The answer to such a question as the client is to get it: with a certificate in place of a record. */
+/** Rewrites the answer to a record query for the client: a certificate replaces the record. */
 export function sealed(options: SealOptions, question: Uint8Array, bytes: Uint8Array): Uint8Array {
   const answer = decodeAnswer(bytes);
   if (

@@ -38,7 +38,7 @@ import type { ClientId } from "../../state/access.ts";
 import type { Doorkeeper } from "../doorkeeper.ts";
 import type { BrowserCertificate } from "../../net/tls/browser-certificate.ts";
 
-/** What a client may send in one frame: a batch of commands with some room for what is around it. */
+/** The largest frame from a client: a batch of commands, with room for overhead. */
 const clientFrameBytesMax: number = limits.batchBytesMax * 2;
 
 export interface AgentServerOptions {
@@ -57,7 +57,7 @@ export interface AgentServerOptions {
     readonly handler: ConnectionHandler;
     readonly source: FrameSource;
   };
-  /** Takes connections that begin like HTTP. */
+  /** Takes the connections that start with HTTP. */
   readonly http?: ((socket: Socket, visitor: Visitor) => void) | undefined;
   /** Speak no version above this one. Default: the newest. */
   readonly wireVersionMax?: WireVersion;
@@ -68,17 +68,17 @@ export class AgentServer {
   readonly #options: AgentServerOptions;
   readonly #versionMax: WireVersion;
   readonly #servers: Server[] = [];
-  /** That of the Unix socket. */
+  /** The server of the Unix socket. */
   #local: Server | undefined;
   readonly #strangers = new Set<Pick<Connection, "close">>();
   /** Connections that speak HTTP. */
   readonly #http = new Set<Socket>();
-  /** With where they come from. */
+  /** Each with its remote address. */
   readonly #clients = new Map<ClientConnection, string>();
-  /** Those who have proven who they are have lines of their own in the log: no stranger can use them up. */
+  /** Authenticated parties have their own budget of log lines, so that strangers can't use it up. */
   readonly #refusals: { readonly members: Refusals; readonly strangers: Refusals };
   readonly #entrance: Entrance | undefined;
-  /** Bytes of decided answers that wait for all clients. */
+  /** Bytes of decided answers that are buffered, for all clients together. */
   #heldBytes = 0;
   #closed = false;
 
@@ -120,11 +120,12 @@ export class AgentServer {
   }
 
   /**
-   * The same for a Unix socket, which only this user may use. The caller removes it after closing. Called again if the socket file was
-   * deleted.
+   * Listens on a Unix socket that only this user may use. The caller removes it after closing. Called again if the socket file
+   * was deleted.
    */
   async listenAt(path: string): Promise<void> {
-    // Node removes the name that it has bound when it closes, and by then another agent may have made a socket under the known one.
+    // Bind a random name, then rename it: on close Node unlinks the bound name, and by then the usual one may be another
+    // agent's.
     const isBoundThere = process.platform === "win32";
     const bound = isBoundThere ? path : join(dirname(path), randomBytes(4).toString("hex"));
     const before = this.#local;
@@ -184,7 +185,7 @@ export class AgentServer {
     socket.setTimeout(limits.handshakeMsMax, stranger.close);
     socket.on("error", stranger.close).once("close", () => this.#strangers.delete(stranger));
     const look = (): void => {
-      // Null until there are two bytes. To put a single one back would call us again at once, for ever.
+      // Null until two bytes have arrived. Reading and unshifting a single byte would fire `readable` in an endless loop.
       const beginning = socket.read(2) as Buffer | null;
       if (beginning === null) return void socket.once("readable", look);
       socket.unshift(beginning);
@@ -251,7 +252,7 @@ export class AgentServer {
     const { agent, cluster, network } = this.#options;
     const version = client instanceof QuorateError ? client : this.#versionWith(hello, visitor);
     if (typeof version !== "number") {
-      // Gossip dials every agent that it hears of. That one refuses is normal, and not worth a line in the log.
+      // Gossip dials every agent that it hears of, so such refusals are normal and not logged.
       if (hello.role !== "gossip") {
         const { members, strangers } = this.#refusals;
         const told = visitor.party === undefined ? strangers : members;
@@ -332,9 +333,9 @@ export class AgentServer {
     connection.use(client, clientFrameBytesMax, client);
   }
 
-  // ── what connections of clients tell ──
+  // ── events from client connections ──
 
-  /** So many bytes more, or fewer, wait for a client. */
+  /** The bytes buffered for a client changed by `byBytes`. */
   held(byBytes: number): void {
     this.#heldBytes += byBytes;
     if (this.#heldBytes <= limits.agentAnswersBytesMax) return;
@@ -350,7 +351,7 @@ export class AgentServer {
   }
 }
 
-/** Two capital letters, as in GET. A frame would be longer than any may be that comes first. */
+/** Two capital letters, as in GET. Read as a frame length, they would exceed the limit for a first frame. */
 function isHttp([first = 0, second = 0]: Uint8Array): boolean {
   return [first, second].every((byte) => byte >= 0x41 && byte <= 0x5a);
 }
@@ -360,7 +361,7 @@ function turnAway(socket: Socket): void {
   socket.destroy();
 }
 
-/** The client for which most waits. */
+/** The client with the most buffered bytes. */
 function slowest(clients: Iterable<ClientConnection>): ClientConnection | undefined {
   let found: ClientConnection | undefined;
   for (const client of clients) {

@@ -1,7 +1,6 @@
 /**
- * Goal: the answers to a client's commands are of any size, and however many are decided at once, a client that reads
- * gets all of them, a client that does not is closed, and nobody else notices. Method: real sockets, and a group in which
- * the test decides; one byte string stands for very many large answers.
+ * Goal: whatever the size and number of answers, a client that reads gets them all, one that does not is disconnected, and no
+ * other client notices. Method: real sockets and a fake group; one buffer stands for many large answers.
  */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { answersOf, connectRaw, command, type RawClient } from "../../../test/support/raw-client.ts";
@@ -27,7 +26,7 @@ async function oneClient(): Promise<{ agent: FakeAgent; group: FakeGroup; client
   return { agent, group, client: await connectRaw(agent) };
 }
 
-/** All in one frame, as a program does that calls without waiting. */
+/** Sends all in one frame, like a program that calls without waiting. */
 function propose(client: RawClient, session: number, sequences: readonly number[], group = "main"): void {
   const commands = sequences.map((sequence) => command(session, sequence, 0));
   client.send("propose", (writer) => writer.uint8(0).raw(concatBytes(commands)), group);
@@ -43,7 +42,7 @@ function handedIn(group: FakeGroup): number[] {
 /** Hundreds of megabytes pass through here, which takes long on a busy machine. */
 const timeoutMs = 18_000;
 
-/** Decides whatever is handed to the group, as it comes, until that many are. */
+/** Decides each proposal as it arrives, until `last` of them are decided. */
 async function decideThrough(group: FakeGroup, last: number, answer: Uint8Array): Promise<void> {
   let decided = 0;
   await until(
@@ -59,7 +58,7 @@ async function decideThrough(group: FakeGroup, last: number, answer: Uint8Array)
   );
 }
 
-/** So many commands of small answers: the agent now expects small ones. */
+/** Runs 2,000 commands with small answers, so that the agent expects small ones. */
 async function warmUp(group: FakeGroup, client: RawClient): Promise<void> {
   propose(client, 5, numbers(1, 2000));
   await decideThrough(group, 2000, small);
@@ -79,8 +78,8 @@ async function turns(condition: () => boolean): Promise<void> {
   expect(condition()).toBe(true);
 }
 
-describe("answers that are decided faster than they can leave", () => {
-  test("wait, and a client that reads gets them all, in order: 300 of 100 KB at once", async () => {
+describe("answers that are decided faster than they can be sent", () => {
+  test("are buffered, and a client that reads gets them all, in order: 300 of 100 KB at once", async () => {
     const { agent, group, client } = await oneClient();
     await warmUp(group, client);
     propose(client, 5, numbers(1, 300));
@@ -107,7 +106,7 @@ describe("answers that are decided faster than they can leave", () => {
     expect(kinds.indexOf("refusals")).toBe(kinds.length - 2);
   });
 
-  test("wait for a client that does not read up to their limit; then it is closed, and others are served", async () => {
+  test("are buffered up to a limit for a client that does not read; then it is closed, and others are served", async () => {
     const { agent, group, client } = await oneClient();
     const good = await connectRaw(agent);
     client.socket.pause();
@@ -131,7 +130,7 @@ describe("answers that are decided faster than they can leave", () => {
     await until(() => answersOf(good).length === 2, "and gets its answer");
   });
 
-  test("of many clients that do not read are bounded together: who lets most wait is closed", async () => {
+  test("have a total limit for all clients: the one with the largest backlog is closed", async () => {
     const { agents, groups } = await fakeCluster(1);
     const [agent, group] = [agents[0] as FakeAgent, groups[0] as FakeGroup];
     const each = Math.floor(limits.clientAnswersBytesMax / huge.byteLength) - 2;
@@ -143,7 +142,7 @@ describe("answers that are decided faster than they can leave", () => {
       clients.push(client);
       propose(client, session, [1]);
       await until(() => handedIn(group).length === session, "it is handed in");
-      // The second lets most wait.
+      // The second client has the largest backlog.
       for (let times = 0; times < (session === 2 ? each : each - 2); times++) group.apply(session, 1, huge);
     }
     for (let times = 0; times < 2 * count && agent.server.clientCount === count; times++) {
@@ -156,7 +155,7 @@ describe("answers that are decided faster than they can leave", () => {
     expect(agent.notes.count("clients do not read")).toBe(1);
   });
 
-  test("of a client that reads nothing for too long end its connection, however few they are", async () => {
+  test("close the connection of a client that reads nothing for too long, however few they are", async () => {
     const { agent, group, client } = await oneClient();
     client.socket.pause();
     holdTimers();
@@ -172,7 +171,7 @@ describe("answers that are decided faster than they can leave", () => {
     expect(agent.notes.lines[0]).toContain("it has read none of its answers for 60 s");
   });
 
-  test("that no frame can carry are told as forgotten, and the agent goes on", async () => {
+  test("are reported as forgotten if they exceed a frame, and the agent keeps running", async () => {
     const { agent, group, client } = await oneClient();
     propose(client, 5, [1]);
     await until(() => handedIn(group).length === 1, "it is handed in");
@@ -184,7 +183,7 @@ describe("answers that are decided faster than they can leave", () => {
 });
 
 describe("commands of one client are handed in", () => {
-  test("a few at first, as nobody knows how large their answers will be, and in order", async () => {
+  test("in order, and only a few at first, while the size of their answers is unknown", async () => {
     const { group, client } = await oneClient();
     propose(client, 5, numbers(1, 100));
     await until(() => handedIn(group).length > 0, "the first are handed in");
@@ -198,7 +197,7 @@ describe("commands of one client are handed in", () => {
     expect(answersOf(client).map(({ sequence }) => sequence)).toEqual(numbers(1, 200));
   });
 
-  test("as many as may be at once where answers are small, and no more before some are answered", async () => {
+  test("up to the request limit if answers are small, then one for each answer", async () => {
     const { group, client } = await oneClient();
     await warmUp(group, client);
     propose(client, 5, numbers(1, limits.clientRequestsMax + 10));
@@ -212,7 +211,7 @@ describe("commands of one client are handed in", () => {
   test.each([
     ["2,000 of 100 KB", 2000, large],
     ["300 of 1 MB", 300, huge],
-  ])("no more than fit, where answers are large: %s", async (_name, count, answer) => {
+  ])("only as far as their answers fit, if those are large: %s", async (_name, count, answer) => {
     const { agent, group, client } = await oneClient();
     propose(client, 5, numbers(1, count));
     await decideThrough(group, count, answer);
@@ -221,7 +220,7 @@ describe("commands of one client are handed in", () => {
     expect(agent.notes.lines).toEqual([]);
   });
 
-  test("no further while their client does not read, and all once it does", async () => {
+  test("only while the client reads its answers", async () => {
     const { group, client } = await oneClient();
     client.socket.pause();
     propose(client, 5, numbers(1, 1000));
@@ -240,7 +239,7 @@ describe("commands of one client are handed in", () => {
     expect(handedIn(group)).toEqual(numbers(1, 1000));
   });
 
-  test("and while no more are read, the client hears that its agent is there before it gives it up", async () => {
+  test("later, and meanwhile the agent sends pongs so that the client does not time out", async () => {
     const { group, client } = await oneClient();
     holdTimers();
     propose(client, 5, numbers(1, 100));
@@ -251,7 +250,7 @@ describe("commands of one client are handed in", () => {
     expect(client.frames.map(({ kind }) => kind)).toEqual(["pong"]);
   });
 
-  test("unless their group is closed: then those of other groups go ahead", async () => {
+  test("without waiting behind those of a closed group", async () => {
     const { agent, group, client } = await oneClient();
     const other = agent.host("other");
     holdTimers();
@@ -259,11 +258,11 @@ describe("commands of one client are handed in", () => {
     await turns(() => handedIn(group).length > 0);
     agent.hub().close();
     propose(client, 6, [1], "other");
-    // At once, and not after what would never be answered.
+    // At once, not behind commands that would never be answered.
     await turns(() => handedIn(other).length === 1);
   });
 
-  test("after another leader at once: what was under way may be lost", async () => {
+  test("at once after a leader change, since those in flight may be lost", async () => {
     const { group, client } = await oneClient();
     propose(client, 5, numbers(1, 60));
     await until(() => handedIn(group).length > 0, "the first are handed in");

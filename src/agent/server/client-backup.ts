@@ -1,4 +1,4 @@
-/** The backup that one client has open at an agent, one at a time: a snapshot's file, kept open until it is read or left. */
+/** The one backup that a client may have open. Its snapshot file stays open until it is replaced or idle, or the client leaves. */
 import { limits } from "../../core/limits.ts";
 import type { Answer } from "../answers.ts";
 import type { OpenBackup } from "../group-backups.ts";
@@ -6,7 +6,7 @@ import type { OpenBackup } from "../group-backups.ts";
 export class ClientBackup {
   #open: { readonly group: string; readonly backup: OpenBackup; readonly idle: NodeJS.Timeout } | undefined;
 
-  /** Who answers the questions of `net/requests.ts` about backups: they are about this connection, too. */
+  /** The handlers for the backup requests of `net/requests.ts`, which need state per connection. */
   readonly answers: { readonly backup: Answer<"backup">; readonly backupPiece: Answer<"backupPiece"> } = {
     backup: (hub, at, settle) =>
       hub.backUp(at, (result) => {
@@ -21,7 +21,7 @@ export class ClientBackup {
         settle({ kind: "opened", snapshot: backup.snapshot });
       }),
     backupPiece: (hub, number, settle) => {
-      // In a turn of its own: between two pieces the agent does what is urgent.
+      // Read each piece in its own turn of the event loop, so that urgent work runs in between.
       setImmediate(() => {
         const open = this.#open?.group === hub.name ? this.#open : undefined;
         open?.idle.refresh();
@@ -31,7 +31,7 @@ export class ClientBackup {
     },
   };
 
-  /** Whichever it is, or that of one group. */
+  /** Closes the open backup. With `group`, only if the backup is of that group. */
   close(group?: string): void {
     const open = this.#open;
     if (open === undefined || (group !== undefined && open.group !== group)) return;

@@ -28,13 +28,13 @@ describe("a client that breaks the rules is closed with one line, and nothing el
     ["no flag at all", "propose", () => {}],
     ["half a command", "propose", (writer) => writer.uint8(0).raw(command(5, 1).subarray(0, 40))],
     ["a malformed command", "propose", (writer) => writer.uint8(0).raw(brokenCommand)],
-    ["an entry that only the mechanism makes", "propose", (writer) => writer.uint8(0).raw(noop)],
-    ["another one", "propose", (writer) => writer.uint8(0).raw(members)],
+    ["a no-op entry, which only the protocol may write", "propose", (writer) => writer.uint8(0).raw(noop)],
+    ["a membership entry", "propose", (writer) => writer.uint8(0).raw(members)],
     ["an agent's frame", "answers", () => {}],
     ["an agent's report", "progress", () => {}],
     ["a peer's frame", "message", () => {}],
     ["a second hello", "hello", () => {}],
-    ["bytes behind a request", "campaign", (writer) => writer.uint32(3).uint8(0)],
+    ["trailing bytes after a request", "campaign", (writer) => writer.uint32(3).uint8(0)],
     ["a frame over the limit", "query", (writer) => writer.uint32(3).raw(new Uint8Array(2_200_000))],
   ])("%s", async (_name, kind, write) => {
     const { agents, groups } = await fakeCluster(1);
@@ -115,7 +115,7 @@ describe("a client that breaks the rules is closed with one line, and nothing el
 
 describe("a client that reads more slowly than it asks:", () => {
   test.each<FrameKind>(["query", "changes"])(
-    "one that asks for more than fits into the line gets it all, a little at a time: %s",
+    "one that asks for more than the send buffer holds gets it all, a little at a time: %s",
     async (kind) => {
       const count = 60;
       const { agents, groups } = await fakeCluster(1);
@@ -145,7 +145,7 @@ describe("a client that reads more slowly than it asks:", () => {
     },
   );
 
-  test("one that waits for a change meanwhile goes on where it was, although the history before that is gone", async () => {
+  test("its deferred watch resumes where it was, although earlier history is compacted", async () => {
     const { agents, groups } = await fakeCluster(1);
     const [group] = groups as [FakeGroup];
     const { send, frames, socket } = await connectRaw(agents[0]!);
@@ -179,7 +179,7 @@ describe("a client that reads more slowly than it asks:", () => {
     });
   });
 
-  test("one that reads nothing is not read for either, however much it asks", async () => {
+  test("one that reads nothing causes few reads of the state, however much it asks", async () => {
     const { agents, groups } = await fakeCluster(1);
     const [group] = groups as [FakeGroup];
     group.apply(5, 1, answer, new Uint8Array(900_000));

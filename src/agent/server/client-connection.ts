@@ -1,9 +1,8 @@
 /**
- * One client's connection, on the agent's side. Answers gather in one piece of memory and leave when the turn ends, in
- * one write. A client that does not read its answers, or asks for more than it may at a time, is itself read no further
- * until that is better; what it has asked meanwhile waits as a question, which is small, and not as an answer. A command
- * that is decided can't be asked again (its answer may be forgotten by then), so its answer waits as it is; and no more
- * commands are handed in than have answers that may wait.
+ * The agent's side of a client connection. Answers collect in one buffer, and leave in one write at the end of the turn.
+ * Backpressure: we stop reading from a client that does not read its answers, or has too many commands in flight. Its reads are
+ * deferred as requests, which are smaller than their answers. A decided command can't be rerun (its answer may be forgotten by
+ * then), so we buffer its answer, and admit only as many commands as we can buffer answers for.
  */
 import type { Refusal } from "../../core/boundary.ts";
 import type { ProgressState } from "../../core/decision.ts";
@@ -54,23 +53,23 @@ export interface ClientHost {
 /** The largest answer that fits into a frame together with others. */
 const answerBytesMax: number = limits.frameBytesMax - 2 * limits.answerFrameBytesMax;
 
-/** Frames in which much of one kind gathers. */
+/** Frames that batch many items of one kind. */
 type BatchKind = "answers" | "refusals" | "progress";
 
 type Answering = { readonly [Kind in Exclude<RequestKind, "status" | "fleet">]: Answer<Kind> };
-/** `kind`: of the frame, if that is not the usual answer. */
+/** `kind`: the frame kind, if it is not the usual answer. */
 type Settle = (write: (writer: FrameWriter) => void, kind?: FrameKind) => void;
 
-/** What became of a command, for a client that does not read as fast as the group decides. */
+/** A command's outcome, buffered for a client that reads more slowly than the group decides. */
 interface WaitingAnswer {
   readonly group: string;
   readonly session: number;
   readonly sequence: number;
-  /** Not a copy: those that the session table still keeps cost nothing more. */
+  /** Not copied, so an answer that the session table still holds takes no extra memory. */
   readonly fate: Uint8Array | Refusal;
 }
 
-/** What keeping one costs beside its bytes, so that very many small ones are bounded, too. */
+/** Overhead per buffered answer, so that the limit also bounds many small ones. */
 const waitingAnswerBytes = 128;
 
 export class ClientConnection implements ConnectionHandler, FrameSource {
@@ -93,7 +92,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
   #open:
     | { readonly kind: BatchKind; readonly group: string; readonly refusal: Refusal | undefined }
     | undefined;
-  /** It sends what waits when the current batch of the loop ends. */
+  /** A flush is scheduled for the end of the loop's current batch. */
   #sendsSoon = false;
   readonly #sendNow = (): void => {
     this.#sendsSoon = false;
@@ -101,11 +100,11 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     this.#goOn();
   };
   #paused: NodeJS.Timeout | undefined;
-  /** How many bytes the client had read at the last look, and for how long it has read no more. */
+  /** How many bytes the client had read at the last check, and for how long it has read nothing. */
   #taken = 0;
   #untakenMs = 0;
 
-  /** `version`: what both sides speak. */
+  /** `version`: the negotiated wire version. */
   constructor(
     connection: Connection,
     client: ClientId,
@@ -121,7 +120,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     this.#server = server;
   }
 
-  /** Everything gathered, in one piece; then what waits, a frame at a time. */
+  /** Returns the whole send buffer. If that is empty, refills it with about one frame of buffered answers. */
   take(): readonly Uint8Array[] {
     if (this.#gatheredBytes === 0) this.#gatherWaiting();
     this.#closeBatch();
@@ -138,13 +137,13 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     this.#connection?.close(reason);
   }
 
-  /** Closes the connection of a client that lets too much wait. */
+  /** Disconnects a client with too many unread answers. */
   giveUp(reason: string): void {
     this.#dropWaiting();
     this.#connection?.close(reason, true);
   }
 
-  // ── what the client says ──
+  // ── frames from the client ──
 
   frame(frame: Frame): void {
     const { kind } = frame;
@@ -176,7 +175,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     this.#goOn();
   }
 
-  // ── what the groups tell ──
+  // ── events from the groups ──
 
   answer(group: string, session: number, sequence: number, answer: Uint8Array): void {
     this.#commands.answered(answer.length);
@@ -258,7 +257,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     this.tellStatus(request, hub);
   }
 
-  /** Answers a question of the table. If we put it off, we later go on where it was, since the history before that may be gone. */
+  /** Handles a request of `net/requests.ts`. A deferred request resumes where it was, since earlier history may be compacted. */
   #ask<Kind extends keyof Answering>(kind: Kind, { group, head }: Frame, hub: GroupHub | undefined): void {
     const { request, question } = decodeQuestion(kind, head);
     if (hub === undefined) {
@@ -279,7 +278,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     });
   }
 
-  /** Registers a request; `settle` sends its answer, a frame of that kind, unless it was taken back meanwhile. */
+  /** Registers a request. `settle` sends the answer in a frame of that kind, unless the request was cancelled. */
   #begin(
     number: number,
     group: string,
@@ -378,7 +377,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     } else this.#batch("refusals", group, fate).uint53(session).uint53(sequence);
   }
 
-  /** The frame into which answers of one kind gather; a new one where the last is of another kind, or full. */
+  /** The open frame for this kind of answer. Starts a new one if the open frame is of another kind, or full. */
   #batch(kind: BatchKind, group: string, refusal: Refusal | undefined): FrameWriter {
     const open = this.#open;
     const fits = open?.kind === kind && open.group === group && isSameRefusal(open.refusal, refusal);

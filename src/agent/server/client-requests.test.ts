@@ -1,8 +1,8 @@
-/** Requests of a client that reads slowly: each is answered once, none is forgotten, and few are asked again at a time. */
+/** Requests of a client that reads slowly: each is answered exactly once, and few are restarted at a time. */
 import { describe, expect, test } from "vitest";
 import { ClientRequests, type Begin } from "./client-requests.ts";
 
-/** A client's side of the requests: it is behind while more than so many answers wait. */
+/** The client's side of the requests. It is behind while more than three answers are unread. */
 class Client {
   readonly answered: number[] = [];
   readonly requests = new ClientRequests(() => this.unread > 3);
@@ -32,7 +32,7 @@ class Client {
     this.requests.ask(number, true, begin);
   }
 
-  /** The most that were open at a time since the last look. */
+  /** The most that were open at once since the last call. */
   get most(): number {
     const most = this.#most;
     this.#most = this.open.size;
@@ -44,7 +44,7 @@ class Client {
     for (const send of open) send();
   }
 
-  /** It reads all that waits; what was held back goes on. */
+  /** Reads all buffered answers, which resumes the deferred requests. */
   read(): void {
     this.unread = 0;
     this.requests.resume();
@@ -55,7 +55,7 @@ const numbers = Array.from({ length: 100 }, (_, at) => at + 1);
 
 describe("a client that reads slowly", () => {
   test.each(["atOnce", "later", "canBeTakenBack"] as const)(
-    "is answered everything once, in the end: %s",
+    "eventually gets exactly one answer per request: %s",
     (how) => {
       const client = new Client();
       for (const number of numbers) client.ask(number, how);
@@ -68,7 +68,7 @@ describe("a client that reads slowly", () => {
     },
   );
 
-  test("has few of the questions asked again at a time, that can't be taken back", () => {
+  test("has at most 16 uncancellable requests restarted at a time", () => {
     const client = new Client();
     client.unread = 10;
     for (const number of numbers) client.ask(number, "later");
@@ -77,7 +77,7 @@ describe("a client that reads slowly", () => {
     expect(client.most).toBe(16);
   });
 
-  test("is not asked for what it has taken back", () => {
+  test("gets no answers to cancelled requests", () => {
     const client = new Client();
     client.unread = 10;
     for (const number of numbers) client.ask(number, "later");

@@ -1,14 +1,14 @@
 /**
- * The requests of one client that are under way. A client that does not read its answers is not asked for more: what only
- * looks is held back as a question, which is small, and begun again once there is room.
+ * One client's requests in flight. While the client does not read its answers, its read-only requests are deferred, since they
+ * are smaller than their answers. They restart once there is room.
  */
 import { limits } from "../../core/limits.ts";
 import { NumberTable } from "../../core/number-table.ts";
 import type { Cancel } from "../../net/gateway.ts";
 
 /**
- * Hands a request to its group; gives how to take it back there, if that is possible. `answer` sends what it is given,
- * unless the request was taken back or has to be asked again.
+ * Passes a request to its group, and returns a cancel function if there is one. `answer` calls `send`, unless the request was
+ * cancelled or deferred.
  */
 export type Begin = (answer: (send: () => void) => void) => Cancel | undefined;
 
@@ -16,20 +16,20 @@ interface Request {
   readonly number: number;
   readonly begin: Begin;
   readonly mayWait: boolean;
-  /** Names the newest attempt; 0: it waits, or is answered. Answers to other attempts are dropped. */
+  /** Identifies the latest attempt; 0 while deferred, and once answered. Answers to other attempts are dropped. */
   attempt: number;
   takeBack: Cancel | undefined;
 }
 
-/** So many of the queries that were held back are asked at a time: all together they would overfill the line again. */
+/** How many deferred queries run at a time: all at once, they would overfill the send buffer again. */
 const resumedMax = 16;
 
 export class ClientRequests {
   readonly #isBehind: () => boolean;
   readonly #requests = new NumberTable<Request>();
-  /** Of those, the ones that wait until the client has read more, in order of their numbers. */
+  /** The requests that are deferred until the client has read more, in order of their numbers. */
   readonly #held = new Map<number, Request>();
-  /** The queries that were held, are begun again and not answered yet. */
+  /** Deferred queries that have restarted and have no answer yet. */
   readonly #resumed = new Set<Request>();
   #attempts = 0;
 
@@ -46,7 +46,7 @@ export class ClientRequests {
     return this.#requests.has(number);
   }
 
-  /** `mayWait`: it changes nothing, so it can be asked again, and be held back until then. */
+  /** `mayWait`: the request is read-only, so it can be deferred and restarted. */
   ask(number: number, mayWait: boolean, begin: Begin): void {
     const request: Request = { number, begin, mayWait, attempt: 0, takeBack: undefined };
     this.#requests.add(number, request);
@@ -63,18 +63,19 @@ export class ClientRequests {
     this.resume();
   }
 
-  /** What was held back is begun again, a few at a time. */
+  /** Restarts deferred requests, a few at a time. */
   resume(): void {
     for (const [number, request] of this.#held) {
       if (this.#isBehind() || this.#resumed.size >= resumedMax) return;
       this.#held.delete(number);
       this.#start(request);
-      // What can be taken back may wait for long, and goes back into line by itself; what is answered at once waits no more.
+      // Don't count a cancellable request: it may be a long poll, and defers itself if needed. Nor one that is already
+      // answered.
       if (request.takeBack === undefined && request.attempt > 0) this.#resumed.add(request);
     }
   }
 
-  /** Takes all of them back. */
+  /** Cancels all requests. */
   clear(): void {
     for (const request of this.#requests.toArray()) suspend(request);
     this.#requests.clear();
@@ -104,7 +105,7 @@ export class ClientRequests {
     this.#resumed.delete(request);
   }
 
-  /** Nothing more is asked for this client until it has room: it is asked again then. */
+  /** Defers all read-only requests in flight until the client has room. */
   #holdBack(): void {
     this.#resumed.clear();
     const before = [...this.#held];

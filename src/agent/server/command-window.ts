@@ -1,6 +1,7 @@
 /**
- * Limits how many commands of one client are under way. We know the size of an answer only after its command was applied, and then we have
- * to keep it. So we hand in only as many commands as have room for answers of the size of the last ones. The rest wait here, in order.
+ * Limits how many commands of one client are in flight. An answer's size is known only after its command is applied, and then
+ * we must buffer it. So we admit only as many commands as the buffer has room for, going by recent answer sizes. The rest wait
+ * here, in order.
  */
 import { limits } from "../../core/limits.ts";
 import { Queue } from "../../core/queue.ts";
@@ -9,7 +10,7 @@ import type { GroupHub, Subscriber } from "../group-hub.ts";
 
 /** Half: the other half is for answers that are larger than the ones before. */
 const bytesUnderWayMax: number = limits.clientAnswersBytesMax / 2;
-/** So much of what was larger is forgotten with each answer: after a few hundred small ones it plays no part any more. */
+/** The size estimate decays by this fraction per answer: after a few hundred small answers, a large one no longer counts. */
 const forgottenPart = 1 / 32;
 
 interface Batch {
@@ -17,20 +18,20 @@ interface Batch {
   readonly subscriber: Subscriber;
   readonly commands: readonly Uint8Array[];
   readonly options: ProposeOptions;
-  /** So many of them are handed in already. */
+  /** How many of them are already proposed. */
   begun: number;
 }
 
 export class CommandWindow {
   readonly #waiting = new Queue<Batch>();
-  /** Handed in and not answered; a guess, since what a leader that is gone was given may never be answered. */
+  /** Proposed and not answered. An estimate: commands sent to a lost leader may never be answered. */
   #underWay = 0;
   /** Of those, the ones that came since the last {@link forgetOld}. */
   #recent = 0;
-  /** At first as large as may be. */
+  /** The expected size of an answer. Starts at the maximum. */
   #expectedBytes: number = limits.entryBytesMax;
 
-  /** Nothing more should be read. */
+  /** True if we should stop reading from the client. */
   get isFull(): boolean {
     return this.#waiting.count > 0 || this.#underWay >= limits.clientRequestsMax;
   }
@@ -44,7 +45,7 @@ export class CommandWindow {
     this.#waiting.push({ hub, subscriber, commands, options, begun: 0 });
   }
 
-  /** Hands in what there is room for. */
+  /** Proposes as many waiting commands as there is room for. */
   handIn(): void {
     while (this.#waiting.count > 0) {
       const batch = this.#waiting.peek();
@@ -78,13 +79,13 @@ export class CommandWindow {
     if (this.#underWay > 0) this.#underWay -= 1;
   }
 
-  /** All that is under way may be lost. */
+  /** Stops counting the commands in flight: they may be lost. */
   forgetAll(): void {
     this.#underWay = 0;
     this.#recent = 0;
   }
 
-  /** What was under way when this was called last may be lost. */
+  /** Stops counting the commands that were already in flight at the previous call: they may be lost. */
   forgetOld(): void {
     this.#underWay = Math.min(this.#underWay, this.#recent);
     this.#recent = 0;

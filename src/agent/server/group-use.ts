@@ -12,7 +12,7 @@ export class GroupUse implements Subscriber {
   readonly leave: Cancel;
   readonly #connection: ClientConnection;
   watchesStatus = false;
-  /** This client has asked for the progress of a command: only then does it know the frame. */
+  /** The client has asked to track a command. Other clients may not know the `progress` frame. */
   tracks = false;
 
   constructor(connection: ClientConnection, hub: GroupHub) {
@@ -34,7 +34,7 @@ export class GroupUse implements Subscriber {
     if (this.tracks) this.#connection.progress(this.hub.name, session, sequence, state);
   }
 
-  /** The client sees it from the status, which changed as well. */
+  /** Sends nothing: the client learns of it from the status change. */
   interrupted(): void {
     this.#connection.interrupted();
   }
