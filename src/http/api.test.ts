@@ -62,6 +62,15 @@ test("a client that waits under an Idempotency-Key gets the lease when it is fre
   expect(await waiting).toMatchObject({ status: 200, claim: "two" });
 });
 
+test("a client that waits under an Idempotency-Key gets the outcome of a motion", async () => {
+  await agent.ask("PUT", "/v1/motions/go", { question: "Go?", choices: ["yes", "no"], voters: ["ann"] });
+  const outcome = async (): Promise<unknown> =>
+    agent.ask("GET", "/v1/motions/go/outcome?wait=50ms", undefined, { "idempotency-key": "go" });
+  expect(await outcome()).toMatchObject({ status: 200, outcome: null });
+  await agent.ask("POST", "/v1/motions/go/cast?as=ann", { ballot: { choice: "yes" } });
+  expect(await outcome()).toMatchObject({ outcome: { choice: "yes" } });
+});
+
 test("an action runs once, and its receipt is kept", async () => {
   const begin = "/v1/gates/refund:1/begin?claim=";
   expect(await agent.ask("POST", `${begin}one`, { args: 5 })).toMatchObject({ kind: "run" });
