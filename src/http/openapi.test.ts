@@ -20,6 +20,20 @@ test("the description of the API is valid, and names each operation once", async
   expect(new Set(ids).size).toBe(ids.length);
 });
 
+test("a query parameter is marked as required only if the route needs it", () => {
+  const parameters = (method: string, required: boolean): unknown => ({
+    [method]: {
+      parameters: expect.arrayContaining([
+        expect.objectContaining({ name: "claim", required }),
+        expect.objectContaining({ name: "group", required: false }),
+        expect.objectContaining({ name: "timeout", required: false }),
+      ]) as unknown,
+    },
+  });
+  for (const lease of [parameters("put", false), parameters("delete", true)])
+    expect(openApi(routes)).toMatchObject({ paths: { "/v1/leases/{name}": lease } });
+});
+
 test("docs/http-api.md is what `npm run http-reference` writes from the routes", () => {
   expect(readFileSync(new URL("../../docs/http-api.md", import.meta.url), "utf8")).toBe(referencePage());
 });

@@ -30,13 +30,16 @@ const parameter = (
 
 function operationOf(route: Route): object {
   const { does, path, method, query, body, answer } = route;
-  const { properties = {} } = schemaOf(v.strictObject({ ...common, ...query }), "input") as {
+  const { properties = {}, required = [] } = schemaOf(v.strictObject({ ...common, ...query }), "input") as {
     properties?: Record<string, Record<string, unknown>>;
+    required?: readonly string[];
   };
   const named = [...path.matchAll(/{(\w+)}/g)].map(([, name = ""]) =>
     parameter("path", name, { type: "string" }, true),
   );
-  const asked = Object.entries(properties).map(([name, schema]) => parameter("query", name, schema, false));
+  const asked = Object.entries(properties).map(([name, schema]) =>
+    parameter("query", name, schema, required.includes(name)),
+  );
   const key = parameter(
     "header",
     "Idempotency-Key",
