@@ -106,6 +106,13 @@ describe("one agent", () => {
     expect(other.merge(me.state())).toEqual([]);
   });
 
+  test("matches an absent tag as empty, even if objects inherit its name", () => {
+    const other = new SerfBroadcasts(agentId("other"), {});
+    const passes = (expression: string): boolean =>
+      talk().hear(aQuery(other, [{ by: "tag", tag: "constructor", expression }]).bytes).message !== undefined;
+    expect([passes("."), passes("^$")]).toEqual([false, true]);
+  });
+
   test("does not run regular expressions that could take forever", () => {
     const me = talk();
     const other = new SerfBroadcasts(agentId("other"), {});

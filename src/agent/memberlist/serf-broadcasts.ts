@@ -191,7 +191,10 @@ export class SerfBroadcasts {
 
   #passes(filter: Filter): boolean {
     if (filter.by === "name") return filter.names.includes(this.#self);
-    return matches(filter.expression, this.tags[filter.tag] ?? "");
+    return matches(
+      filter.expression,
+      Object.hasOwn(this.tags, filter.tag) ? (this.tags[filter.tag] ?? "") : "",
+    );
   }
 
   /** Messages of one topic replace each other. By default, each has its own. */
