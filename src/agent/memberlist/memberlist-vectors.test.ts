@@ -212,25 +212,4 @@ describe("an encrypted message", () => {
     expect(one.use(fleetKey), "a removed key can't be used").toBe(false);
     expect(one.install(new Uint8Array(5)), "a key has a length of AES").toBe(false);
   });
-
-  test("survives a change of keys: all agents install the new one, then use it, then remove the old one", () => {
-    const [one, two] = [new Keyring([fleetKey]), new Keyring([fleetKey])];
-    const pass = (from: Keyring, to: Keyring) => hex(to.open(from.seal(recorded("nack"), other), other));
-    const steps = [
-      () => one.install(other),
-      () => two.install(other),
-      () => one.use(other),
-      () => two.use(other),
-      () => one.remove(fleetKey),
-      () => two.remove(fleetKey),
-    ];
-    for (const step of steps) {
-      expect(step()).toBe(true);
-      expect(pass(one, two)).toBe(hex(recorded("nack")));
-      expect(pass(two, one)).toBe(hex(recorded("nack")));
-    }
-    expect(one.remove(other), "the key in use can't be removed").toBe(false);
-    expect(one.use(fleetKey), "a removed key can't be used").toBe(false);
-    expect(one.install(new Uint8Array(5)), "a key has a length of AES").toBe(false);
-  });
 });

@@ -182,7 +182,7 @@ describe("answers that are decided faster than they can be sent", () => {
   });
 });
 
-describe("commands of one client are handed in", () => {
+describe("a client's commands are admitted", () => {
   test("in order, and only a few at first, while the size of their answers is unknown", async () => {
     const { group, client } = await oneClient();
     propose(client, 5, numbers(1, 100));
