@@ -21,6 +21,7 @@ import { Credentials } from "../net/tls/credentials.ts";
 import {
   asGiven,
   checker,
+  checkFlag,
   checkSignal,
   checkTimeoutMs,
   firstGiven,
@@ -370,11 +371,6 @@ function checkClientName(name: unknown): string {
     outcome: "notDone",
     hint: "Use 1 to 64 characters of text, or leave it out.",
   });
-}
-
-function checkFlag(flag: unknown = false, name: string = ""): boolean {
-  if (typeof flag === "boolean") return flag;
-  throw badOption(`${name} is ${shown(flag)}.`, "Give true or false, or leave it out.");
 }
 
 /** Throws `UNKNOWN_MECHANISM`, with a hint that lists the built-in ones. */

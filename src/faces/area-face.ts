@@ -11,7 +11,7 @@ import { Claim, claimChecks, silenceMsMax } from "./claim.ts";
 import type { GroupClient } from "./group-client.ts";
 import { HeldLease, type Lease } from "./held-lease.ts";
 import { clockTickMs } from "./keep-alive.ts";
-import { checkCall, checker, checkFrom, checkName, checkRead, checkToken, ordinaryCall } from "./options.ts";
+import { checkCall, checker, checkFlag, checkFrom, checkName, checkRead, checkToken } from "./options.ts";
 import type { Call, Checks, ReadCall, WatchOptions } from "./options.ts";
 import { TableClient } from "./table-client.ts";
 
@@ -73,10 +73,7 @@ const checkAreaOptions = checker("areas", '{ intent: "rename login" }', {
       `Give a text of at most ${limits.intentCharactersMax} characters.`,
     );
   },
-  shared: (shared = false) => {
-    if (typeof shared === "boolean") return shared;
-    throw badOption(`shared is ${shown(shared)}.`, "Give true or false.");
-  },
+  shared: checkFlag,
 } satisfies Checks<AreaOptions>);
 
 type Reply = { readonly kind: "held"; readonly lease: AreaLease } | BusyArea;
@@ -100,11 +97,7 @@ export function areaFace(client: GroupClient, machine: string): AreaFace {
       const all = await table.list(read);
       if (all.length === 0 || read.at === "local") return all.filter(isMeant);
       // The reported times are relative to the last command, so send one now.
-      await table.commandWithClaim(
-        "tick",
-        {},
-        { ...ordinaryCall, timeoutMs: read.timeoutMs, signal: read.signal },
-      );
+      await table.commandToRead("tick", {}, read);
       return (await table.list(read)).filter(isMeant);
     },
     evict: async (token, call) => {

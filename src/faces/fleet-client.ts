@@ -97,7 +97,7 @@ function errorFor(answer: FleetAnswer): QuorateError {
     case "tooLarge":
       return new QuorateError("TOO_LARGE", `The answer has ${answer.byteLength} bytes.`, {
         outcome: "notDone",
-        hint: "Share where large things are, not the things; an agent of your own (Agent.start) has no such limit.",
+        hint: "Store large data elsewhere, and share its name; an agent of your own (Agent.start) has no such limit.",
       });
     case "noFleet":
       return mismatchError(

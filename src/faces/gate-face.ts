@@ -353,7 +353,7 @@ async function* requests(
   const read = checkRead({ signal, timeoutMs: silenceMsMax });
   let next = from;
   if (next === undefined) {
-    const now = await unlessEnded(table.commandWithClaim("tick", {}, { ...read, requestId: "" }));
+    const now = await unlessEnded(table.commandToRead("tick", {}, read));
     if (now === undefined) return;
     for (const gate of (await unlessEnded(table.list(read, "unfinished").catch(tooOld))) ?? [])
       yield* requestOf(gate, now.index);

@@ -117,7 +117,7 @@ export class GateHold {
         `The action of ${gate} has run, but its receipt could not be kept. ${thrownMessage(cause)}.`,
         {
           outcome: "unknown",
-          hint: `${isUnfit ? "Have it return little, and plain data, like { id: charge.id }. " : ""}What has run is in doubt until gates.resolve says so.`,
+          hint: `${isUnfit ? "Have it return little, and plain data, like { id: charge.id }. " : ""}The gate stays in doubt until you call gates.resolve.`,
           cause,
         },
       );

@@ -10,7 +10,7 @@ import { mapCommandCodec } from "../state/map-codec.ts";
 import { keysOf } from "../state/needs.ts";
 import { readRun } from "./decided-entries.ts";
 import type { GroupClient } from "./group-client.ts";
-import { checker, checkIndex, checkSignal, type CheckedWait, type Checks } from "./options.ts";
+import { checker, checkFlag, checkIndex, checkSignal, type CheckedWait, type Checks } from "./options.ts";
 import type { Attempt } from "./attempts.ts";
 import { unlessEnded } from "./call.ts";
 import { anyQuestion, type Cancel } from "../net/gateway.ts";
@@ -54,7 +54,7 @@ export interface HistoryOptions {
 
 const checkHistory = checker("history", "{ from: 1, follow: true }", {
   from: checkIndex,
-  follow: (follow) => follow === true,
+  follow: checkFlag,
   signal: checkSignal,
 } satisfies Checks<HistoryOptions>);
 

@@ -134,7 +134,7 @@ function lateError(refusal: Refusal | undefined, { begun, isOut }: MemberOrder):
 
 function because(refusal: Refusal | undefined): string {
   if (refusal?.kind === "notReady")
-    return `: some that matter are not heard, or are of an earlier version (${refusal.agents.join(", ")})`;
+    return `: members that it needs don't answer, or run an earlier version (${refusal.agents.join(", ")})`;
   if (refusal?.kind === "busy")
     return `: the leader is busy with ${refusal.because === "memberChange" ? "another change" : `its ${refusal.because}`}`;
   return refusal?.kind === "notLeader" ? ": no leader is known" : "";

@@ -49,5 +49,7 @@ describe("a model", () => {
 
   it("needs an address", () => {
     expect(() => modelVoter({ address: "localhost", model: "tiny" })).toThrow("is at");
+    const instructions = ["Be brief.", "Be fair."] as unknown as string;
+    expect(() => modelVoter({ address: "http://a", model: "tiny", instructions })).toThrow("not a text");
   });
 });

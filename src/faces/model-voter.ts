@@ -1,6 +1,6 @@
 /** A language model as a voter of a panel. Works with any server that implements OpenAI's chat completions API. */
 import { badOption, isRecord, shown } from "../core/arguments.ts";
-import { checker, type Checks } from "./options.ts";
+import { checker, optional, type Checks } from "./options.ts";
 import type { Voter } from "./panel.ts";
 
 export interface ModelVoterOptions {
@@ -13,7 +13,10 @@ export interface ModelVoterOptions {
 }
 
 const like = '{ address: "http://127.0.0.1:8080/v1", model: "qwen3" }';
-const asText = (value: unknown): string | undefined => (typeof value === "string" ? value : undefined);
+const asText = optional((value, name) => {
+  if (typeof value === "string") return value;
+  throw badOption(`${name} is not a text.`, `Give options like ${like}.`);
+});
 
 const checkModel = checker("a model", like, {
   address: asText,

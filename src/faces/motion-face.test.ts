@@ -101,6 +101,8 @@ describe("a motion", () => {
     [{ voters: { ann: 0.5 } }, "the weight of ann has to be a whole number"],
     [{ quorum: 9 }, "the quorum has to be a whole number from 1 to 3"],
     [{ closesInMs: 0 }, "closesInMs is not a whole number"],
+    [{ sealed: "true" }, 'sealed is "true"'],
+    [{ signed: 1 }, "signed is 1"],
     [{ votres: ["ann"] }, "There is no option"],
   ])("is refused with %j", async (changes, message) => {
     const { join } = world();

@@ -21,6 +21,8 @@ import {
   callChecks,
   checkCall,
   checker,
+  checkFlag,
+  optional,
   checkFrom,
   checkRead,
   type Checks,
@@ -120,8 +122,8 @@ const checkMotion = checker("a motion", like, {
   voters: asGiven,
   quorum: asGiven,
   vetoes: (vetoes = []) => vetoes,
-  sealed: (sealed = true) => sealed,
-  signed: asGiven,
+  sealed: (sealed = true) => checkFlag(sealed, "sealed"),
+  signed: optional(checkFlag),
   closesInMs: (closesInMs = closesInMsDefault) => closesInMs,
 } satisfies Checks<ChoiceMotion & NumberMotion>);
 
@@ -130,7 +132,7 @@ const checkWait = checker("outcome", "{ timeoutMs: 60_000 }", {
   ...callChecks,
   timeoutMs: claimChecks.timeoutMs,
 });
-const checkList = checker("a list of motions", "{ mine: true }", { ...readChecks, mine: asGiven });
+const checkList = checker("a list of motions", "{ mine: true }", { ...readChecks, mine: checkFlag });
 
 export function motionFace(client: GroupClient, machine: string): MotionFace {
   const table = new TableClient(client, machine, { of: "motion", endOf });
@@ -190,7 +192,7 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
       const all = await table.list(read);
       const waits = ({ outcome, missing }: StoredMotion): boolean =>
         outcome === undefined && missing.includes(proposer);
-      return (mine === true ? all.filter(waits) : all).map((motion) => seenBy(proposer, motion));
+      return (mine ? all.filter(waits) : all).map((motion) => seenBy(proposer, motion));
     },
     async *watch(options) {
       const from = checkFrom("watch", options);

@@ -94,6 +94,12 @@ export function optional<T>(
   return (value, name) => (value === undefined ? undefined : check(value, name));
 }
 
+/** Default: false. Throws `BAD_OPTION`. */
+export function checkFlag(flag: unknown = false, name: string = ""): boolean {
+  if (typeof flag === "boolean") return flag;
+  throw badOption(`${name} is ${shown(flag)}.`, "Give true or false, or leave it out.");
+}
+
 /** For an option that is checked later, or together with others. */
 export function asGiven(value: unknown): unknown {
   return value;

@@ -226,7 +226,7 @@ async function enqueue(
  */
 async function noticed(table: Table, seen: QueueState, { at, ...wait }: CheckedRead): Promise<QueueState> {
   if (at === "local" || seen.dueAtMs === undefined || seen.dueAtMs > Date.now()) return seen;
-  return table.change("look", seen.name, {}, { ...wait, requestId: "" });
+  return (await table.commandToRead<QueueState>("look", { name: seen.name }, wait)).answer;
 }
 
 /** One call of `claim`, until it has a task or stops waiting. */

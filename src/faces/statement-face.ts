@@ -2,7 +2,7 @@
 import { contentOf, hashIn, readEnvelope, sign, type Signed, type Subject } from "../attestation/dsse.ts";
 import { type Policy, readPolicy } from "../attestation/policy.ts";
 import { type About, readStatement, type Statement, statementContent } from "../attestation/verdict.ts";
-import { badOption, isList, shown } from "../core/arguments.ts";
+import { badOption, isList, isRecord, shown } from "../core/arguments.ts";
 import { toHex } from "../core/byte-text.ts";
 import { MalformedError, notDone } from "../core/errors.ts";
 import { checkedJson, type Json } from "../core/json.ts";
@@ -85,7 +85,7 @@ export function statementFace(client: GroupClient, machine: string): StatementFa
       sha256: subject.sha256,
       policy: checkPolicy(policy),
     };
-    if (read.at !== "local") await table.commandWithClaim("look", {}, { ...read, requestId: "" });
+    if (read.at !== "local") await table.commandToRead("look", {}, read);
     return [details, read] as const;
   };
   return {
@@ -93,6 +93,8 @@ export function statementFace(client: GroupClient, machine: string): StatementFa
     deny: async (about, reason, options) =>
       state(table, about, { verdict: "deny", reason: checkReason(reason) }, options),
     add: async (signed, call) => {
+      if (!isRecord(signed))
+        throw badOption(`The statement is ${shown(signed)}.`, "Give a signed statement.");
       const { says } = asOption("The statement", () =>
         readStatement(contentOf(readEnvelope(checkedJson(signed.envelope)))),
       );
@@ -112,7 +114,7 @@ export function statementFace(client: GroupClient, machine: string): StatementFa
     addKey: async (call) => {
       if (!client.hasOwnKey)
         throw badOption(
-          "This client has no key that lasts.",
+          "This client has no stored key.",
           "Give connect a signingKey; `quorate attest key` makes one.",
         );
       const { signer, proposer: by } = client;

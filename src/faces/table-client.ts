@@ -98,6 +98,19 @@ export class TableClient<Row extends object = object> {
     });
   }
 
+  /** A command that only makes the machine notice the time, as part of a read. Like any read, it fails with `notDone`. */
+  async commandToRead<T>(
+    name: string,
+    argument: Json,
+    { timeoutMs, signal }: CheckedWait,
+  ): Promise<Answered<T>> {
+    try {
+      return await this.commandWithClaim<T>(name, argument, { timeoutMs, signal, requestId: "" });
+    } catch (error) {
+      throw asNotDone(error);
+    }
+  }
+
   /** The row of this name; undefined if the machine has none. */
   async get(name: string, read: CheckedRead): Promise<Row | undefined> {
     const argument = { name: this.named(name) };
@@ -132,11 +145,7 @@ export class TableClient<Row extends object = object> {
     const left = (): CheckedRead => ({ ...read, timeoutMs: Math.max(1, deadlineMs - clock.nowMs()) });
     const seen = await this.ask<T>(query, argument, read);
     if (read.at === "local" || endOf(seen) > Date.now()) return seen;
-    try {
-      await this.commandWithClaim("tick", {}, { ...left(), requestId: "" });
-    } catch (error) {
-      throw asNotDone(error);
-    }
+    await this.commandToRead("tick", {}, left());
     return this.ask(query, argument, left());
   }
 

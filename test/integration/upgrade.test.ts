@@ -118,7 +118,7 @@ describe("three agents in processes of their own", { timeout: 120_000 }, () => {
     const message: unknown = expect.stringContaining("agent_3");
     await expect(log.changeMembers({ agent_2: "learner" }, { timeoutMs: 500 })).rejects.toMatchObject({
       message:
-        "The change of members could not begin in time: some that matter are not heard, or are of an earlier version (agent_3).",
+        "The change of members could not begin in time: members that it needs don't answer, or run an earlier version (agent_3).",
       outcome: "notDone",
     });
     await expect(log.transferLeadership("agent_3")).rejects.toMatchObject({ code: "NOT_READY", message });

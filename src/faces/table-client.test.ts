@@ -1,0 +1,21 @@
+/** Goal: a read has no effect for its caller, even if it needs a command. Method: abort it while that command is under way. */
+import { expect, test } from "vitest";
+import { queueParts, TableMachine } from "../state/index.ts";
+import { TableClient } from "./table-client.ts";
+import { SmallWorld } from "./test-world.ts";
+
+test("a command that is part of a read fails with notDone, and any other with unknown", async () => {
+  const small = new SmallWorld({ queues: new TableMachine(queueParts) });
+  const ann = small.join("ann");
+  const table = new TableClient(ann.client, "queues", { of: "queue" });
+  const ending = new AbortController();
+  const call = { timeoutMs: 1000, signal: ending.signal, requestId: "" };
+  await small.during(100, table.command("tick", {}, call));
+  const ends = Promise.allSettled([table.commandToRead("tick", {}, call), table.command("tick", {}, call)]);
+  ann.clock.tick();
+  ending.abort();
+  expect(await small.during(100, ends)).toMatchObject([
+    { reason: { outcome: "notDone" } },
+    { reason: { outcome: "unknown" } },
+  ]);
+});
