@@ -142,6 +142,22 @@ describe("a crash", () => {
     }
   });
 
+  it("may lose a name that was changed after two overlapping syncs of the folder began", () => {
+    const seen = new Set<string>();
+    for (let seed = 0; seed < 20; seed++) {
+      const { disk, clock } = stage(seed);
+      durableFile(disk, "a", 10, 1);
+      disk.rename("a", "b");
+      disk.syncDirectory(() => {});
+      disk.syncDirectory(() => {});
+      disk.rename("b", "c");
+      clock.run();
+      disk.crash();
+      seen.add(disk.list().join());
+    }
+    expect(seen).toEqual(new Set(["b", "c"]));
+  });
+
   it("drops the operations of the process, and invalidates its open files", () => {
     const { disk, clock } = stage();
     const file = durableFile(disk, "a", 10, 1);

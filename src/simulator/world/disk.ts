@@ -208,9 +208,11 @@ export class SimulatedDisk implements Disk {
 
   syncDirectory(done: (error?: Error) => void): void {
     const fault = this.#operation();
-    const asked = this.#changes.length;
+    // Not a count: another sync may settle some of these changes first.
+    const last = this.#changes.at(-1);
     this.#later(fault, (error) => {
-      if (error === undefined && fault !== "lie") this.#settleNames(asked);
+      if (error === undefined && fault !== "lie")
+        this.#settleNames(this.#changes.findIndex((change) => change === last) + 1);
       done(error);
     });
   }

@@ -80,7 +80,10 @@ function addTwin(group: ByzantineGroup, id: AgentId): void {
     group.events.after(group.prng.between(10_000, 1_000_000), choose);
   };
   choose();
-  group.isLinked = (from, to) => {
+  // Another member may have a twin, too.
+  const { isLinked } = group;
+  group.isLinked = (from, to, message) => {
+    if (!isLinked(from, to, message)) return false;
     if (to.id === id) return withTwin.has(from.id) === (to === twin);
     return from.id !== id || withTwin.has(to.id) === (from === twin);
   };
