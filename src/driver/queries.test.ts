@@ -1,7 +1,9 @@
 /** Queries to the state: local ones, and linearizable ones that wait for the core. */
 import { describe, expect, it } from "vitest";
+import { emptyBytes } from "../core/bytes.ts";
 import type { Ticket } from "../core/ids.ts";
-import type { QueryAnswer } from "./hosted.ts";
+import type { AppliedState, QueryAnswer } from "./hosted.ts";
+import { Queries } from "./queries.ts";
 import { peer, World } from "./test-world.ts";
 
 describe("queries", () => {
@@ -34,6 +36,18 @@ describe("queries", () => {
     world.say("confirmed");
     world.turn();
     expect(answers).toHaveLength(3);
+  });
+
+  it("any number of queries can join a ticket", () => {
+    const queries = new Queries({} as AppliedState);
+    let refused = 0;
+    const done = (): void => void (refused += 1);
+    for (const count of [1, 300_000]) {
+      for (let left = count; left > 0; left--) queries.add(emptyBytes, "linearizable", done);
+      queries.ticketed(5 as Ticket);
+    }
+    queries.refuseAll({ kind: "notLeader" });
+    expect(refused).toBe(300_001);
   });
 
   it("pitfall 11: D19: a read gives the core the current time, not that of the turn's start", () => {

@@ -3,6 +3,7 @@ import { assert } from "../core/assert.ts";
 import type { Refusal } from "../core/boundary.ts";
 import type { Ticket } from "../core/ids.ts";
 import { NumberTable } from "../core/number-table.ts";
+import { pushAll } from "../core/push-all.ts";
 import type { AppliedState, QueryAnswer } from "./hosted.ts";
 
 interface Query {
@@ -43,7 +44,7 @@ export class Queries {
   ticketed(ticket: Ticket): void {
     const before = this.#ticketed.get(ticket);
     if (before === undefined) this.#ticketed.add(ticket, this.#new);
-    else before.push(...this.#new);
+    else pushAll(before, this.#new);
     this.#new = [];
   }
 

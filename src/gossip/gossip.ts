@@ -13,6 +13,7 @@ import {
   type Outbox,
   type Prng,
 } from "../core/index.ts";
+import { pushAll } from "../core/push-all.ts";
 import { cardOf, isThere, type Card, type Claim, type MemberState } from "./claims.ts";
 import { deltaBytes, rumourBytes } from "./codec.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
@@ -271,7 +272,10 @@ export class Gossip implements Core<GossipProtocol> {
         this.#antiEntropy.versions(from, message);
         return;
       case "deltas":
-        this.#keys.push(...message.deltas.flatMap((delta) => this.values.take(delta, now)));
+        pushAll(
+          this.#keys,
+          message.deltas.flatMap((delta) => this.values.take(delta, now)),
+        );
         if (message.wantsReceipt) for (const delta of message.deltas) this.#sendReceipt(delta);
         return;
       case "receipt":
@@ -288,7 +292,7 @@ export class Gossip implements Core<GossipProtocol> {
     for (const rumour of news) {
       switch (rumour.kind) {
         case "delta":
-          this.#keys.push(...this.values.take(rumour, now));
+          pushAll(this.#keys, this.values.take(rumour, now));
           break;
         case "note":
           this.#sender.out.events.push({ kind: "note", note: rumour });
@@ -431,7 +435,7 @@ export class Gossip implements Core<GossipProtocol> {
 
   #emitEvents({ monotonic, wall }: Now, out: Outbox<GossipProtocol>): void {
     if (this.#changes.length > 0 || monotonic >= this.#endAt)
-      this.#keys.push(...this.values.takeTurned(wall));
+      pushAll(this.#keys, this.values.takeTurned(wall));
     this.#endAt = (monotonic + this.values.nextEndMs * 1000 - wall) as Micros;
     if (this.#changes.length > 0) {
       const changes = this.#changes;
@@ -440,7 +444,7 @@ export class Gossip implements Core<GossipProtocol> {
         // A member that restarted has lost the ledgers it had.
         const hasForgotten = change === "joined" || change === "restarted";
         if (hasForgotten || change === "forgotten") this.#receipts.forget(card.member);
-        if (change === "forgotten") this.#keys.push(...this.values.forget(card.member));
+        if (change === "forgotten") pushAll(this.#keys, this.values.forget(card.member));
       }
       out.events.push({ kind: "members", changes });
     }

@@ -4,7 +4,7 @@ const atAgent = { ...inState, test: "src/agent/group-guard.test.ts" };
 const atIndex =
   "pitfall 74: S36: take effect only with the role that holds at their index, also after a snapshot";
 const outside =
-  "S36: of a role with prefixes may name no key outside of them, and no state whose names we can't see";
+  "S36: of a role with prefixes are denied for other keys, and for machines whose keys are unknown";
 
 /** @type {readonly import("../bugs.mjs").PlantedBug[]} */
 export const accessBugs = [

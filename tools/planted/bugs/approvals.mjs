@@ -22,7 +22,7 @@ export const approvalBugs = [
     file: "src/state/gate-rules.ts",
     text: "rank(b) - rank(a)",
     becomes: "rank(a) - rank(b)",
-    title: "S43: is the longest that fits, and a whole name before all",
+    title: "S43: is the longest that matches, and an exact name wins over a prefix",
   },
   {
     ...inGates,
@@ -30,7 +30,7 @@ export const approvalBugs = [
     file: "src/state/approvals.ts",
     text: "rule === undefined || rule.index === approvals.rule?.index",
     becomes: "true",
-    title: "S43: voids the approvals from before it, but not when it is set again as it is",
+    title: "S43: voids earlier approvals, but not when it is set again unchanged",
   },
   {
     ...inGates,
@@ -46,7 +46,7 @@ export const approvalBugs = [
     file: "src/state/approvals.ts",
     text: "name !== caller && ",
     becomes: "",
-    title: "S43, S44, S45: are behind every run, whatever callers do",
+    title: "S43, S44, S45: precede every run, whatever callers do",
   },
   {
     ...inGates,
@@ -78,7 +78,7 @@ export const approvalBugs = [
     file: "src/state/access.ts",
     text: "machine instanceof TableMachine && machine.isForAdmins(",
     becomes: "false && machine.isForAdmins(",
-    title: "S43: are changed only by admins, who alone forget a gate under them",
+    title: "S43: only admins change them, or forget a gate that they cover",
   },
   {
     ...inAccess,

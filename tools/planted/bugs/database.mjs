@@ -51,7 +51,7 @@ export const databaseBugs = [
     file: "src/database/watch.ts",
     text: " || head.number < known.number",
     becomes: "",
-    title: "E5: a database that went back in time is stopped, also for those that remember nothing",
+    title: "E5: a database that went back in time is refused, even by a new replica that never saw it",
   },
   {
     ...inMemory,

@@ -3,7 +3,7 @@ const scenarioTests = "src/simulator/scenarios.test.ts";
 const histories = "src/log/cluster/contradiction.test.ts";
 const noCopies = "no simulated disk is put back as it was";
 const realFiles =
-  "pitfall 25: J3, J10: every promise is kept on real files, whatever call to the system the power fails after";
+  "pitfall 25: J3, J10: every promise is kept on real files, with a power failure after any system call";
 
 /** @type {readonly import("../bugs.mjs").PlantedBug[]} */
 export const diskBugs = [
@@ -32,8 +32,7 @@ export const diskBugs = [
     text: "if (!this.#write(this.#next, piece.bytes, piece.checksum)) return;",
     becomes: "this.#markPresent(this.#next, piece.checksum);",
     test: "src/journal/arrival.test.ts",
-    title:
-      "pitfall 24: J26: is written again: after a sync that failed, the page cache may show what no later sync would write",
+    title: "pitfall 24: J26: are written again, since after a failed sync they may be only in the page cache",
   },
   {
     pitfall: 24,
@@ -43,7 +42,7 @@ export const diskBugs = [
     becomes: 'findings.push({ ...place, decision: "torn" });',
     unseen: "recovery goes by what groups lack, and this is only what `quorate journal check` says",
     test: "src/journal/order-blocks.test.ts",
-    title: "pitfall 24: J6, J15: torn only where no block number is missing behind it",
+    title: "pitfall 24: J6, J15: a place is torn only if no block number is missing after it",
   },
   {
     pitfall: 24,
@@ -54,7 +53,7 @@ export const diskBugs = [
       'for (const place of unclear) if (!place.isBlank) findings.push({ ...place, decision: "corrupt" });',
     unseen: "recovery goes by what groups lack, and this is only what `quorate journal check` says",
     test: "src/journal/order-blocks.test.ts",
-    title: "pitfall 24: J7, J15: corrupt only where a later block shows that numbers are missing",
+    title: "pitfall 24: J7, J15: a place is corrupt only if a later block shows that numbers are missing",
   },
   {
     pitfall: 24,
@@ -72,7 +71,7 @@ export const diskBugs = [
     text: "if (options.anew === true) this.#journal.restart(options.name);",
     becomes: "",
     test: "src/driver/journal-use.test.ts",
-    title: "pitfall 24: D38: a damaged group begins anew where that is asked for, and its core finds nothing",
+    title: "pitfall 24: D38: a damaged group starts empty on request: its core recovers no records",
   },
   {
     pitfall: 24,
@@ -82,7 +81,7 @@ export const diskBugs = [
     becomes: "return;",
     unseen: "what simulated disks lose is noticed where they are read",
     test: "src/log/cluster/replication.test.ts",
-    title: "pitfall 24: R5: if a leader counts on lost entries, the agent ends and blames its journal",
+    title: "pitfall 24: R5: if a leader counts on lost entries, the agent fails with DATA_CORRUPT",
   },
   {
     pitfall: 24,
@@ -102,7 +101,7 @@ export const diskBugs = [
     becomes: "(done) => done(),",
     test: "src/journal/crash.test.ts",
     title:
-      "pitfalls 24 and 25: J3, J9, J10, J11, J13: every promise is kept where the n-th operation meets: crash",
+      "pitfalls 24 and 25: J3, J9, J10, J11, J13: every promise is kept, with this fault at the n-th operation: crash",
   },
   {
     pitfall: 25,
@@ -122,8 +121,7 @@ export const diskBugs = [
     becomes: "",
     unseen: "the numbers of blocks and of records tell the same, and 10,000 seeds have shown nothing else",
     test: "src/journal/format.test.ts",
-    title:
-      "pitfall 25: J5: a block is not valid under any other segment's number, even if its header is made to fit",
+    title: "pitfall 25: J5: a block is invalid in any other segment, both by its header and by its checksum",
   },
   {
     pitfall: 25,
@@ -141,7 +139,7 @@ export const diskBugs = [
     text: "if (number > lastNumber(blocks) + 1) gaps.push(blocks.length);",
     becomes: "",
     test: "src/journal/recovery.test.ts",
-    title: "pitfall 25: J7: damages a group of which nothing later tells the last number",
+    title: "pitfall 25: J7: damages a group whose last record number no later block proves",
   },
   {
     pitfall: 25,
@@ -181,7 +179,7 @@ export const diskBugs = [
     becomes: "",
     unseen: "simulated agents have simulated files",
     test: "src/files/durable-file.test.ts",
-    title: "pitfall 25: a file is written that must be whole or not there",
+    title: "pitfall 25: a file is written atomically",
   },
   {
     pitfall: 26,
@@ -201,8 +199,7 @@ export const diskBugs = [
     becomes: "this.#firstKeys.delete(peer);",
     unseen: "links and keys are the real agents' own",
     test: "src/files/peer-keys.test.ts",
-    title:
-      "pitfall 26: is forgotten once every group that had the member has decided to go on without it, and not before",
+    title: "pitfall 26: is forgotten once every group has committed the member's removal, and not before",
   },
   {
     pitfall: 26,
@@ -212,7 +209,7 @@ export const diskBugs = [
     becomes: "",
     unseen: "links and keys are the real agents' own",
     test: "src/files/peer-keys.test.ts",
-    title: "pitfall 26: is not forgotten again where an old decision is told again after a restart",
+    title: "pitfall 26: is kept when an old removal is replayed after a restart",
   },
   {
     pitfall: 26,
@@ -223,7 +220,7 @@ export const diskBugs = [
     unseen: "links and keys are the real agents' own",
     test: "src/files/peer-keys.test.ts",
     title:
-      "pitfall 26: R28: is the one that the group says, even if the agent never saw the old one go: a snapshot tells as much as the log",
+      "pitfall 26: R28: is the one in the group's configuration, even if a snapshot skipped the old member's removal",
   },
   {
     pitfall: 26,
@@ -232,8 +229,7 @@ export const diskBugs = [
     text: "if (group.restartsAt !== undefined) return;",
     becomes: "",
     test: "src/journal/recovery.test.ts",
-    title:
-      "pitfall 26: with its vote, though others write on until the journal says anew what each group needs",
+    title: "pitfall 26: including its vote, even if other groups cause a new directory to be written",
   },
   {
     pitfall: 26,
@@ -244,7 +240,7 @@ export const diskBugs = [
     unseen: noCopies,
     test: histories,
     title:
-      "pitfall 26: R99: it begins behind another one than the last: nothing is acknowledged, and nothing given up",
+      "pitfall 26: R99: a different earlier entry before the append: nothing is acknowledged or truncated",
   },
   {
     pitfall: 26,
@@ -279,6 +275,6 @@ export const diskBugs = [
     unseen: noCopies,
     test: histories,
     title:
-      "pitfall 26: R99: the member then votes for no one, answers no read, takes no snapshot, and is woken by nothing",
+      "pitfall 26: R99: the member then does not vote or campaign, refuses reads and proposals, and has no deadline",
   },
 ];

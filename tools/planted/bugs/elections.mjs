@@ -167,7 +167,7 @@ export const electionBugs = [
     unseen: "the late member finds out a moment later",
     test: "src/driver/time.test.ts",
     title:
-      "pitfall 23: D6: a loop that stalled wakes its core late and once, with the true time, before the messages that waited",
+      "pitfall 23: D6: after a stall, a core is woken once with the current time, before it gets the queued messages",
   },
   {
     pitfall: 23,

@@ -30,7 +30,7 @@ export const flowBugs = [
     text: "if (leading.beat - peer.lastAnswerBeat < unansweredBeatsMax) return;",
     becomes: "return;",
     test: unit,
-    title: "pitfall 22: R92: if a whole window is lost, the next heartbeat answer finds out",
+    title: "pitfall 22: R92: a heartbeat answer reveals that a whole window was lost",
   },
   {
     pitfall: 22,
@@ -42,7 +42,7 @@ export const flowBugs = [
   } else if`,
     becomes: "  if",
     test: unit,
-    title: "pitfall 22: R92: the same for a lost probe, and for the end of a pipeline",
+    title: "pitfall 22: R92: a heartbeat answer also reveals a lost probe, or a lost last append",
   },
   {
     pitfall: 22,

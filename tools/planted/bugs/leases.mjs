@@ -23,7 +23,7 @@ export const leaseBugs = [
     becomes:
       "peer.pledge = { from: { monotonic: peer.heardAt, wall: (left.wall + peer.heardAt - left.monotonic) as Micros }, duration };",
     test: leases,
-    title: "pitfall 11: R44: is not longer if answers are late",
+    title: "pitfall 11: R44: is not extended by late answers",
   },
   {
     pitfall: 11,
@@ -73,7 +73,7 @@ export const leaseBugs = [
       "  state.pledgedUntil = state.now.monotonic;\n  becomeFollower(state, undefined);\n}\n\n/** Follows",
     unseen: "while enough votes are pledged nobody becomes a candidate, so no voter hears of a later term",
     test: pledges,
-    title: "pitfall 11: R43: in all terms, whatever its own is by then",
+    title: "pitfall 11: R43: for all terms, even after its own term has changed",
   },
   {
     pitfall: 11,
@@ -101,7 +101,7 @@ export const leaseBugs = [
     becomes: "",
     unseen: "no time passes within a turn there",
     test: "src/driver/queries.test.ts",
-    title: "pitfall 11: D19: a core is asked with the time as it is then, not as it was when the turn began",
+    title: "pitfall 11: D19: a read gives the core the current time, not that of the turn's start",
   },
   {
     pitfall: 11,

@@ -178,7 +178,7 @@ export const logBugs = [
     text: "return descending[needed - 1] as LogIndex;",
     becomes: "return descending[Math.max(0, needed - 2)] as LogIndex;",
     test: "src/core/quorum.test.ts",
-    title: "pitfall 8: commits what the definition commits, whatever is known of whom",
+    title: "pitfall 8: commits the same index as brute force, also if some indices are unknown",
   },
   {
     pitfall: 8,
@@ -187,7 +187,7 @@ export const logBugs = [
     text: '  if (yes >= needed) return "won";',
     becomes: '  if (yes + open >= needed && yes > 0) return "won";',
     test: "src/core/quorum.test.ts",
-    title: "pitfall 8: decides a vote as soon as the votes that are out can't change it, and no sooner",
+    title: "pitfall 8: decides a vote as soon as the missing votes can't change it, and no sooner",
   },
   {
     pitfall: 8,

@@ -40,7 +40,7 @@ export const memberBugs = [
     text: "const behind = peer.matched === 0 || peer.matched < start",
     becomes: "const behind = peer.matched < start",
     test: "src/log/cluster/newcomers.test.ts",
-    title: "pitfall 26: is first told the end of a log, also if its link comes up only then",
+    title: "pitfall 26: is first told the end of a log, even if its link comes up after the change",
     unseen:
       "700 seeds had no newcomer that was lost on its way through the old entries; `newcomers.test.ts` has one",
   },
@@ -70,7 +70,7 @@ export const memberBugs = [
     text: "else if (isJoint(members)) appendMembers",
     becomes: "else if (isJoint(members) && configurations.newestIndex > leading.firstIndex) appendMembers",
     test: "src/log/cluster/membership.test.ts",
-    title: "pitfall 14: the leader is lost when both sets are to agree",
+    title: "pitfall 14: the leader is lost when the joint configuration is in its log",
   },
   {
     pitfall: 14,
@@ -110,6 +110,6 @@ export const memberBugs = [
     text: "members: configurations.at(applied) }",
     becomes: "members: configurations.newest }",
     test: "src/log/cluster/membership.test.ts",
-    title: "pitfall 15: a snapshot has the one as of its last entry, not the newest",
+    title: "pitfall 15: a snapshot has the configuration as of its last entry, not the newest",
   },
 ];

@@ -24,7 +24,8 @@ export const paxosBugs = [
     text: "if (role.newestLog !== undefined && endsBefore(state.logEnd, role.newestLog.end)) {",
     becomes: "if (role.newestLog !== undefined && state.logEnd.index < 0) {",
     test: unit,
-    title: "pitfall 31: in parts, from the journal if they are not in memory, without waiting in between",
+    title:
+      "pitfall 31: it copies in parts, from the journal if they are not in memory, without waiting in between",
   },
   {
     mechanism,
@@ -46,7 +47,7 @@ export const paxosBugs = [
     becomes: "",
     test: unit,
     title:
-      "pitfall 31: sends it no more after a promise in a later term: the candidate gives up, and another one leads",
+      "pitfall 31: stops sending its log after a promise in a later term: the candidate gives up, and another one leads",
     unseen: "700 seeds had no question that came after the next promise; `newest-log.test.ts` has one",
   },
 ];

@@ -101,7 +101,7 @@ const seen = {
     ],
     [
       "a snapshot replaces a state that has come further meanwhile",
-      "pitfall 51: is ignored if the member is further by then",
+      "pitfall 51: is ignored if the member has passed it by then",
     ],
   ],
   "new-views": [
@@ -115,7 +115,7 @@ const seen = {
     ],
     ["one view change counts as often as it is shown", "pitfall 35: with two view changes of one member"],
     ["a new view may begin with less than a quorum", "pitfall 35: with fewer view changes than a quorum"],
-    ["the prepared batches in a view change are not checked", "pitfall 35: of a batch with too few prepares"],
+    ["the prepared batches in a view change are not checked", "pitfall 35: if a batch has too few prepares"],
     [
       "a new view forgets the last number that was prepared",
       "pitfall 36: null batches in gaps, up to the last prepared number",
@@ -176,7 +176,7 @@ const seen = {
     ],
     [
       "promises leave before they are on disk",
-      "pitfall 40: B4: a commit waits for its prepared record to be on disk, so that a later view takes the batch over even after a crash",
+      "pitfall 40: B4: a commit waits until its prepared record is on disk, so that a later view re-proposes the batch even after a crash",
     ],
   ],
   "view-change": [

@@ -34,7 +34,7 @@ export const rulesBugs = [
     unseen,
     test: "src/driver/rules.test.ts",
     title:
-      "pitfall 72: D55: wait for who is back with an earlier program: what it said before does not count",
+      "pitfall 72: D55: wait for a member that reconnects with an earlier program: its old answer does not count",
   },
   {
     pitfall: 72,

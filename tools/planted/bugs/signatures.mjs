@@ -12,7 +12,7 @@ export const signatureBugs = [
     becomes: "ed25519.verify(signature, message, key, { zip215: false });",
     unseen,
     test,
-    title: "pitfall 68: B18: judge what only a liar would sign alike, so that it can't divide the members",
+    title: "pitfall 68: B18: agree on crafted signatures, so that a Byzantine member can't split the group",
   },
   {
     pitfall: 68,
@@ -22,6 +22,6 @@ export const signatureBugs = [
     becomes: "y >= 0n;",
     unseen,
     test,
-    title: "pitfall 68: B18: take no signature of a key of small order, for which anybody can sign",
+    title: "pitfall 68: B18: reject keys of small order, for which anybody can sign",
   },
 ];

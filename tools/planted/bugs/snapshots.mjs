@@ -24,7 +24,7 @@ export const snapshotBugs = [
   } else if (index > state.commitIndex) {`,
     becomes: "  if (index > state.base.index) {",
     test,
-    title: "pitfall 16: R32: one without news is acknowledged but not installed",
+    title: "pitfall 16: R32: one that the log already covers is acknowledged but not installed",
   },
   {
     pitfall: 16,

@@ -37,7 +37,7 @@ export const stateBugs = [
       const answer = this.#state.apply(run.bytes, offset);`,
     test: "src/driver/commits.test.ts",
     title:
-      "pitfall 17: D9: are applied in order, told to the observer, and then to the core, with the digest where it asks",
+      "pitfall 17: D9: are applied in order and reported to the observer, then to the core, with the digest on request",
   },
   {
     pitfall: 18,

@@ -257,7 +257,7 @@ export const swarmBugs = [
     pitfall: 22,
     bug: "a later read under the same ticket replaces the earlier one",
     file: "src/driver/queries.ts",
-    text: "else before.push(...this.#new);",
+    text: "else pushAll(before, this.#new);",
     becomes: "else before.splice(0, before.length, ...this.#new);",
   },
   {
