@@ -13,7 +13,9 @@ export const silentLogger: Logger = { info: ignore, warn: ignore, error: ignore 
 export function withoutErrors(logger: Logger): Logger {
   const tell = (level: keyof Logger) => (message: string) => {
     try {
-      logger[level](message);
+      // An async logger rejects instead.
+      const result: unknown = logger[level](message);
+      if (result instanceof Promise) result.catch(ignore);
     } catch {
       // There is no other place to report it.
     }
@@ -24,6 +26,9 @@ export function withoutErrors(logger: Logger): Logger {
 /** An error in one line, without its stack. */
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  const code = (error as NodeJS.ErrnoException).code;
-  return code !== undefined && !error.message.includes(code) ? `${code}: ${error.message}` : error.message;
+  // The code of a DOMException is a number, which says nothing.
+  const { code } = error as { readonly code?: unknown };
+  return typeof code === "string" && !error.message.includes(code)
+    ? `${code}: ${error.message}`
+    : error.message;
 }

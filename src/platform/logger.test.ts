@@ -1,0 +1,18 @@
+import { setImmediate as turn } from "node:timers/promises";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { describeError, silentLogger, withoutErrors } from "./logger.ts";
+
+test("an async logger that rejects does not end the process", async () => {
+  const unhandled = vi.fn<() => void>();
+  process.on("unhandledRejection", unhandled);
+  onTestFinished(() => void process.off("unhandledRejection", unhandled));
+  const warn = (): unknown => Promise.reject(new Error("the log server is down"));
+  withoutErrors({ ...silentLogger, warn }).warn("anything");
+  await turn();
+  expect(unhandled).not.toHaveBeenCalled();
+});
+
+test("an error is described with its code, if that is a text", () => {
+  expect(describeError(Object.assign(new Error("no room"), { code: "ENOSPC" }))).toBe("ENOSPC: no room");
+  expect(describeError(new DOMException("It was aborted", "AbortError"))).toBe("It was aborted");
+});
