@@ -318,7 +318,7 @@ export class Hosting {
       return;
     }
     const { by, index, term } = event;
-    const decided = `up to entry ${index}, of term ${term}, it has decided others than this agent has`;
+    const decided = `up to entry ${index}, of term ${term}, its decisions differ from this agent's`;
     this.#log.error(
       `${group}: ${by} has stopped: ${decided}. Members forgot decisions: remove nothing, and run quorate doctor`,
     );

@@ -8,7 +8,7 @@ const reasons: Readonly<Record<Extract<SnapshotNews, { kind: "notReceived" }>["b
   noRoom: "the disk is full, so it is tried again later; free some space",
   tooLarge: "it is larger than this agent allows",
   damaged: "its pieces do not fit together",
-  silence: "nothing more came; what is here is gone on with when it is offered again",
+  silence: "nothing more came; the transfer resumes when it is offered again",
 };
 
 /** Logs a group's snapshot events, except the routine one that a snapshot was taken. */

@@ -133,7 +133,7 @@ describe("at the port of an agent with keys", { timeout: 60_000 }, () => {
     );
     const reasons = [
       /talks only to those that have keys/,
-      /not to be believed/,
+      /not trusted/,
       /CERT_HAS_EXPIRED, and its clock says \d{4}-/,
     ];
     for (const [at, reason] of reasons.entries()) {

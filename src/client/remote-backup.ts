@@ -167,7 +167,7 @@ function tooLate(timeoutMs: number): QuorateError {
   return notDone(
     "TIMEOUT",
     `No agent has taken a snapshot within ${timeoutMs} ms.`,
-    "A large state takes its time: give it more with --timeout.",
+    "A large state takes longer: raise --timeout.",
   );
 }
 

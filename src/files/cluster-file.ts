@@ -115,7 +115,7 @@ export function readJsonFile(path: string, what: string): Record<string, unknown
     throw notDone(
       "DATA_MISSING",
       `There is no ${what} at ${path}.`,
-      "A new agent's is made by `quorate init`, or by `quorate up` for several. One that was there must be put back as it last was: an empty one has forgotten its votes.",
+      "For a new agent, create it with `quorate init` or `quorate up`. For an existing one, restore its latest folder: an empty one has forgotten its votes.",
       cause,
     );
   }

@@ -289,7 +289,7 @@ async function refuseIfSocketAccepts(folder: string): Promise<void> {
     if ((await probeSocket(folder, basename(name, ".path"))) !== "open") continue;
     throw lockedBy(
       folder,
-      "a process that has just taken it, or whose number is lost",
+      "a process that has just taken it, or whose id is unknown",
       `Try again in a moment. If it stays so, take the folder from it: rm ${shellQuoted(join(folder, name))} && sleep 2`,
     );
   }
@@ -359,7 +359,7 @@ function gone(folder: string): QuorateError {
 function taken(folder: string): QuorateError {
   return notDone(
     "DATA_FOREIGN",
-    `The folder ${folder} is another process's by now.`,
+    `Another process has taken over the folder ${folder}.`,
     "It was made anew while it was in use, or taken over while this process stood still. What ran there has ended; the new one goes on.",
   );
 }

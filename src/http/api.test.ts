@@ -123,6 +123,11 @@ test.each(["/v1/map", "/v1/decisions", "/v1/shared"])(
   },
 );
 
+test("a wrong method gets the allowed ones", async () => {
+  const { status, headers } = await fetch(`${agent.url}/v1/map/model`, { method: "PATCH" });
+  expect([status, headers.get("allow")]).toEqual([405, "GET, PUT, DELETE"]);
+});
+
 test.each(["constructor", "prototype", "__proto__"])(
   "a transaction compares and writes the key %s",
   async (key) => {

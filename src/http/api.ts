@@ -49,7 +49,7 @@ export async function answer(
     const { method = "GET", headers } = request;
     // Not parsed with `URL`, which would normalize the key a/../b to b.
     const [, pathname = "", search = ""] = /^(?:https?:\/\/[^/]*)?([^?]*)(.*)/.exec(request.url ?? "/") ?? [];
-    const { row, path } = find(method === "HEAD" ? "GET" : method, pathname);
+    const { row, path } = find(method === "HEAD" ? "GET" : method, pathname, response);
     const { route } = row;
     const query = queryOf(row, search, route.stream && headers["last-event-id"]);
     const { group, as, timeout } = query;
@@ -129,6 +129,7 @@ function nameOf(as: string | undefined, proven: string | undefined): string {
 function find(
   method: string,
   pathname: string,
+  response: ServerResponse,
 ): { readonly row: Row; readonly path: Record<string, string> } {
   const given = pathname.includes("%") ? pathname.split("/").map(decoded) : pathname.split("/");
   const others: string[] = [];
@@ -138,9 +139,10 @@ function find(
     if (row.route.method === method) return { row, path };
     others.push(row.route.method);
   }
-  if (others.length > 0)
-    throw new HttpError("BAD_METHOD", `${pathname} takes no ${method}.`, `Use ${others.join(" or ")}.`);
-  throw new HttpError("NOT_FOUND", `There is no ${pathname}.`, "/v1/openapi.json describes all paths.");
+  if (others.length === 0)
+    throw new HttpError("NOT_FOUND", `There is no ${pathname}.`, "/v1/openapi.json describes all paths.");
+  response.setHeader("allow", others.join(", "));
+  throw new HttpError("BAD_METHOD", `${pathname} takes no ${method}.`, `Use ${others.join(" or ")}.`);
 }
 
 /** The path parameters. One at the end takes the rest of the path, slashes included. */
@@ -161,7 +163,11 @@ function decoded(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    throw new HttpError("BAD_REQUEST", `${part} in the path is no text.`, "Encode it as UTF-8, like %C3%A4.");
+    throw new HttpError(
+      "BAD_REQUEST",
+      `${part} in the path is not valid text.`,
+      "Encode it as UTF-8, like %C3%A4.",
+    );
   }
 }
 
@@ -201,7 +207,7 @@ function readBody(request: IncomingMessage): Promise<Buffer> {
   // A page of another origin can send a form or plain text without a CORS preflight, but not JSON.
   if (!/^application\/json\b/i.test(request.headers["content-type"] ?? "")) {
     const hint = "Send Content-Type: application/json. With curl, --json does that.";
-    throw new HttpError("BAD_TYPE", "The body is not said to be JSON.", hint);
+    throw new HttpError("BAD_TYPE", "The content type is not JSON.", hint);
   }
   return new Promise((resolve, reject) => {
     const pieces: Buffer[] = [];

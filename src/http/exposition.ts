@@ -34,11 +34,8 @@ export const metrics = {
     "1 if this member answers nothing, because its history or state is not that of the others.",
   ],
   quorate_queue_tasks: ["gauge", "Tasks by queue and state: ready, delayed, blocked, claimed or dead."],
-  quorate_queue_wait_seconds: [
-    "gauge",
-    "For how long a worker could have taken the first task that nobody has.",
-  ],
-  quorate_lease_holders: ["gauge", "Places of leases that are held."],
+  quorate_queue_wait_seconds: ["gauge", "How long the first ready task has waited for a worker."],
+  quorate_lease_holders: ["gauge", "Current holders of leases."],
   quorate_lease_waiters: ["gauge", "Clients that wait for a lease."],
   quorate_gates_in_doubt: ["gauge", "Actions that may have run. Someone has to find out, and resolve them."],
   quorate_motions_open: ["gauge", "Motions that are put to the vote."],

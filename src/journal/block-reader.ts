@@ -84,7 +84,7 @@ function read(segment: Segment, at: number, byteLength: number): Uint8Array {
 }
 
 function damagedBlock({ segment, at }: BlockPlace): QuorateError {
-  return new QuorateError("DATA_CORRUPT", `A block of ${segment.name} at ${at} has rotted.`, {
+  return new QuorateError("DATA_CORRUPT", `A block of ${segment.name} at ${at} is damaged.`, {
     outcome: "unknown",
     hint: "Check the disk. `quorate journal check` lists what is damaged.",
   });

@@ -149,7 +149,7 @@ function lostEntries(last: LogIndex, commit: LogIndex): QuorateError {
     `The journal ends at entry ${last}, but this member has acknowledged entries up to ${commit}.`,
     {
       outcome: "unknown",
-      hint: "It has lost part of its memory and must not vote again: put the journal back as it last was (no older copy), or leave this member stopped.",
+      hint: "It has lost acknowledged entries and must not vote again. Restore its latest journal (no older copy), or leave it stopped.",
     },
   );
 }

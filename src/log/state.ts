@@ -225,7 +225,7 @@ export class LogState extends MemberState<LogProtocol> {
   commitIndex = 0 as LogIndex;
   /** If set, this member keeps its data and takes no part any more (R99). */
   contradiction: Contradiction | undefined;
-  /** An entry that is being read from the journal to compare it with a leader's. */
+  /** An entry is being read from the journal, to compare it with a leader's. */
   isComparing = false;
   /** Digests of this agent's state at the newest checkpoints, oldest first. */
   readonly checkpoints: Checkpoint[] = [];

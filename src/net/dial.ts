@@ -166,7 +166,7 @@ function withoutTrust(where: string, error: NodeJS.ErrnoException): QuorateError
   const why = distrust(error.message, "the clock here");
   return notDone(
     "DENIED",
-    `What answers at ${where} is not to be believed: ${why}.`,
+    `What answers at ${where} is not trusted: ${why}.`,
     "Both sides need keys of the same authority that have not ended (`quorate keys`), and a clock that is right.",
     error,
   );

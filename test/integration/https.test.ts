@@ -98,7 +98,7 @@ test("a client without a certificate, with an untrusted one, or without TLS is t
   const large = "x".repeat(3_000_000);
   for (const [place, options, why] of [
     [url, { ca }, "there is none"],
-    [url, { ca, cert: strange, key: strange }, "does not believe the other side's certificate"],
+    [url, { ca, cert: strange, key: strange }, "does not trust the other side's certificate"],
     [url.replace("https", "http"), {}, "over TLS"],
   ] as const) {
     for (const body of [undefined, large]) {

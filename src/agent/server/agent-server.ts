@@ -340,7 +340,7 @@ export class AgentServer {
     this.#heldBytes += byBytes;
     if (this.#heldBytes <= limits.agentAnswersBytesMax) return;
     slowest(this.#clients.keys())?.giveUp(
-      "too many clients do not read their answers, and most waits for this one",
+      "too many clients do not read their answers, and this one has the largest backlog",
     );
   }
 

@@ -222,7 +222,7 @@ function read(path: string): Held {
   const believed = others.filter((certificate) => certificate.ca || isRoot(certificate));
   if (believed.length === 0) {
     throw badOption(
-      `${path} has no certificate of an authority, so nobody could be believed.`,
+      `${path} has no certificate of an authority, so nobody could be trusted.`,
       "Add the certificate of the authority that the others have theirs from.",
     );
   }

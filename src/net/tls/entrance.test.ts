@@ -87,6 +87,6 @@ test("we disconnect from a peer that answers with a client's keys, or another ag
     expect(one.links).toEqual([]);
     reasons.push(one.notes.lines.find((line) => line.includes("down")));
   }
-  expect(reasons[0]).toContain("is not to be believed");
+  expect(reasons[0]).toContain("is not trusted");
   expect(reasons[1]).toContain("it says that it is agent_2, with a certificate of agent_3");
 });

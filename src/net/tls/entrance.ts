@@ -88,7 +88,7 @@ export class Entrance {
     }
     const why =
       certificate === undefined ? "there is none" : distrust(String(socket.authorizationError), "its clock");
-    const objection = `it does not believe the other side's certificate: ${why}`;
+    const objection = `it does not trust the other side's certificate: ${why}`;
     this.#enter(socket, { where, objection, needsToken: certificate === undefined });
   }
 
