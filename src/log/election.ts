@@ -64,7 +64,9 @@ export function electionTimerFired(state: LogState, election: Election): void {
   }
   // After a pause, the leader's messages may still be unread. If the disk hangs, no vote could be sent anyway.
   const wasPaused = state.now.monotonic - state.deadline > state.electionTimeoutMin;
-  if (wasPaused || state.diskStalls) {
+  // The only voter wins once its vote is durable. With a slow disk, a new term would start that wait again, for ever.
+  const awaitsOwnVote = state.isSoleVoter && state.role.kind === "candidate";
+  if (wasPaused || state.diskStalls || awaitsOwnVote) {
     resetElectionTimer(state);
     return;
   }

@@ -28,12 +28,13 @@ export function becomeLeader(state: LogState): void {
 
 /**
  * A heartbeat is due. The leader steps down instead if it was paused for longer than an election takes, if its disk hangs, or
- * if it has lost its quorum: a heartbeat would only delay the election of a better leader.
+ * if it has lost its quorum: a heartbeat would only delay the election of a better leader. The only voter stays, since nobody
+ * else could lead.
  */
 export function heartbeatDue(state: LogState, leading: LeaderState): void {
   const lateness = state.now.monotonic - state.deadline;
-  const wasPaused = lateness > state.electionTimeoutMax && !state.isSoleVoter;
-  if (wasPaused || state.diskStalls || !hearsQuorum(state, leading)) {
+  const wasPaused = lateness > state.electionTimeoutMax;
+  if (!state.isSoleVoter && (wasPaused || state.diskStalls || !hearsQuorum(state, leading))) {
     becomeFollower(state, undefined);
     return;
   }

@@ -1,7 +1,7 @@
 /** Elections: pre-votes, votes, election timeouts, and when a leader steps down. */
 import { describe, expect, test } from "vitest";
 import { never, type LogIndex, type Term } from "../../core/index.ts";
-import { TestCluster, woken, type TestAgent } from "./test-cluster.ts";
+import { TestCluster, texts, woken, type TestAgent } from "./test-cluster.ts";
 import {
   kindOf,
   mechanism,
@@ -549,6 +549,24 @@ describe("stepping down", () => {
     cluster.wake(agent);
     expect([agent.core.role, agent.core.term]).toEqual(["leader", 1]);
     expect(agent.core.deadline).toBeGreaterThan(cluster.now.monotonic);
+  });
+
+  test("R90: the only voter is elected and stays leader, even if each sync takes longer than its timeout", () => {
+    const cluster = new TestCluster({ voters: 1 });
+    const agent = cluster.agent(1);
+    agent.diskHangs = true;
+    const syncSlowly = (): void => {
+      const written = agent.records.length;
+      cluster.run(400);
+      cluster.sync(agent, written);
+    };
+    cluster.wake(agent);
+    syncSlowly();
+    expect([agent.core.role, agent.core.term]).toEqual(["leader", 1]);
+    cluster.propose(agent, "x");
+    syncSlowly();
+    cluster.settle();
+    expect([agent.core.role, agent.core.term, texts(agent.committed)]).toEqual(["leader", 1, ["x"]]);
   });
 
   test("without a leader and with a hanging disk, an agent starts no pre-vote", () => {

@@ -50,8 +50,13 @@ export class LeaderWatch {
     // An agent whose clock has stopped can't know how long anything takes.
     const canKnow = leads && !agent.clock.isStalled;
     const isAlone = canKnow && !this.#hasQuorum(agent, mirror);
+    // The only voter keeps leading with a slow disk, since nobody could replace it (R90).
+    const { voters, outgoing } = mirror.pushed.configuration.members;
+    const isSoleVoter = voters.length === 1 && voters[0] === agent.name && outgoing.length === 0;
     const waitsFor =
-      canKnow && mirror.hasPending ? `its disk has not taken record ${mirror.durableThrough + 1}` : undefined;
+      canKnow && !isSoleVoter && mirror.hasPending
+        ? `its disk has not taken record ${mirror.durableThrough + 1}`
+        : undefined;
     this.#unanswered[index] = this.#since(
       agent,
       this.#unanswered[index],
