@@ -18,7 +18,7 @@ import type { CommandContext } from "./context.ts";
 import { refusal, usageFailure } from "./failure.ts";
 import { untilInterrupted } from "./interrupts.ts";
 import { groupDefault } from "./options.ts";
-import { wholeHead } from "../database/watch.ts";
+import { hasFiles, wholeHead } from "../database/watch.ts";
 
 /** Throws for the first of these options that is given. */
 export function refuseForDatabase(flags: Readonly<Record<string, unknown>>): void {
@@ -58,7 +58,7 @@ export async function runReplica(options: Omit<AgentOptions, "id">, context: Com
 /** Creates a folder from a backup. Resolves to its name. */
 export async function restoreToDatabase(url: string, fill: Fill): Promise<string> {
   return withEngine(url, async (engine, head) => {
-    if (head !== undefined && head.generation > 0)
+    if (await hasFiles(engine, head))
       throw refusal(
         "DATA_EXISTS",
         `${engine.name} has a data folder already.`,
@@ -83,10 +83,11 @@ export async function recoverDatabase(url: string, force: boolean, context: Comm
     if (head === undefined)
       throw refusal("DATA_MISSING", `${engine.name} has no data folder.`, "Check the URL.");
     const found = `${engine.name} is at transaction ${head.number} of epoch ${head.epoch}${head.stopped === "" ? "" : `, and is stopped: ${head.stopped}`}.`;
+    const isEmpty = !(await hasFiles(engine, head));
     if (force) {
       await asWriter(engine, head, async (writer) => {
         using copy = new LocalCopy();
-        if (head.generation === 0) copy.create(newClusterId(undefined, true));
+        if (isEmpty) copy.create(newClusterId(undefined, true));
         else {
           await copy.load(writer);
           await recoverByForce(copy.path, Date.now());
@@ -99,6 +100,7 @@ export async function recoverDatabase(url: string, force: boolean, context: Comm
       : "Nothing was changed. If the database has lost transactions, stop all replicas and repeat this with --force.";
     context.result({ data: engine.name, epoch: head.epoch, stopped: head.stopped, changed: force }, [
       found,
+      ...(isEmpty ? ["It has no files: the group starts empty, and versions start again."] : []),
       next,
     ]);
   });

@@ -33,7 +33,9 @@ export class Postgres implements Engine {
   readonly name: string;
   readonly limits: Engine["limits"] = { bytes: 4 * 2 ** 20, operations: 10_000 };
   readonly #folder: string;
-  readonly #pool: pg.Pool;
+  readonly #address: string;
+  readonly #options: URLSearchParams;
+  #pool: pg.Pool;
   /**
    * The connection of the last transaction, if no query came since. The pool would hand it out only in a later tick, after the
    * agent has applied what was decided. Keeping it lets Postgres work in parallel.
@@ -52,19 +54,11 @@ export class Postgres implements Engine {
       );
     // So `sslmode` means what it does for psql.
     if (!query.has("uselibpqcompat")) query.set("uselibpqcompat", "true");
-    this.#pool = new pg.Pool({
-      connectionString: `postgres://${user === "" ? "" : `${user.replaceAll("#", "%23")}@`}${hosts}${path}?${query.toString()}`,
-      fallback_application_name: "quorate",
-      // One for transactions, and one to load files beside them.
-      max: 2,
-      connectionTimeoutMillis: answerMsMax,
-      query_timeout: answerMsMax,
-      allowExitOnIdle: true,
-    });
-    // An idle connection has broken. The pool makes another.
-    this.#pool.on("error", () => {});
-    // The pool does not handle errors of a checked-out connection. Its query gets the error.
-    this.#pool.on("connect", (client) => client.on("error", () => {}));
+    // Without it, a query that we gave up would keep its connection on the server for as long as a table is locked.
+    if (!query.has("lock_timeout")) query.set("lock_timeout", String(answerMsMax));
+    this.#address = `postgres://${user === "" ? "" : `${user.replaceAll("#", "%23")}@`}${hosts}${path}`;
+    this.#options = query;
+    this.#pool = this.#newPool();
   }
 
   async head(): Promise<Head | undefined> {
@@ -182,6 +176,38 @@ export class Postgres implements Engine {
     if (!this.#pool.ending) this.#pool.end().catch(() => {});
   }
 
+  #newPool(): pg.Pool {
+    const pool = new pg.Pool({
+      connectionString: `${this.#address}?${this.#options.toString()}`,
+      fallback_application_name: "quorate",
+      // One for transactions, and one to load files beside them.
+      max: 2,
+      connectionTimeoutMillis: answerMsMax,
+      query_timeout: answerMsMax,
+      allowExitOnIdle: true,
+    });
+    // An idle connection has broken. The pool makes another.
+    pool.on("error", () => {});
+    // The pool does not handle errors of a checked-out connection. Its query gets the error.
+    pool.on("connect", (client) => client.on("error", () => {}));
+    return pool;
+  }
+
+  /** Connects again without an optional setting that the server refuses. */
+  async #connect(): Promise<pg.PoolClient> {
+    const pool = this.#pool;
+    try {
+      return await pool.connect();
+    } catch (error) {
+      if (pool === this.#pool) {
+        if (pool.ending || !dropRefused(this.#options, (error as Error).message)) throw error;
+        pool.end().catch(() => {});
+        this.#pool = this.#newPool();
+      }
+      return this.#connect();
+    }
+  }
+
   /** Creates the tables only if one is missing: even `IF NOT EXISTS` needs the right to create. */
   async #create(): Promise<void> {
     const [found] = await this.#query(
@@ -203,7 +229,7 @@ export class Postgres implements Engine {
     let client = this.#kept;
     this.#kept = undefined;
     try {
-      client ??= await this.#pool.connect();
+      client ??= await this.#connect();
       const name = this.#mayPrepare ? transaction?.name : undefined;
       const { rows } = await client.query<Row>({ text, values: parameters, ...(name && { name }) });
       const isWanted = this.#pool.ending || this.#pool.waitingCount > 0;
@@ -234,4 +260,16 @@ export class Postgres implements Engine {
       );
     return notDone("CANNOT_CONNECT", message, "Check that Postgres runs there, and takes writes.", error);
   }
+}
+
+/** Poolers refuse `lock_timeout`. And psql falls back to plain text with these modes, but node-postgres does not. */
+function dropRefused(options: URLSearchParams, message: string): boolean {
+  if (message.includes("lock_timeout") && options.has("lock_timeout")) {
+    options.delete("lock_timeout");
+    return true;
+  }
+  const mode = options.get("sslmode") ?? process.env["PGSSLMODE"];
+  if (!message.includes("does not support SSL") || (mode !== "prefer" && mode !== "allow")) return false;
+  options.set("sslmode", "disable");
+  return true;
 }

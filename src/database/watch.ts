@@ -35,13 +35,8 @@ export class HeadWatch {
     if (known !== undefined && !follows(head, known)) {
       const stopped = `it had transaction ${known.number} of epoch ${known.epoch}, and then ${head === undefined ? "none" : `${head.number} of epoch ${head.epoch}`}`;
       // Mark the head, so that replicas that never saw the later one stop too. May fail: a client may lack write access.
-      const marked = {
-        ...(head ?? { ...known, generation: (await hasParts(this.#engine)) ? known.generation : 0 }),
-        leaseMs: known.leaseMs,
-        writer: "",
-        address: "",
-        stopped,
-      };
+      // Without a head we keep the known generation: a restore may be under way, and its files must not count as none.
+      const marked = { ...(head ?? known), leaseMs: known.leaseMs, writer: "", address: "", stopped };
       await this.#engine.commit("any", { head: marked, puts: [], deletes: [] }).catch(() => {});
       throw wentBack(this.#engine, stopped);
     }
@@ -62,6 +57,11 @@ export async function wholeHead(engine: Engine): Promise<Head | undefined> {
     `${engine.name} has files, but no head.`,
     "Put both back from the same moment, or remove both: see docs/database.md.",
   );
+}
+
+/** Whether the folder has a generation of files. After its tables were dropped, a head may name one that is gone. */
+export async function hasFiles(engine: Engine, head: Head | undefined): Promise<boolean> {
+  return head !== undefined && head.generation > 0 && hasParts(engine);
 }
 
 async function hasParts(engine: Engine): Promise<boolean> {

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type EtcdCluster, startEtcd } from "../../bench/etcd.ts";
 import { postgresPrograms, type PostgresServer, startPostgres } from "../../bench/postgres.ts";
 import { schema } from "../../src/database/postgres.ts";
@@ -31,6 +31,16 @@ const urls = {
   PgBouncer: () => inNewFolder(pooler),
   etcd: () => inNewFolder(etcdAt(etcdPorts().map((port) => `127.0.0.1:${port}`))),
 };
+
+async function sqlAt(url: string, text: string): Promise<void> {
+  const client = new pg.Client(url);
+  await client.connect();
+  try {
+    await client.query(text);
+  } finally {
+    await client.end();
+  }
+}
 
 test.runIf(missing !== undefined)(`the tests of databases are left out: ${missing}`, () =>
   expect(missing).toBeTypeOf("string"),
@@ -163,15 +173,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
   test("is not replaced by an empty one if its head or its tables are gone", async () => {
     await postgres.query("CREATE DATABASE gone");
     const dataDir = postgres.url.replace(/postgres$/, "gone");
-    const sql = async (text: string): Promise<void> => {
-      const client = new pg.Client(dataDir);
-      await client.connect();
-      try {
-        await client.query(text);
-      } finally {
-        await client.end();
-      }
-    };
+    const sql = async (text: string): Promise<void> => sqlAt(dataDir, text);
     await (await Agent.start({ id: "a", dataDir })).close();
     await sql("DELETE FROM quorate_heads");
     await expect(Agent.start({ id: "a", dataDir })).rejects.toThrow("has files, but no head");
@@ -184,6 +186,65 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     await sql("ALTER DATABASE gone SET default_transaction_read_only = on");
     await expect(Agent.start({ id: "c", dataDir: `${dataDir}?folder=other` })).rejects.toThrow("read-only");
   });
+
+  test("keeps the data of a dump that was restored while a replica looked", async () => {
+    await using place = new Workplace();
+    await postgres.query("CREATE DATABASE restored");
+    const dataDir = postgres.url.replace(/postgres$/, "restored");
+    const errors: Error[] = [];
+    await using agent = await Agent.start({ id: "a", dataDir, onFatal: (error) => errors.push(error) });
+    const version = await agent.group().state.map.put("k", "precious", slow);
+    await sqlAt(dataDir, "CREATE TABLE dump AS SELECT * FROM quorate_parts");
+    await sqlAt(dataDir, "DROP TABLE quorate_heads, quorate_parts");
+    await vi.waitUntil(() => errors.length > 0, 30_000);
+    // The replica has written a stopped head, so the dump's own is refused.
+    await sqlAt(dataDir, "INSERT INTO quorate_parts SELECT * FROM dump");
+    await place.json(["recover", "--data", dataDir, "--force"]);
+    await using next = await Agent.start({ id: "b", dataDir });
+    const { map } = next.group().state;
+    expect((await map.get("k", slow))?.value).toBe("precious");
+    expect(await map.put("k", "later")).toBeGreaterThan(version);
+  });
+
+  test("answers HTTP when its replica is active for the second time", async () => {
+    const dataDir = urls.Postgres();
+    const lines: string[] = [];
+    const logger = { ...silentLogger, info: (line: string) => void lines.push(line) };
+    await using agent = await Agent.start({ id: "a", dataDir, logger });
+    const { map } = agent.group().state;
+    const status = async (): Promise<number> => (await fetch(`http://${agent.address}/v1/map/k`)).status;
+    await map.put("k", 1, slow);
+    expect(await status()).toBe(200);
+    await postgres.query(
+      `UPDATE quorate_heads SET epoch = epoch + 1, number = number + 1, writer = 'gone' WHERE folder = 'f${folders}'`,
+    );
+    await vi.waitUntil(() => lines.filter((line) => line.includes("is active")).length === 2, 30_000);
+    await map.get("k", slow);
+    expect(await status()).toBe(200);
+  });
+
+  test("leaves no query waiting in Postgres while its table is locked", async () => {
+    await postgres.query("CREATE DATABASE locked");
+    const dataDir = postgres.url.replace(/postgres$/, "locked");
+    await sqlAt(dataDir, schema);
+    const [engine, locker] = [await openEngine(dataDir), new pg.Client(dataDir)];
+    await locker.connect();
+    onTestFinished(async () => void (await Promise.all([engine.close(), locker.end()])));
+    await locker.query("BEGIN; LOCK TABLE quorate_heads");
+    await expect(engine.head()).rejects.toMatchObject({ code: "CANNOT_CONNECT" });
+    const waiting = "SELECT 1 FROM pg_locks WHERE NOT granted AND relation = 'quorate_heads'::regclass";
+    await expect.poll(async () => (await locker.query(waiting)).rowCount, { timeout: 10_000 }).toBe(0);
+  });
+
+  test.each(["prefer", "allow", "require"])(
+    "on a server without TLS takes sslmode=%s as psql does",
+    async (mode) => {
+      const engine = await openEngine(`${urls.Postgres()}&sslmode=${mode}`);
+      onTestFinished(async () => engine.close());
+      const code = await engine.head().catch((error: QuorateError) => error.code);
+      expect(code).toBe(mode === "require" ? "DENIED" : undefined);
+    },
+  );
 
   test.each([
     ["put k 1", "SIGKILL"],
