@@ -123,6 +123,35 @@ test.each(["/v1/map", "/v1/decisions", "/v1/shared"])(
   },
 );
 
+test.each([
+  ["/v1/leases/left", undefined],
+  ["/v1/areas", { areas: ["left"] }],
+])("a client that leaves while it waits for %s without a claim leaves the line, too", async (path, body) => {
+  const { claim } = await agent.ask("PUT", `${path}?as=ann`, body);
+  const waiters = async (): Promise<unknown> => {
+    const { waiting, holders } = await agent.ask("GET", path);
+    return waiting ?? (holders as unknown[]).length - 1;
+  };
+  const leaving = new AbortController();
+  const asked = fetch(`${agent.url}${path}?as=bob&wait=60s`, {
+    method: "PUT",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(body ?? null),
+    signal: leaving.signal,
+  });
+  await expect.poll(waiters, { timeout: 5000 }).toBe(1);
+  leaving.abort();
+  await expect(asked).rejects.toThrow("aborted");
+  // Otherwise it would keep its place for ten seconds.
+  await expect.poll(waiters, { timeout: 5000 }).toBe(0);
+  await agent.ask("DELETE", `${path}?claim=${String(claim)}`);
+});
+
+test("wait=0s does not wait, and a task's id is a whole number", async () => {
+  expect(await agent.ask("POST", "/v1/queues/none/take?wait=0s")).toMatchObject({ status: 200, task: null });
+  expect(await agent.ask("GET", "/v1/queues/none/tasks/0x1")).toMatchObject({ status: 400, detail: /0x1/ });
+});
+
 test("a wrong method gets the allowed ones", async () => {
   const { status, headers } = await fetch(`${agent.url}/v1/map/model`, { method: "PATCH" });
   expect([status, headers.get("allow")]).toEqual([405, "GET, PUT, DELETE"]);

@@ -236,7 +236,7 @@ function parseBody(bytes: Buffer): unknown {
     throw new HttpError(
       "BAD_REQUEST",
       `The body is not JSON: ${error.message}.`,
-      'A text needs quotes: "v42".',
+      bytes.length === 0 ? "Send a body, at least {}." : 'A text needs quotes: "v42".',
     );
   }
 }
@@ -253,7 +253,7 @@ export function refuse(response: ServerResponse, error: unknown): void {
 
 /** Responds to bytes that don't parse as HTTP, or that arrive too slowly. */
 export function refuseUnreadable(error: Error, socket: Duplex): void {
-  const hint = "Send HTTP/1.1, with headers of at most 16 KiB.";
+  const hint = "Send HTTP/1.1, with a percent-encoded path and headers of at most 16 KiB.";
   const isLate = (error as NodeJS.ErrnoException).code === "ERR_HTTP_REQUEST_TIMEOUT";
   const problem = problemOf(new HttpError(isLate ? "TOO_SLOW" : "BAD_REQUEST", `${error.message}.`, hint));
   const body = `${JSON.stringify(problem)}\n`;

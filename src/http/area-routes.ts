@@ -6,7 +6,16 @@ import { checkAreas, deadlockError, describeBlock } from "../faces/area-face.ts"
 import { checkTtlMs } from "../faces/keep-alive.ts";
 import { type AreaAnswer, areaTopic } from "../state/areas.ts";
 import type { ReleaseAnswer, RenewAnswer } from "../state/index.ts";
-import { askedAgain, askUntil, checkedCall, claiming, keep, newClaim, placeMs } from "./claims.ts";
+import {
+  askedAgain,
+  askUntil,
+  checkedCall,
+  claiming,
+  keep,
+  newClaim,
+  placeMs,
+  releaseIfUnheard,
+} from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, reading, waiting } from "./query.ts";
@@ -43,7 +52,7 @@ async function acquire(request: Request<"", typeof claiming, typeof wanted>): Pr
   const { intent = "", shared = false } = body;
   const nameless = !("as" in query) || query.as === undefined;
   const argument = { ...own, intent, shared, nameless, waitMs: query.wait === undefined ? 0 : placeMs };
-  const answer = await askUntil(
+  const asking = askUntil(
     table,
     areaTopic(own.claim),
     async () => table.commandWithClaim<AreaAnswer>("acquire", argument, askedAgain(request)),
@@ -51,6 +60,7 @@ async function acquire(request: Request<"", typeof claiming, typeof wanted>): Pr
     query.wait ?? 0,
     signal,
   );
+  const answer = await releaseIfUnheard(table, query.claim, { claim: own.claim }, asking);
   if (answer.kind === "held") return { ...own, token: answer.token };
   if (answer.kind === "crowded")
     throw notDone("OVERLOADED", "Too many areas are held or waited for.", "Try again later.");
@@ -67,7 +77,7 @@ export const areaRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/areas",
-    does: "Lists the holders and waiters of areas, or streams changes of holders.",
+    does: "Lists the holders and waiters of areas, or streams changes of holders. An expiry shows only with the next command.",
     query: { ...reading, ...waiting, area: optional(v.string(), "Only areas that overlap this one.") },
     answer: v.object({ holders: v.array(holder), next }),
     run: async (request) => {
@@ -86,6 +96,7 @@ export const areaRoutes: readonly Route[] = [
     method: "PUT",
     path: "/v1/areas",
     does: "Acquires all of these areas or none. Repeat with the same claim to renew. A stream renews them until the client disconnects. Areas under one ?as= never conflict.",
+    ignoresKey: true,
     query: claiming,
     body: wanted,
     answer: v.object({ areas, claim, token, ttlMs: v.number() }),

@@ -9,7 +9,7 @@ import { QuorateError } from "../core/errors.ts";
 import { clockTickMs } from "../faces/keep-alive.ts";
 import { ordinaryCall, type CheckedCall } from "../faces/options.ts";
 import type { Answered, TableClient } from "../faces/table-client.ts";
-import { optional, time, withDefault, type Part } from "./query.ts";
+import { optional, time, timeOrNone, withDefault, type Part } from "./query.ts";
 import type { Event } from "./route.ts";
 import { claim } from "./shapes.ts";
 
@@ -20,10 +20,10 @@ export const claiming: {
 } = {
   claim: optional(
     claim,
-    "An id that identifies you as the holder. Default: a random one, returned in the answer.",
+    "An id that identifies you as the holder. Choose a random one if you want to retry. Default: one that the answer gives.",
   ),
   ttl: withDefault(time, "30s", "Time to live, counted from the last renewal."),
-  wait: optional(time, "How long to wait until it is free. Default: not at all"),
+  wait: optional(timeOrNone, "How long to wait until it is free. Default: not at all"),
 };
 
 /** How long the group keeps a place in line for a client that does not ask again. */
@@ -31,6 +31,21 @@ export const placeMs = 10_000;
 
 export function newClaim(given: string | undefined): string {
   return given ?? randomUUID();
+}
+
+/** If the request fails, its client never learns a claim that we made up. So we release that, held or waiting. */
+export async function releaseIfUnheard<T>(
+  table: TableClient,
+  given: string | undefined,
+  own: { readonly claim: string },
+  asking: Promise<T>,
+): Promise<T> {
+  try {
+    return await asking;
+  } catch (error) {
+    if (given === undefined) table.commandWithClaim("release", own, ordinaryCall).catch(() => {});
+    throw error;
+  }
 }
 
 interface Asked {

@@ -108,6 +108,7 @@ export const gateRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/gates/{name}/begin",
     does: "Asks to run an action. On `run`, run it now and call finish. On `alreadyRan`, use the receipt instead. Repeating with the same claim continues the same run.",
+    ignoresKey: true,
     query: claiming,
     body: v.strictObject({
       args: v.optional(json),
@@ -165,8 +166,8 @@ export const gateRoutes: readonly Route[] = [
       );
       if (answer.kind === "done") return { name, finished: true };
       const hint =
-        "It was settled that it did not run, so another client may have run it: check what was done.";
-      throw new HttpError("CONFLICT", `The gate ${name} is no longer held under this claim.`, hint);
+        "Check the name and the claim. If they are right, it was resolved as not run, and another client may have run it.";
+      throw new HttpError("CONFLICT", `The gate ${name} is not held under this claim.`, hint);
     },
   }),
   route({

@@ -3,7 +3,16 @@ import * as v from "valibot";
 
 import { checkTtlMs } from "../faces/keep-alive.ts";
 import { leaseTopic, type AcquireAnswer, type ReleaseAnswer, type RenewAnswer } from "../state/index.ts";
-import { askedAgain, askUntil, checkedCall, claiming, keep, newClaim, placeMs } from "./claims.ts";
+import {
+  askedAgain,
+  askUntil,
+  checkedCall,
+  claiming,
+  keep,
+  newClaim,
+  placeMs,
+  releaseIfUnheard,
+} from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting, whole, withDefault } from "./query.ts";
@@ -37,7 +46,7 @@ async function acquire(request: Asked): Promise<Held> {
   const ttlMs = checkTtlMs(asked.ttl);
   const waitMs = asked.wait === undefined ? 0 : placeMs;
   const argument = { name, claim: own, ttlMs, places: asked.places, waitMs };
-  const answer = await askUntil(
+  const asking = askUntil(
     table,
     leaseTopic(name, own),
     async () => table.commandWithClaim<AcquireAnswer>("acquire", argument, askedAgain(request)),
@@ -45,6 +54,8 @@ async function acquire(request: Asked): Promise<Held> {
     asked.wait ?? 0,
     signal,
   );
+  const claimed = { name, claim: own };
+  const answer = await releaseIfUnheard(table, asked.claim, claimed, asking);
   if (answer.kind === "held") return { name, claim: own, token: answer.token, place: answer.place, ttlMs };
   const { kind, ...found } = answer;
   if (kind === "busy" || kind === "waiting") {
@@ -85,7 +96,7 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/leases/{name}",
-    does: "Returns a lease's holders and its number of waiters, or streams changes of holders.",
+    does: "Returns a lease's holders and its number of waiters, or streams changes of holders. An expiry shows only with the next command: to wait for the lease, PUT with ?wait.",
     query: { ...reading, ...waiting },
     answer: v.object({ ...lease, next }),
     run: async (request) => {
@@ -104,6 +115,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "PUT",
     path: "/v1/leases/{name}",
     does: "Acquires a lease. Repeat with the same claim to renew it. A stream renews it until the client disconnects.",
+    ignoresKey: true,
     query,
     answer: v.object({ name: v.string(), claim, token, place: v.number(), ttlMs: v.number() }),
     run: acquire,

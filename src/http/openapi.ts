@@ -53,7 +53,7 @@ function operationOf(route: Route): object {
   return {
     operationId: `${method.toLowerCase()}${path.replace(/^\/v1/, "").replaceAll(/[^a-z]+(\w?)/gi, (_, letter: string) => letter.toUpperCase())}`,
     summary: does,
-    parameters: [...named, ...asked, ...(method === "GET" ? [] : [key])],
+    parameters: [...named, ...asked, ...(method === "GET" || route.ignoresKey ? [] : [key])],
     ...(body !== undefined && {
       requestBody: { required: true, content: { "application/json": { schema: schemaOf(body, "input") } } },
     }),

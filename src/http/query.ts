@@ -25,6 +25,13 @@ export const time: v.GenericSchema<string, number> = v.pipe(
   v.transform((text) => Math.max(1, Math.round(timeFrom(text)))),
 );
 
+/** `0s` gives undefined. */
+export const timeOrNone: v.GenericSchema<string, number | undefined> = v.pipe(
+  v.string(),
+  v.check((text) => timeFrom(text) >= 0, "Give a time like 500ms, 10s or 5m"),
+  v.transform((text) => Math.ceil(timeFrom(text)) || undefined),
+);
+
 /** How long a request may take. */
 const waitTime: v.GenericSchema<string, number> = v.pipe(
   time,

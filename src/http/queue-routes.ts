@@ -6,7 +6,7 @@ import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts
 import { askedAgain, askUntil, checkedCall, claiming, newClaim } from "./claims.ts";
 import { atOf, callOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
-import { reading, waiting } from "./query.ts";
+import { reading, waiting, whole } from "./query.ts";
 import { route, type Route } from "./route.ts";
 import { json, next, token } from "./shapes.ts";
 
@@ -76,7 +76,8 @@ export const queueRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/queues/{name}/take",
-    does: "Claims the next task. `task` is `null` if there is none.",
+    does: "Claims the next task. `task` is `null` if there is none. A retry takes another task; one whose answer was lost comes back after its ttl.",
+    ignoresKey: true,
     query: claiming,
     answer: v.object({
       name: v.string(),
@@ -129,7 +130,7 @@ export const queueRoutes: readonly Route[] = [
         const argument = { name, ...request.body, ...details };
         const { answer } = await table.command<HeldAnswer>(command, argument, checkedCall(request));
         if (answer.kind === "held") return { name, id: request.body.id };
-        const hint = "It took too long, and was handed out again. Take another one.";
+        const hint = "It is finished already, or took too long and went back to the queue. Take another one.";
         throw new HttpError(
           "CONFLICT",
           `The task ${request.body.id} is no longer held under this token.`,
@@ -158,6 +159,8 @@ export const queueRoutes: readonly Route[] = [
     answer: place,
     run: async (request) => {
       const { name, id: text } = request.path;
+      if (!v.is(whole, text))
+        throw new HttpError("BAD_REQUEST", `${text} is no task's id.`, "Give a whole number.");
       const call = { ...callOf(request), at: atOf(request) };
       const found = await request.group().log.state.queues.find(name, Number(text), call);
       if (found !== undefined) return found;

@@ -57,6 +57,8 @@ interface RouteOf<Path, Query, Body> {
   /** The role required by a route that belongs to no group. Groups check their own requests. */
   readonly needs?: "read" | "write";
   readonly isSocketOnly?: true;
+  /** It takes no `Idempotency-Key`: two clients with the same key must never both hold a lock or run an action. */
+  readonly ignoresKey?: true;
   /** The media type of a text response. Default: JSON. */
   readonly type?: string;
   run(request: Request<Path, Query, Body>): Promise<object | string>;

@@ -164,7 +164,10 @@ function watch(
  */
 function foreignOrigin({ headers, socket }: IncomingMessage): QuorateError | undefined {
   const { host = "localhost", origin } = headers;
-  const name = host.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
+  const name = host
+    .toLowerCase()
+    .replace(/:\d+$/, "")
+    .replace(/^\[(.*)\]$/, "$1");
   const isExpected = "encrypted" in socket || socket.remoteAddress === undefined || isLoopback(name);
   const isSame = origin === undefined || (URL.canParse(origin) && new URL(origin).host === host);
   if (isExpected && isSame) return undefined;
