@@ -108,7 +108,7 @@ function serviceOf(dataFolder: string, options: readonly string[]): Service {
   };
 }
 
-/** The agent must run as the owner of its folder, not as root, who installs the unit. */
+/** An agent can use only its own user's files. So it runs as the owner of its folder, although root installs the unit. */
 function ownerOf(path: string): string {
   const uid = String(statSync(path).uid);
   try {

@@ -30,7 +30,8 @@ export interface WorkOptions {
   /**
    * Called with every error that `run` throws. Default: the first error of each `work` call is reported as a process
    * warning, so that a bug in `run` does not go unnoticed. The error's message is also kept with the task until it is
-   * done. If `onError` throws, that worker ends, and `work` rejects once the others have ended.
+   * done. If `onError` throws, that worker ends, and `work` rejects once the others have ended. A transient `QuorateError`,
+   * such as `TIMEOUT`, only pauses the worker.
    */
   readonly onError?: ((error: unknown, task: Task) => void) | undefined;
 }

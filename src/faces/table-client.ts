@@ -47,7 +47,7 @@ type Page<T> = Readonly<Record<string, string | readonly T[]>>;
 /** Describes the rows of a table. */
 export interface Rows<Row> {
   readonly of: "area" | "gate" | "grant" | "lease" | "motion" | "queue" | "statement";
-  /** When the row expires, in milliseconds since 1970. Default: never. */
+  /** When the row is due to change by itself (a holder expires, a motion closes), in milliseconds since 1970. Default: never. */
   endOf?(row: Row): number;
 }
 

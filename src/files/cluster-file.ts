@@ -115,7 +115,7 @@ export function readJsonFile(path: string, what: string): Record<string, unknown
     throw notDone(
       "DATA_MISSING",
       `There is no ${what} at ${path}.`,
-      "For a new agent, create it with `quorate init` or `quorate up`. For an existing one, restore its latest folder: an empty one has forgotten its votes.",
+      "For a new agent, create it with `quorate init` or `quorate up`. For an existing one, put its folder back as it last was (no older copy): an empty one has forgotten its votes.",
       cause,
     );
   }

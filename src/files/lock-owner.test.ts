@@ -10,4 +10,5 @@ test("an owner file that another waiter removes by taking over counts as changed
   const silent = isSilent(folder, 3, 10_000);
   rmSync(ownerPath(folder, 3));
   expect(await silent).toBe(false);
+  expect(await isSilent(folder, 3, 1)).toBe(false);
 });

@@ -122,6 +122,7 @@ export function hasOpen(owner: Owner, folder: string): boolean {
 export async function isSilent(folder: string, number: number, forMs: number): Promise<boolean> {
   const path = ownerPath(folder, number);
   const first = stampOf(path);
+  if (first === undefined) return false;
   const endsAtMs = performance.now() + forMs;
   do {
     // oxlint-disable-next-line no-await-in-loop -- polls

@@ -83,7 +83,7 @@ export function beat(state: LogState, leading: LeaderState): void {
   leading.idle.round = leading.round;
 }
 
-/** Marks a peer as absent after a long silence in this group, even if their agent is available. */
+/** Marks a peer as absent after a long silence in this group, even if its agent is available. */
 function noteSilent(state: LogState, { peers, idle, awakeSince }: LeaderState): void {
   const heardSince = state.now.monotonic - silentBeatsMax * state.heartbeatInterval;
   if (awakeSince >= heardSince) return;
