@@ -159,7 +159,7 @@ export const queueRoutes: readonly Route[] = [
     answer: place,
     run: async (request) => {
       const { name, id: text } = request.path;
-      if (!v.is(whole, text))
+      if (!v.safeParse(whole, text).success)
         throw new HttpError("BAD_REQUEST", `${text} is no task's id.`, "Give a whole number.");
       const call = { ...callOf(request), at: atOf(request) };
       const found = await request.group().log.state.queues.find(name, Number(text), call);
