@@ -22,6 +22,16 @@ export class Line<Held extends Lease> {
   async wait(
     key: string,
     acquire: (signal: AbortSignal) => Promise<Held>,
+    context: Pick<ToolContext, "waitMs" | "cancelled">,
+  ): Promise<Held | undefined> {
+    const held = await this.#wait(key, acquire, context);
+    // It was granted between two calls, and has expired since: another session may have it now.
+    return held?.remainingMs === 0 ? this.wait(key, acquire, context) : held;
+  }
+
+  async #wait(
+    key: string,
+    acquire: (signal: AbortSignal) => Promise<Held>,
     { waitMs, cancelled }: Pick<ToolContext, "waitMs" | "cancelled">,
   ): Promise<Held | undefined> {
     cancelled.throwIfAborted();

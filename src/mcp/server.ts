@@ -32,6 +32,8 @@ const instructions =
 
 /** A host may exit without closing our stdin, so we also poll for the parent process. */
 const parentLookMs = 1000;
+/** If a call takes this long, its agent may have died. */
+const restartAfterMs = 1000;
 
 /** Runs the calls of one model. Connects only at the first call, so that listing the tools is fast. */
 class Caller {
@@ -58,14 +60,18 @@ class Caller {
     this.#idle = undefined;
     let answer: string;
     let isError = false;
+    let slow: Timer | undefined;
     try {
       const session = await this.#open();
+      // Don't wait for the call to fail: by then a receipt is lost, and leases have expired.
+      slow = new Timer(restartAfterMs, () => void this.#ensureAgent());
       this.#lost.push(...session.takeLost());
       answer = await tool.run(input, { session, tree, waitMs, cancelled });
     } catch (error) {
       isError = true;
       answer = await this.#explain(error);
     }
+    slow?.clear();
     this.#closeIfIdle(idleMs);
     const lost = this.#lost.splice(0).join(", ");
     const warning =
@@ -85,13 +91,17 @@ class Caller {
 
   async #explain(error: unknown): Promise<string> {
     if (!(error instanceof QuorateError)) return thrownMessage(error);
+    return error.code === "CANNOT_CONNECT" && (await this.#ensureAgent())
+      ? "Quorate had stopped, and runs again. Repeat the call."
+      : `${error.message} ${hintFor(error)}`;
+  }
+
+  /** Opening the group restarts its agent if that was stopped or killed. False if there is still none. */
+  async #ensureAgent(): Promise<boolean> {
     const { open, kind } = this.#options;
-    // Opening the group restarts its agent if that was stopped or killed.
-    const opened = error.code === "CANNOT_CONNECT" ? await open(kind).catch(() => undefined) : undefined;
+    const opened = await open(kind).catch(() => undefined);
     await opened?.[Symbol.asyncDispose]();
-    return opened === undefined
-      ? `${error.message} ${hintFor(error)}`
-      : "Quorate had stopped, and runs again. Repeat the call.";
+    return opened !== undefined;
   }
 
   #closeIfIdle(afterMs: number): void {

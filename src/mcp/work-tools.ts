@@ -180,7 +180,7 @@ export const workTools: readonly Tool[] = [
           return session.state.queues.enqueue(name, task, { requestId });
         }),
       );
-      return `The tasks have the ids ${ids.join(", ")}. Take one with next_task.`;
+      return `The tasks have the ids ${ids.join(", ")}. Take one with next_task. A text that was added before keeps its id, and may be done.`;
     },
   }),
   tool({

@@ -190,6 +190,19 @@ test("cancelled and repeated calls take nothing; a stopped agent is started agai
     500,
   );
   await place.run(["down"]);
-  expect(await ann.call("who")).toContain("Repeat the call");
+  // On a busy machine the restart may outlast the call.
+  expect(await ann.call("who")).toMatch(/You are claude-1|Repeat the call/);
   expect(await ann.call("who")).toContain("You are claude-1");
+});
+
+test("a receipt is stored although the agent was killed during the action", slow, async () => {
+  await using place = new Workplace();
+  const { agents } = (await place.json(["up", "--detach"])) as { agents: { pid: number }[] };
+  const pids = agents.map(({ pid }) => pid);
+  await using ann = await host(place.folder);
+  expect(await ann.call("once_begin", { name: "pay" })).toMatch(/^RUN/);
+  for (const pid of pids) process.kill(pid, "SIGKILL");
+  await allGone(pids);
+  await ann.call("once_finish", { name: "pay", outcome: "done", receipt: "paid 17" });
+  expect(await ann.call("once_begin", { name: "pay" })).toContain("paid 17");
 });
