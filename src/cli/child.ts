@@ -12,6 +12,10 @@ export class Suspender {
   #signal: ((how: NodeJS.Signals) => void) | undefined;
   #isSuspended = false;
 
+  get isSuspended(): boolean {
+    return this.#isSuspended;
+  }
+
   /** False if nothing runs, or if this system can't suspend it. */
   suspend(): boolean {
     if (this.#signal === undefined || process.platform === "win32") return false;
@@ -81,9 +85,11 @@ export async function runChild(options: ChildOptions): Promise<number> {
     else suspender?.resume();
   };
   const forwards = passedOn.map((name) => [name, () => passOn(name)] as const);
+  const passOnUser = (): void => end("SIGUSR2");
+  const stopFollowing = followJobControl(child, isGroup, suspender);
   const killNow = (): void => end("SIGKILL");
   for (const [name, forward] of forwards) process.once(name, forward);
-  process.once("exit", killNow);
+  process.once("exit", killNow).once("SIGQUIT", quit).on("SIGUSR2", passOnUser);
   until?.signal.addEventListener("abort", lose, { once: true });
   if (until?.signal.aborted === true) lose();
   if (onOutput !== undefined) child.stdout?.on("data", onOutput).pipe(output, { end: false });
@@ -107,10 +113,37 @@ export async function runChild(options: ChildOptions): Promise<number> {
     clearTimeout(killing);
     suspender?.attach(undefined);
     until?.signal.removeEventListener("abort", lose);
-    process.removeListener("exit", killNow);
+    process
+      .removeListener("exit", killNow)
+      .removeListener("SIGQUIT", quit)
+      .removeListener("SIGUSR2", passOnUser);
+    stopFollowing();
     output.removeListener("error", readOn);
     for (const [name, forward] of forwards) process.removeListener(name, forward);
   }
+}
+
+/** By default, Ctrl-\ would end this process alone. On exit we kill the program, too. */
+function quit(): void {
+  process.exit(signalExitCode + constants.signals.SIGQUIT);
+}
+
+/** Ctrl-Z does not reach a program in its own process group, so we stop and continue it with us. Returns what ends that. */
+function followJobControl(
+  child: ChildProcess,
+  isGroup: boolean,
+  suspender: Suspender | undefined,
+): () => void {
+  const stop = (): void => {
+    signalTo(child, true, "SIGSTOP");
+    // Without our listener, this stops us until the shell continues us.
+    process.kill(process.pid, "SIGTSTP");
+    process.once("SIGTSTP", stop);
+    // Overdue timers run first, and notice if what we hold has expired.
+    setTimeout(() => void (suspender?.isSuspended === true || signalTo(child, true, "SIGCONT")), 1);
+  };
+  if (isGroup) process.once("SIGTSTP", stop);
+  return () => process.removeListener("SIGTSTP", stop);
 }
 
 function exitCodeOf(child: ChildProcess, program: string): Promise<number> {

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 
 import type { QuorateError } from "../core/errors.ts";
 import type { LeaseState } from "../state/index.ts";
-import { regain, type Lease } from "../faces/held-lease.ts";
+import { marginMsOf, regain, type Lease } from "../faces/held-lease.ts";
 import type { LeaseFace, LeaseOptions } from "../faces/lease-face.ts";
 import { Suspender, runChild, tokensAbove, within } from "./child.ts";
 import { useGroup } from "./connection.ts";
@@ -17,6 +17,8 @@ import {
   withCommands,
   withName,
 } from "./options.ts";
+import { untilInterrupted } from "./interrupts.ts";
+import { endsWithin } from "../platform/ends-within.ts";
 import type { Paint } from "./terminal/colours.ts";
 import { count, duration } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
@@ -30,6 +32,7 @@ interface LockOptions extends NamedOptions {
 }
 
 const placesMax = 256;
+const confirmMsMax = 5000;
 
 export function lockCommand(context: CommandContext): Command {
   const command = newCommand("lock", "run a command while holding a lease", [
@@ -70,17 +73,17 @@ without the lease.`,
           QUORATE_TOKEN: String(token),
           QUORATE_PLACE: String(place),
         },
-        // The signal aborts when a tenth of the TTL is left; the command gets half of that to exit cleanly.
-        until: { signal: held.signal, graceMs: options.ttl / 20 },
+        until: held,
         suspender: held.suspender,
         output: context.json ? process.stderr : process.stdout,
       });
+      await held.settle();
       if (held.signal.aborted) {
         const { message } = held.signal.reason as QuorateError;
         throw new CommandFailure({
           code: "LEASE_LOST",
           message,
-          hint: "The command was ended and may be half done. Another holder may have the lease by now.",
+          hint: "The command may be half done, or may have run beside another holder.",
           outcome: "unknown",
           exitCode: exitCodes.failed,
         });
@@ -146,6 +149,20 @@ class HeldLease {
   /** Aborts when the lease is lost and the command must end. */
   get signal(): AbortSignal {
     return this.#lost.signal;
+  }
+
+  /** The command gets half of the lease's margin to exit cleanly. */
+  get graceMs(): number {
+    return marginMsOf(this.#lease) / 2;
+  }
+
+  /** The command may have ended while this process was paused. Then it counts as lost, unless the group confirms it soon. */
+  async settle(): Promise<void> {
+    const { interrupts } = this.#context;
+    const { signal } = this.#lease;
+    if (!signal.aborted || interrupts.aborted) return;
+    await Promise.race([this.#asking, untilInterrupted(endsWithin(interrupts, confirmMsMax))]);
+    if (this.#lease.signal.aborted) this.#lost.abort(signal.reason);
   }
 
   /** Call it once the command has ended. */

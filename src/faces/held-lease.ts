@@ -89,6 +89,10 @@ export class HeldLease implements Lease {
     return this.#keepAlive.remainingMs;
   }
 
+  get marginMs(): number {
+    return this.#keepAlive.marginMs;
+  }
+
   release(): Promise<void> {
     this.#released ??= this.#claim.table.client.finishBeforeClosing(this.#claim.giveUp("release"));
     this.#keepAlive.end("was released");
@@ -160,4 +164,9 @@ export class HeldLease implements Lease {
  */
 export async function regain(lease: Lease, signal?: AbortSignal): Promise<Lease | undefined> {
   return lease instanceof HeldLease ? lease.regain(signal) : undefined;
+}
+
+/** How much time a holder has to stop, between the abort of the lease's signal and the earliest grant to another client. */
+export function marginMsOf(lease: Lease): number {
+  return lease instanceof HeldLease ? lease.marginMs : 0;
 }

@@ -57,6 +57,7 @@ export class KeepAlive {
   #endedBecause: string | undefined;
   readonly #cancelGiveBack: (() => void) | undefined;
   #certainUntilMs = 0;
+  #marginMs = 0;
   /** Infinity while a renewal is in flight. */
   #renewAtMs = Number.POSITIVE_INFINITY;
   #lookedAtMs: number;
@@ -93,6 +94,11 @@ export class KeepAlive {
     return Math.max(0, this.#certainUntilMs - this.#clock.passedMs());
   }
 
+  /** How long before the end of the current period the signal aborts. The first period may be shorter than the TTL. */
+  get marginMs(): number {
+    return this.#marginMs;
+  }
+
   /** It expired while the machine slept or this process was paused, so it could not be renewed. */
   get wasAsleep(): boolean {
     return this.#wasAsleep;
@@ -122,6 +128,7 @@ export class KeepAlive {
   #renewed(askedAtMs: number, promisedMs: number = this.#options.ttlMs): void {
     // A renewal never shortens the period that was granted before.
     this.#certainUntilMs = Math.max(this.#certainUntilMs, certainUntil(askedAtMs, promisedMs));
+    this.#marginMs = promisedMs - certainUntil(0, promisedMs);
     this.#renewAtMs = askedAtMs + promisedMs / 3;
   }
 

@@ -5,7 +5,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { QuorateError } from "../core/errors.ts";
 import { Prng } from "../core/prng.ts";
-import { type Lease, regain } from "./held-lease.ts";
+import { marginMsOf, type Lease, regain } from "./held-lease.ts";
 import { leaseFace, type LeaseFace } from "./lease-face.ts";
 import { leaseParts, TableMachine } from "../state/index.ts";
 import { type Participant, SmallWorld } from "./test-world.ts";
@@ -385,6 +385,18 @@ describe("a lease", () => {
     ann.clock.tick();
     ann.client.close();
     expect(await cutOff).toMatchObject({ code: "CLOSED", outcome: "notDone", hint: /new handle/ });
+  });
+
+  it("that comes from the line has the margin of its short first period, until it is renewed", async () => {
+    const { small, join, during } = world();
+    const first = await during(100, join("ann").leases.acquire("deploy"));
+    const waiting = join("bob").leases.acquire("deploy", { ttlMs: 300_000 });
+    await small.pass(100);
+    await during(100, first.release());
+    const lease = await during(100, waiting);
+    expect(marginMsOf(lease)).toBeCloseTo(1000);
+    await small.pass(5000);
+    expect(marginMsOf(lease)).toBeCloseTo(30_000);
   });
 
   it("S20: is not blocked by a client that stopped waiting", async () => {

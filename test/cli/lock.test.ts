@@ -1,9 +1,9 @@
 /** Goal: a command runs only while it holds its lease, is ended if the lease is lost, and then the next one gets it. */
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 
-import { allGone, root, type Running, Workplace } from "./harness.ts";
+import { allGone, root, Running, Workplace } from "./harness.ts";
 
 const quorate = `${process.execPath} ${root}/dist/cli/quorate.cjs`;
 
@@ -20,6 +20,10 @@ const countsSignals = `
   });
   setInterval(() => {}, 1000);
   console.log("runs");`;
+
+function isStopped(pid: number): boolean {
+  return spawnSync("ps", ["-o", "stat=", "-p", String(pid)], { encoding: "utf8" }).stdout.startsWith("T");
+}
 
 async function holding(place: Workplace, ...options: readonly string[]): Promise<Running> {
   const running = place.start(["lock", "deploy", ...options, "--", ...untilInputEnds]);
@@ -160,16 +164,60 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     for (const agent of pids) process.kill(agent, "SIGSTOP");
     try {
       running.child.kill("SIGCONT");
-      const isStopped = (): boolean => {
-        return spawnSync("ps", ["-o", "stat=", "-p", pid], { encoding: "utf8" }).stdout.startsWith("T");
-      };
-      while (!isStopped()) await sleep(50);
+      while (!isStopped(Number(pid))) await sleep(50);
       running.child.kill("SIGINT");
       await allGone([Number(pid)]);
     } finally {
       for (const agent of pids) process.kill(agent, "SIGCONT");
     }
     expect(await running.exited).toBe(130);
+  });
+
+  test("fails if its command ended while it was paused and another process had the lease", async () => {
+    await using place = new Workplace();
+    await place.up();
+    const running = place.start(["lock", "deploy", "--ttl", "1s", "--", ...untilInputEnds]);
+    await running.shows(/runs/);
+    running.child.kill("SIGSTOP");
+    try {
+      expect(await place.run(["lock", "deploy", "--", "true"])).toMatchObject({ code: 0 });
+      running.child.stdin?.end();
+      await sleep(2000);
+    } finally {
+      running.child.kill("SIGCONT");
+    }
+    expect(await running.exited).toBe(1);
+    expect(running.stderr).toContain("LEASE_LOST");
+  });
+
+  test("stops and continues its command with Ctrl-Z and fg", async () => {
+    await using place = new Workplace();
+    await place.up();
+    // With job control, as at a terminal. Without it, the system may ignore SIGTSTP.
+    const job = `set -m; ${quorate} lock deploy --ttl 50s -- sh -c 'echo runs as $$ under $PPID; exec sleep 50' & wait -f $!`;
+    const shell = new Running(spawn("bash", ["-c", job], { cwd: place.folder }));
+    const [command = 0, holder = 0] = (await shell.shows(/runs as (\d+) under (\d+)/)).slice(1).map(Number);
+    const stopped = (): boolean[] => [command, holder].map(isStopped);
+    try {
+      for (let round = 0; round < 2; round++) {
+        process.kill(holder, "SIGTSTP");
+        await expect.poll(stopped, { timeout: 20_000 }).toEqual([true, true]);
+        process.kill(holder, "SIGCONT");
+        await expect.poll(stopped, { timeout: 20_000 }).toEqual([false, false]);
+      }
+    } finally {
+      for (const pid of [command, holder]) process.kill(pid, "SIGKILL");
+    }
+  });
+
+  test("kills its command at SIGQUIT", async () => {
+    await using place = new Workplace();
+    await place.up();
+    const running = place.start(["lock", "deploy", "--", "sh", "-c", "echo runs as $$; sleep 50"]);
+    const [, pid] = await running.shows(/runs as (\d+)/);
+    running.child.kill("SIGQUIT");
+    await allGone([Number(pid)]);
+    expect(await running.exited).toBe(131);
   });
 
   test("keeps no lease after a refusal", async () => {
