@@ -4,7 +4,9 @@ import * as v from "valibot";
 import type { AgentRuntime } from "../agent/agent.ts";
 import { hookEvent } from "../coding/hook-event.ts";
 import { Hooks } from "../coding/hooks.ts";
+import { notDone } from "../core/errors.ts";
 import { agentId } from "../core/ids.ts";
+import { takesPart } from "../net/gateway.ts";
 import { optional } from "./query.ts";
 import { route, type Route } from "./route.ts";
 
@@ -28,7 +30,11 @@ export const hookRoutes: readonly Route[] = [
     },
     body: hookEvent,
     answer: v.looseObject({}),
-    run: async ({ agent, path, query, body, groupAs }) => {
+    run: async ({ agent, path, query, body, groupAs, groupOfAgent }) => {
+      // Refuse at once, so that the hook's script goes on to the next agent.
+      const status = groupOfAgent().hub.status();
+      if (status !== undefined && !takesPart(status))
+        throw notDone("NOT_READY", `${agent.id} is not a member of its group.`, "Ask another agent.");
       const hooks = hooksOf.get(agent) ?? new Hooks();
       hooksOf.set(agent, hooks);
       return hooks.answer({

@@ -258,3 +258,20 @@ test(
     expect(await waiting).toContain("You have sub");
   },
 );
+
+test("an agent that was removed refuses hooks at once, so that a member answers", slow, async () => {
+  await using place = new Workplace();
+  await place.up("--agents", "3");
+  await place.json(["members", "remove", "agent_1"]);
+  const event = JSON.stringify({ session_id: "a", cwd: place.folder, hook_event_name: "SessionStart" });
+  const ask = [
+    "-s",
+    "--unix-socket",
+    ".quorate/agent_1/agent.sock",
+    "--json",
+    event,
+    "http://localhost/v1/hooks/claude",
+  ];
+  const answer = (): string => execFileSync("curl", ask, { encoding: "utf8" });
+  await expect.poll(answer, { timeout: 30_000 }).toContain("agent_1 is not a member");
+});
