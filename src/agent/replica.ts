@@ -259,7 +259,7 @@ export class Replica {
   }
 }
 
-/** The journal gets no new segment once the next snapshot would not fit: the group then refuses writes, and can still shrink. */
+/** The journal gets no new segment once the next snapshot would not fit: the group then refuses writes, but answers reads. */
 async function storageOf(files: StoredFiles): Promise<Storage & Disposable> {
   const { writer } = files;
   let limit = Infinity;
@@ -272,6 +272,8 @@ async function storageOf(files: StoredFiles): Promise<Storage & Disposable> {
   const snapshotBytes = (): number =>
     Math.max(0, ...[...files.byPath].map(([path, { end }]) => (path.startsWith("snapshots/") ? end : 0)));
   const hasRoom = (more: number): boolean => writer.writtenBytes + snapshotBytes() + more < limit;
+  // A start needs one new segment. It takes next to no room while it is empty, and without it we could not even serve reads.
+  let segmentsCreated = 0;
   return {
     disks: ({ disk, snapshots }) => ({
       disk: mirroredDisk({
@@ -279,9 +281,16 @@ async function storageOf(files: StoredFiles): Promise<Storage & Disposable> {
         files,
         prefix: "journal/",
         syncTimes: disk.syncTimes,
-        hasRoom: () => hasRoom(3 * smallJournal.segmentBytes),
+        hasRoom: () => segmentsCreated++ === 0 || hasRoom(3 * smallJournal.segmentBytes),
       }),
-      snapshots: mirroredDisk({ local: snapshots, files, prefix: "snapshots/", hasRoom: () => hasRoom(0) }),
+      snapshots: mirroredDisk({
+        local: snapshots,
+        files,
+        prefix: "snapshots/",
+        hasRoom: () => hasRoom(0),
+        // The state may have grown far beyond the last snapshot.
+        mayWrite: (byteLength) => writer.writtenBytes + byteLength < limit,
+      }),
       journal: smallJournal,
     }),
     isCurrent: () => writer.holds,

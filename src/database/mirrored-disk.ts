@@ -11,10 +11,12 @@ export interface MirrorOptions {
   readonly prefix: string;
   /** Whether the database has room for another file. */
   readonly hasRoom?: () => boolean;
+  /** Whether it has room for a write of this size. */
+  readonly mayWrite?: (byteLength: number) => boolean;
   readonly syncTimes?: SyncTimes;
 }
 
-export function mirroredDisk({ local, files, prefix, hasRoom, syncTimes }: MirrorOptions): Disk {
+export function mirroredDisk({ local, files, prefix, hasRoom, mayWrite, syncTimes }: MirrorOptions): Disk {
   const removed = new WeakSet<StoredFile>();
   const sync = (done: (error?: Error) => void): void => {
     const ended = syncTimes?.begin(performance.now());
@@ -23,13 +25,13 @@ export function mirroredDisk({ local, files, prefix, hasRoom, syncTimes }: Mirro
       done(error && new DiskError("EIO", error.message, { cause: error }));
     });
   };
+  const noRoom = (): DiskError => new DiskError("EDQUOT", `${files.writer.engine.name} has no room`);
   // Nothing is promised before the next `sync`, which stores all that came before it.
   const syncNow = (): void => {};
   return {
     list: () => local.list(),
     open(name, mode): DiskFile {
-      if (mode === "create" && hasRoom?.() === false)
-        throw new DiskError("EDQUOT", `${files.writer.engine.name} has no room`);
+      if (mode === "create" && hasRoom?.() === false) throw noRoom();
       const copy = local.open(name, mode);
       const file = mode === "create" ? files.create(prefix + name) : files.byPath.get(prefix + name)!;
       return {
@@ -37,6 +39,7 @@ export function mirroredDisk({ local, files, prefix, hasRoom, syncTimes }: Mirro
         byteLength: () => copy.byteLength(),
         read: (offset, into) => copy.read(offset, into),
         write(offset, bytes) {
+          if (mayWrite?.(bytes.length) === false) throw noRoom();
           copy.write(offset, bytes);
           if (!removed.has(file)) files.write(file, offset, bytes);
         },

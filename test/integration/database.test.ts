@@ -323,15 +323,16 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     expect(await agent.group().state.map.put("k", 1, slow)).toBeGreaterThan(0);
   });
 
-  test("in etcd refuses writes long before the quota is reached, and still answers reads", async () => {
+  test("in etcd refuses writes long before the quota is reached, and still answers reads, also after a takeover", async () => {
     const engine = await openEngine(urls.etcd());
     const used = 0.8 * 2 ** 31 - (await engine.room());
     await engine.close();
     let isFull = false;
     const logger = { ...silentLogger, error: (line: string) => void (isFull ||= line.includes("is full")) };
+    const folder = urls.etcd();
     await using agent = await Agent.start({
       id: "a",
-      dataDir: `${urls.etcd()}&quota=${(used + 25e6) / 0.8}`,
+      dataDir: `${folder}&quota=${(used + 25e6) / 0.8}`,
       logger,
     });
     const { map } = agent.group().state;
@@ -341,6 +342,9 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     expect(isFull).toBe(true);
     expect(await map.size(slow)).toBeLessThan(125);
     expect(await map.get("0", slow)).toBeDefined();
+    await agent.close();
+    await using next = await Agent.start({ id: "b", dataDir: `${folder}&quota=${(used + 10e6) / 0.8}` });
+    expect(await next.group().state.map.get("0", slow)).toBeDefined();
   });
 
   // This test comes last, since it kills a member of etcd for good.
