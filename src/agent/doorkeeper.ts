@@ -120,6 +120,8 @@ export class Doorkeeper {
   /** The token may have been made a moment ago, through another agent. */
   async #lookFurther(hash: string): Promise<ClientId | QuorateError> {
     const hubs = [...new Set([...this.#groups, ...this.#options.hubs().slice(0, otherGroupsMax)])];
+    if (hubs.length === 0)
+      return notDone("NOT_READY", "it has no group yet that could know the token", "Try again in a moment.");
     const areCurrent = await Promise.all(
       hubs.map(async (hub) => new Promise<boolean>((resolve) => hub.catchUp(resolve))),
     );

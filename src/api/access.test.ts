@@ -257,3 +257,11 @@ describe("by HTTP", { timeout: 60_000 }, () => {
     expect(heard).toBe("");
   });
 });
+
+test("an agent whose program has not opened its group yet does not call a token revoked", async () => {
+  const dataDir = join(temporaryFolder(), "a");
+  Agent.init({ id: "a", dataDir });
+  await using agent = await Agent.start({ id: "a", dataDir, listen: "127.0.0.1:0" });
+  const headers = { authorization: `Bearer ${newToken()}` };
+  expect((await fetch(`http://${agent.address}/v1/me`, { headers })).status).toBe(503);
+});
