@@ -78,7 +78,7 @@ class Quorate:
 
     def once(self, name: str, args: Any, action: Callable[[Any], Any], wait: float = DAY, ttl: float = 30) -> Any:
         """Returns what `action(args)` returned, now or when it ran before. In doubt if that raises."""
-        path, claim = f"/v1/gates/{quote(name)}", uuid.uuid4().hex
+        path, claim = f"/v1/gates/{quote(name, safe='')}", uuid.uuid4().hex
         with self._held(wait, ttl, "POST", f"{path}/begin", {"args": args}, claim=claim) as (begun, _):
             if begun["kind"] == "alreadyRan":
                 return begun["receipt"]
@@ -88,12 +88,12 @@ class Quorate:
 
     def add(self, queue: str, value: Any, **options: Any) -> int:
         """Returns the task's id."""
-        return self.ask("POST", f"/v1/queues/{quote(queue)}/tasks", {"value": value, **options})["id"]
+        return self.ask("POST", f"/v1/queues/{quote(queue, safe='')}/tasks", {"value": value, **options})["id"]
 
     @contextmanager
     def take(self, queue: str, wait: float = DAY) -> Iterator[Any]:
         """The next task; None if none came. Done when the block ends, and tried again later if that raises."""
-        path, claim, until = f"/v1/queues/{quote(queue)}", uuid.uuid4().hex, time.monotonic() + wait
+        path, claim, until = f"/v1/queues/{quote(queue, safe='')}", uuid.uuid4().hex, time.monotonic() + wait
         task = None
         while task is None and time.monotonic() < until:
             task = self.ask("POST", f"{path}/take", claim=claim, wait=_span(until))["task"]

@@ -60,7 +60,7 @@ test("an action runs once, though two processes ask for it, and one that failed 
     "  open('paid', 'a').write('x')",
     "  time.sleep(0.2)",
     "  return args['cents']",
-    "print(q.once('refund:1017', {'cents': 5}, pay))",
+    "print(q.once('refunds/1017', {'cents': 5}, pay))",
   ];
   expect(await Promise.all([python(...refund), python(...refund)].map(outputOf))).toEqual(["5", "5"]);
   expect(readFileSync(join(place.folder, "paid"), "utf8")).toBe("x");
@@ -92,12 +92,12 @@ test("the lock of a killed or stopped holder is free after its TTL, and the stop
 
 test("a task that fails is tried again", async () => {
   const work = python(
-    "q.add('letters', 'ann')",
+    "q.add('mail/letters', 'ann')",
     "try:",
-    "  with q.take('letters') as task: raise ValueError('no stamp')",
+    "  with q.take('mail/letters') as task: raise ValueError('no stamp')",
     "except ValueError: pass",
-    "with q.take('letters') as task: print(task['value'], task['attempt'])",
-    "with q.take('letters', wait=0.1) as task: print(task)",
+    "with q.take('mail/letters') as task: print(task['value'], task['attempt'])",
+    "with q.take('mail/letters', wait=0.1) as task: print(task)",
   );
   expect(await outputOf(work)).toBe("ann 2\nNone");
 });
