@@ -9,7 +9,12 @@ import { route, type Route } from "./route.ts";
 import { next } from "./shapes.ts";
 
 const prefixes = v.optional(
-  v.pipe(v.array(v.string()), v.description("Limits the role to keys and names with these prefixes.")),
+  v.pipe(
+    v.array(v.string()),
+    v.description(
+      "Limits the role to keys and names with these prefixes. Leaving it out lifts an earlier limit.",
+    ),
+  ),
 );
 const wanted = v.strictObject({ role: v.picklist(["read", "write", "admin"]), prefixes });
 const grant = v.object({
