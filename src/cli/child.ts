@@ -64,32 +64,25 @@ export async function runChild(options: ChildOptions): Promise<number> {
   const [program = "", ...rest] = command;
   // In its own process group, everything it starts ends with it. A program that reads from the terminal must stay in this group.
   const isGroup = process.platform !== "win32" && (input !== undefined || !process.stdin.isTTY);
-  const child = spawn(program, rest, {
+  let started: ChildProcess | undefined;
+  const send = (how: NodeJS.Signals): void => started && signalTo(started, isGroup, how);
+  // Before the start, because a signal may come as soon as the program runs.
+  using _ = forwardSignals(send, isGroup, suspender);
+  const child = (started = spawn(program, rest, {
     env: { ...process.env, ...environment },
     stdio: [input === undefined ? "inherit" : "pipe", onOutput === undefined ? output.fd : "pipe", "inherit"],
     detached: isGroup,
-  });
+  }));
   const end = (how: NodeJS.Signals): void => {
-    signalTo(child, isGroup, how);
+    send(how);
     suspender?.resume();
   };
-  suspender?.attach((how) => signalTo(child, isGroup, how));
+  suspender?.attach(send);
   let killing: NodeJS.Timeout | undefined;
   const lose = (): void => {
     end("SIGTERM");
     killing = setTimeout(end, until?.graceMs, "SIGKILL");
   };
-  // Forward SIGINT only to a child in its own process group. Any other gets it from the terminal.
-  const passOn = (name: NodeJS.Signals): void => {
-    if (isGroup || name !== "SIGINT") end(name);
-    else suspender?.resume();
-  };
-  const forwards = passedOn.map((name) => [name, () => passOn(name)] as const);
-  const passOnUser = (): void => end("SIGUSR2");
-  const stopFollowing = followJobControl(child, isGroup, suspender);
-  const killNow = (): void => end("SIGKILL");
-  for (const [name, forward] of forwards) process.once(name, forward);
-  process.once("exit", killNow).once("SIGQUIT", quit).on("SIGUSR2", passOnUser);
   until?.signal.addEventListener("abort", lose, { once: true });
   if (until?.signal.aborted === true) lose();
   if (onOutput !== undefined) child.stdout?.on("data", onOutput).pipe(output, { end: false });
@@ -109,41 +102,48 @@ export async function runChild(options: ChildOptions): Promise<number> {
     return exitCode;
   } finally {
     // Also ends what the program has started.
-    if (killing !== undefined) killNow();
+    if (killing !== undefined) end("SIGKILL");
     clearTimeout(killing);
     suspender?.attach(undefined);
     until?.signal.removeEventListener("abort", lose);
-    process
-      .removeListener("exit", killNow)
-      .removeListener("SIGQUIT", quit)
-      .removeListener("SIGUSR2", passOnUser);
-    stopFollowing();
     output.removeListener("error", readOn);
-    for (const [name, forward] of forwards) process.removeListener(name, forward);
   }
 }
 
-/** By default, Ctrl-\ would end this process alone. On exit we kill the program, too. */
-function quit(): void {
-  process.exit(signalExitCode + constants.signals.SIGQUIT);
-}
-
-/** Ctrl-Z does not reach a program in its own process group, so we stop and continue it with us. Returns what ends that. */
-function followJobControl(
-  child: ChildProcess,
+/** Until it is disposed, the program gets our signals, stops and continues with us, and is killed if we exit. */
+function forwardSignals(
+  send: (how: NodeJS.Signals) => void,
   isGroup: boolean,
   suspender: Suspender | undefined,
-): () => void {
+): Disposable {
+  const passOn = (name: NodeJS.Signals): void => {
+    // Forward SIGINT only to a child in its own process group. Any other gets it from the terminal.
+    if (isGroup || name !== "SIGINT") send(name);
+    suspender?.resume();
+  };
+  const kill = (): void => send("SIGKILL");
+  // By default, Ctrl-\ would end this process alone.
+  const quit = (): void => process.exit(signalExitCode + constants.signals.SIGQUIT);
+  let continuing: NodeJS.Timeout | undefined;
+  // Ctrl-Z does not reach a program in its own process group.
   const stop = (): void => {
-    signalTo(child, true, "SIGSTOP");
+    clearTimeout(continuing);
+    send("SIGSTOP");
     // Without our listener, this stops us until the shell continues us.
     process.kill(process.pid, "SIGTSTP");
     process.once("SIGTSTP", stop);
     // Overdue timers run first, and notice if what we hold has expired.
-    setTimeout(() => void (suspender?.isSuspended === true || signalTo(child, true, "SIGCONT")), 1);
+    continuing = setTimeout(() => void (suspender?.isSuspended === true || send("SIGCONT")), 1);
   };
+  for (const name of passedOn) process.once(name, passOn);
+  process.on("SIGUSR2", passOn).once("SIGQUIT", quit).once("exit", kill);
   if (isGroup) process.once("SIGTSTP", stop);
-  return () => process.removeListener("SIGTSTP", stop);
+  return {
+    [Symbol.dispose]() {
+      for (const name of passedOn) process.off(name, passOn);
+      process.off("SIGUSR2", passOn).off("SIGQUIT", quit).off("exit", kill).off("SIGTSTP", stop);
+    },
+  };
 }
 
 function exitCodeOf(child: ChildProcess, program: string): Promise<number> {
