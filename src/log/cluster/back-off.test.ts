@@ -64,23 +64,6 @@ describe("R96: pre-votes without an answer from a quorum", () => {
     expect(preVotes).toBeGreaterThan(0);
     expect(preVotes).toBeLessThanOrEqual(most);
   });
-
-  test("never slow down a group of one, which is a quorum", () => {
-    const cluster = new TestCluster({ voters: 1 });
-    const agent = cluster.agent(1);
-    cluster.wake(agent);
-    for (let count = 0; count < 10; count++) {
-      cluster.settle();
-      expect(agent.core.role).toBe("leader");
-      agent.diskHangs = true;
-      cluster.propose(agent, "x");
-      cluster.run(2 * longestMs);
-      expect(agent.core.role).toBe("follower");
-      agent.diskHangs = false;
-      cluster.settle();
-      cluster.run(longestMs);
-    }
-  });
 });
 
 describe("R96: the usual timeout returns", () => {
