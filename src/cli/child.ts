@@ -4,6 +4,7 @@ import { constants } from "node:os";
 import type { Readable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { refusal } from "./failure.ts";
+import { ProcessTree } from "./process-tree.ts";
 
 export type Output = typeof process.stdout | typeof process.stderr;
 
@@ -62,17 +63,18 @@ const signalExitCode = 128;
 export async function runChild(options: ChildOptions): Promise<number> {
   const { command, environment, until, suspender, input, output = process.stdout, onOutput } = options;
   const [program = "", ...rest] = command;
-  // In its own process group, everything it starts ends with it. A program that reads from the terminal must stay in this group.
+  // It gets its own process group, unless it may read from the terminal: then it must stay in ours.
   const isGroup = process.platform !== "win32" && (input !== undefined || !process.stdin.isTTY);
-  let started: ChildProcess | undefined;
-  const send = (how: NodeJS.Signals): void => started && signalTo(started, isGroup, how);
+  const tree = new ProcessTree(isGroup);
+  const send = (how: NodeJS.Signals): void => tree.signal(how);
   // Before the start, because a signal may come as soon as the program runs.
   using _ = forwardSignals(send, isGroup, suspender);
-  const child = (started = spawn(program, rest, {
+  const child = spawn(program, rest, {
     env: { ...process.env, ...environment },
     stdio: [input === undefined ? "inherit" : "pipe", onOutput === undefined ? output.fd : "pipe", "inherit"],
     detached: isGroup,
-  }));
+  });
+  tree.root = child;
   const end = (how: NodeJS.Signals): void => {
     send(how);
     suspender?.resume();
@@ -170,17 +172,6 @@ async function readRest(stdout: Readable | null, print: (chunk: Buffer) => void)
     .on("error", () => {})
     .unref();
   stdout.destroy();
-}
-
-function signalTo(child: ChildProcess, isGroup: boolean, signal: NodeJS.Signals): void {
-  if (child.pid === undefined) return;
-  // Others in its group may still run.
-  if (!isGroup && (child.exitCode !== null || child.signalCode !== null)) return;
-  try {
-    process.kill(isGroup ? -child.pid : child.pid, signal);
-  } catch {
-    // It has already ended.
-  }
 }
 
 /** Tells a command which leases and gates it runs under: a nested command must not deadlock on them. */

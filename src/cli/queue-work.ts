@@ -57,7 +57,7 @@ seen, or make sure that doing it twice does no harm. To do several tasks at a ti
           err.line(`task ${id} goes back into ${shownText(queue)}: its command was interrupted`);
         else if (exitCode !== exitCodes.ok)
           err.line(`${err.paint("red", "✖")} task ${id}, attempt ${attempt}: ${endedWith(exitCode)}`);
-        if (exitCode === exitCodes.ok && task.signal.aborted && !context.interrupts.aborted)
+        if (task.signal.aborted && !context.interrupts.aborted)
           err.line(`task ${id} expired while its command ran: another worker may do it again`);
         return exitCode;
       };

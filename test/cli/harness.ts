@@ -311,3 +311,11 @@ function plainEnvironment(): NodeJS.ProcessEnv {
   const { NO_COLOR: _no, FORCE_COLOR: _force, ...plain } = process.env;
   return plain;
 }
+
+/** For `Workplace.start`: runs the command at a terminal. Needs Linux's `script`. */
+export const atTerminal: readonly string[] = [
+  "bash",
+  "-c",
+  'exec script -qefc "$(printf "%q " "$@")" /dev/null',
+  "bash",
+];

@@ -3,7 +3,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 
-import { allGone, root, Running, Workplace } from "./harness.ts";
+import { atTerminal, allGone, root, Running, Workplace } from "./harness.ts";
 
 const quorate = `${process.execPath} ${root}/dist/cli/quorate.cjs`;
 
@@ -209,6 +209,25 @@ describe("quorate lock", { timeout: 60_000 }, () => {
       for (const pid of [command, holder]) process.kill(pid, "SIGKILL");
     }
   });
+
+  test.runIf(process.platform === "linux")(
+    "at a terminal, ends a script's running step if the lease is lost",
+    async () => {
+      await using place = new Workplace();
+      await place.up();
+      // The step also outlives the terminal, and the shell around it.
+      const script = `sh -c 'trap "" TERM HUP; echo step $$ $QUORATE_TOKEN.; exec sleep 55'; echo after`;
+      const running = place.start(
+        ["lock", "deploy", "--ttl", "2s", "--", "sh", "-c", script],
+        {},
+        atTerminal,
+      );
+      const [, step, token = ""] = await running.shows(/step (\d+) (\d+)\./);
+      await place.json(["leases", "end", "deploy", token]);
+      await running.shows(/LEASE_LOST/);
+      await allGone([Number(step)]);
+    },
+  );
 
   test("kills its command at SIGQUIT", async () => {
     await using place = new Workplace();
