@@ -83,7 +83,7 @@ export class DiskWatch {
     const hangs = syncingMs >= limits.syncMsMax;
     if (hangs && this.#hungMs === 0) {
       this.#log.error(
-        `the disk hangs: a sync has been under way for ${Math.round(syncingMs)} ms; until it ends this agent acknowledges nothing, votes for nobody, and does not lead`,
+        `the disk hangs: a sync has been under way for ${Math.round(syncingMs)} ms; until it ends this agent acknowledges nothing and votes for nobody`,
       );
     }
     if (!hangs && this.#hungMs > 0) {

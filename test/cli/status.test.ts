@@ -16,7 +16,11 @@ test("an agent's status has its sync times, and reports a hanging sync", async (
     await group.propose("something to sync");
     const hanging = vi.spyOn(SyncTimes.prototype, "syncingMs").mockReturnValue(1500);
     const { agents } = await place.json(["status", "--agent", agent.address]);
+    const { stdout } = await place.run(["status", "--agent", agent.address]);
+    const doctor = await place.run(["doctor", "--agent", agent.address]);
     hanging.mockRestore();
+    expect(stdout).toContain("a: its disk has hung for 1.50 s");
+    expect(doctor.stdout).toContain("0 of 1 voter here, 1 needed");
     const status = { syncs: { p99Ms: expect.any(Number) as number }, diskHangsMs: 1500 };
     expect(agents).toMatchObject([{ id: "a", status }]);
     const guide = readFileSync(join(root, "docs/operations.md"), "utf8");

@@ -15,7 +15,7 @@ export interface AgentRow {
   readonly status: GroupStatus | undefined;
   /** Shown instead of a role if there is no status: `down`, `starting`, `paused`. */
   readonly state: string;
-  /** Why it is down. */
+  /** Why it is down, or that its disk hangs. */
   readonly note: string;
 }
 
@@ -26,7 +26,9 @@ export function rowsOf(views: readonly AgentView[], group: string): AgentRow[] {
     if (status !== undefined) {
       // The agent may have moved since its cluster file was written.
       const own = report?.agents.find((agent) => agent.id === id)?.address ?? address;
-      return { id, address: own, pid: undefined, status, state: "running", note: "" };
+      const hangs =
+        report?.diskHangsMs === undefined ? "" : `its disk has hung for ${duration(report.diskHangsMs)}`;
+      return { id, address: own, pid: undefined, status, state: "running", note: hangs };
     }
     const about = { id: id === address ? "?" : id, address, pid: undefined, status };
     if (report !== undefined || isHeld === true) return { ...about, state: "silent", note: "" };

@@ -33,7 +33,7 @@ export function clusterFindings(
     // Sync times don't include a sync that has not ended.
     found.problem(
       `the disk of ${id} hangs: a sync has been under way for ${duration(report.diskHangsMs)}`,
-      "Until it ends, that agent acknowledges nothing and does not lead. The others go on, and it catches up by itself. Find out what blocks the disk.",
+      "Until it ends, that agent acknowledges nothing. Other voters go on if they are a quorum, and it catches up by itself. Find out what blocks the disk.",
     );
   }
   for (const { id, report } of running) {

@@ -149,10 +149,13 @@ function countVoters(
 ): void {
   const quorums = sizesIn(status);
   const needed = neededOf(voters.length, quorums);
-  const away = voters.filter((id) => !here.has(id));
+  // It answers us, but acknowledges nothing.
+  const hangs = (id: string): boolean =>
+    views.some((view) => view.id === id && view.report?.diskHangsMs !== undefined);
+  const away = voters.filter((id) => !here.has(id) || hangs(id));
   const present = voters.length - away.length;
-  const isReached = (id: string): boolean => agentsReaching(id, views).length > 0;
-  const isFar = (id: string): boolean => views.some((view) => view.id === id && isRemote(view));
+  const isReached = (id: string): boolean => !hangs(id) && agentsReaching(id, views).length > 0;
+  const isFar = (id: string): boolean => !hangs(id) && views.some((view) => view.id === id && isRemote(view));
   const reached = away.filter(isReached);
   const far = away.filter((id) => !isReached(id) && isFar(id));
   const missing = away.filter((id) => !isReached(id) && !isFar(id));
