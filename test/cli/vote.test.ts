@@ -2,10 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { type Running, Workplace } from "./harness.ts";
-
-/** Gives a command a terminal, as util-linux does it. */
-const atTerminal = ["bash", "-c", 'exec script -qefc "$(printf "%q " "$@")" /dev/null', "bash"];
+import { atTerminal, type Running, Workplace } from "./harness.ts";
 
 describe("quorate vote", { timeout: 120_000 }, () => {
   test.runIf(process.platform === "linux")(
@@ -83,7 +80,11 @@ describe("quorate vote", { timeout: 120_000 }, () => {
       "--voters",
       "ann",
     ];
-    for (const contradiction of [numberWithRule, ["cast", "merge:17", "merge", "--abstain", "--as", "ann"]])
+    for (const contradiction of [
+      numberWithRule,
+      [...open.slice(1), "ann=5,ann=1"],
+      ["cast", "merge:17", "merge", "--abstain", "--as", "ann"],
+    ])
       expect(await place.run(["vote", ...contradiction])).toMatchObject({ code: 2 });
     await place.json(["vote", "cast", "merge:17", "merge", "--as", "ann"]);
     const refused = [

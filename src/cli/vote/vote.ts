@@ -122,7 +122,7 @@ function openCommand(context: CommandContext): Command {
           "Choose another name.",
         );
       context.result({ vote: name, kind }, [
-        `${shownText(name)} is ${kind}. To vote: quorate vote cast ${shellQuoted(name)}`,
+        `${shownText(name)} is ${kind}. ${kind === "open" ? "To vote: quorate vote cast" : "See: quorate vote result"} ${shellQuoted(name)}`,
       ]);
     },
   );
@@ -140,6 +140,8 @@ function motionFrom(question: string, options: OpenOptions): ChoiceMotion | Numb
       return [name, Number(weight)];
     }),
   );
+  if (Object.keys(voters).length < listed(options.voters).length)
+    throw usageFailure("--voters names a voter twice.", "Name each once; ann=2 has two votes.");
   const asked = {
     question,
     voters,
