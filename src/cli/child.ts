@@ -123,6 +123,8 @@ function forwardSignals(
     if (isGroup || name !== "SIGINT") send(name);
     suspender?.resume();
   };
+  // It does not end the program, so a suspended one stays suspended.
+  const passOnUser = (): void => send("SIGUSR2");
   const kill = (): void => send("SIGKILL");
   // By default, Ctrl-\ would end this process alone.
   const quit = (): void => process.exit(signalExitCode + constants.signals.SIGQUIT);
@@ -138,12 +140,12 @@ function forwardSignals(
     continuing = setTimeout(() => void (suspender?.isSuspended === true || send("SIGCONT")), 1);
   };
   for (const name of passedOn) process.once(name, passOn);
-  process.on("SIGUSR2", passOn).once("SIGQUIT", quit).once("exit", kill);
+  process.on("SIGUSR2", passOnUser).once("SIGQUIT", quit).once("exit", kill);
   if (isGroup) process.once("SIGTSTP", stop);
   return {
     [Symbol.dispose]() {
       for (const name of passedOn) process.off(name, passOn);
-      process.off("SIGUSR2", passOn).off("SIGQUIT", quit).off("exit", kill).off("SIGTSTP", stop);
+      process.off("SIGUSR2", passOnUser).off("SIGQUIT", quit).off("exit", kill).off("SIGTSTP", stop);
     },
   };
 }

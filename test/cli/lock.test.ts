@@ -157,7 +157,16 @@ describe("quorate lock", { timeout: 60_000 }, () => {
   test("a command that is suspended until the group answers still gets Ctrl-C", async () => {
     await using place = new Workplace();
     const { pids } = await place.up();
-    const running = place.start(["lock", "deploy", "--ttl", "1s", "--", "sh", "-c", "echo runs as $$; cat"]);
+    const running = place.start([
+      "lock",
+      "deploy",
+      "--ttl",
+      "1s",
+      "--",
+      "sh",
+      "-c",
+      "trap '' USR2; echo runs as $$; cat",
+    ]);
     const [, pid = ""] = await running.shows(/runs as (\d+)/);
     running.child.kill("SIGSTOP");
     await sleep(3000);
@@ -165,6 +174,10 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     try {
       running.child.kill("SIGCONT");
       while (!isStopped(Number(pid))) await sleep(50);
+      // Its lease is not confirmed, so a signal that does not end it must not continue it.
+      running.child.kill("SIGUSR2");
+      await sleep(500);
+      expect(isStopped(Number(pid))).toBe(true);
       running.child.kill("SIGINT");
       await allGone([Number(pid)]);
     } finally {
