@@ -22,16 +22,6 @@ export class Line<Held extends Lease> {
   async wait(
     key: string,
     acquire: (signal: AbortSignal) => Promise<Held>,
-    context: Pick<ToolContext, "waitMs" | "cancelled">,
-  ): Promise<Held | undefined> {
-    const held = await this.#wait(key, acquire, context);
-    // It was granted between two calls, and has expired since: another session may have it now.
-    return held?.remainingMs === 0 ? this.wait(key, acquire, context) : held;
-  }
-
-  async #wait(
-    key: string,
-    acquire: (signal: AbortSignal) => Promise<Held>,
     { waitMs, cancelled }: Pick<ToolContext, "waitMs" | "cancelled">,
   ): Promise<Held | undefined> {
     cancelled.throwIfAborted();
@@ -47,7 +37,7 @@ export class Line<Held extends Lease> {
       const held = await Promise.race([place.granted, late]);
       if (held === undefined) place.timer = setTimeout(place.leave, keptMs).unref();
       else this.#places.delete(key);
-      return held;
+      if (held?.remainingMs !== 0) return held;
     } catch (error) {
       this.#places.delete(key);
       throw error;
@@ -55,6 +45,8 @@ export class Line<Held extends Lease> {
       clearTimeout(timer);
       cancelled.removeEventListener("abort", place.leave);
     }
+    // It was granted between two calls, and has expired since: another session may have it now.
+    return this.wait(key, acquire, { waitMs, cancelled });
   }
 
   /** Leaves each line whose key matches. */
