@@ -36,7 +36,7 @@ const parentLookMs = 1000;
 const restartAfterMs = 1000;
 
 /** Runs the calls of one model. Connects only at the first call, so that listing the tools is fast. */
-class Caller {
+export class Caller {
   readonly #options: McpOptions;
   #session: Promise<Session> | undefined;
   #id: string | undefined;
