@@ -4,7 +4,7 @@ import * as v from "valibot";
 import type { ChoiceMotion, NumberMotion } from "../faces/motion-face.ts";
 import { motionTopic, type MotionState } from "../state/index.ts";
 import type { Ballot } from "../voting/index.ts";
-import { askedAgain, askUntil } from "./claims.ts";
+import { askUntil, checkedCall } from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { flag, optional, reading, time, waiting, withDefault } from "./query.ts";
@@ -109,7 +109,7 @@ export const motionRoutes: readonly Route[] = [
       const found = await askUntil(
         table,
         motionTopic(name, "closed"),
-        async () => table.commandWithClaim<MotionState | null>("look", { name }, askedAgain(request)),
+        async () => table.commandToRead<MotionState | null>("look", { name }, checkedCall(request)),
         (state) => state?.outcome !== undefined || state === null,
         request.query.wait ?? 0,
         request.signal,
