@@ -359,7 +359,7 @@ export function sortableNumber(number: number): string {
   return String(number).padStart(16, "0");
 }
 
-/** A shared scratch buffer. Whoever keeps a record copies it. */
+/** A shared scratch buffer. The store copies each record that it keeps. */
 const draft = new ByteWriter(draftBytes);
 
 /** Valid until the next call of this function or of `recordOf`. */

@@ -184,7 +184,7 @@ export const electionBugs = [
     file: "src/log/election.ts",
     text: " || awaitsOwnVote",
     becomes: "",
-    unseen: "no simulated disk stays that slow",
+    unseen: "it only delays an election until the faults end",
     test: "src/log/cluster/election.test.ts",
     title: "R90: the only voter is elected and stays leader, even if each sync takes longer than its timeout",
   },
