@@ -46,7 +46,7 @@ seen, or make sure that doing it twice does no harm. To do several tasks at a ti
     withName(command),
     async ({ log }, queue: string, program: readonly string[], options: WorkOptions) => {
       const { queues } = log.state;
-      const { ttl: ttlMs, wait: timeoutMs } = options;
+      const { ttl: ttlMs, wait: timeoutMs, timeout: answerTimeoutMs } = options;
       const endedWith = (exitCode: number): string => `${program[0] ?? ""} ended with exit code ${exitCode}`;
       const run = async (task: Task): Promise<number> => {
         const exitCode = await runFor(task, program, ttlMs);
@@ -77,7 +77,12 @@ seen, or make sure that doing it twice does no harm. To do several tasks at a ti
         failed.signal.throwIfAborted();
         return exitCodes.ok;
       }
-      const task = await queues.claim(queue, { ttlMs, timeoutMs, signal: context.interrupts });
+      const task = await queues.claim(queue, {
+        ttlMs,
+        timeoutMs,
+        answerTimeoutMs,
+        signal: context.interrupts,
+      });
       if (task === undefined) throw noTask(queue);
       const exitCode = await run(task);
       if (exitCode === exitCodes.ok) await task.acknowledge();

@@ -165,15 +165,19 @@ function takeCommand(context: CommandContext): Command {
   )
     .argument("<queue>", "its name")
     .addOption(timeOption("--wait <time>", "how long to wait for a task", "1ms", "not at all"));
-  return useGroup(context, command, async ({ log }, queue: string, options: { readonly wait: number }) => {
-    const call = { timeoutMs: options.wait, signal: context.interrupts };
-    const task = await log.state.queues.claim(queue, call);
-    if (task === undefined) throw noTask(queue);
-    // Printed before it is acknowledged: a task may be printed twice, but is never lost.
-    const { id, value, key, attempt } = task;
-    context.result({ queue, id, value, key, attempt }, [textFromValue(value)]);
-    await task.acknowledge();
-  });
+  return useGroup(
+    context,
+    command,
+    async ({ log }, queue: string, options: ConnectionOptions & { readonly wait: number }) => {
+      const call = { timeoutMs: options.wait, answerTimeoutMs: options.timeout, signal: context.interrupts };
+      const task = await log.state.queues.claim(queue, call);
+      if (task === undefined) throw noTask(queue);
+      // Printed before it is acknowledged: a task may be printed twice, but is never lost.
+      const { id, value, key, attempt } = task;
+      context.result({ queue, id, value, key, attempt }, [textFromValue(value)]);
+      await task.acknowledge();
+    },
+  );
 }
 
 function deadCommand(context: CommandContext): Command {

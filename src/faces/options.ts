@@ -200,12 +200,12 @@ export function isWhole(value: unknown): value is number {
 }
 
 /** Throws `BAD_OPTION`. */
-export function checkTimeoutMs(timeoutMs: unknown): number {
+export function checkTimeoutMs(timeoutMs: unknown, name = "timeoutMs"): number {
   if (timeoutMs === undefined) return timeoutMsDefault;
   if (typeof timeoutMs === "number" && timeoutMs > 0 && timeoutMs <= limits.callTimeoutMsMax)
     return timeoutMs;
   throw badOption(
-    `timeoutMs is ${shown(timeoutMs)}.`,
+    `${name} is ${shown(timeoutMs)}.`,
     "Give a number of milliseconds above 0 and up to a day.",
   );
 }

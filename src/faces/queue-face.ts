@@ -64,6 +64,8 @@ export interface ClaimOptions {
   readonly ttlMs?: number | undefined;
   /** Time to wait for a task, in milliseconds. Default 5,000. */
   readonly timeoutMs?: number | undefined;
+  /** Time that the group has to answer, even if `timeoutMs` is over, in milliseconds. Default 1,000. */
+  readonly answerTimeoutMs?: number | undefined;
   /** Stops waiting; the call then rejects with `ABORTED`. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -110,8 +112,7 @@ const attemptsMaxDefault = 5;
 const lookMs = 10_000;
 /** The group offers no task to a waiting worker that it has not heard from for this long. */
 const waitMsMax = 3 * lookMs;
-/** The minimum time for the group to answer, even if the caller wants to wait less for a task. */
-const answerMsMin = 1000;
+const answerTimeoutMsDefault = 1000;
 
 const checkEnqueue = checker("enqueue", '{ key: "customer-17" }', {
   ...callChecks,
@@ -124,6 +125,7 @@ const checkEnqueue = checker("enqueue", '{ key: "customer-17" }', {
 const checkClaim = checker("claim", "{ timeoutMs: 30_000 }", {
   ttlMs: checkTaskTtlMs,
   timeoutMs: checkTimeoutMs,
+  answerTimeoutMs: (ms, name) => checkTimeoutMs(ms ?? answerTimeoutMsDefault, name),
   signal: checkSignal,
 } satisfies Checks<ClaimOptions>);
 
@@ -239,11 +241,12 @@ class TaskClaim<V extends Json> {
     readonly waitMs: number;
   };
   readonly #deadlineMs: number;
+  readonly #answerTimeoutMs: number;
   readonly #signal: AbortSignal | undefined;
 
   /** Throws `BAD_OPTION`. */
   constructor(table: Table, queue: string, options: ClaimOptions | undefined) {
-    const { ttlMs, timeoutMs, signal } = checkClaim(options);
+    const { ttlMs, timeoutMs, answerTimeoutMs, signal } = checkClaim(options);
     const { client } = table;
     this.#table = table;
     this.#argument = {
@@ -253,6 +256,7 @@ class TaskClaim<V extends Json> {
       waitMs: Math.ceil(Math.min(timeoutMs, waitMsMax)),
     };
     this.#deadlineMs = client.clock.nowMs() + timeoutMs;
+    this.#answerTimeoutMs = answerTimeoutMs;
     this.#signal = signal;
   }
 
@@ -294,7 +298,7 @@ class TaskClaim<V extends Json> {
     for (let isFirst = true; ; isFirst = false) {
       const leftMs = deadlineMs - clock.nowMs();
       if (leftMs <= 0 && !isFirst) return undefined;
-      const call = { timeoutMs: Math.max(leftMs, answerMsMin), signal, requestId: "" };
+      const call = { timeoutMs: Math.max(leftMs, this.#answerTimeoutMs), signal, requestId: "" };
       const askedAtMs = clock.passedMs();
       const { answer, index } = await this.#table.command<ClaimAnswer>("claim", this.#argument, call);
       if (answer.kind === "task") {

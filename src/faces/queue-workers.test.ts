@@ -65,6 +65,16 @@ describe("a task", () => {
     expect(await during(100, ann.queues.list())).toEqual([]);
   });
 
+  it("comes from a slow group to a worker that does not wait for tasks, but for the answer", async () => {
+    const { small, join, during } = world();
+    const ann = join("ann");
+    await during(100, ann.queues.enqueue("mail", "a letter"));
+    ann.connection.isCut = true;
+    small.after(2000, () => (ann.connection.isCut = false));
+    const task = await during(20_000, ann.queues.claim("mail", { timeoutMs: 1, answerTimeoutMs: 20_000 }));
+    expect(task).toMatchObject({ value: "a letter", attempt: 1 });
+  });
+
   it("is acknowledged once the worker's connection is back, and only once", async () => {
     const { small, join, during } = world();
     const ann = join("ann");
