@@ -4,6 +4,7 @@ import { basename, join } from "node:path";
 import type { Command } from "commander";
 
 import { LockHolder } from "../files/folder-lock.ts";
+import { duration } from "../platform/numbers.ts";
 import { agentFoldersIn, isAgentFolder } from "./cluster/cluster-folder.ts";
 import { removeLeftovers } from "./cluster/leftovers.ts";
 import type { CommandContext } from "./context.ts";
@@ -32,15 +33,20 @@ export function downCommand(context: CommandContext): Command {
     const folder = clusterFolder(data);
     const dataFolders = ids.length === 0 ? agentFoldersIn(folder) : ids.map((id) => folderOf(id, folder));
     const agents = await running(dataFolders);
-    await withProgress(context, async (tell) => {
+    const killed = await withProgress(context, async (tell) => {
       tell(`waiting for ${agents.map(({ name }) => name).join(", ")} to stop`);
       // Agents of a `quorate up` in the foreground stop only together with it.
       if (ids.length === 0) await end(await running([folder]), context.interrupts);
-      await end(agents, context.interrupts);
+      return end(agents, context.interrupts);
     });
     await Promise.all(dataFolders.map(removeLeftovers));
-    const stopped = agents.map(({ name, holder }) => ({ id: name, pid: holder.pid }));
-    const names = stopped.map(({ id, pid }) => `${id} (process ${pid})`).join(", ");
+    const stopped = agents.map((one) => ({
+      id: one.name,
+      pid: one.holder.pid,
+      killed: killed.includes(one),
+    }));
+    const how = `, killed after ${duration(politeMsMax)}`;
+    const names = stopped.map((one) => `${one.id} (process ${one.pid}${one.killed ? how : ""})`).join(", ");
     context.result({ folder, stopped }, [
       stopped.length === 0
         ? `No agent runs in ${folder}.`
@@ -66,8 +72,8 @@ async function running(folders: readonly string[]): Promise<readonly Running[]> 
   return found.flat();
 }
 
-/** Resolves once all of these processes have ended. */
-async function end(those: readonly Running[], interrupts: AbortSignal): Promise<void> {
+/** Resolves once all of these processes have ended, to those that needed SIGKILL. */
+async function end(those: readonly Running[], interrupts: AbortSignal): Promise<readonly Running[]> {
   const hidden = those.find(({ holder }) => !holder.isInSight);
   if (hidden !== undefined) {
     throw refusal(
@@ -76,23 +82,31 @@ async function end(those: readonly Running[], interrupts: AbortSignal): Promise<
       hidden.holder.remedy,
     );
   }
-  for (const signal of ["SIGTERM", "SIGKILL"] as const) {
-    // oxlint-disable-next-line no-await-in-loop -- SIGKILL only for those that SIGTERM did not end
-    await Promise.all(those.map(async ({ holder }) => holder.signal(signal)));
-    const ends = those.map(async ({ holder }) => holder.endsWithin(politeMsMax, interrupts));
-    // oxlint-disable-next-line no-await-in-loop -- the same
-    if (!(await Promise.all(ends)).includes(false)) return;
-    if (interrupts.aborted) {
-      throw interruption(
-        "Interrupted before they had stopped.",
-        "They were told to stop, and will: quorate status shows it.",
-        "unknown",
-      );
-    }
-  }
+  const stubborn = await survivors(those, "SIGTERM", interrupts);
+  const stuck = await survivors(stubborn, "SIGKILL", interrupts);
+  if (stuck.length === 0) return stubborn;
   throw refusal(
     "DATA_LOCKED",
-    `${those.map(({ name }) => name).join(", ")} can't be stopped, not even with SIGKILL.`,
+    `${stuck.map(({ name }) => name).join(", ")} can't be stopped, not even with SIGKILL.`,
     "Probably its disk hangs. See: quorate doctor",
+  );
+}
+
+/** Sends the signal, and resolves to the processes that it did not end in time. */
+async function survivors(
+  those: readonly Running[],
+  signal: "SIGTERM" | "SIGKILL",
+  interrupts: AbortSignal,
+): Promise<readonly Running[]> {
+  await Promise.all(those.map(async ({ holder }) => holder.signal(signal)));
+  const ended = await Promise.all(
+    those.map(async ({ holder }) => holder.endsWithin(politeMsMax, interrupts)),
+  );
+  const left = those.filter((_, at) => !ended[at]);
+  if (left.length === 0 || !interrupts.aborted) return left;
+  throw interruption(
+    "Interrupted before they had stopped.",
+    "They were told to stop, and will: quorate status shows it.",
+    "unknown",
   );
 }

@@ -124,6 +124,15 @@ describe("agents in the background", { timeout: 60_000 }, () => {
     expect(new Set(all.flatMap(({ agents }) => agents.map(({ pid }) => pid))).size).toBe(1);
   });
 
+  test("down kills an agent that ignores SIGTERM, and says so", async () => {
+    await using place = new Workplace();
+    const { pids } = await place.up();
+    const [pid] = pids as [number];
+    process.kill(pid, "SIGSTOP");
+    expect((await place.run(["down", "agent_1"])).stdout).toContain(`(process ${pid}, killed after 8.00 s)`);
+    await allGone(pids);
+  });
+
   test("the same commands recognize an up in the foreground, and stop it", async () => {
     await using place = new Workplace();
     const { up, pids } = await place.up("--agents", "2");
