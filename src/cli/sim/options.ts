@@ -40,6 +40,7 @@ const exclusive = [
   ["seed", "seeds", "minutes", "hours", "soak", "replay"],
   ["storm", "light"],
   ["trace", "log", "shrink", "page"],
+  ["replay", "shrink"],
   ["page", "steps"],
   ["page", "seeds", "minutes", "hours", "soak"],
 ] as const;
