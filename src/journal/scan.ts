@@ -4,7 +4,7 @@ import type { Checksum } from "../core/checksum.ts";
 import { MalformedError, QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { decodeBody, type BlockBody } from "./body.ts";
-import type { Disk } from "./disk.ts";
+import type { Disk, DiskFile } from "./disk.ts";
 import {
   alignToSector,
   blockHeaderBytes,
@@ -49,6 +49,7 @@ export interface SegmentScan {
  */
 export function scanSegments(disk: Disk, id: Uint8Array, checksum: Checksum): SegmentScan[] {
   const scans: SegmentScan[] = [];
+  const files: DiskFile[] = [];
   // Reused for all segments. Scans do not refer to it.
   let memory = emptyBytes;
   const numbers = disk.list().flatMap((name) => segmentNumberOf(name) ?? []);
@@ -56,6 +57,7 @@ export function scanSegments(disk: Disk, id: Uint8Array, checksum: Checksum): Se
     for (const number of numbers.toSorted((a, b) => a - b)) {
       const name = segmentFileName(number);
       const file = disk.open(name, "existing");
+      files.push(file);
       const segment = new Segment(number, name, file, segmentSeed(id, number, checksum));
       if (memory.length < segment.byteLength) memory = new Uint8Array(segment.byteLength);
       const bytes = memory.subarray(0, file.read(0, memory));
@@ -65,7 +67,7 @@ export function scanSegments(disk: Disk, id: Uint8Array, checksum: Checksum): Se
     }
     return scans;
   } catch (error) {
-    for (const { segment } of scans) segment.file.close();
+    for (const file of files) file.close();
     throw error;
   }
 }
