@@ -2,7 +2,7 @@
  * The groups of one agent: one driver, one journal, and a hub for each group, on a given network and disk. Agents with sockets and a data
  * folder are built on it, and so are groups within one process.
  */
-import { badOption } from "../core/arguments.ts";
+import { badOption, withoutStop } from "../core/arguments.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
 import type { Contradiction } from "../core/boundary.ts";
 import {
@@ -243,7 +243,7 @@ export class Hosting {
     this.#disk?.close();
     for (const hub of this.#hubs.values()) {
       hub.close(
-        new QuorateError("CLOSED", `Agent ${this.self} has ended: ${error.message.replace(/\.$/, "")}.`, {
+        new QuorateError("CLOSED", `Agent ${this.self} has ended: ${withoutStop(error.message)}.`, {
           outcome: "unknown",
           hint: "Look at the agent's log, mend what failed, and start it again.",
           cause: error,

@@ -6,6 +6,7 @@ import { closeSync, createReadStream, openSync, readSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { setImmediate as loopTurn } from "node:timers/promises";
 
+import { withoutStop } from "../core/arguments.ts";
 import { emptyBytes } from "../core/bytes.ts";
 import { entryHeaderBytes } from "../core/entry.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
@@ -221,7 +222,7 @@ function checkValue(value: Json, line: number, name: string): void {
     byteLength = overheadBytes + encodeProposal([value]).length;
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    throw badLine(name, line, `can't be proposed. ${error.message.replace(/\.$/, "")}`, error.hint, error);
+    throw badLine(name, line, `can't be proposed. ${withoutStop(error.message)}`, error.hint, error);
   }
   if (byteLength <= limits.entryBytesMax) return;
   throw new QuorateError(

@@ -4,6 +4,7 @@
  */
 import Papa from "papaparse";
 
+import { withoutStop } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
 import { stringOrNumber } from "../core/json-text.ts";
 import { limits } from "../core/limits.ts";
@@ -93,7 +94,7 @@ function parsed(text: string, line: number, { fail }: RecordOptions): GivenValue
     return valueFromJson(text);
   } catch (error) {
     if (error instanceof QuorateError)
-      throw fail(line, `can't be kept: ${error.message.replace(/\.$/, "")}`, error.hint);
+      throw fail(line, `can't be kept: ${withoutStop(error.message)}`, error.hint);
     const fault = faultIn(text);
     const at = line + newlinesIn(text.slice(0, fault?.at ?? 0));
     throw fail(

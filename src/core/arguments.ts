@@ -102,6 +102,11 @@ export function shown(value: unknown): string {
   }
 }
 
+/** For a sentence that becomes part of another. */
+export function withoutStop(sentence: string): string {
+  return sentence.replace(/\.$/, "");
+}
+
 /** The message of anything thrown, without the full stop. */
 export function thrownMessage(thrown: unknown): string {
   try {

@@ -5,6 +5,7 @@
  * the holder needs a moment to stop. Timers stop while the machine sleeps, but the lease keeps expiring, so we
  * check the clock often.
  */
+import { withoutStop } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { certainUntil } from "../state/index.ts";
@@ -162,7 +163,7 @@ export class KeepAlive {
       else this.end("is no longer held by this client");
     } catch (error) {
       if (error instanceof QuorateError && error.code === "DENIED")
-        this.end(`can't be renewed. ${error.message.replace(/\.$/, "")}`);
+        this.end(`can't be renewed. ${withoutStop(error.message)}`);
       // Retry after any other error, as long as there is time.
       this.#renewAtMs = this.#clock.passedMs() + ttlMs / 20;
     }

@@ -2,6 +2,7 @@
  * The members of a group that signs its messages, with their public keys. In the format of `cluster.json`, so that file
  * can be used as well as the result of a group's `roster()`.
  */
+import { withoutStop } from "../core/arguments.ts";
 import { decodeText, encodeText } from "../core/text.ts";
 import { equalBytes } from "../core/bytes.ts";
 import { MalformedError } from "../core/errors.ts";
@@ -104,7 +105,7 @@ function wellFormed<T>(read: () => T): T {
   try {
     return read();
   } catch (cause) {
-    throw new MalformedError((cause as Error).message.replace(/\.$/, ""), { cause });
+    throw new MalformedError(withoutStop((cause as Error).message), { cause });
   }
 }
 

@@ -1,4 +1,5 @@
 /** Compares the agents of a cluster: who answers, versions, links, clocks and disks. */
+import { withoutStop } from "../../core/arguments.ts";
 import {
   type AgentView,
   isRemote,
@@ -56,10 +57,6 @@ function explainSilence(found: Findings, views: readonly AgentView[], start: str
       "Check the address and the network to it, and whether the agent runs there: see its log.",
     );
   }
-}
-
-function withoutStop(sentence: string): string {
-  return sentence.replace(/\.$/, "");
 }
 
 /** Suspects the network first: an agent that we can't reach may still run and decide with others. */

@@ -1,6 +1,7 @@
 /** Asks every agent for its own status and that of its groups, each over its own connection. */
 import { setTimeout } from "node:timers/promises";
 
+import { withoutStop } from "../../core/arguments.ts";
 import { type ClientOptions, ClientPool } from "../client-pool.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
@@ -229,5 +230,5 @@ export function findLeader(views: readonly AgentView[], group: string): KnownLea
 /** `why`: the error message, which names the address that was tried. */
 export function notReachedText(why: string, by: readonly string[]): string {
   const others = by.length === 0 ? "" : `; ${by.join(", ")} ${by.length === 1 ? "reaches" : "reach"} it`;
-  return `not reached from here: ${why.replace(/\.$/, "")}${others}`;
+  return `not reached from here: ${withoutStop(why)}${others}`;
 }
