@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import type { AddressInfo, Socket } from "node:net";
 import { join } from "node:path";
 import { connect, createServer } from "node:tls";
@@ -229,6 +230,24 @@ describe("a connection", () => {
     });
     b.write(ping);
     expect(new Uint8Array(await answer)).toEqual(encodeFrame("pong", "", new Uint8Array(0)).parts[0]);
+    expect(one.frames).toEqual([]);
+  });
+
+  test("sends a pong while a large frame trickles in, because the sender's ping waits behind it", async () => {
+    const [a, b] = await socketPair();
+    const now = vi.spyOn(performance, "now").mockReturnValue(0);
+    onTestFinished(() => now.mockRestore());
+    const one = new End(a);
+    const frame = concatBytes(encodeFrame("message", "g", new Uint8Array(1000)).parts);
+    const writtenAfter = async (bytes: number, atMs: number): Promise<number> => {
+      now.mockReturnValue(atMs);
+      b.write(frame.subarray(a.bytesRead, bytes));
+      await once(a, "data");
+      return a.bytesWritten;
+    };
+    expect(await writtenAfter(100, 1)).toBe(0);
+    const pong = encodeFrame("pong", "", new Uint8Array(0)).parts[0] as Uint8Array;
+    expect(await writtenAfter(200, limits.clientSilenceMsMax / 3)).toBe(pong.length);
     expect(one.frames).toEqual([]);
   });
 

@@ -28,7 +28,7 @@ export interface ConnectionHandler {
   drained?(): void;
 }
 
-/** While reading is paused we can't see pings, so we send a pong at this interval. */
+/** We can't see pings while reading is paused, or while they wait behind much data. Then we send a pong at this interval. */
 const assuranceMs = limits.clientSilenceMsMax / 3;
 /** How long the other side has to read our last frame before we close the socket. */
 const farewellMs = 1000;
@@ -51,6 +51,8 @@ export class Connection {
   #wasAsked = false;
   #urgent: Uint8Array[] = [];
   #heardAtMs = performance.now();
+  /** When we last checked that we are not silent while data arrives, and how much we had written by then. */
+  #checked = { atMs: this.#heardAtMs, bytes: 0 };
   #keepAlive: NodeJS.Timeout | undefined;
   #assurance: NodeJS.Timeout | undefined;
   /** The timeout of `expectData`. */
@@ -212,7 +214,7 @@ export class Connection {
       // Use a plain array: views of a Buffer are Buffers, which are slower and whose `slice` does not copy.
       const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
       this.#reader.push(plain, this.#take);
-      if (this.#wasAsked) this.#assure();
+      if (this.#wasAsked || this.#isOnlyListening()) this.#assure();
       this.#wasAsked = false;
     } catch (error) {
       // An invalid name (`QuorateError`) is malformed too. Any other error is our bug, not the other side's.
@@ -226,6 +228,14 @@ export class Connection {
     if (frame.kind === "ping" && this.#isGreeted) this.#wasAsked = true;
     else if (frame.kind !== "pong") this.#handler.frame(frame);
     return !this.#closed;
+  }
+
+  /** Whether we have written nothing for a while. Call it when data arrives. */
+  #isOnlyListening(): boolean {
+    if (this.#heardAtMs - this.#checked.atMs < assuranceMs) return false;
+    const { bytes } = this.#checked;
+    this.#checked = { atMs: this.#heardAtMs, bytes: this.#socket.bytesWritten };
+    return this.#isGreeted && bytes === this.#checked.bytes;
   }
 
   /** Sends a pong, unless unsent data will prove that we are alive. */
