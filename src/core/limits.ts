@@ -241,7 +241,7 @@ const declared = {
   takingsMax: 1,
   /** Snapshots that an agent receives at the same time, in all its groups. Further offers are ignored until they are repeated. */
   arrivalsMax: 4,
-  /** Time after which an unanswered transfer message is sent again. */
+  /** Shortest time after which an unanswered transfer message is sent again. */
   transferAnswerMsMax: 1000,
   /** A transfer that was silent for this long is aborted. The pieces that arrived stay. */
   transferSilenceMsMax: 10_000,

@@ -19,6 +19,8 @@ import type {
 
 const answerMicros = microsFromMs(limits.transferAnswerMsMax);
 const silenceMicros = microsFromMs(limits.transferSilenceMsMax);
+/** The sender must hear from us well before it gives up. */
+const timeoutMicrosMax = silenceMicros / 2;
 const pausedMicros = microsFromMs(limits.snapshotPausedMsMax);
 
 export type ArrivalNews =
@@ -45,6 +47,10 @@ interface Current {
   heardAt: number;
   /** When to repeat the request, or to tell the sender that we still need the file. */
   repeatAt: number;
+  /** How long we wait for a piece. It follows the link's speed: on a slow link, duplicates would crowd out new pieces. */
+  timeout: number;
+  /** We have repeated the request since the last piece. */
+  isRepeated: boolean;
   /** The start of this transfer has been reported. */
   isReported: boolean;
 }
@@ -106,8 +112,14 @@ export class SnapshotReceiver {
   piece(message: SnapshotPieceMessage): void {
     const current = this.#matching(message);
     if (current === undefined || !current.arrival.isOpen || message.number >= current.requested) return;
-    const result = current.arrival.add(message.number, message.bytes, message.checksum);
-    if (result === "taken") this.#heard(current);
+    // New pieces may wait behind the duplicates of earlier ones, so those count as a sign of life.
+    const isEarlier = message.number < current.arrival.next;
+    if (!isEarlier && current.arrival.add(message.number, message.bytes, message.checksum) !== "taken")
+      return;
+    // Karn's rule: after a repeat, we can't tell how long the piece took.
+    if (!current.isRepeated)
+      current.timeout = Math.min(Math.max(2 * (this.#now - current.heardAt), answerMicros), timeoutMicrosMax);
+    this.#heard(current);
   }
 
   gone(from: AgentId, message: SnapshotGone): void {
@@ -151,11 +163,13 @@ export class SnapshotReceiver {
       this.#report({ kind: "notReceived", from, snapshot: arrival.snapshot, because: "silence" });
       return;
     }
-    current.repeatAt = now + answerMicros;
     if (isWaiting) {
+      current.isRepeated = true;
+      current.timeout = Math.min(2 * current.timeout, timeoutMicrosMax);
       current.requested = arrival.next;
       this.#requestPieces(current);
     } else this.#sendRequest(current, arrival.next, 0);
+    current.repeatAt = Math.min(now + current.timeout, current.heardAt + silenceMicros);
   }
 
   /** Keeps the pieces on disk. */
@@ -183,13 +197,23 @@ export class SnapshotReceiver {
       this.#noRoom(from, snapshot);
       return;
     }
-    this.#current = { from, arrival, requested: 0, heardAt: 0, repeatAt: 0, isReported: false };
+    this.#current = {
+      from,
+      arrival,
+      requested: 0,
+      heardAt: 0,
+      repeatAt: 0,
+      timeout: answerMicros,
+      isRepeated: false,
+      isReported: false,
+    };
     this.#heard(this.#current);
   }
 
   #heard(current: Current): void {
     current.heardAt = this.#now;
-    current.repeatAt = current.heardAt + answerMicros;
+    current.repeatAt = current.heardAt + current.timeout;
+    current.isRepeated = false;
   }
 
   /** Reported only once the arrival is open: until then we don't know how many pieces are on disk. */

@@ -310,6 +310,25 @@ describe("a receiver", () => {
     expect(short(world.said())).toEqual(["ask 10: 4 + 4"]);
   });
 
+  it("D35: stops repeating its requests on a link where each piece takes longer than the first timeout", () => {
+    const world = receiver();
+    world.hear(offered);
+    const inFlight: number[] = [];
+    let sent = 0;
+    for (let step = 1; step < 1000 && !world.told.includes("received 10"); step++) {
+      for (const ask of world.said())
+        if (ask.kind === "snapshotAsk")
+          inFlight.push(...Array.from({ length: ask.count }, (_, at) => ask.first + at));
+      world.advance((step * answerMicros) / 5);
+      if (step % 13 !== 0) continue;
+      world.hear(pieces[inFlight.shift()!]!);
+      sent += 1;
+    }
+    expect(world.told).toEqual(["receiving 10 with 0", "received 10"]);
+    // Two repeats of four pieces, until the timeout has grown.
+    expect(sent).toBe(pieces.length + 8);
+  });
+
   it("D35: repeats its requests at once on a new connection to the sender", () => {
     const world = receiver();
     world.hear(offered);
