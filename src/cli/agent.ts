@@ -5,7 +5,7 @@ import { type Command, Option } from "commander";
 import { serveHttp } from "../http/entry.ts";
 import { limits } from "../core/limits.ts";
 import { wireVersionMax, wireVersionMin } from "../core/wire-version.ts";
-import type { GroupOptions } from "../driver/group-options.ts";
+import type { GroupOptions, GroupTimings } from "../driver/group-options.ts";
 import { gossipProfiles, type GossipProfile } from "../gossip/index.ts";
 import { isEverywhere, parseAddress } from "../platform/address.ts";
 import type { PlaceOptions } from "../agent/agent-places.ts";
@@ -18,7 +18,7 @@ import type { CommandContext } from "./context.ts";
 import { failureFrom, showStack, type ExitCode, exitCodes } from "./failure.ts";
 import { untilInterrupted } from "./interrupts.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
-import { addressFrom, collected, groupDefault, newCommand, wholeNumber } from "./options.ts";
+import { addressFrom, collected, groupDefault, newCommand, timeUpTo, wholeNumber } from "./options.ts";
 import type { Logger } from "../platform/logger.ts";
 import { withDatabaseDefault } from "./in-database.ts";
 
@@ -38,6 +38,7 @@ export interface AgentOptions extends Pick<RuntimeOptions, PassedOn> {
   readonly advertise?: string;
   readonly join?: readonly string[];
   readonly gossip?: GossipProfile | "off";
+  readonly electionTimeout?: number;
   readonly logLevel: string;
 }
 
@@ -96,6 +97,11 @@ export function agentCommand(context: CommandContext): Command {
       wholeNumber(0, limits.priorityMax),
     )
     .option(
+      "--election-timeout <time>",
+      "how long the leader may be silent before an election; raise it on all agents if links are slow (default: 150ms)",
+      timeUpTo("1min"),
+    )
+    .option(
       "--local-admin",
       "let clients without a token or certificate do everything here, if all admins' tokens are lost",
     )
@@ -131,9 +137,10 @@ async function runFor(parent: Parent, options: AgentOptions, context: CommandCon
     const isChosen = process.execArgv.some((chosen) => chosen.startsWith(flag));
     if (!isChosen) setFlagsFromString(`${flag}${value}`);
   }
-  const { gossip, ...given } = options;
+  const { gossip, electionTimeout, ...given } = options;
   const tuned = {
     ...given,
+    ...(electionTimeout !== undefined && timingsFor(electionTimeout)),
     ...(gossip !== undefined && { gossip: gossip === "off" ? (false as const) : { profile: gossip } }),
   };
   if (options.database !== undefined) {
@@ -184,6 +191,11 @@ async function runFor(parent: Parent, options: AgentOptions, context: CommandCon
   if (fatal !== undefined) throw fatal;
   logger.info(`agent ${id} has stopped`);
   return exitCodes.ok;
+}
+
+/** The default timings, scaled to this shortest election timeout. */
+function timingsFor(shortestMs: number): GroupTimings {
+  return { electionTimeoutMs: [shortestMs, shortestMs * 2], heartbeatMs: Math.floor(shortestMs / 3) };
 }
 
 async function loggerOf(id: string, options: AgentOptions): Promise<Logger> {

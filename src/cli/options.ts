@@ -139,6 +139,11 @@ export function withConnection(command: Command, timeoutDefault = "5s"): Command
     );
 }
 
+/** Whether the user gave `--timeout`. */
+export function hasTimeout(command: Command): boolean {
+  return command.getOptionValueSource("timeout") === "cli";
+}
+
 /** A bare number means milliseconds here, as `timeoutMs` does in programs. */
 function callTimeMs(text: string): number {
   return timeMs(/^\d+$/.test(text) ? `${text}ms` : text);

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { rowsOf, agentsTable, mechanismLines, snapshotLines } from "./cluster/agents-table.ts";
 import type { CommandContext } from "./context.ts";
 import { type ExitCode, exitCodes, refusal } from "./failure.ts";
-import { type ConnectionOptions, groupDefault, newCommand, withConnection } from "./options.ts";
+import { type ConnectionOptions, groupDefault, hasTimeout, newCommand, withConnection } from "./options.ts";
 import { agentPlaces, startCommand } from "./places.ts";
 import { type AgentView, answerMsMax, queryAgents, findLeader } from "../client/diagnosis/query-agents.ts";
 import { urlOf } from "./page-url.ts";
@@ -27,7 +27,7 @@ export function statusCommand(context: CommandContext): Command {
     .option("--url", "print only where an agent answers HTTP, and serves its page");
   return context.act(withConnection(command), async (options: StatusOptions) => {
     const places = agentPlaces(options);
-    const timeoutMs = Math.min(answerMsMax, options.timeout);
+    const timeoutMs = hasTimeout(command) ? options.timeout : answerMsMax;
     const look = async (): Promise<readonly AgentView[]> =>
       queryAgents(places, timeoutMs, { group: groupDefault });
     if (options.watch === true) return watch(look, context);

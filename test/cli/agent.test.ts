@@ -101,6 +101,15 @@ describe("init and agent", { timeout: 60_000 }, () => {
     await allGone(pids);
   });
 
+  test("--election-timeout sets the timings of the agent's group", async () => {
+    await using place = new Workplace();
+    await makeAgent(place, "a");
+    const { code, stderr } = await place.run(["agent", "--data", "a", "--election-timeout", "5ms"]);
+    expect([code, stderr]).toEqual([2, expect.stringContaining("[5, 10]")]);
+    await place.start(["agent", "--data", "a", "--election-timeout", "2s"]).shows(/listens on/);
+    expect(await place.run(["put", "k", "7", "--data", "a"])).toMatchObject({ code: 0 });
+  });
+
   test("without a data folder an agent does not start, and creates none", async () => {
     await using place = new Workplace();
     expectClear(

@@ -7,7 +7,7 @@ import { agentFoldersIn, readAgents, type AgentFolder } from "../cluster/cluster
 import type { CommandContext } from "../context.ts";
 import { exitCodes, refusal } from "../failure.ts";
 import { unlessInterrupted } from "../interrupts.ts";
-import { type ConnectionOptions, newCommand, withConnection } from "../options.ts";
+import { type ConnectionOptions, hasTimeout, newCommand, withConnection } from "../options.ts";
 import { agentPlaces, credentialsFor, placeOf, startCommand } from "../places.ts";
 import { remotePlace, type AgentPlace } from "../../client/diagnosis/agent-place.ts";
 import { type Tell, withProgress } from "../progress.ts";
@@ -34,8 +34,9 @@ export function doctorCommand(context: CommandContext): Command {
     "quorate doctor --agent 127.0.0.1:7400 --json",
   ]).option("--strict", "also exit with code 1 for warnings");
   return context.act(withConnection(command), async (options: DoctorOptions) => {
+    const timeoutMs = hasTimeout(command) ? options.timeout : answerMsMax;
     const found = await withProgress(context, async (tell) =>
-      unlessInterrupted(context.interrupts, examine(options, Math.min(answerMsMax, options.timeout), tell)),
+      unlessInterrupted(context.interrupts, examine(options, timeoutMs, tell)),
     );
     const findings = [...found, ...(await hookFindings(options, context))];
     const counts = countsOf(findings);

@@ -188,6 +188,13 @@ test("quorate recover is suggested only if the data of too many is here and dama
   expect(isNamed(unreached("b"), unreached("c"))).toBe(false);
 });
 
+test("members that answer, but tell their status too late, need not be started", () => {
+  const late = ["b", "c"].map((id): AgentView => ({ ...running(id), groups: new Map() }));
+  expect(groupFindings("main", [running("a"), ...late]).flatMap(({ toDo }) => toDo ?? [])).toEqual([
+    "They run, but did not tell their status in time. If they are far away, give --timeout 10s.",
+  ]);
+});
+
 test("an agent of the first version is checked, too, although it does not report a full disk", () => {
   const { diskFull: _, ...early } = running("b").groups.get("main") ?? {};
   const views = [

@@ -13,6 +13,7 @@ import {
   newestOf,
   agentsReaching,
   findLeader,
+  linkedAgents,
   type KnownLeader,
 } from "./query-agents.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
@@ -106,7 +107,9 @@ function compareLeaders(
   } else {
     found.problem(
       `no member leads in term ${term}`,
-      "An election takes less than a second: look again. If this stays, too few voters reach each other.",
+      statuses.length === views.length && areAllLinked(views)
+        ? "Look again. If this stays, links or disks are too slow: raise quorate agent --election-timeout."
+        : "An election takes less than a second: look again. If this stays, too few voters reach each other.",
     );
   }
   const behind = statuses.filter(({ status }) => status.term < term);
@@ -114,6 +117,16 @@ function compareLeaders(
   found.warning(
     `not in term ${term}: ${behind.map(({ id, status }) => `${id} in ${status.term}`).join(", ")}`,
     "Look again: during an election this is normal. If it stays, they don't hear the leader.",
+  );
+}
+
+function areAllLinked(views: readonly AgentView[]): boolean {
+  return (
+    views.length > 1 &&
+    views.every(({ id, report }) => {
+      const linked = report === undefined ? [] : linkedAgents(report);
+      return views.every((other) => other.id === id || linked.includes(other.id));
+    })
   );
 }
 
@@ -184,11 +197,14 @@ function countVoters(
 
 /** All voters are on this machine, so we know what is wrong with each. `spare`: how many the group can do without. */
 function withoutQuorum(
-  { mechanism }: GroupStatus,
+  { group, mechanism }: GroupStatus,
   spare: number,
   missing: readonly string[],
   views: readonly AgentView[],
 ): string {
+  const late = views.filter(({ report, groups }) => report?.groups.includes(group) && !groups.has(group));
+  if (missing.every((id) => late.some((view) => view.id === id)))
+    return "They run, but did not tell their status in time. If they are far away, give --timeout 10s.";
   const damaged = missing.filter((id) => views.some((view) => view.id === id && view.note !== ""));
   if (damaged.length <= spare) return "Nothing is decided until more of them run: start them.";
   const putBack = `Nothing is decided without the data of ${damaged.join(", ")}: restore what is missing there.`;
