@@ -40,6 +40,8 @@ describe("a model", () => {
   it.each([
     [500, "out of memory", "answers 500: out of memory"],
     [200, '{"choices":[]}', "has no text"],
+    [200, '{"choices":[{"finish_reason":"length","message":{"content":"merge"}}]}', "cut off"],
+    [200, '{"choices":[{"finish_reason":"content_filter","message":{"content":"merge"}}]}', "cut off"],
     [200, "<html>", "JSON"],
   ])("abstains when its server answers %i %s", async (status, answer, reason) => {
     const { outcome } = await asked(status, answer);

@@ -53,7 +53,10 @@ function answerIn(text: string): string {
   const answer: unknown = JSON.parse(text);
   const choices: unknown = isRecord(answer) ? answer["choices"] : undefined;
   const first: unknown = Array.isArray(choices) ? choices[0] : undefined;
-  const message: unknown = isRecord(first) ? first["message"] : undefined;
+  const { message, finish_reason: ending } = isRecord(first) ? first : {};
+  // The start of one choice may be another choice.
+  if (ending === "length" || ending === "content_filter")
+    throw new Error(`the answer was cut off: ${ending}`);
   const content: unknown = isRecord(message) ? message["content"] : undefined;
   if (typeof content === "string") return content;
   throw new Error(`the server's answer has no text: ${text.slice(0, 200)}`);

@@ -117,6 +117,12 @@ describe("a panel", () => {
     [["👍", "reject"], "", undefined],
     [["0", "1"], "-1", undefined],
     [["0", "1"], ".1", undefined],
+    [["1", "0", "-1"], "- 1", undefined],
+    [["5", "10"], "> 5", undefined],
+    [["> 100 ms", "<= 100 ms"], "100 ms", undefined],
+    [["> limit", "<= limit"], "limit", undefined],
+    [["> 100 ms", "<= 100 ms"], "**> 100 MS**", "> 100 ms"],
+    [["v1", "v2"], "> - v2", "v2"],
     [["C", "Go"], "C#", undefined],
     [["yes", "yes?"], "Yes", undefined],
   ])("with the choices %j, takes the answer %j for %j", async (offered, answer, choice) => {

@@ -205,8 +205,10 @@ class Poll {
   }
 }
 
-/** What may stand around a choice: quotes, brackets, emphasis, a bullet, a full stop. Other symbols matter, as in -1 or C++. */
-const before = /^(?:[-#>]+\s|[\s"'`*_\p{Ps}\p{Pi}\p{Pf}])+/u;
+/** What may stand around a choice: quotes, brackets, emphasis, a full stop. Other symbols matter, as in -1 or C++. */
+const before = /^(?:#+\s|[\s"'`*_\p{Ps}\p{Pi}\p{Pf}])+/u;
+/** An answer may begin with a bullet or a quote mark. Before a number they are a sign or a comparison. */
+const bullets = /^(?:[-#>]+\s+)+(?!\P{L}*\d)/u;
 const after = /[\s"'`*_\p{Pe}\p{Pi}\p{Pf}\p{Terminal_Punctuation}]+$/u;
 
 const bare = (text: string): string => text.replace(before, "").replace(after, "").toLowerCase();
@@ -216,8 +218,8 @@ function ballotFrom(answer: unknown, choices: readonly string[]): Ballot {
   if (isRecord(answer)) return answer as Ballot;
   const said = String(answer);
   if (choices.includes(said)) return { choice: said };
-  const word = bare(said);
-  const [choice, another] = choices.filter((one) => word !== "" && bare(one) === word);
+  const words = [bare(said), bare(bare(said).replace(bullets, ""))].filter((word) => word !== "");
+  const [choice, another] = choices.filter((one) => words.includes(bare(one)));
   if (choice !== undefined && another === undefined) return { choice };
   throw new Error(`the answer is ${shown(answer)}, which is none of the choices`);
 }
