@@ -130,6 +130,16 @@ describe("a panel", () => {
     expect(outcome).toMatchObject(choice === undefined ? { abstained: 1 } : { choice });
   });
 
+  it("reads a ballot by the fields that are set", async () => {
+    const vote = async (ballot: object) =>
+      createPanel({ choices, voters: { a: (() => ballot) as Voter } }).ask("?");
+    expect(await vote({ choice: "reject", abstain: false })).toMatchObject({ choice: "reject" });
+    for (const ballot of [{ answer: "reject" }, { choice: undefined }, { abstain: false }]) {
+      const { cast, reasons } = await vote(ballot);
+      expect([cast, reasons["a"]]).toEqual([0, expect.stringContaining("no ballot")]);
+    }
+  });
+
   it("counts weights", async () => {
     const voters = { a: says("reject"), b: says("merge"), c: says("merge") };
     const outcome = await createPanel({ choices, voters, weights: { a: 3 } }).ask("?");

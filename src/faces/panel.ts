@@ -215,7 +215,14 @@ const bare = (text: string): string => text.replace(before, "").replace(after, "
 
 /** The whole answer must be a choice, in any case. To search in it would count "I would not merge" as "merge". */
 function ballotFrom(answer: unknown, choices: readonly string[]): Ballot {
-  if (isRecord(answer)) return answer as Ballot;
+  if (isRecord(answer)) {
+    // The count looks only at which fields exist, so `abstain: false` must go.
+    const ballot = Object.fromEntries(
+      Object.entries(answer).filter(([, value]) => (value ?? false) !== false),
+    );
+    if (["choice", "choices", "ranking", "abstain"].some((key) => key in ballot)) return ballot as Ballot;
+    throw new Error('the answer is no ballot like { choice: "merge" }');
+  }
   const said = String(answer);
   if (choices.includes(said)) return { choice: said };
   const words = [bare(said), bare(bare(said).replace(bullets, ""))].filter((word) => word !== "");
