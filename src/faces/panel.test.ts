@@ -140,6 +140,25 @@ describe("a panel", () => {
     }
   });
 
+  it("does not count voters that fail towards a quorum that the caller set", async () => {
+    const [yes, fails] = [says("merge"), says("Reject: this deletes the database.")];
+    const abstains: Voter = () => ({ abstain: true });
+    const vote = async (voters: PanelOptions["voters"], more?: Partial<PanelOptions>) =>
+      createPanel({ choices, voters, rule: "unanimity", quorum: 3, ...more }).ask("?");
+    const failing = { a: yes, b: fails, c: fails };
+    expect(await vote(failing)).toMatchObject({ kind: "undecided", why: "quorum", abstained: 2 });
+    expect(await vote(failing, { otherwise: says("reject") })).toMatchObject({ choice: "reject" });
+    expect(await vote({ a: yes, b: abstains, c: abstains })).toMatchObject({ choice: "merge" });
+    // It asks further voters for as long as they can reach the quorum.
+    const spare = { a: fails, b: yes, c: yes, d: yes };
+    expect(await vote(spare, { rule: "majority" })).toMatchObject({ choice: "merge", saved: 0 });
+    expect(await vote({ ...spare, b: fails }, { rule: "majority" })).toMatchObject({
+      why: "quorum",
+      saved: 1,
+    });
+    expect(await vote(spare, { weights: { a: 2 }, quorum: 4 })).toMatchObject({ why: "quorum" });
+  });
+
   it("counts weights", async () => {
     const voters = { a: says("reject"), b: says("merge"), c: says("merge") };
     const outcome = await createPanel({ choices, voters, weights: { a: 3 } }).ask("?");

@@ -38,7 +38,7 @@ export interface PanelOptions {
   readonly weights?: Readonly<Record<string, number>> | undefined;
   /** Default: more than half of what was cast. */
   readonly rule?: Rule | undefined;
-  /** How many have to answer, abstentions included. Default: more than half. */
+  /** How much weight must choose, or say that it abstains. Default: more than half, and voters that fail count too. */
   readonly quorum?: number | undefined;
   /** Default 60,000. */
   readonly voterTimeoutMs?: number | undefined;
@@ -99,7 +99,8 @@ export function createPanel(options: PanelOptions): Panel {
   for (const [name, voter] of [...voters, ["otherwise", otherwise ?? String] as const])
     if (typeof voter !== "function")
       throw badOption(`The voter ${name} is ${shown(voter)}.`, "Give a function.");
-  const parts = { question, electorate, voters: voters as Map<string, Voter>, voterTimeoutMs };
+  const hasOwnQuorum = quorum === checked.quorum;
+  const parts = { question, electorate, voters: voters as Map<string, Voter>, voterTimeoutMs, hasOwnQuorum };
   return {
     ask: async (text, call) => {
       const poll = new Poll({ ...parts, text, ...checkAsk(call) });
@@ -117,6 +118,8 @@ interface PollParts {
   readonly electorate: Electorate;
   readonly voters: ReadonlyMap<string, Voter>;
   readonly voterTimeoutMs: number;
+  /** The caller set the quorum. */
+  readonly hasOwnQuorum: boolean;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -127,15 +130,17 @@ class Poll {
   readonly #reasons = new Map<string, string>();
   /** The ballot of the fallback voter. */
   #last: Ballot | undefined;
+  #electorate: Electorate;
 
   constructor(parts: PollParts) {
     this.#parts = parts;
+    this.#electorate = parts.electorate;
   }
 
   get outcome(): PanelOutcome {
-    const { question, electorate, voters } = this.#parts;
+    const { question, voters } = this.#parts;
     const alone: Electorate = { weights: new Map([["", 1]]), quorum: 1, vetoes: new Set() };
-    const outcome = outcomeOf(question, electorate, this.#ballots);
+    const outcome = outcomeOf(question, this.#electorate, this.#ballots);
     const last =
       this.#last === undefined ? undefined : outcomeOf(question, alone, new Map([["", this.#last]]));
     const { tally, cast, abstained, missing } = outcome;
@@ -150,14 +155,19 @@ class Poll {
 
   /** Asks as few voters at a time as can decide the vote if they agree. */
   async run(): Promise<void> {
-    const { question, electorate, voters, voterTimeoutMs } = this.#parts;
-    while (!isDecided(question, electorate, this.#ballots)) {
+    const { question, electorate, voters, voterTimeoutMs, hasOwnQuorum } = this.#parts;
+    const total = [...electorate.weights.values()].reduce((sum, weight) => sum + weight);
+    while (this.#electorate.quorum <= total && !isDecided(question, this.#electorate, this.#ballots)) {
       const waiting = [...voters].filter(([name]) => !this.#ballots.has(name));
       const next = waiting.slice(0, this.#fewest(waiting.map(([name]) => name)));
       const ballots = await Promise.all(
         next.map(async ([name, voter]) => this.#ask(name, voter, voterTimeoutMs)),
       );
       for (const [at, [name]] of next.entries()) this.#ballots.set(name, ballots[at]!);
+      // A failure counts as an abstention, so it raises the caller's quorum by its own weight.
+      const failed = hasOwnQuorum ? [...this.#reasons.keys()] : [];
+      const quorum = failed.reduce((sum, name) => sum + electorate.weights.get(name)!, electorate.quorum);
+      this.#electorate = { ...electorate, quorum };
     }
   }
 
@@ -166,7 +176,7 @@ class Poll {
   }
 
   #fewest(waiting: readonly string[]): number {
-    const { question, electorate } = this.#parts;
+    const [{ question }, electorate] = [this.#parts, this.#electorate];
     const { tally } = outcomeOf(question, electorate, this.#ballots);
     const choice = question.choices.reduce((best, one) => (tally[one]! > tally[best]! ? one : best));
     const decides = (count: number): boolean => {
