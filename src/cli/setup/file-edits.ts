@@ -22,9 +22,9 @@ export function propertyEdit(keys: readonly string[], value: unknown): JsonEdit 
   return { keys, value, change: (_old, isAdding) => (isAdding ? value : undefined) };
 }
 
-/** `mark`: a text that occurs only in the JSON of our item. */
-export function listEdit(keys: readonly string[], value: unknown, mark: string): JsonEdit {
-  const isOurs = (item: unknown): boolean => JSON.stringify(item).includes(mark);
+/** `mark` matches only the JSON of our item. */
+export function listEdit(keys: readonly string[], value: unknown, mark: RegExp): JsonEdit {
+  const isOurs = (item: unknown): boolean => mark.test(JSON.stringify(item));
   /** Somebody may have put a hook of their own into our group. */
   const withoutOurs = (item: unknown): readonly unknown[] => {
     if (!isOurs(item)) return [item];

@@ -18,6 +18,8 @@ export interface SetupChoice {
 }
 
 const scriptName = "quorate-hook.sh";
+/** Our command in JSON, in any folder. The user's own scripts may have similar names. */
+const hookMark = /[\\/]quorate-hook\.sh\S* (?:claude|codex) \\"\$PPID\\"/;
 
 export function hookScriptPath(host: HostName, environment: Environment): string {
   const [variable, usual] = host === "codex" ? ["CODEX_HOME", ".codex"] : ["CLAUDE_CONFIG_DIR", ".claude"];
@@ -51,7 +53,7 @@ export function editsFor(
     ];
     return events.map((event) => {
       const matcher = event === "PreToolUse" ? { matcher: [...editTools, ...shellTools].join("|") } : {};
-      return listEdit(["hooks", event], { ...matcher, hooks: [hook] }, scriptName);
+      return listEdit(["hooks", event], { ...matcher, hooks: [hook] }, hookMark);
     });
   };
   if (host === "codex") {
@@ -70,7 +72,7 @@ export function editsFor(
     ];
   }
   const server = { type: "stdio", command, args: [...args, "--as", "claude"], alwaysLoad: true };
-  const allowed = listEdit(["permissions", "allow"], "mcp__quorate", '"mcp__quorate"');
+  const allowed = listEdit(["permissions", "allow"], "mcp__quorate", /^"mcp__quorate"$/);
   return [
     script,
     jsonEdit(beside("settings.json"), [...hooks("claude", ["PostToolUseFailure"]), allowed]),
