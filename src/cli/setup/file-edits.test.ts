@@ -30,3 +30,30 @@ test.for(["/old", "/it's old", "/$old"])(
     expect(JSON.parse(current.remove(old.add(theirs))!)).toEqual(JSON.parse(theirs));
   },
 );
+
+test("the error names the inline table", () => {
+  expect(() => edit.add('servers = { other = { command = "x" } }')).toThrow("it sets servers inline");
+});
+
+test.for(['"""', "'''"])("a header within a %s string is text", (quotes) => {
+  const theirs = `# it's mine\nnote = ${quotes}\n[servers.ours]\ncommand = "new"\nNever push.\n${quotes}\nmodel = "x"\n`;
+  expect(edit.add(theirs)).toBe(`${theirs}\n[servers.ours]\ncommand = "new"\n`);
+  expect(edit.remove(edit.add(theirs))).toBe(theirs);
+  expect(edit.remove(`[servers.ours]\nnote = ${quotes}\n[a]\n${quotes}\nlist = [\n[1],\n]\n[b]`)).toBe("[b]");
+  expect(() => edit.remove(`[servers.ours]\nnote = ${quotes}\n[a]\n`)).toThrow("no partner");
+});
+
+test("a second setup renews the command, and keeps the user's options and settings", () => {
+  const codex = editsOf("codex")[2]!;
+  const theirs = (text: string) =>
+    `${text.replace('"codex"', '"codex","--idle","2h"').replace('"approve"', '"prompt"')}enabled = false\n`;
+  expect(codex.add(theirs(editsOf("codex", "/old")[2]!.add("")))).toBe(theirs(codex.add("")));
+  expect(
+    codex.add(`[mcp_servers.quorate]\ncommand = "npx"\nargs = [\n"quorate", 'mcp', # "x"\n'--votes']`),
+  ).toContain('command = "node"\nargs = ["/new/q.js","mcp","--as","codex","--votes"]\n');
+  const quorate = { command: "npx", args: ["quorate", "mcp", "--as", "ann", "--votes"], env: { A: "1" } };
+  const added = editsOf("claude-code")[2]!.add(JSON.stringify({ mcpServers: { quorate } }));
+  expect(JSON.parse(added)).toMatchObject({
+    mcpServers: { quorate: { ...quorate, command: "node", args: quorate.args.with(0, "/new/q.js") } },
+  });
+});

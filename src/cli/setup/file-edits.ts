@@ -18,8 +18,24 @@ interface JsonEdit {
   change(old: unknown, isAdding: boolean): unknown;
 }
 
-export function propertyEdit(keys: readonly string[], value: unknown): JsonEdit {
-  return { keys, value, change: (_old, isAdding) => (isAdding ? value : undefined) };
+/** Sets the command of an MCP server's entry. The user's other settings in it stay. */
+export function serverEdit(
+  keys: readonly string[],
+  value: { command: string; args: readonly string[] },
+): JsonEdit {
+  const add = (old: unknown): unknown =>
+    isRecord(old) && "command" in old
+      ? { ...value, ...old, command: value.command, args: withOptionsOf(old["args"], value.args) }
+      : value;
+  return { keys, value, change: (old, isAdding) => (isAdding ? add(old) : undefined) };
+}
+
+/** Our arguments, with the options that the user gave after `mcp`. */
+function withOptionsOf(old: unknown, args: readonly string[]): readonly unknown[] {
+  const options: unknown[] =
+    Array.isArray(old) && old.includes("mcp") ? old.slice(old.indexOf("mcp") + 1) : [];
+  const hasKind = options.some((option) => /^--as\b/.test(String(option)));
+  return [...(hasKind ? args.slice(0, args.indexOf("--as")) : args), ...options];
 }
 
 /** `mark` matches only the JSON of our item. */
@@ -52,11 +68,7 @@ export function jsonEdit(path: string, edits: readonly JsonEdit[]): FileEdit {
       const [indent = "  "] = /^[ \t]+/m.exec(text) ?? [];
       return `${JSON.stringify(changed, undefined, indent)}\n`.replaceAll("\n", lineEndOf(text));
     } catch (error) {
-      throw refusal(
-        "BAD_VALUE",
-        `${path} can't be changed: ${thrownMessage(error)}.`,
-        "Correct it. Nothing was changed.",
-      );
+      throw unchangeable(path, thrownMessage(error));
     }
   };
   return {
@@ -81,44 +93,95 @@ function changeAt(
   return Object.values(changed).every((each) => each === undefined) ? undefined : changed;
 }
 
-/** Appends a table. Strings and lists of them are written as in JSON. */
+/** A string, a comment, or any other character. */
+const tomlToken =
+  /"""(?:\\[^]|[^\\])*?"{3,5}|'''[^]*?'{3,5}|"(?!"")(?:\\.|[^"\\\n])*"|'(?!'')[^'\n]*'|#.*|[^]/g;
+
+/** A header, a key with its whole value, or a line with neither. */
+interface Statement {
+  readonly text: string;
+  readonly table: string;
+  readonly isHeader: boolean;
+  /** A header's key is its table. Empty for a comment or a blank line. */
+  readonly key: string;
+  readonly strings: readonly string[];
+}
+
+/** Splits by tokens, because a line within a string or a list may look like a header. */
+function statementsOf(path: string, toml: string): readonly Statement[] {
+  const statements: Statement[] = [];
+  let [tokens, depth, table] = [[] as string[], 0, ""];
+  for (const { 0: token, index } of toml.matchAll(tomlToken)) {
+    tokens.push(token);
+    if (token === '"' || token === "'") break;
+    depth += Number(token === "[" || token === "{") - Number(token === "]" || token === "}");
+    if (depth !== 0 || (token !== "\n" && index + token.length < toml.length)) continue;
+    const text = tokens.join("");
+    const [, bracket, name = ""] = /^\s*(\[*)((?:"[^"]*"|'[^']*'|[^=\]#])*)/.exec(text)!;
+    const key = name.replaceAll(/\s*(["']?)([\w-]+)\1\s*/g, "$2");
+    if (bracket) table = key;
+    statements.push({
+      text,
+      table,
+      key,
+      isHeader: bracket !== "",
+      strings: tokens.filter((one) => /^["']/.test(one)),
+    });
+    tokens = [];
+  }
+  if (tokens.length > 0) throw unchangeable(path, "a quote or a bracket has no partner");
+  return statements;
+}
+
+/** Like `serverEdit`, for a table. Strings and lists of them are written as in JSON. */
 export function tomlEdit(
   path: string,
   table: string,
   settings: Readonly<Record<string, string | readonly string[]>>,
 ): FileEdit {
-  const lines = [
-    `[${table}]`,
-    ...Object.entries(settings).map(([key, value]) => `${key} = ${JSON.stringify(value)}`),
-  ];
-  const name = table
-    .split(".")
-    .map((key) => `\\s*["']?${key}["']?\\s*`)
-    .join("\\.");
-  // Matches our table up to the next one, without the comments above that one.
-  const ours = (below: string): RegExp =>
-    new RegExp(
-      `(?:^\\r?\\n)?^[ \\t]*\\[${name}${below}\\].*\\r?\\n?(?:(?:[ \\t]*(?:#.*)?\\r?\\n)*[ \\t]*[^\\s#[].*\\r?\\n?)*`,
-      "gm",
-    );
-  return {
-    path,
-    adds: lines,
-    add: (text = "") => {
-      const [end, others] = [lineEndOf(text), text.replace(ours(""), "")];
-      if (text.includes(lines.join(end))) return text;
-      const [parent, own] = table.split(".");
-      const inline = `^\\s*${parent}(?:\\s*=|\\.["']?${own}\\b)|^\\s*\\[${parent}\\].*(?:\\r?\\n(?!\\s*\\[).*)*\\r?\\n\\s*["']?${own}["']?\\s*[.=]`;
-      if (new RegExp(inline, "m").test(others))
-        throw refusal(
-          "BAD_VALUE",
-          `${path} sets ${table} in a way that can't be changed here.`,
-          "Remove that. Nothing was changed.",
-        );
+  const line = (key: string, value: unknown = settings[key]): string => `${key} = ${JSON.stringify(value)}`;
+  const lines = [`[${table}]`, ...Object.keys(settings).map((key) => line(key))];
+  const isOurs = (name: string): boolean => `${name}.`.startsWith(`${table}.`);
+  const remove = (text: string, isGone: (name: string) => boolean): string =>
+    statementsOf(path, text)
+      .filter((one, at, all) => {
+        // Comments above the next table stay. The blank line above ours goes.
+        const next = all.slice(at).find(({ key }) => key !== "");
+        if (one.key === "" && next?.isHeader !== false)
+          return one.text.trim() !== "" || next === undefined || next !== all[at + 1] || !isGone(next.table);
+        return !isGone(one.table);
+      })
+      .map((one) => one.text)
+      .join("");
+  const add = (text = ""): string => {
+    const [end, all] = [lineEndOf(text), statementsOf(path, text)];
+    for (const one of all) {
+      const name = one.table === "" ? one.key : `${one.table}.${one.key}`;
+      if (!isOurs(one.table) && (isOurs(name) || table.startsWith(`${name}.`)))
+        throw unchangeable(path, `it sets ${name} inline, and setup needs a [header] for each server`);
+    }
+    const has = (key: string): boolean => all.some((one) => one.table === table && one.key === key);
+    if (!has("command")) {
+      const others = remove(text, (name) => name === table);
       return (others === "" ? "" : others + end) + lines.join(end) + end;
-    },
-    remove: (text) => text?.replace(ours("(?:\\.[^\\]]+)?"), ""),
+    }
+    const missing = Object.keys(settings).filter((key) => !has(key));
+    const renewed = ({ text: old, key, isHeader, strings }: Statement): string => {
+      if (isHeader) return [lines[0], ...missing.map((each) => line(each)), ""].join(end);
+      if (key === "command") return line(key) + end;
+      if (key !== "args") return old;
+      const args = strings.map((one): unknown =>
+        /^"[^"]/.test(one) ? JSON.parse(one) : one.replace(/^("""|'''|["'])([^]*)\1$/, "$2"),
+      );
+      return line(key, withOptionsOf(args, settings[key] as readonly string[])) + end;
+    };
+    return all.map((one) => (one.table === table ? renewed(one) : one.text)).join("");
   };
+  return { path, adds: lines, add, remove: (text) => text && remove(text, isOurs) };
+}
+
+export function unchangeable(path: string, why: string): Error {
+  return refusal("BAD_VALUE", `${path} can't be changed: ${why}.`, "Correct it. Nothing was changed.");
 }
 
 function lineEndOf(text: string): string {

@@ -6,7 +6,7 @@ import { editTools, shellTools } from "../../coding/tool-names.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import type { Environment } from "../terminal/printer.ts";
 import { hookScript } from "./hook-script.ts";
-import { type FileEdit, jsonEdit, listEdit, propertyEdit, tomlEdit } from "./file-edits.ts";
+import { type FileEdit, jsonEdit, listEdit, serverEdit, tomlEdit } from "./file-edits.ts";
 
 export const hostNames = ["claude-code", "codex"] as const;
 export type HostName = (typeof hostNames)[number];
@@ -77,7 +77,7 @@ export function editsFor(
     script,
     jsonEdit(beside("settings.json"), [...hooks("claude", ["PostToolUseFailure"]), allowed]),
     jsonEdit(join(environment["CLAUDE_CONFIG_DIR"] || homedir(), ".claude.json"), [
-      propertyEdit(["mcpServers", "quorate"], server),
+      serverEdit(["mcpServers", "quorate"], server),
     ]),
   ];
 }

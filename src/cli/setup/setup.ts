@@ -61,6 +61,7 @@ export function setupCommand(context: CommandContext): Command {
       err.line(path);
       for (const line of adds) err.line(err.paint("dim", `  ${remove ? "-" : "+"} ${line}`));
     }
+    if (!remove && !context.json) err.line("Options and settings that you added to the server's entry stay.");
     if (!yes) await confirm(context, `This would change ${files.length} files.`, "Change these files?");
     // The host may have written them while we asked, so we read them again.
     for (const edit of edits) write(edit.path, change(edit));
