@@ -1,6 +1,15 @@
 /** `quorate setup`: gives coding agents the tools and hooks. */
-import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync, statSync } from "node:fs";
-import { dirname } from "node:path";
+import {
+  existsSync,
+  lchownSync,
+  lstatSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statSync,
+} from "node:fs";
+import { dirname, resolve } from "node:path";
 import { Argument, type Command, Option } from "commander";
 
 import { writeFileDurably } from "../../files/durable-file.ts";
@@ -8,7 +17,7 @@ import type { CommandContext } from "../context.ts";
 import { newCommand } from "../options.ts";
 import { mainFile } from "../package-root.ts";
 import { confirm } from "../terminal/confirm.ts";
-import type { FileEdit } from "./file-edits.ts";
+import { type FileEdit, unchangeable } from "./file-edits.ts";
 import { editsFor, type HostName, hostNames, type SetupChoice } from "./hosts.ts";
 
 interface SetupOptions extends Pick<SetupChoice, "worktrees"> {
@@ -56,6 +65,7 @@ export function setupCommand(context: CommandContext): Command {
       return context.result({ files }, [
         `Nothing to do: ${host} is ${remove ? "not set up" : "set up already"}.`,
       ]);
+    for (const path of files) checkWritable(path);
     const { err } = context.printers;
     for (const { path, adds } of context.json ? [] : edits) {
       err.line(path);
@@ -84,10 +94,21 @@ function textOf({ path }: FileEdit): string | undefined {
   return existsSync(path) ? readFileSync(path, "utf8") : undefined;
 }
 
-/** Keeps the file's permissions, and a link to it. */
-function write(path: string, text: string | undefined): void {
+/** `write` renames, which would replace a read-only file or a broken link. */
+export function checkWritable(path: string): void {
+  if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return;
+  if (!existsSync(path)) throw unchangeable(path, "it links to a file that does not exist");
+  if ((statSync(path).mode & 0o200) === 0) throw unchangeable(path, "it is read-only");
+}
+
+/** Keeps the file's permissions, its owner, and a link to it. What root creates goes to the folder's owner. */
+export function write(path: string, text: string | undefined): void {
   if (text === undefined) return rmSync(path, { force: true });
-  mkdirSync(dirname(path), { recursive: true });
-  if (existsSync(path)) writeFileDurably(realpathSync(path), text, statSync(path).mode);
-  else writeFileDurably(path, text, 0o600);
+  const made = mkdirSync(resolve(path, ".."), { recursive: true });
+  const isNew = !existsSync(path);
+  const file = isNew ? resolve(path) : realpathSync(path);
+  const { uid, gid, mode } = statSync(isNew ? dirname(made ?? path) : file);
+  writeFileDurably(file, text, isNew ? 0o600 : mode);
+  if (process.getuid?.() !== 0 || uid === 0) return;
+  for (let own = file; own !== dirname(made ?? file); own = dirname(own)) lchownSync(own, uid, gid);
 }

@@ -1,0 +1,27 @@
+/** Goal: setup respects a file's owner, permissions and links. Method: real files in a temporary folder. */
+import { chownSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+
+import { checkWritable, write } from "./setup.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "quorate-setup-"));
+const path = (name: string): string => join(folder, name);
+afterAll(() => rmSync(folder, { recursive: true }));
+
+test.skipIf(process.platform === "win32")("a read-only file and a broken link are refused", () => {
+  writeFileSync(path("fixed"), "", { mode: 0o444 });
+  symlinkSync("gone", path("link"));
+  expect(() => checkWritable(path("fixed"))).toThrow("read-only");
+  expect(() => checkWritable(path("link"))).toThrow("does not exist");
+  expect(() => checkWritable(path("absent/file"))).not.toThrow();
+});
+
+test.runIf(process.getuid?.() === 0)("root leaves a user's files to that user", () => {
+  writeFileSync(path("old"), "");
+  chownSync(path("old"), 1234, 1234);
+  chownSync(folder, 1235, 1235);
+  for (const name of ["old", "new/file"]) write(path(name), "{}");
+  expect(["old", "new", "new/file"].map((name) => statSync(path(name)).uid)).toEqual([1234, 1235, 1235]);
+});
