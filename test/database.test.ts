@@ -6,6 +6,7 @@ import { afterEach, describe, expect, it, vi } from "vitest";
 import type { Disk } from "../src/journal/disk.ts";
 import { nodeFaceClock } from "../src/platform/face-clock.ts";
 import { runJournalTests } from "../src/testing/journals.ts";
+import type { Head } from "../src/database/engine.ts";
 import { LocalCopy } from "../src/database/local-copy.ts";
 import { PartReader } from "../src/database/part-reader.ts";
 import { StoredFiles } from "../src/database/stored-files.ts";
@@ -191,6 +192,41 @@ it("E5: a database that went back in time is refused, even by a new replica that
   await expect(new HeadWatch(engine).look()).rejects.toThrow(
     "it had transaction 2 of epoch 1, and then 1 of epoch 1",
   );
+});
+
+describe("E5: after takeovers that a watch did not see", () => {
+  /** The watch sees transaction 3. Then the database loses some, and each new writer adds four. */
+  async function lookAfter(lostCount: number, takeovers: readonly Partial<Head>[]): Promise<unknown> {
+    const engine = new MemoryEngine();
+    const [writer, watch] = [await take(engine), new HeadWatch(engine)];
+    await writer.flush();
+    await writer.release();
+    await watch.look();
+    engine.stored = { ...writer.head, number: writer.head.number - lostCount };
+    for (const fields of takeovers) {
+      const next = (await Writer.take(engine, engine.stored, fields))!;
+      await next.flush();
+      await next.flush();
+      await next.release();
+    }
+    await watch.look().catch(() => {});
+    return new HeadWatch(engine).look();
+  }
+
+  it.each([1, 2, 4])(
+    "it notices a lost transaction, though %i writers have passed its number",
+    async (count) => {
+      const takeovers = Array.from({ length: count }, () => ({}));
+      await expect(lookAfter(1, takeovers)).rejects.toMatchObject({ code: "DIVERGED" });
+      await expect(lookAfter(0, takeovers)).resolves.toMatchObject({ epoch: 1 + count });
+    },
+  );
+
+  it("it accepts a recovery, and a writer that names no takeovers", async () => {
+    await expect(lookAfter(1, [{ epoch: 1e12, number: 1e15 }, {}])).resolves.toBeDefined();
+    await expect(lookAfter(0, [{}, { writer: "0a1b" }])).resolves.toBeDefined();
+    await expect(lookAfter(0, [{ writer: "0a1b" }, {}])).resolves.toBeDefined();
+  });
 });
 
 it("a URL is named without its secrets, and refused with the cause", async () => {

@@ -6,7 +6,10 @@ export interface Head {
   readonly epoch: number;
   /** Rises with each transaction. */
   readonly number: number;
-  /** Random, and new with each takeover: two replicas may try to take the same epoch. */
+  /**
+   * Begins with random digits, since two replicas may try to take the same epoch. Then, after hyphens: the numbers at which the
+   * last few epochs began, newest first (E5). They may be missing.
+   */
   readonly writer: string;
   /** For display: the writer's id and host. */
   readonly replica: string;

@@ -33,7 +33,7 @@ export class HeadWatch {
     const head = await (known === undefined ? wholeHead(this.#engine) : this.#engine.head());
     if (head !== undefined && head.stopped !== "") throw wentBack(this.#engine, head.stopped);
     if (known !== undefined && !follows(head, known)) {
-      const stopped = `it had transaction ${known.number} of epoch ${known.epoch}, and then ${head === undefined ? "none" : `${head.number} of epoch ${head.epoch}`}`;
+      const stopped = `it had transaction ${known.number} of epoch ${known.epoch}, and then ${head === undefined ? "none" : `${head.number} of epoch ${head.epoch}, which does not follow from it`}`;
       // Mark the head, so that replicas that never saw the later one stop too. May fail: a client may lack write access.
       // Without a head we keep the known generation: a restore may be under way, and its files must not count as none.
       const marked = { ...(head ?? known), leaseMs: known.leaseMs, writer: "", address: "", stopped };
@@ -70,7 +70,10 @@ async function hasParts(engine: Engine): Promise<boolean> {
 
 function follows(head: Head | undefined, known: Head): boolean {
   if (head === undefined || head.number < known.number) return false;
-  return head.epoch > known.epoch || head.writer === known.writer;
+  if (head.epoch <= known.epoch) return head.writer === known.writer;
+  // A new writer soon passes the numbers that were lost. So check where the epoch after ours began.
+  const first = head.writer.split("-")[head.epoch - known.epoch];
+  return first === undefined || Number(first) > known.number;
 }
 
 function wentBack({ name }: Engine, how: string): QuorateError {

@@ -14,6 +14,8 @@ const leaseShare = 0.9;
 /** How long we keep retrying after the lease has expired. If nobody has taken over, that saves reloading the files. */
 const graceMs = 1500;
 const retryMs = 50;
+/** A head says where this many epochs began. */
+const epochsNamed = 4;
 /** For the key and the fields of a part. */
 const partOverheadBytes = 200;
 
@@ -60,11 +62,12 @@ export class Writer {
     fields: Partial<Head>,
   ): Promise<Writer | undefined> {
     const { epoch = 0, number = 0, generation = 0, stopped = "" } = seen ?? {};
-    const writer = randomBytes(12).toString("hex");
+    const first = fields.number ?? number + 1;
+    const earlier = seen?.writer.split("-").slice(1, epochsNamed) ?? [];
     const head = {
       epoch: epoch + 1,
-      number: number + 1,
-      writer,
+      number: first,
+      writer: [randomBytes(12).toString("hex"), first, ...earlier].join("-"),
       replica: "",
       address: "",
       leaseMs,
