@@ -1,9 +1,51 @@
-/** Parsing of etcd URLs. Nothing connects here: `test/integration` has a real etcd. */
-import { expect, test } from "vitest";
+/** etcd's URLs, timeouts and messages. Calls are mocked here: `test/integration` has a real etcd. */
+import { afterEach, expect, test, vi } from "vitest";
+import { Finder } from "./finder.ts";
+import { GrpcClient, Received } from "./grpc.ts";
 import { openEngine } from "./url.ts";
+
+afterEach(() => void vi.restoreAllMocks());
+
+const members = "127.0.0.1:1,127.0.0.1:2";
+const timedOut = Object.assign(new Error("aborted"), { name: "AbortError" });
+const headAt = async (url: string): Promise<unknown> => (await openEngine(url)).head();
 
 test("a list of hosts may have blanks on both sides of a comma", async () => {
   const engine = await openEngine("etcd://127.0.0.1:1 , 127.0.0.1:2");
   expect(engine.name).toContain("127.0.0.1:2");
   await engine.close();
+});
+
+test("a login soon leaves a silent member, and waits long only for the last one", async () => {
+  const call = vi.spyOn(GrpcClient.prototype, "call").mockResolvedValue(new Received(Buffer.alloc(0)));
+  call.mockRejectedValueOnce(timedOut);
+  await headAt(`etcd://ann:secret@${members}`);
+  const logins = call.mock.calls.filter(([, method]) => method.endsWith("Authenticate"));
+  expect(logins.map((login) => login[3].timeoutMs)).toEqual([700, 10_000]);
+});
+
+test("a client waits for a silent database only as long as it was told to", async () => {
+  vi.spyOn(GrpcClient.prototype, "call").mockReturnValue(new Promise(() => {}));
+  await expect(Finder.open(`etcd://${members}`, 1)).rejects.toThrow("does not answer");
+});
+
+test("a failure names each member that was tried, until one answers", async () => {
+  const call = vi.spyOn(GrpcClient.prototype, "call").mockRejectedValue(new Error("refused"));
+  const engine = await openEngine(`etcd://${members}`);
+  call.mockRejectedValueOnce(timedOut);
+  await expect(engine.head()).rejects.toThrow(/:1: no answer in time.*no leader; \S+:2: refused/);
+  call.mockResolvedValueOnce(new Received(Buffer.alloc(0)));
+  await engine.head();
+  await expect(engine.head()).rejects.toThrow(/:1: refused; \S+:2: refused/);
+});
+
+test.each([
+  ["authentication is not enabled", "out of the URL"],
+  ["mvcc: database space exceeded", "quota"],
+])("the hint for `%s` says what to do", async (refusal, hint) => {
+  vi.spyOn(GrpcClient.prototype, "call").mockRejectedValue(new Error(`etcdserver: ${refusal}`));
+  await expect(headAt(`etcd://ann:secret@${members}`)).rejects.toHaveProperty(
+    "hint",
+    expect.stringContaining(hint),
+  );
 });

@@ -2,13 +2,12 @@
  * A data folder under `/quorate/FOLDER/` in etcd. We use four of its gRPC calls; the field numbers come from its `rpc.proto`.
  * Through its JSON gateway, a takeover with 100 MB takes 50 % longer.
  */
-import { readFileSync } from "node:fs";
 import { badOption, reading, thrownMessage } from "../core/arguments.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
 import { canonicalJson } from "../core/json.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
 import { GrpcClient, type Message, Received } from "./grpc.ts";
-import type { DatabaseUrl } from "./url.ts";
+import { type DatabaseUrl, readKeyFile } from "./url.ts";
 
 /** etcd's default `--quota-backend-bytes`. */
 const quotaDefault = 2 ** 31;
@@ -40,6 +39,8 @@ export class Etcd implements Engine {
   readonly #quota: number;
   readonly #login: Message | undefined;
   readonly #client: GrpcClient;
+  /** Why each member has failed since the last answer. */
+  readonly #faults = new Map<string, string>();
   #turn = 0;
   #answerMs = answerMs.least;
   #token: string | undefined;
@@ -73,7 +74,7 @@ export class Etcd implements Engine {
             [login.password]: decodeURIComponent(password),
           }));
     const files = Object.entries(tlsOptions).flatMap(([key, option]) =>
-      query.getAll(key).map((path) => [option, readKeyFile(path)]),
+      query.getAll(key).map((path) => [option, readKeyFile(key, path)]),
     );
     this.#client = new GrpcClient(Object.fromEntries(files) as object);
   }
@@ -165,35 +166,47 @@ export class Etcd implements Engine {
     timeoutMs?: number,
     left: number = this.#members.length,
   ): Promise<Received> {
-    return this.#call(path, body, timeoutMs).catch(async (error: QuorateError) => {
+    // A login may be slow, since etcd hashes the password. Wait for it if no other member is left.
+    const loginMs = left <= 1 ? answerMs.most : undefined;
+    return this.#call(path, body, timeoutMs, loginMs).catch(async (error: QuorateError) => {
       if (error.code !== "CANNOT_CONNECT" || left <= 1) throw error;
       return this.#read(path, body, timeoutMs, left - 1);
     });
   }
 
-  async #call(path: string, body: Message, timeoutMs: number = this.#answerMs): Promise<Received> {
+  async #call(
+    path: string,
+    body: Message,
+    timeoutMs: number = this.#answerMs,
+    loginMs: number = this.#answerMs,
+  ): Promise<Received> {
     const [turn, hadToken] = [this.#turn, this.#token !== undefined];
     try {
       if (this.#login !== undefined)
-        this.#token ??= (await this.#post("Auth/Authenticate", this.#login, answerMs.most))
+        this.#token ??= (await this.#post("Auth/Authenticate", this.#login, loginMs))
           .bytes(answers.token)
           .toString();
       const answer = await this.#post(path, body, timeoutMs);
       this.#answerMs = Math.max(answerMs.least, this.#answerMs * 0.95);
+      this.#faults.clear();
       return answer;
     } catch (error) {
       if (error instanceof QuorateError) throw error;
-      if (hadToken && endedToken.test(thrownMessage(error))) return this.#call(path, body, timeoutMs);
+      if (hadToken && endedToken.test(thrownMessage(error)))
+        return this.#call(path, body, timeoutMs, loginMs);
       if (turn === this.#turn) this.#turn += 1;
       if ((error as Error).name === "AbortError")
         this.#answerMs = Math.min(answerMs.most, 1.5 * this.#answerMs);
       const why =
         (error as Error).name === "AbortError"
-          ? "no answer in time"
+          ? "no answer in time, so it hangs or has no leader"
           : thrownMessage(error) || (error as NodeJS.ErrnoException).code;
+      const member = this.#members[turn % this.#members.length]!;
+      this.#faults.set(member, `${this.#members.length > 1 ? `${member}: ` : ""}${why}`);
+      const faults = [...this.#faults.values()].join("; ");
       throw notDone(
         "CANNOT_CONNECT",
-        `${this.name}: ${why}.`,
+        `${this.name}: ${faults}.`,
         /SSL|TLS|certificate/i.test(why ?? "")
           ? "Check cacert, cert and key in the URL, and whether it needs etcd:// or etcds://."
           : "Check that etcd runs there, has a leader, and whether it needs etcd:// or etcds://.",
@@ -216,27 +229,18 @@ export class Etcd implements Engine {
       throw notDone(
         "DISK_FULL",
         `${this.name}: ${why}.`,
-        "Compact and defragment etcd, and disarm its alarm.",
+        "Compact and defragment etcd, or raise its quota. Then disarm its alarm.",
       );
     if (/permission denied|authentication|user name|too large|larger than max|too many operations/.test(why))
       throw notDone(
         "DENIED",
         `${this.name}: ${why}.`,
-        "docs/database.md has the rights and limits that Quorate needs.",
+        why.includes("not enabled")
+          ? "Leave user and password out of the URL."
+          : "docs/database.md has the rights and limits that Quorate needs.",
       );
     // The token has expired: the next call logs in again.
     if (endedToken.test(why)) this.#token = undefined;
     throw error;
-  }
-}
-
-function readKeyFile(path: string): Buffer {
-  try {
-    return readFileSync(path);
-  } catch (error) {
-    throw badOption(
-      `Cannot read a file that the URL names: ${thrownMessage(error)}.`,
-      "Check cacert, cert and key.",
-    );
   }
 }

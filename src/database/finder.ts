@@ -8,6 +8,8 @@ import { HeadWatch } from "./watch.ts";
 /** We also poll while all is well, to notice if the database is rolled back. */
 const lookMs = 5000;
 const takeoverLookMs = 150;
+/** The least leaves time to connect, so that a short wait does not hide the real error. The most is a timer's limit. */
+const firstLookMs = { least: 1000, most: 2 ** 31 - 1 };
 
 export class Finder {
   /** The last known address of an active replica. */
@@ -31,7 +33,7 @@ export class Finder {
     const { name } = finder.#engine;
     const hint = "Start one with `quorate up --data URL`, or with `Agent.start`.";
     try {
-      let head = await finder.#watch.look();
+      let head = await Promise.race([finder.#watch.look(), ...(waitMs > 0 ? [late(name, waitMs)] : [])]);
       while (head?.address === "" && performance.now() < endsAtMs)
         // oxlint-disable-next-line no-await-in-loop -- polls
         head = await sleep(takeoverLookMs).then(async () => finder.#watch.look());
@@ -74,4 +76,9 @@ export class Finder {
     clearInterval(this.#timer);
     await this.#engine.close();
   }
+}
+
+async function late(name: string, waitMs: number): Promise<never> {
+  await sleep(Math.min(Math.max(waitMs, firstLookMs.least), firstLookMs.most), undefined, { ref: false });
+  throw notDone("CANNOT_CONNECT", `${name} does not answer.`, "Check the way to it.");
 }

@@ -1,5 +1,6 @@
 /** The URL of a data folder in a database: `postgres://user@host/database?folder=main`, `etcd://host:2379,other:2379?folder=main`. */
-import { badOption, shown } from "../core/arguments.ts";
+import { readFileSync } from "node:fs";
+import { badOption, shown, thrownMessage } from "../core/arguments.ts";
 import type { Engine } from "./engine.ts";
 
 export interface DatabaseUrl {
@@ -49,6 +50,15 @@ export async function openEngine(text: string): Promise<Engine> {
     `A data folder can't be in ${scheme}://.`,
     "Give the path of a folder, or a URL with postgres://, etcd:// or etcds://.",
   );
+}
+
+/** Reads the file that an option of the URL names. Throws `BAD_OPTION`. */
+export function readKeyFile(option: string, path: string): Buffer {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    throw badOption(`Cannot read a file that the URL names: ${thrownMessage(error)}.`, `Check ${option}.`);
+  }
 }
 
 function partsOf(text: string): Omit<DatabaseUrl, "folder" | "name"> {
