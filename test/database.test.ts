@@ -194,7 +194,7 @@ it("E5: a database that went back in time is refused, even by a new replica that
   );
 });
 
-describe("E5: after takeovers that a watch did not see", () => {
+describe("E5: a watch that has missed takeovers", () => {
   /** The watch sees transaction 3. Then the database loses some, and each new writer adds four. */
   async function lookAfter(lostCount: number, takeovers: readonly Partial<Head>[]): Promise<unknown> {
     const engine = new MemoryEngine();
@@ -214,7 +214,7 @@ describe("E5: after takeovers that a watch did not see", () => {
   }
 
   it.each([1, 2, 4])(
-    "it notices a lost transaction, though %i writers have passed its number",
+    "notices a lost transaction, though %i writers have passed its number",
     async (count) => {
       const takeovers = Array.from({ length: count }, () => ({}));
       await expect(lookAfter(1, takeovers)).rejects.toMatchObject({ code: "DIVERGED" });
@@ -222,7 +222,7 @@ describe("E5: after takeovers that a watch did not see", () => {
     },
   );
 
-  it("it accepts a recovery, and a writer that names no takeovers", async () => {
+  it("accepts a recovery, and a writer that names no takeovers", async () => {
     await expect(lookAfter(1, [{ epoch: 1e12, number: 1e15 }, {}])).resolves.toBeDefined();
     await expect(lookAfter(0, [{}, { writer: "0a1b" }])).resolves.toBeDefined();
     await expect(lookAfter(0, [{ writer: "0a1b" }, {}])).resolves.toBeDefined();
@@ -251,6 +251,7 @@ it("a URL is named without its secrets, and refused with the cause", async () =>
     ["host=db password=secret", "postgres://"],
     ["postgres://a,b/app", "one host"],
     ["postgres://db/app?foldr=b", "mean folder"],
+    ["postgres://db/app?sslrootcert=/nowhere", "ENOENT"],
     ["etcds://a?cacert=/nowhere", "ENOENT"],
     ["etcd://a?folder=x/y", "no name"],
     ["etcd://a?quote=1", "option"],

@@ -2,7 +2,7 @@
 import pg from "pg";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
-import type { DatabaseUrl } from "./url.ts";
+import { type DatabaseUrl, readKeyFile } from "./url.ts";
 import { badOption } from "../core/arguments.ts";
 
 /** `docs/database.md` has the same text, for those who create the tables themselves. */
@@ -52,6 +52,10 @@ export class Postgres implements Engine {
         "The database's URL has a wrong host or port.",
         "Name one host, the primary, as in db.example.com:5432.",
       );
+    for (const [key, file] of query)
+      if (/^ssl(cert|key|rootcert)$/.test(key) && file !== "") readKeyFile(key, file);
+    // node-postgres does not know `allow`, and would check the certificate.
+    if (query.get("sslmode") === "allow" && !query.has("sslrootcert")) query.set("sslmode", "prefer");
     // So `sslmode` means what it does for psql.
     if (!query.has("uselibpqcompat")) query.set("uselibpqcompat", "true");
     // Without it, a query that we gave up would keep its connection on the server for as long as a table is locked.
@@ -262,13 +266,19 @@ export class Postgres implements Engine {
   }
 }
 
-/** Poolers refuse `lock_timeout`. And psql falls back to plain text with these modes, but node-postgres does not. */
+/** Poolers refuse `lock_timeout`. And psql changes between plain text and TLS with these modes, but node-postgres does not. */
 function dropRefused(options: URLSearchParams, message: string): boolean {
   if (message.includes("lock_timeout") && options.has("lock_timeout")) {
     options.delete("lock_timeout");
     return true;
   }
   const mode = options.get("sslmode") ?? process.env["PGSSLMODE"];
+  const mayBeginTls =
+    (mode ?? "allow") === "allow" && ![...options.keys()].some((key) => key.startsWith("ssl"));
+  if (mayBeginTls && /no encryption|SSL off|SSL.* required/.test(message)) {
+    options.set("sslmode", "prefer");
+    return true;
+  }
   if (!message.includes("does not support SSL") || (mode !== "prefer" && mode !== "allow")) return false;
   options.set("sslmode", "disable");
   return true;

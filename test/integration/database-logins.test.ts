@@ -137,5 +137,16 @@ describe.skipIf(missing !== undefined)("a database", { timeout: 120_000 }, () =>
       code: "DENIED",
       message: /certificate/,
     });
+
+    writeFileSync(join(data, "pg_hba.conf"), "hostssl all all 127.0.0.1/32 trust\n");
+    await postgres.query("SELECT pg_reload_conf()");
+    await vi.waitFor(
+      async () => expect(headAt(`${postgres.url}?sslmode=disable`)).rejects.toThrow("pg_hba"),
+      30_000,
+    );
+    expect(await headAt(postgres.url)).toBeUndefined();
+    expect(await headAt(`${postgres.url}?sslmode=allow`)).toBeUndefined();
+    for (const options of ["ssl=true", `sslmode=allow&sslrootcert=${pem("foreign/ann")}`])
+      await expect(headAt(`${postgres.url}?${options}`)).rejects.toThrow("certificate");
   });
 });
