@@ -222,7 +222,12 @@ export class Replica {
     const megabytes = [...files.byPath.values()].reduce((sum, { end }) => sum + end / 1e6, 0);
     const readMs = Math.ceil(readMsPerMegabyte * megabytes);
     await writer.flush({ leaseMs: leaseMs + readMs });
-    using storage = await storageOf(files);
+    using storage = await storageOf(files, () =>
+      this.#tell(
+        "warn",
+        `${this.#engine.name} is near its quota: compact it, or raise its quota and ?quota=`,
+      ),
+    );
     await this.#relay?.close();
     this.#relay = undefined;
     const { gossip = {} } = this.#options;
@@ -260,7 +265,7 @@ export class Replica {
 }
 
 /** The journal gets no new segment once the next snapshot would not fit: the group then refuses writes, but answers reads. */
-async function storageOf(files: StoredFiles): Promise<Storage & Disposable> {
+async function storageOf(files: StoredFiles, onFull: () => void): Promise<Storage & Disposable> {
   const { writer } = files;
   let limit = Infinity;
   const look = async (): Promise<void> => {
@@ -271,7 +276,12 @@ async function storageOf(files: StoredFiles): Promise<Storage & Disposable> {
   const timer = setInterval(() => void look(), roomLookMs).unref();
   const snapshotBytes = (): number =>
     Math.max(0, ...[...files.byPath].map(([path, { end }]) => (path.startsWith("snapshots/") ? end : 0)));
-  const hasRoom = (more: number): boolean => writer.writtenBytes + snapshotBytes() + more < limit;
+  const fits = (byteLength: number): boolean => {
+    if (writer.writtenBytes + byteLength < limit) return true;
+    onFull();
+    return false;
+  };
+  const hasRoom = (more: number): boolean => fits(snapshotBytes() + more);
   // A start needs one new segment. It takes next to no room while it is empty, and without it we could not even serve reads.
   let segmentsCreated = 0;
   return {
@@ -289,7 +299,7 @@ async function storageOf(files: StoredFiles): Promise<Storage & Disposable> {
         prefix: "snapshots/",
         hasRoom: () => hasRoom(0),
         // The state may have grown far beyond the last snapshot.
-        mayWrite: (byteLength) => writer.writtenBytes + byteLength < limit,
+        mayWrite: fits,
       }),
       journal: smallJournal,
     }),

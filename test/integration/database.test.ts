@@ -328,7 +328,12 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     const used = 0.8 * 2 ** 31 - (await engine.room());
     await engine.close();
     let isFull = false;
-    const logger = { ...silentLogger, error: (line: string) => void (isFull ||= line.includes("is full")) };
+    const warnings: string[] = [];
+    const logger = {
+      ...silentLogger,
+      warn: (line: string) => void warnings.push(line),
+      error: (line: string) => void (isFull ||= line.includes("is full")),
+    };
     const folder = urls.etcd();
     await using agent = await Agent.start({
       id: "a",
@@ -340,6 +345,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     for (let key = 1; key < 200 && !isFull; key++)
       await map.put(String(key), "x".repeat(200_000), { timeoutMs: 500 }).catch(() => {});
     expect(isFull).toBe(true);
+    expect(warnings.filter((line) => /quota.*compact/.test(line))).toHaveLength(1);
     expect(await map.size(slow)).toBeLessThan(125);
     expect(await map.get("0", slow)).toBeDefined();
     await agent.close();
