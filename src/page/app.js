@@ -135,8 +135,10 @@ function trouble() {
 }
 
 function dialog() {
-  const { question, isSending, failure } = state;
-  const close = () => set({ question: undefined });
+  const { question, armed, isSending, failure } = state;
+  // Nothing calls back a request that is under way, so the dialog stays to show its result.
+  const close = (/** @type {Event} */ event) =>
+    isSending ? event.preventDefault() : set({ question: undefined });
   const submit = (/** @type {SubmitEvent & { currentTarget: HTMLFormElement }} */ event) => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
@@ -149,8 +151,8 @@ function dialog() {
       ${question.body}
       <p class="bad" role="alert">${visible(failure)}</p>
       <p class="buttons">
-        <button type="button" onClick=${close}>Cancel</button>
-        <button class="yes">${isSending ? "Sending …" : question.yes}</button>
+        <button type="button" disabled=${isSending} onClick=${close}>Cancel</button>
+        <button class="yes" disabled=${armed !== question}>${isSending ? "Sending …" : question.yes}</button>
       </p>
     </form>`;
   return html`<dialog aria-labelledby="question" onCancel=${close}>${form}</dialog>`;
@@ -173,7 +175,10 @@ onChange(() => {
   if (state.notice !== "") document.getElementById("needs")?.focus({ preventScroll: true });
 });
 
-addEventListener("hashchange", () => void refresh());
+addEventListener("hashchange", () => {
+  set({ failure: "" });
+  void refresh();
+});
 addEventListener("online", () => void refresh());
 document.addEventListener("visibilitychange", () => void refresh());
 set({});

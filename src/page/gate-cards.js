@@ -1,7 +1,7 @@
 /** Gates: requests for approval, runs in doubt, and the gate that a link opens. */
 import { html } from "./html.js";
 import { button, exactly, field, span, text, visible } from "./parts.js";
-import { ownName, post, state } from "./store.js";
+import { gateNow, ownName, post, state } from "./store.js";
 
 /** @typedef {import("../http/overview.ts").ShownGate} Gate */
 /** @typedef {NonNullable<Gate["approvals"]>} Approvals */
@@ -71,7 +71,7 @@ function answers(gate, approvals) {
   const { name: proven, role } = state.overview?.me ?? {};
   const own = ownName() ?? "";
   if (!approvals.from.includes(own) || (proven === undefined && role !== "admin")) return undefined;
-  const gone = "It no longer waits for you: it has changed, or another person has answered.";
+  const gone = "This changed nothing: the request has changed, or another person has answered.";
   const approve = () => ({
     title: `Approve ${name}?`,
     body: html`${request(gate, approvals)}
@@ -79,7 +79,8 @@ function answers(gate, approvals) {
     yes: "Yes, approve",
     act: async () => {
       const answer = await post("gates", name, "approve", { args, runs });
-      return answer["approved"] ? `You approved ${name}.` : gone;
+      if (!answer["approved"]) throw new Error(gone);
+      return `You approved ${name}.`;
     },
   });
   const refuse = () => ({
@@ -90,7 +91,8 @@ function answers(gate, approvals) {
     yes: "Yes, refuse",
     act: async (/** @type {FormData} */ form) => {
       const answer = await post("gates", name, "refuse", { reason: field(form, "reason"), args });
-      return answer["refused"] ? `You refused ${name}.` : gone;
+      if (!answer["refused"]) throw new Error(gone);
+      return `You refused ${name}.`;
     },
   });
   return html`<p class="buttons">
@@ -102,7 +104,9 @@ function answers(gate, approvals) {
 function settling({ name, token, by }) {
   const resolve = async (/** @type {object} */ outcome) => {
     const answer = await post("gates", name, "resolve", { token, ...outcome });
-    return answer["resolved"] ? `You settled ${name}.` : `${name} is no longer in doubt.`;
+    if (answer["resolved"]) return `You settled ${name}.`;
+    const result = (await gateNow(name))?.kind === "ran" ? "counts" : "does not count";
+    throw new Error(`This changed nothing: that run is no longer in doubt, and ${name} ${result} as run.`);
   };
   const ran = () => ({
     title: `Has ${name} run?`,

@@ -39,7 +39,11 @@ export function needsYou(overview) {
 function motionCard(motion) {
   const { name, question, closesAtMs, missing } = motion;
   const cast = async (/** @type {object} */ ballot, reason = "") => {
-    await post("motions", name, "cast", { ballot, ...(reason && { reason }) });
+    await post("motions", name, "cast", {
+      ballot,
+      seen: { question, closesAtMs },
+      ...(reason && { reason }),
+    });
     return `Your ballot on ${name} is counted.`;
   };
   const vote = () => ({
@@ -116,7 +120,8 @@ function deadCard({ name, id, value, attempts, reason, sinceMs }) {
         <p>${effect}</p>`,
       yes: `Yes, ${verb}`,
       act: async () => {
-        await post("queues", name, verb, { id });
+        const { removed } = await post("queues", name, verb, { id });
+        if (removed === false) throw new Error(`This changed nothing: ${task} is no longer a dead letter.`);
         return verb === "retry" ? `You put ${task} back.` : `You removed ${task}.`;
       },
     }));

@@ -2,11 +2,13 @@
 import { html } from "./html.js";
 import { ask, refresh, set, state } from "./store.js";
 
-/** Spells out characters that can't be seen, or that reorder their neighbours: they could disguise an amount. @param {string} written */
+/**
+ * Spells out characters that can't be seen, that reorder their neighbours, or that pile up on them: they could disguise an amount.
+ * @param {string} written
+ */
 export function visible(written) {
-  return written.replaceAll(
-    /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]/gu,
-    (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,
+  return written.replaceAll(/\p{M}{5,}|(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]/gu, (found) =>
+    Array.from(found, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`).join(""),
   );
 }
 
@@ -15,10 +17,10 @@ export function text(written) {
   return html`<bdi>${visible(written)}</bdi>`;
 }
 
-/** JSON with each string isolated, so that one in Hebrew or Arabic can't reorder its neighbours. @param {unknown} value */
+/** JSON from left to right. Words and signs beyond ASCII are isolated, so that Hebrew or Arabic can't reorder their neighbours. @param {unknown} value */
 function json(value) {
-  return JSON.stringify(value)
-    .split(/("(?:[^"\\]|\\.)*")/)
+  return visible(JSON.stringify(value))
+    .split(/((?:(?![ -~])[\p{L}\p{M}])+|[^ -~])/u)
     .map((piece, at) => (at % 2 === 0 ? piece : text(piece)));
 }
 
@@ -26,9 +28,9 @@ function json(value) {
 export function exactly(value) {
   const isRecord = typeof value === "object" && value !== null && !Array.isArray(value);
   const entries = isRecord ? Object.entries(value) : [];
-  const pairs = entries.length > 0 ? entries : [/** @type {const} */ (["arguments", value])];
+  if (entries.length === 0) return html`<p>Arguments: <code>${json(value)}</code></p>`;
   return html`<dl>
-    ${pairs.map(
+    ${entries.map(
       ([key, each]) =>
         html`<dt>${/^[\w-]+$/.test(key) ? key : json(key)}</dt>
           <dd>${json(each)}</dd>`,

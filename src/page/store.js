@@ -3,7 +3,7 @@
 /** @typedef {import("../http/overview-route.ts").Overview} Overview */
 /**
  * A confirmation dialog. It keeps what it showed when it opened, so a request that changes, or a list
- * that moves, can't redirect a click. `act` resolves to what happened.
+ * that moves, can't redirect a click. `act` resolves to what it did, and rejects if it did not do that.
  * @typedef {{ title: string, body: unknown, yes: string, act: (form: FormData) => Promise<string> }} Question
  */
 
@@ -12,6 +12,8 @@ const group = new URLSearchParams(location.search).get("group") ?? "main";
 const tokenKey = `quorate token ${group}`;
 const nameKey = "quorate name";
 const answerMsMax = 6000;
+/** Longer than a double tap, whose second half may land on the dialog's button. */
+const unarmedMs = 500;
 export const rowsAtFirst = 50;
 
 export const state = {
@@ -22,6 +24,8 @@ export const state = {
   problem: /** @type {Problem | undefined} */ (undefined),
   notice: "",
   question: /** @type {Question | undefined} */ (undefined),
+  /** The last question that has been open long enough to take a yes. */
+  armed: /** @type {Question | undefined} */ (undefined),
   isSending: false,
   /** Why the answer to the question failed. */
   failure: "",
@@ -111,6 +115,11 @@ export async function post(kind, name, verb, body) {
   );
 }
 
+/** @param {string} gate */
+export async function gateNow(gate) {
+  return /** @type {Overview} */ (await requestAsPerson("overview", { gate, rows: "0" })).gate;
+}
+
 let refreshes = 0;
 
 export async function refresh() {
@@ -133,7 +142,9 @@ export function isSignedOut(problem) {
 
 /** @param {Question} question */
 export function ask(question) {
+  if (state.isSending) return;
   set({ question, failure: "", notice: "" });
+  setTimeout(() => set({ armed: question }), unarmedMs);
 }
 
 /** Does what the person has agreed to. @param {() => Promise<string>} act */

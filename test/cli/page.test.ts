@@ -5,7 +5,7 @@
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createHash, X509Certificate } from "node:crypto";
-import type { Page } from "playwright-core";
+import type { Page, Route } from "playwright-core";
 import { describe, expect, test } from "vitest";
 
 import { connect } from "../../src/api/connect.ts";
@@ -39,6 +39,12 @@ async function signedIn(link: string, options: object = phone): Promise<Page> {
   return page;
 }
 
+async function typeAndEnter(page: Page, text: string): Promise<void> {
+  await page.keyboard.type(text);
+  await page.locator("dialog .yes:enabled").waitFor();
+  await page.keyboard.press("Enter");
+}
+
 describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
   withBrowser();
 
@@ -60,6 +66,9 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await press(preview, "Sign in");
     await shows(preview, "This link was used already");
     await expectSound(preview);
+    await preview.goto(await linkFor("bob"));
+    await shows(preview, "Sign in as bob");
+    expect(await preview.getByText("This link was used already").count()).toBe(0);
 
     const odd = `refund:../${markup}?#%`;
     const [first, second] = [refund("refund:1017", 4200), refund(odd, 1)];
@@ -86,7 +95,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
 
     await page.getByRole("button", { name: `Refuse ${odd}` }).focus();
     await page.keyboard.press("Enter");
-    await page.keyboard.type(`${markup}\n`);
+    await typeAndEnter(page, markup);
     expect(await second).toEqual({ kind: "refused", by: "ann", reason: markup });
     await shows(page, "Nothing waits for a person.");
     expect(await page.title()).toBe("Quorate");
@@ -160,6 +169,76 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     expect(await page.getByRole("listitem").count()).toBe(1);
   });
 
+  test("does only what a person saw and meant, and says when it did nothing", async () => {
+    await using place = new Workplace();
+    const { linkFor, asAdmin } = await withRule(place, 1);
+    await using bot = await connect({ name: "bot" });
+    const { gates, motions, queues } = bot.group().state;
+    const motion = { question: "Go?", choices: ["yes", "no"], voters: ["ann"] };
+    await motions.open("go", motion);
+    const id = await queues.enqueue("mail", 1, { attemptsMax: 1 });
+    await (await queues.claim("mail"))!.giveBack();
+    await gates.once("pay", null, () => Promise.reject(new Error("lost"))).catch(() => {});
+    const odd = { memo: "ש 100 -> 7", marks: `e${"\u0336\u030D".repeat(150)}` };
+    await gates.once("refund:1", odd, () => {}, { whenAsked: "return" });
+    await gates.once("refund:2", [1], () => {}, { whenAsked: "return" });
+    const page = await signedIn(await linkFor("ann"));
+    await shows(page, "Arguments: [1]");
+    await shows(page, String.raw`e\u{336}\u{30d}`);
+    await expectSound(page);
+    const lefts = await page.evaluate<number[]>(`(() => {
+      const texts = document.createTreeWalker([...document.querySelectorAll("dd")].find((dd) => dd.textContent.includes("ש")), 4);
+      const [range, lefts] = [new Range(), []];
+      for (let node; (node = texts.nextNode()); )
+        for (let at = 0; at < node.length; at++) {
+          range.setStart(node, at);
+          range.setEnd(node, at + 1);
+          lefts.push(range.getBoundingClientRect().left);
+        }
+      return lefts;
+    })()`);
+    expect(lefts).toEqual(lefts.toSorted((a, b) => a - b));
+
+    const late = async (first: string, meanwhile: () => Promise<unknown>, says: string): Promise<void> => {
+      await press(page, first);
+      await meanwhile();
+      await page.locator("dialog .yes").click();
+      await page.getByRole("dialog").getByText(says).waitFor();
+      await press(page, "Cancel");
+    };
+    const reopen = async (): Promise<void> => {
+      await motions.close("go");
+      await motions.forget("go");
+      await motions.open("go", motion);
+    };
+    await late("Abstain go", reopen, "has changed since you read it");
+    expect(await motions.get("go")).toMatchObject({ missing: ["ann"] });
+    await late(`Remove task ${id} of mail`, async () => queues.retry("mail", id), "no longer a dead letter");
+    const { token } = (await gates.get("pay")) as { token: number };
+    await late(
+      "It has run pay",
+      async () => gates.resolve("pay", token, "notRun"),
+      "pay does not count as run",
+    );
+    await late("Approve refund:2", async () => asAdmin("gates", "forget", "refund:2"), "changed nothing");
+
+    // Both clicks come in one task, so no timer runs between them.
+    const afterDoubleTap = await page.evaluate(`
+      document.querySelector('[aria-label="Approve refund:1"]').click();
+      document.querySelector("dialog .yes").click();
+      document.querySelector("dialog .yes").textContent.trim()`);
+    expect(afterDoubleTap).toBe("Yes, approve");
+    const held = new Promise<Route>((resolve) => void page.route("**/approve?*", resolve));
+    await press(page, "Yes, approve");
+    const request = await held;
+    expect(await page.getByRole("button", { name: "Cancel" }).isDisabled()).toBe(true);
+    // A browser lets a page refuse only the first Escape.
+    for (const key of ["Escape", "Escape"]) await page.keyboard.press(key);
+    await page.locator('[aria-label="Refuse refund:1"]').dispatchEvent("click");
+    await request.abort();
+    await page.getByRole("dialog", { name: "Approve refund:1?" }).getByText("did not answer").waitFor();
+  });
+
   test("says who leads, why nothing is decided, and when the connection is lost", async () => {
     await using place = new Workplace();
     const { linkFor, pids } = await withRule(place, 3);
@@ -212,7 +291,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await press(page, "Show more");
     await shows(page, "200 of 3,000.");
     await press(page, "Say who you are");
-    await page.keyboard.type("ann\n");
+    await typeAndEnter(page, "ann");
     await page.getByRole("searchbox").fill("#2999#");
     await press(page, "Approve job:2999");
     await press(page, "Yes, approve");
