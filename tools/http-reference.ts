@@ -38,6 +38,7 @@ Every request that an agent answers. [The guide](guides/http.md) shows how to be
 - Bodies are JSON, sent with \`Content-Type: application/json\`. A name at the end of a path may have slashes; elsewhere write \`%2F\`.
 - \`Authorization: Bearer TOKEN\` proves [a name and a role](guides/access.md).
 - \`Idempotency-Key\` makes a repeated request count once, at any agent. Requests that acquire something ignore it: repeat those with the same \`claim\`.
+  So do those for shared values, members, transfers, new tokens, logins and hooks.
 - Requests that stream do so with \`Accept: text/event-stream\`, and go on after \`Last-Event-ID\`. A stream that fails or is denied
   ends with an event \`problem\`. If its client loses a right, the connection is closed without one.
 - Errors are \`application/problem+json\`, with a [\`code\`](errors.md), a \`hint\` and an \`outcome\`.

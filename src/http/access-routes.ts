@@ -2,7 +2,7 @@
 import * as v from "valibot";
 
 import { unlessEnded } from "../faces/call.ts";
-import { History } from "../faces/history.ts";
+import { History, type LoggedCommand } from "../faces/history.ts";
 import { callOf, eventsOf } from "./news.ts";
 import { waiting } from "./query.ts";
 import { route, type Route } from "./route.ts";
@@ -43,6 +43,9 @@ const logged = v.object({
   applied: v.pipe(v.boolean(), v.description("False if the command was refused or was a duplicate.")),
 });
 
+/** A page of the log ends with the read that reaches this many commands. */
+const pageCommands = 1000;
+
 export const accessRoutes: readonly Route[] = [
   route({
     method: "GET",
@@ -74,6 +77,7 @@ export const accessRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/access/{name}/token",
     does: "Creates a token for this name, replacing any earlier one.",
+    ignoresKey: true,
     body: wanted,
     answer: v.object({ token: v.pipe(v.string(), v.description("Shown only once.")) }),
     run: async (request) => {
@@ -97,11 +101,24 @@ export const accessRoutes: readonly Route[] = [
     path: "/v1/log",
     does: "Reads or streams the audit log: who changed what, and when.",
     query: waiting,
-    answer: v.object({ commands: v.array(logged), next }),
-    run: async ({ query: { from, wait }, group, within }) => {
-      const call = { timeoutMs: Number.POSITIVE_INFINITY, signal: within(wait) };
-      const page = await unlessEnded(new History(group().client).read(from, call));
-      return page ?? { commands: [], next: from ?? 1 };
+    answer: v.object({ commands: v.array(logged), more: v.boolean(), next }),
+    run: async ({ query: { from, wait }, group, signal, within }) => {
+      const {
+        client,
+        hub: { appliedIndex },
+      } = group();
+      const [history, until] = [new History(client), within(wait)];
+      const commands: LoggedCommand[] = [];
+      let at = from;
+      const hasMore = (): boolean => (at ?? 1) <= appliedIndex;
+      while (hasMore() ? commands.length < pageCommands : from !== undefined && commands.length === 0) {
+        const call = { timeoutMs: Number.POSITIVE_INFINITY, signal: hasMore() ? signal : until };
+        const page = await unlessEnded(history.read(at, call));
+        if (page === undefined) break;
+        for (const command of page.commands) commands.push(command);
+        at = page.next;
+      }
+      return { commands, more: hasMore(), next: at ?? 1 };
     },
     stream: ({ query: { from }, group, signal }) =>
       eventsOf(group().log.history({ from, follow: true, signal })),

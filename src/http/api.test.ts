@@ -52,6 +52,29 @@ test("a lease is kept under a claim, which renews and releases it", async () => 
   expect(token).toBeGreaterThan(first["token"] as number);
 });
 
+test("a renewal with a token never acquires a lease that was lost", async () => {
+  const path = "/v1/leases/renewed?claim=one";
+  const first = await agent.ask("PUT", path);
+  const renew = async (): Promise<unknown> => agent.ask("PUT", `${path}&token=${String(first["token"])}`);
+  expect(await renew()).toEqual(first);
+  await agent.ask("POST", "/v1/leases/renewed/evict", { token: first["token"] });
+  expect(await renew()).toMatchObject({ status: 409, code: "LEASE_LOST" });
+  expect(await agent.ask("GET", "/v1/leases/renewed")).toMatchObject({ holders: [] });
+  await agent.ask("PUT", path);
+  expect(await renew()).toMatchObject({ status: 409, code: "LEASE_LOST" });
+});
+
+test("one page of the log has the commands of many writes, also with wait=0s", async () => {
+  const { next } = await agent.ask("GET", "/v1/map");
+  const keys = ["x", "y", "z"];
+  for (const key of keys) await agent.ask("PUT", `/v1/map/${key}`, 1);
+  const commands = expect.arrayContaining(
+    keys.map((key) => expect.objectContaining({ names: [key] }) as unknown),
+  ) as unknown;
+  for (const query of ["", `?from=${String(next)}&wait=0s`])
+    expect(await agent.ask("GET", `/v1/log${query}`)).toMatchObject({ commands, more: false });
+});
+
 test("a client that waits under an Idempotency-Key gets the lease when it is free", async () => {
   await agent.ask("PUT", "/v1/leases/line?claim=one");
   const key = { "idempotency-key": "two" };
@@ -149,6 +172,9 @@ test.each([
 
 test("wait=0s does not wait, and a task's id is a whole number", async () => {
   expect(await agent.ask("POST", "/v1/queues/none/take?wait=0s")).toMatchObject({ status: 200, task: null });
+  for (const path of ["map", "decisions", "log"])
+    expect(await agent.ask("GET", `/v1/${path}?from=999999&wait=0s`)).toMatchObject({ status: 200 });
+  expect(await agent.ask("GET", "/v1/motions/none/outcome?wait=0s")).toMatchObject({ status: 404 });
   expect(await agent.ask("GET", "/v1/queues/none/tasks/0x1")).toMatchObject({ status: 400, detail: /0x1/ });
 });
 

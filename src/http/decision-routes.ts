@@ -26,7 +26,8 @@ async function read({
   const until = from === undefined ? signal : within(wait);
   let after: number | undefined = from;
   while (from !== undefined || (after ?? 1) <= applied) {
-    const call = { timeoutMs: Number.POSITIVE_INFINITY, signal: until };
+    // `wait` limits only the wait for new entries.
+    const call = { timeoutMs: Number.POSITIVE_INFINITY, signal: (after ?? 1) <= applied ? signal : until };
     const page = await unlessEnded(readEntries(client, after, call));
     if (page === undefined) break;
     if (page.entries.length > 0) return page;

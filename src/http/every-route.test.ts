@@ -1,7 +1,8 @@
 /**
  * Goal: `/v1/openapi.json` is accurate. Method: call every route, and check that each response has exactly the fields that its
- * schema describes.
+ * schema describes, and that the group remembers the Idempotency-Key of exactly the routes that promise it.
  */
+import { randomUUID } from "node:crypto";
 import * as v from "valibot";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
@@ -38,13 +39,27 @@ async function call(named: string, names: readonly unknown[] = [], body?: Json):
   if (route === undefined) throw new Error(`There is no route ${named}.`);
   called.add(`${method} ${template}`);
   const left = [...names];
+  const key = { "idempotency-key": randomUUID() };
   const { status, ...answer } = await agent.ask(
     method,
     target.replaceAll(/{\w+}/g, () => encodeURIComponent(String(left.shift()))),
     body,
+    key,
   );
   expect({ named, status, answer }).toMatchObject({ status: 200 });
   expect(v.parse(route.answer, answer)).toEqual(answer);
+  if (method === "GET") return answer as unknown as Answer;
+  // The group refuses another command under a key that it remembers.
+  const other = await agent.ask(
+    "PUT",
+    `/v1/map/other${target.includes("group=signed") ? "?group=signed" : ""}`,
+    1,
+    key,
+  );
+  expect({ named, ignoresKey: other.status === 200 }).toEqual({
+    named,
+    ignoresKey: route.ignoresKey === true,
+  });
   return answer as unknown as Answer;
 }
 
@@ -96,7 +111,7 @@ test("queues", async () => {
   const first = await take();
   const held = { id: first.id, token: first.token };
   await call("GET /v1/queues/{name}/tasks/{id}", ["mail", first.id]);
-  await call("POST /v1/queues/{name}/renew", ["mail"], held);
+  expect(await call("POST /v1/queues/{name}/renew", ["mail"], held)).toMatchObject({ ttlMs: 30_000 });
   await call("POST /v1/queues/{name}/done", ["mail"], held);
   const second = await take();
   await call("POST /v1/queues/{name}/back", ["mail"], { id: second.id, token: second.token });

@@ -43,27 +43,27 @@ const rule = v.union([
   v.object({ gates: v.string(), ...statements }),
 ]);
 
+/** What to say, and a hint. */
+const refusals = {
+  running: ["is being run by another client", "Ask again with ?wait=20s to hear what came out."],
+  asking: ["waits for approval", "`quorate gates approve` gives it. Ask again with ?wait=20s."],
+  inDoubt: ["may have run, or only a part of it", "Find out what was done, then POST to its /resolve."],
+  argumentsDiffer: [
+    "stands for other arguments",
+    "One name is one action: take another name, or the same arguments.",
+  ],
+  approversDiffer: ["needs approval by others", "Give the same approvers, or none."],
+  uncertified: ["waits for statements", "`found` says whose. Ask again with ?wait=20s."],
+  refused: ["was refused by an approver", "`found` has the reason. Don't ask again with the same arguments."],
+} as const;
+
 /** The error for an action that must not run now. */
 function refusalOf(
   name: string,
   answer: Exclude<EnterAnswer, { readonly kind: "yours" | "alreadyRan" | "showArguments" }>,
 ): HttpError {
   const { kind, ...found } = answer;
-  const [says, hint] = {
-    running: ["is being run by another client", "Ask again with ?wait=20s to hear what came out."],
-    asking: ["waits for approval", "`quorate gates approve` gives it. Ask again with ?wait=20s."],
-    inDoubt: ["may have run, or only a part of it", "Find out what was done, then POST to its /resolve."],
-    argumentsDiffer: [
-      "stands for other arguments",
-      "One name is one action: take another name, or the same arguments.",
-    ],
-    approversDiffer: ["needs approval by others", "Give the same approvers, or none."],
-    uncertified: ["waits for statements", "`found` says whose. Ask again with ?wait=20s."],
-    refused: [
-      "was refused by an approver",
-      "`found` has the reason. Don't ask again with the same arguments.",
-    ],
-  }[kind] as [string, string];
+  const [says, hint] = refusals[kind];
   return new HttpError("CONFLICT", `The gate ${name} ${says}.`, hint, { kind, ...found });
 }
 
@@ -90,6 +90,7 @@ export const gateRoutes: readonly Route[] = [
     does: "Returns a gate's state, with the receipt if its action has run.",
     query: { ...reading, ...waiting },
     answer: v.looseObject({ ...gate.entries, next }),
+    found: { 404: v.object({ next }) },
     run: async (request) => {
       const { name } = request.path;
       const { log, gates } = request.group();
@@ -119,6 +120,7 @@ export const gateRoutes: readonly Route[] = [
       v.object({ kind: v.literal("run"), name: v.string(), claim, token, ttlMs: v.number() }),
       v.object({ kind: v.literal("alreadyRan"), name: v.string(), receipt: json, by: v.string() }),
     ]),
+    found: { 409: v.looseObject({ kind: v.picklist(Object.keys(refusals)), token: v.optional(token) }) },
     run: async (request) => {
       const { query, body, group, signal } = request;
       const table = group().gates;

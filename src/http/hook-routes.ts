@@ -17,6 +17,7 @@ export const hookRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/hooks/{kind}",
     does: "Handles a hook of Claude Code or Codex. Only on the Unix socket, because it runs git in the folder that the request names.",
+    ignoresKey: true,
     isSocketOnly: true,
     query: {
       pid: optional(

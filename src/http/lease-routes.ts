@@ -1,6 +1,7 @@
 /** Leases: locks and semaphores. */
 import * as v from "valibot";
 
+import { notDone } from "../core/errors.ts";
 import { checkTtlMs } from "../faces/keep-alive.ts";
 import { leaseTopic, type AcquireAnswer, type ReleaseAnswer, type RenewAnswer } from "../state/index.ts";
 import {
@@ -15,7 +16,7 @@ import {
 } from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
-import { reading, waiting, whole, withDefault } from "./query.ts";
+import { optional, reading, waiting, whole, withDefault } from "./query.ts";
 import { route, type Request, type Route } from "./route.ts";
 import { claim, next, token } from "./shapes.ts";
 
@@ -27,7 +28,14 @@ const lease = {
   ),
   waiting: v.number(),
 };
-const query = { ...claiming, places: withDefault(whole, "1", "The maximum number of concurrent holders.") };
+const query = {
+  ...claiming,
+  places: withDefault(whole, "1", "The maximum number of concurrent holders."),
+  token: optional(
+    whole,
+    "Only renew: 409 if the lease was lost. Without it, an expired lease is acquired again under a new token, though others may have held it in between.",
+  ),
+};
 type Asked = Request<"/v1/leases/{name}", typeof query>;
 
 interface Held {
@@ -38,12 +46,24 @@ interface Held {
   readonly ttlMs: number;
 }
 
+async function renew(request: Asked, own: Omit<Held, "token" | "place">, known: number): Promise<Held> {
+  const { leases, log } = request.group();
+  const { answer } = await leases.commandWithClaim<RenewAnswer>("renew", own, askedAgain(request));
+  // The command knows only the claim, which may have acquired the lease again.
+  const { holders } = await log.state.leases.get(own.name, { timeoutMs: request.timeoutMs });
+  const held = holders.find((holder) => holder.token === known);
+  if (answer.kind === "held" && held !== undefined) return { ...own, token: known, place: held.place };
+  const hint = "Stop the work that needs it: another client may have held it since.";
+  throw notDone("LEASE_LOST", `The lease ${own.name} is not held under this claim and token.`, hint);
+}
+
 async function acquire(request: Asked): Promise<Held> {
   const { path, query: asked, group, signal } = request;
   const table = group().leases;
   const name = table.named(path.name);
   const own = newClaim(asked.claim);
   const ttlMs = checkTtlMs(asked.ttl);
+  if (asked.token !== undefined) return renew(request, { name, claim: own, ttlMs }, asked.token);
   const waitMs = asked.wait === undefined ? 0 : placeMs;
   const argument = { name, claim: own, ttlMs, places: asked.places, waitMs };
   const asking = askUntil(
@@ -114,7 +134,7 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "PUT",
     path: "/v1/leases/{name}",
-    does: "Acquires a lease. Repeat with the same claim to renew it. A stream renews it until the client disconnects.",
+    does: "Acquires a lease. Repeat with the same claim and ?token to renew it. A stream renews it until the client disconnects.",
     ignoresKey: true,
     query,
     answer: v.object({ name: v.string(), claim, token, place: v.number(), ttlMs: v.number() }),

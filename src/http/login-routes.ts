@@ -14,6 +14,7 @@ export const loginRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/login",
     does: "Trades the code in a link of `quorate login` for a token, once.",
+    ignoresKey: true,
     body: v.strictObject({ name: v.string(), code: v.string() }),
     answer: v.object({ token: v.string() }),
     run: async ({ body, groupOfAgent }) => {
@@ -36,6 +37,7 @@ export const loginRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/logout",
     does: "Ends a browser's token.",
+    ignoresKey: true,
     body: v.strictObject({ token: v.string() }),
     answer: v.object({ signedOut: v.boolean() }),
     run: async ({ body, groupOfAgent }) => {

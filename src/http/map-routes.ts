@@ -3,6 +3,7 @@ import * as v from "valibot";
 
 import type { MapChange } from "../faces/map-face.ts";
 import type { Json } from "../core/json.ts";
+import { limits } from "../core/limits.ts";
 import { callOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, reading, waiting, whole, withDefault } from "./query.ts";
@@ -39,7 +40,10 @@ export const mapRoutes: readonly Route[] = [
       ...waiting,
       prefix: withDefault(v.string(), "", "Only keys with this prefix."),
       after: optional(v.string(), "The last key of the previous page."),
-      limit: optional(whole, "The maximum number of keys to return."),
+      limit: optional(
+        whole,
+        `The maximum number of keys to return, from 1 to ${limits.mapRangeEntriesMax}, which is the default.`,
+      ),
     },
     answer: v.object({ entries: v.array(v.object(entry)), more: v.boolean(), next }),
     run: async (request) => {
@@ -60,6 +64,7 @@ export const mapRoutes: readonly Route[] = [
     does: "Reads a key, or streams its changes.",
     query: { ...reading, ...waiting },
     answer: v.object({ ...entry, next }),
+    found: { 404: v.object({ next }) },
     run: async (request) => {
       const { key } = request.path;
       const { map } = request.group().log.state;

@@ -26,6 +26,7 @@ export const memberRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/members",
     does: "Adds and removes members of a group, all in one step.",
+    ignoresKey: true,
     body: v.strictObject({
       members: v.pipe(roles, v.description('New roles by agent, like { "d": "voter", "a": "removed" }.')),
       addresses: v.optional(
@@ -44,6 +45,7 @@ export const memberRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/transfer",
     does: "Transfers leadership to another voter, without waiting for an election timeout.",
+    ignoresKey: true,
     query: { to: optional(v.string(), "The new leader. Default: the voter with the most up-to-date log.") },
     answer: v.object({ leader: v.string() }),
     run: async (request) => ({

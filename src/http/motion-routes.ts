@@ -7,7 +7,7 @@ import type { Ballot } from "../voting/index.ts";
 import { askUntil, checkedCall } from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
-import { flag, optional, reading, time, waiting, withDefault } from "./query.ts";
+import { flag, optional, reading, timeOrNone, waiting, withDefault } from "./query.ts";
 import { route, type Route } from "./route.ts";
 import { json, next } from "./shapes.ts";
 
@@ -45,11 +45,28 @@ const asked = v.strictObject({
   vetoes: v.optional(names),
 });
 
-const outcome = v.looseObject({
-  kind: v.picklist(["chosen", "measured", "undecided"]),
+const count = {
   tally: v.record(v.string(), v.number()),
+  cast: v.number(),
+  abstained: v.number(),
   missing: names,
-});
+};
+const outcome = v.variant("kind", [
+  v.object({ kind: v.literal("chosen"), choice: v.string(), ranking: v.array(names), ...count }),
+  v.object({
+    kind: v.literal("measured"),
+    value: v.number(),
+    low: v.number(),
+    high: v.number(),
+    leftOut: names,
+    ...count,
+  }),
+  v.object({
+    kind: v.literal("undecided"),
+    why: v.picklist(["quorum", "threshold", "tie", "veto"]),
+    ...count,
+  }),
+]);
 
 const ballot = v.pipe(
   json,
@@ -108,7 +125,7 @@ export const motionRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/motions/{name}/outcome",
     does: "Returns the outcome of a motion, or `null` while it is open.",
-    query: { wait: optional(time, "How long to wait for the motion to close. Default: no wait") },
+    query: { wait: optional(timeOrNone, "How long to wait for the motion to close. Default: no wait") },
     answer: v.object({ name: v.string(), outcome: v.nullable(outcome) }),
     run: async (request) => {
       const table = request.group().motions;
@@ -131,6 +148,7 @@ export const motionRoutes: readonly Route[] = [
     does: "Returns the state of a motion.",
     query: { ...reading, ...waiting },
     answer: v.object({ ...motion, next }),
+    found: { 404: v.object({ next }) },
     run: async (request) => {
       const { name } = request.path;
       const { log, motions } = request.group();

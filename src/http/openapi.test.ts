@@ -34,6 +34,19 @@ test("a query parameter is marked as required only if the route needs it", () =>
     expect(openApi(routes)).toMatchObject({ paths: { "/v1/leases/{name}": lease } });
 });
 
+test.each([
+  ["/v1/gates/{name}/begin", "post.responses.409", "inDoubt"],
+  ["/v1/map/{key}", "get.responses.404", "next"],
+  ["/v1/motions/{name}/outcome", "get.responses.200", "leftOut"],
+  ["/v1/queues", "get.responses.200", "delayed"],
+])("%s describes in %s what clients act on, such as %s", (path, place, word) => {
+  const { paths } = openApi(routes) as { readonly paths: Readonly<Record<string, unknown>> };
+  const response = place
+    .split(".")
+    .reduce((part, key) => (part as Record<string, unknown>)[key], paths[path]);
+  expect(JSON.stringify(response)).toContain(`"${word}"`);
+});
+
 test("docs/http-api.md is what `npm run http-reference` writes from the routes", () => {
   expect(readFileSync(new URL("../../docs/http-api.md", import.meta.url), "utf8")).toBe(referencePage());
 });

@@ -46,10 +46,13 @@ function operationOf(route: Route): object {
     { type: "string", maxLength: 64, description: "Retries with the same key apply once, at any agent." },
     false,
   );
-  const problem = {
+  const problem = (more?: object): object => ({
     description: "An error, with a hint on what to do next.",
-    content: { "application/problem+json": { schema: { $ref: "#/components/schemas/Problem" } } },
-  };
+    content: { "application/problem+json": { schema: { $ref: "#/components/schemas/Problem", ...more } } },
+  });
+  const problems = Object.entries(route.found ?? {}).map(
+    ([status, found]) => [status, problem({ properties: { found: schemaOf(found, "input") } })] as const,
+  );
   return {
     operationId: `${method.toLowerCase()}${path.replace(/^\/v1/, "").replaceAll(/[^a-z]+(\w?)/gi, (_, letter: string) => letter.toUpperCase())}`,
     summary: does,
@@ -65,7 +68,8 @@ function operationOf(route: Route): object {
           ...(route.stream !== undefined && { "text/event-stream": { schema: { type: "string" } } }),
         },
       },
-      default: problem,
+      ...Object.fromEntries(problems),
+      default: problem(),
     },
   };
 }

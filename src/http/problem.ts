@@ -57,7 +57,9 @@ export const problemSchema: v.GenericSchema<Problem> = v.object({
   detail: v.string(),
   outcome: v.pipe(
     v.picklist(["notDone", "unknown"]),
-    v.description("`unknown`: the request may have taken effect. Retry with the same Idempotency-Key."),
+    v.description(
+      "`unknown`: the request may have taken effect. Retry with the same Idempotency-Key or claim if the operation takes one. Otherwise a retry takes effect again.",
+    ),
   ),
   hint: v.string(),
   requestId: v.optional(v.string()),

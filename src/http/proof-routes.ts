@@ -65,6 +65,7 @@ export const proofRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/statements/certify",
     does: "Returns a certificate that the statements meet a policy. If they don't, the error's `found` says what is missing.",
+    ignoresKey: true,
     query: reading,
     body: question,
     answer: envelope,

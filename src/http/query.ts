@@ -33,9 +33,11 @@ export const timeOrNone: v.GenericSchema<string, number | undefined> = v.pipe(
 );
 
 /** How long a request may take. */
-const waitTime: v.GenericSchema<string, number> = v.pipe(
-  time,
-  v.check((ms) => ms <= limits.callTimeoutMsMax, "Give at most 1d"),
+const atMostADay = v.maxValue<number, number, string>(limits.callTimeoutMsMax, "Give at most 1d");
+const waitTime = v.pipe(
+  timeOrNone,
+  v.transform((ms) => ms ?? 1),
+  atMostADay,
 );
 
 export function optional<T>(schema: v.GenericSchema<string, T>, description: string): Part<T | undefined> {
@@ -61,7 +63,7 @@ export const common: {
     v.pipe(v.string(), v.minLength(1)),
     "The name that the client acts under. Default: the name of its certificate or token, otherwise http",
   ),
-  timeout: optional(waitTime, "How long to wait for the group's answer. Default: 5s"),
+  timeout: optional(v.pipe(time, atMostADay), "How long to wait for the group's answer. Default: 5s"),
 };
 
 /** For routes that support long polling: `?from=INDEX&wait=30s`. */

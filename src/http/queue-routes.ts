@@ -12,7 +12,16 @@ import { json, next, token } from "./shapes.ts";
 
 const id = v.pipe(v.number(), v.description("The task's id, the same for every attempt."));
 
-const queue = v.looseObject({ name: v.string(), ready: v.number(), claimed: v.number(), dead: v.number() });
+const queue = v.object({
+  name: v.string(),
+  ready: v.number(),
+  blocked: v.number(),
+  delayed: v.number(),
+  claimed: v.number(),
+  dead: v.number(),
+  waiting: v.pipe(v.number(), v.description("The number of idle workers.")),
+  dueAtMs: v.optional(v.number()),
+});
 const state = v.picklist(["ready", "blocked", "delayed", "claimed", "dead"]);
 const place = v.object({
   id,
@@ -32,7 +41,10 @@ const heldTask = v.strictObject({ id, token });
 /** What a worker can report about a task that it holds. */
 const reports = {
   done: ["acknowledge", "Marks a task as done."],
-  renew: ["extend", "Renews the worker's claim on a task."],
+  renew: [
+    "extend",
+    "Renews the worker's claim on a task. It then ends after this request's ttl, even if that is sooner: repeat the ttl of take.",
+  ],
   back: ["giveBack", "Gives a task back for another attempt."],
 } as const;
 
@@ -122,14 +134,17 @@ export const queueRoutes: readonly Route[] = [
               ),
             })
           : heldTask,
-      answer: v.object({ name: v.string(), id }),
+      answer:
+        word === "renew"
+          ? v.object({ name: v.string(), id, ttlMs: v.number() })
+          : v.object({ name: v.string(), id }),
       run: async (request) => {
         const table = request.group().queues;
         const name = table.named(request.path.name);
         const details = command === "extend" ? { ttlMs: checkTtlMs(request.query.ttl) } : {};
         const argument = { name, ...request.body, ...details };
         const { answer } = await table.command<HeldAnswer>(command, argument, checkedCall(request));
-        if (answer.kind === "held") return { name, id: request.body.id };
+        if (answer.kind === "held") return { name, id: request.body.id, ...details };
         const hint = "It is finished already, or took too long and went back to the queue. Take another one.";
         throw new HttpError(
           "CONFLICT",
@@ -174,7 +189,7 @@ export const queueRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/queues/{name}/retry",
-    does: "Enqueues a dead task again.",
+    does: "Enqueues a dead task again. Use the id in the answer: it is new, unless `after` links the task to others.",
     body: v.strictObject({ id }),
     answer: v.object({ name: v.string(), id }),
     run: async (request) => {

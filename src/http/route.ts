@@ -54,10 +54,15 @@ interface RouteOf<Path, Query, Body> {
   readonly body?: Body;
   /** Tests validate the result of `run` against this schema. */
   readonly answer: GenericSchema;
+  /** What an error has as `found`, by its status. */
+  readonly found?: Readonly<Record<number, GenericSchema>>;
   /** The role required by a route that belongs to no group. Groups check their own requests. */
   readonly needs?: "read" | "write";
   readonly isSocketOnly?: true;
-  /** It takes no `Idempotency-Key`: two clients with the same key must never both hold a lock or run an action. */
+  /**
+   * It takes no `Idempotency-Key`. Either no command of the log could remember the key, or two clients with the same key
+   * would both hold a lock or run an action.
+   */
   readonly ignoresKey?: true;
   /** The media type of a text response. Default: JSON. */
   readonly type?: string;

@@ -122,6 +122,7 @@ export const sharedRoutes: readonly Route[] = [
       after: optional(v.string(), "Wait until this agent has the write with this version."),
     },
     answer: v.object({ key: v.string(), value: json, next }),
+    found: { 404: v.object({ next }) },
     run: async (request) => {
       const { path, query, shared, signal, timeoutMs } = request;
       const { key } = path;
@@ -138,6 +139,7 @@ export const sharedRoutes: readonly Route[] = [
     path: "/v1/shared/{key}",
     needs: "write",
     does: "Writes a shared value. It spreads by gossip, and the last write wins. The body is the value.",
+    ignoresKey: true,
     query: {
       ...changing,
       ttl: optional(time, "Time to live, counted from this write. Default: unlimited"),
@@ -160,6 +162,7 @@ export const sharedRoutes: readonly Route[] = [
     path: "/v1/shared/{key}",
     needs: "write",
     does: "Deletes a shared value.",
+    ignoresKey: true,
     query: changing,
     answer: v.object({ key: v.string(), version }),
     run: async ({ path, query, shared, signal, timeoutMs }) => {
