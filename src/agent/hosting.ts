@@ -406,6 +406,6 @@ function describeMembers({ voters, outgoing, learners, next }: Members, self: Ag
   if (learners.length > 0) parts.push(`its learners ${learners.join(", ")}`);
   if (next.length > 0) parts.push(`its voters to be ${next.join(", ")}`);
   const isIn = [voters, outgoing, learners].some((list) => list.includes(self));
-  if (!isIn) parts.push(`${self} takes no part any more`);
+  if (!isIn) parts.push(`${self} is not among them`);
   return parts.join("; ");
 }
