@@ -153,7 +153,7 @@ export const gateRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/gates/{name}/finish",
-    does: "Stores the receipt of an action that has run. Without this call, the gate is in doubt once its ttl expires.",
+    does: "Stores the receipt of an action that has run. Without this call, the gate is in doubt once its ttl expires. A repeat replaces the receipt.",
     query: { claim },
     body: v.strictObject({ receipt: v.optional(json) }),
     answer: v.object({ name: v.string(), finished: v.literal(true) }),
