@@ -45,6 +45,7 @@ interface Current {
   /** Every piece before this one has been requested. */
   requested: number;
   heardAt: number;
+  askedAt: number;
   /** When to repeat the request, or to tell the sender that we still need the file. */
   repeatAt: number;
   /** How long we wait for a piece. It follows the link's speed: on a slow link, duplicates would crowd out new pieces. */
@@ -120,6 +121,8 @@ export class SnapshotReceiver {
     if (!current.isRepeated)
       current.timeout = Math.min(Math.max(2 * (this.#now - current.heardAt), answerMicros), timeoutMicrosMax);
     this.#heard(current);
+    // Duplicates and the last pieces cause no request, but the sender must hear that we still need the file.
+    if (this.#now - current.askedAt > answerMicros) this.#sendRequest(current, current.arrival.next, 0);
   }
 
   gone(from: AgentId, message: SnapshotGone): void {
@@ -202,6 +205,7 @@ export class SnapshotReceiver {
       arrival,
       requested: 0,
       heardAt: 0,
+      askedAt: this.#now,
       repeatAt: 0,
       timeout: answerMicros,
       isRepeated: false,
@@ -241,7 +245,9 @@ export class SnapshotReceiver {
     this.#sendRequest(current, from, to - from);
   }
 
-  #sendRequest({ from, arrival }: Current, first: number, count: number): void {
+  #sendRequest(current: Current, first: number, count: number): void {
+    const { from, arrival } = current;
+    current.askedAt = this.#now;
     const { index, contents } = arrival.snapshot;
     this.#group.sendBulk(from, { kind: "snapshotAsk", index, contents, first, count });
   }

@@ -314,11 +314,15 @@ describe("a receiver", () => {
     const world = receiver();
     world.hear(offered);
     const inFlight: number[] = [];
-    let sent = 0;
+    let [sent, askedAt] = [0, 0];
     for (let step = 1; step < 1000 && !world.told.includes("received 10"); step++) {
-      for (const ask of world.said())
-        if (ask.kind === "snapshotAsk")
-          inFlight.push(...Array.from({ length: ask.count }, (_, at) => ask.first + at));
+      for (const said of world.said()) {
+        if (said.kind !== "snapshotAsk") continue;
+        inFlight.push(...Array.from({ length: said.count }, (_, at) => said.first + at));
+        askedAt = world.time;
+      }
+      // A sender would have given up by now.
+      expect(world.time - askedAt).toBeLessThan(limits.transferSilenceMsMax * 1000);
       world.advance((step * answerMicros) / 5);
       if (step % 13 !== 0) continue;
       world.hear(pieces[inFlight.shift()!]!);
