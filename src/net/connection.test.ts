@@ -247,8 +247,16 @@ describe("a connection", () => {
     };
     expect(await writtenAfter(100, 1)).toBe(0);
     const pong = encodeFrame("pong", "", new Uint8Array(0)).parts[0] as Uint8Array;
-    expect(await writtenAfter(200, limits.clientSilenceMsMax / 3)).toBe(pong.length);
+    const everyMs = limits.clientSilenceMsMax / 3;
+    expect(await writtenAfter(200, everyMs)).toBe(pong.length);
+    expect(await writtenAfter(300, 2 * everyMs)).toBe(2 * pong.length);
     expect(one.frames).toEqual([]);
+    expect(await writtenAfter(frame.length, 2 * everyMs + 1)).toBe(2 * pong.length);
+    // A pong gets none in return.
+    now.mockReturnValue(9 * everyMs);
+    b.write(pong);
+    await once(a, "data");
+    expect(a.bytesWritten).toBe(2 * pong.length);
   });
 
   test("does not time out because this process was paused", async () => {

@@ -51,8 +51,7 @@ export class Connection {
   #wasAsked = false;
   #urgent: Uint8Array[] = [];
   #heardAtMs = performance.now();
-  /** When we last checked that we are not silent while data arrives, and how much we had written by then. */
-  #checked = { atMs: this.#heardAtMs, bytes: 0 };
+  #wroteAtMs = this.#heardAtMs;
   #keepAlive: NodeJS.Timeout | undefined;
   #assurance: NodeJS.Timeout | undefined;
   /** The timeout of `expectData`. */
@@ -214,7 +213,7 @@ export class Connection {
       // Use a plain array: views of a Buffer are Buffers, which are slower and whose `slice` does not copy.
       const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
       this.#reader.push(plain, this.#take);
-      if (this.#wasAsked || this.#isOnlyListening()) this.#assure();
+      if (this.#wasAsked || this.#isOnlyListening(bytes)) this.#assure();
       this.#wasAsked = false;
     } catch (error) {
       // An invalid name (`QuorateError`) is malformed too. Any other error is our bug, not the other side's.
@@ -230,12 +229,9 @@ export class Connection {
     return !this.#closed;
   }
 
-  /** Whether we have written nothing for a while. Call it when data arrives. */
-  #isOnlyListening(): boolean {
-    if (this.#heardAtMs - this.#checked.atMs < assuranceMs) return false;
-    const { bytes } = this.#checked;
-    this.#checked = { atMs: this.#heardAtMs, bytes: this.#socket.bytesWritten };
-    return this.#isGreeted && bytes === this.#checked.bytes;
+  /** Whether data arrives, and we have written nothing for a while. A pong is no data: the two sides would never rest. */
+  #isOnlyListening({ length }: Buffer): boolean {
+    return this.#heardAtMs - this.#wroteAtMs >= assuranceMs && length > pongFrame.length && this.#isGreeted;
   }
 
   /** Sends a pong, unless unsent data will prove that we are alive. */
@@ -249,6 +245,7 @@ export class Connection {
   }
 
   #write(pieces: readonly Uint8Array[]): void {
+    this.#wroteAtMs = performance.now();
     const socket = this.#socket;
     const chunks = pieces.length === 1 ? pieces : gather(pieces);
     const written = socket instanceof TLSSocket ? this.#written : undefined;
