@@ -60,8 +60,11 @@ test("a renewal with a token never acquires a lease that was lost", async () => 
   await agent.ask("POST", "/v1/leases/renewed/evict", { token: first["token"] });
   expect(await renew()).toMatchObject({ status: 409, code: "LEASE_LOST" });
   expect(await agent.ask("GET", "/v1/leases/renewed")).toMatchObject({ holders: [] });
-  await agent.ask("PUT", path);
+  await agent.ask("PUT", `${path}&ttl=1h`);
+  const { holders } = await agent.ask("GET", "/v1/leases/renewed");
   expect(await renew()).toMatchObject({ status: 409, code: "LEASE_LOST" });
+  const [{ sinceMs, untilMs }] = holders as [{ sinceMs: number; untilMs: number }];
+  expect(await agent.ask("GET", "/v1/leases/renewed")).toMatchObject({ holders: [{ sinceMs, untilMs }] });
 });
 
 test("one page of the log has the commands of many writes, also with wait=0s", async () => {

@@ -48,11 +48,13 @@ interface Held {
 
 async function renew(request: Asked, own: Omit<Held, "token" | "place">, known: number): Promise<Held> {
   const { leases, log } = request.group();
-  const { answer } = await leases.commandWithClaim<RenewAnswer>("renew", own, askedAgain(request));
-  // The command knows only the claim, which may have acquired the lease again.
+  // The command knows only the claim, which may have acquired the lease again. So look for the token first.
   const { holders } = await log.state.leases.get(own.name, { timeoutMs: request.timeoutMs });
   const held = holders.find((holder) => holder.token === known);
-  if (answer.kind === "held" && held !== undefined) return { ...own, token: known, place: held.place };
+  if (held !== undefined) {
+    const { answer } = await leases.commandWithClaim<RenewAnswer>("renew", own, askedAgain(request));
+    if (answer.kind === "held") return { ...own, token: known, place: held.place };
+  }
   const hint = "Stop the work that needs it: another client may have held it since.";
   throw notDone("LEASE_LOST", `The lease ${own.name} is not held under this claim and token.`, hint);
 }
