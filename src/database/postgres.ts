@@ -54,8 +54,10 @@ export class Postgres implements Engine {
       );
     for (const [key, file] of query)
       if (/^ssl(cert|key|rootcert)$/.test(key) && file !== "") readKeyFile(key, file);
-    // node-postgres does not know `allow`, and would check the certificate.
-    if (query.get("sslmode") === "allow" && !query.has("sslrootcert")) query.set("sslmode", "prefer");
+    // node-postgres does not know `allow`, and would check the certificate. We keep that check if other options may ask for it.
+    const isAllowAlone =
+      query.getAll("sslmode").join() === "allow" && !query.has("ssl") && !query.has("sslrootcert");
+    if (isAllowAlone) query.set("sslmode", "prefer");
     // So `sslmode` means what it does for psql.
     if (!query.has("uselibpqcompat")) query.set("uselibpqcompat", "true");
     // Without it, a query that we gave up would keep its connection on the server for as long as a table is locked.

@@ -146,7 +146,12 @@ describe.skipIf(missing !== undefined)("a database", { timeout: 120_000 }, () =>
     );
     expect(await headAt(postgres.url)).toBeUndefined();
     expect(await headAt(`${postgres.url}?sslmode=allow`)).toBeUndefined();
-    for (const options of ["ssl=true", `sslmode=allow&sslrootcert=${pem("foreign/ann")}`])
+    for (const options of [
+      "ssl=true",
+      "ssl=true&sslmode=allow",
+      "sslmode=allow&sslmode=verify-full",
+      `sslmode=allow&sslrootcert=${pem("foreign/ann")}`,
+    ])
       await expect(headAt(`${postgres.url}?${options}`)).rejects.toThrow("certificate");
   });
 });
