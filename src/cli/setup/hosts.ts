@@ -1,6 +1,6 @@
 /** What `quorate setup` changes for each host of coding agents. */
 import { homedir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 
 import { editTools, shellTools } from "../../coding/tool-names.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
@@ -23,7 +23,7 @@ const hookMark = /[\\/]quorate-hook\.sh\S* (?:claude|codex) \\"\$PPID\\"/;
 
 export function hookScriptPath(host: HostName, environment: Environment): string {
   const [variable, usual] = host === "codex" ? ["CODEX_HOME", ".codex"] : ["CLAUDE_CONFIG_DIR", ".claude"];
-  return join(environment[variable] || join(homedir(), usual), scriptName);
+  return resolve(environment[variable] || join(homedir(), usual), scriptName);
 }
 
 /** Edits only the user's own settings, so they apply in every project and worktree. */
