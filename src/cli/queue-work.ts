@@ -77,12 +77,8 @@ seen, or make sure that doing it twice does no harm. To do several tasks at a ti
         failed.signal.throwIfAborted();
         return exitCodes.ok;
       }
-      const task = await queues.claim(queue, {
-        ttlMs,
-        timeoutMs,
-        answerTimeoutMs,
-        signal: context.interrupts,
-      });
+      const claim = { ttlMs, timeoutMs, answerTimeoutMs, signal: context.interrupts };
+      const task = await queues.claim(queue, claim);
       if (task === undefined) throw noTask(queue);
       const exitCode = await run(task);
       if (exitCode === exitCodes.ok) await task.acknowledge();
