@@ -89,10 +89,8 @@ const motion = {
 };
 
 const seen = v.pipe(
-  v.strictObject({ question: v.string(), closesAtMs: v.number() }),
-  v.description(
-    "The motion as you read it. You get 409 if it was replaced, or if an election has moved its deadline.",
-  ),
+  v.string(),
+  v.description("The question that you read. You get 409 if the motion was replaced by one with another."),
 );
 
 function noMotion(name: string, found?: object): HttpError {
@@ -179,15 +177,15 @@ export const motionRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/motions/{name}/cast",
     does: "Casts a ballot under this client's name. Its last ballot before the close counts.",
-    body: v.strictObject({ ballot, reason: v.optional(v.string()), seen: v.optional(seen) }),
+    body: v.strictObject({ ballot, reason: v.optional(v.string()), question: v.optional(seen) }),
     answer: v.object({ name: v.string(), counted: v.literal(true) }),
     run: async (request) => {
       const { name } = request.path;
       const { motions } = request.group().log.state;
-      const { ballot: given, reason, seen: meant } = request.body;
+      const { ballot: given, reason, question } = request.body;
       // The command names only the motion, so one that is replaced between this read and the command goes unnoticed.
-      const now = meant && (await motions.get(name, { timeoutMs: request.timeoutMs }));
-      if (now && (now.question !== meant.question || now.closesAtMs !== meant.closesAtMs))
+      const now = question !== undefined && (await motions.get(name, { timeoutMs: request.timeoutMs }));
+      if (now && now.question !== question)
         throw new HttpError("CONFLICT", `The motion ${name} has changed since you read it.`, "GET it again.");
       const answer = await motions.cast(name, given as Ballot, { ...callOf(request), reason });
       switch (answer.kind) {

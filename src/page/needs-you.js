@@ -39,11 +39,7 @@ export function needsYou(overview) {
 function motionCard(motion) {
   const { name, question, closesAtMs, missing } = motion;
   const cast = async (/** @type {object} */ ballot, reason = "") => {
-    await post("motions", name, "cast", {
-      ballot,
-      seen: { question, closesAtMs },
-      ...(reason && { reason }),
-    });
+    await post("motions", name, "cast", { ballot, question, ...(reason && { reason }) });
     return `Your ballot on ${name} is counted.`;
   };
   const vote = () => ({

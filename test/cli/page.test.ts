@@ -209,7 +209,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     const reopen = async (): Promise<void> => {
       await motions.close("go");
       await motions.forget("go");
-      await motions.open("go", motion);
+      await motions.open("go", { ...motion, question: "Drop the database?" });
     };
     await late("Abstain go", reopen, "has changed since you read it");
     expect(await motions.get("go")).toMatchObject({ missing: ["ann"] });
