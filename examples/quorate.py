@@ -121,14 +121,14 @@ class Quorate:
             except QuorateError as error:
                 if "remainingMs" not in error.found or time.monotonic() >= until:
                     raise
-        lease = Lease(answer.get("token", 0), ttl, lambda: self.ask(*request, **query))
+        lease = Lease(answer.get("token", 0), ttl, lambda: self.ask(*request, **query, seconds=ttl / 4))
         try:
             yield answer, lease
         finally:
             lease.end()
 
-    def ask(self, method: str, path: str, body: Any = ..., **query: Any) -> Any:
-        """Any request of /v1/openapi.json. Goes to the next agent if one is gone: a repeat counts only once."""
+    def ask(self, method: str, path: str, body: Any = ..., *, seconds: float = 20, **query: Any) -> Any:
+        """Any request of /v1/openapi.json. Goes to the next agent if one is gone, or silent for `seconds`."""
         headers = {"Idempotency-Key": uuid.uuid4().hex, "Content-Type": "application/json", **self._proof}
         content = None if body is ... else json.dumps(body)
         hint = "Start one with `quorate up --detach`, or say where one is."
@@ -136,7 +136,7 @@ class Quorate:
         unknown = {}
         # Twice: an agent closes the connections of a client whose role has changed.
         for agent in self._agents * 2:
-            connection, sent = _Connection(agent, self._tls), False
+            connection, sent = _Connection(agent, self._tls, min(seconds, 20)), False
             try:
                 connection.connect()
                 sent = True
@@ -144,11 +144,14 @@ class Quorate:
                 connection.request(method, target, content, headers)
                 response = connection.getresponse()
                 answer = json.loads(response.read())
-                if response.status < 400:
-                    return answer
-                if response.status != 503:
+                if response.status not in (503, 504):
+                    # Begin with this agent next time: the ones before it may still hang.
+                    self._agents = [agent, *(other for other in self._agents if other != agent)]
+                    if response.status < 400:
+                        return answer
                     raise QuorateError(**answer)
                 problem = answer
+                unknown = {"outcome": "unknown"} if answer["outcome"] == "unknown" else unknown
             except (OSError, HTTPException) as error:
                 problem = {**problem, "detail": f"{agent} does not answer: {error!r}."}
                 unknown = {"outcome": "unknown"} if sent else unknown
@@ -193,8 +196,8 @@ class Lease:
 class _Connection(HTTPConnection):
     """To http://host:port, https://host:port, or the path of a Unix socket."""
 
-    def __init__(self, agent: str, tls: Optional[ssl.SSLContext]) -> None:
-        super().__init__(urlsplit(agent).netloc or "localhost", timeout=20)
+    def __init__(self, agent: str, tls: Optional[ssl.SSLContext], seconds: float) -> None:
+        super().__init__(urlsplit(agent).netloc or "localhost", timeout=seconds)
         self._path = "" if "://" in agent else agent
         self._tls = (tls or ssl.create_default_context()) if agent.startswith("https:") else None
 

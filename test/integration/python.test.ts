@@ -101,3 +101,15 @@ test("a task that fails is tried again", async () => {
   );
   expect(await outputOf(work)).toBe("ann 2\nNone");
 });
+
+test("a lock is renewed at another agent if the first one hangs", { timeout: 60_000 }, async () => {
+  const program = python(
+    "import socket",
+    "hanging = socket.create_server(('127.0.0.1', 0))",
+    "with q.lock('kept', ttl=6) as lease:",
+    "  q._agents.insert(0, f'http://127.0.0.1:{hanging.getsockname()[1]}')",
+    "  time.sleep(6)",
+    "print(q._agents[0].endswith('.sock'))",
+  );
+  expect(await outputOf(program)).toBe("True");
+});
