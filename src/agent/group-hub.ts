@@ -173,6 +173,11 @@ export class GroupHub implements GroupObserver {
     return this.#hosted?.leader;
   }
 
+  /** The newest that this agent knows of. Undefined until the group is up. */
+  get members(): Members | undefined {
+    return this.#hosted?.status().members;
+  }
+
   /** Each client's rights, as of this agent's applied index. Undefined until the group is up. */
   get access(): Access | undefined {
     return this.#access;

@@ -4,6 +4,7 @@ import * as v from "valibot";
 import { notDone } from "../core/errors.ts";
 import { programVersion } from "../platform/program-version.ts";
 import { metricsOf } from "./metrics.ts";
+import { checkMember } from "./callers.ts";
 import { route, type Route } from "./route.ts";
 
 const group = v.looseObject({
@@ -27,9 +28,10 @@ export const agentRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/readyz",
-    does: "Readiness check: returns 200 if the agent knows a leader in each of its groups.",
+    does: "Readiness check: returns 200 if the agent is a member of each of its groups, and knows their leaders.",
     answer: v.object({ agent: v.string(), groups: v.array(v.string()) }),
     run: async ({ agent }) => {
+      for (const hub of agent.groups.flatMap((name) => agent.hub(name) ?? [])) checkMember(agent, hub);
       const waiting = agent.leaderless();
       if (waiting.length === 0) return { agent: agent.id, groups: [...agent.groups] };
       throw notDone(

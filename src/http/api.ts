@@ -9,7 +9,7 @@ import { badOption } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";
 import { parseJson } from "../core/json-text.ts";
 import { limits } from "../core/limits.ts";
-import type { CallerGroup, Callers } from "./callers.ts";
+import { type CallerGroup, type Callers, checkMember } from "./callers.ts";
 import { sendEvents } from "./event-stream.ts";
 import { HttpError, problemOf } from "./problem.ts";
 import { common } from "./query.ts";
@@ -79,7 +79,8 @@ export async function answer(
       groupOfAgent: () => callers.group(group, clientIds.agent, agent.id),
       shared: () => callers.shared(group),
     } as unknown as Request;
-    if (isStream) await sendEvents(response, route.stream!(call), signal);
+    if (isStream)
+      await sendEvents(response, route.stream!(call), signal, () => used && checkMember(agent, used.hub));
     else send(response, 200, route.type ?? "application/json", await route.run(call));
   } catch (error) {
     if (!gone.aborted) refuse(response, error);

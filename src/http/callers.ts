@@ -1,6 +1,8 @@
 /** Caches a group handle for each HTTP client, so that its requests run under its name and rights. */
 import type { AgentRuntime } from "../agent/agent.ts";
+import { notDone } from "../core/errors.ts";
 import { groupName } from "../core/ids.ts";
+import { allMembers } from "../core/members.ts";
 import { FleetClient } from "../faces/fleet-client.ts";
 import { GroupClient } from "../faces/group-client.ts";
 import type { LogHandle } from "../faces/log-face.ts";
@@ -38,6 +40,12 @@ export interface SharedValues {
   readonly values: SharedFace;
   /** The key prefix to add when using `client` directly. */
   readonly space: string;
+}
+
+/** Throws `NOT_READY` if the agent is no member. A removed one still knows a leader, but hears of no more decisions. */
+export function checkMember({ id }: AgentRuntime, { name, members }: GroupHub): void {
+  if (members === undefined || allMembers(members).has(id)) return;
+  throw notDone("NOT_READY", `Agent ${id} is no member of ${name}.`, "Ask another agent.");
 }
 
 export class Callers {

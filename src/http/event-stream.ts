@@ -11,17 +11,33 @@ const beatMs = 15_000;
 /** A client that reads nothing for this long is disconnected. It can resume after its last event. */
 const unreadMsMax = 30_000;
 
-/** `signal` aborts when the client has gone. */
+/** `signal` aborts when the client has gone. `check` runs first and at each heartbeat, and throws if no more events can come. */
 export async function sendEvents(
   response: ServerResponse,
   events: AsyncIterable<Event>,
   signal: AbortSignal,
+  check: () => void,
 ): Promise<void> {
+  check();
   response.writeHead(200, { "content-type": "text/event-stream", "cache-control": "no-store" });
   response.flushHeaders();
-  const beat = setInterval(() => void (response.writableNeedDrain || response.write(":\n\n")), beatMs);
+  const fail = (error: unknown): void => {
+    clearInterval(beat);
+    if (response.writableNeedDrain) response.destroy();
+    else if (!response.writableEnded)
+      response.end(`event: problem\ndata: ${JSON.stringify(problemOf(error))}\n\n`);
+  };
+  const beat = setInterval(() => {
+    try {
+      check();
+      if (!response.writableNeedDrain) response.write(":\n\n");
+    } catch (error) {
+      fail(error);
+    }
+  }, beatMs);
   try {
     for await (const { id, data } of events) {
+      if (response.writableEnded) return;
       const isRead = response.write(
         `${id === undefined ? "" : `id: ${id}\n`}data: ${JSON.stringify(data)}\n\n`,
       );
@@ -30,8 +46,7 @@ export async function sendEvents(
     }
     response.end();
   } catch (error) {
-    if (response.writableNeedDrain) response.destroy();
-    else response.end(`event: problem\ndata: ${JSON.stringify(problemOf(error))}\n\n`);
+    fail(error);
   } finally {
     clearInterval(beat);
   }

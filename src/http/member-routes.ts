@@ -25,7 +25,7 @@ export const memberRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/members",
-    does: "Adds and removes members of a group, all in one step.",
+    does: "Adds and removes members of a group, all in one step. Ask an agent that stays: one that is removed may never see the change end.",
     ignoresKey: true,
     body: v.strictObject({
       members: v.pipe(roles, v.description('New roles by agent, like { "d": "voter", "a": "removed" }.')),

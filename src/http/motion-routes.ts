@@ -105,7 +105,11 @@ export const motionRoutes: readonly Route[] = [
     query: {
       ...reading,
       ...waiting,
-      mine: withDefault(flag, "false", "Only open motions that wait for this client's ballot."),
+      mine: withDefault(
+        flag,
+        "false",
+        "Only open motions that wait for this client's ballot. Streams ignore it.",
+      ),
     },
     answer: v.object({ motions: v.array(v.object(motion)), next }),
     run: async (request) => {

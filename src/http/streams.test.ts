@@ -1,6 +1,9 @@
 /** Goal: a program hears of every change, also when its connection breaks. Method: server-sent events of a running agent, read with `fetch`. */
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 
+import { GroupHub } from "../agent/group-hub.ts";
+import { agentId } from "../core/ids.ts";
+import { membersOf } from "../core/members.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 
 let agent: AgentByHttp;
@@ -22,7 +25,7 @@ async function events(path: string, count: number, after?: string): Promise<read
   let text = "";
   for await (const piece of body!.pipeThrough(new TextDecoderStream())) {
     text += piece;
-    const found = [...text.matchAll(/id: (.*)\ndata: (.*)\n\n/g)];
+    const found = [...text.matchAll(/(?:id: (.*)\n)?data: (.*)\n\n/g)];
     if (found.length < count) continue;
     return found.map(([, id = "", data = ""]) => ({ id, data: JSON.parse(data) as unknown }));
   }
@@ -63,4 +66,27 @@ test("a stream reports who acquires a lease", async () => {
   const waiting = events("/v1/leases/deploy?from=1", 1);
   await agent.ask("PUT", "/v1/leases/deploy?as=ann");
   expect(await waiting).toMatchObject([{ data: { kind: "held", holder: "ann" } }]);
+});
+
+test("requests for approval that wait already have no id, so a client that reconnects gets all of them again", async () => {
+  const ask = async (name: string): Promise<unknown> =>
+    agent.ask("POST", `/v1/gates/${name}/begin`, { args: 1, approvers: ["ann"] });
+  for (const name of ["one", "two"]) await ask(name);
+  expect(await events("/v1/gates", 2)).toMatchObject([
+    { id: "", data: { name: "one" } },
+    { id: "", data: { name: "two" } },
+  ]);
+});
+
+test("an agent that is no member is not ready, ends its streams at the next heartbeat, and takes no new ones", async () => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const accept = { accept: "text/event-stream" };
+  const stream = await fetch(`${agent.url}/v1/map`, { headers: accept });
+  const members = vi.spyOn(GroupHub.prototype, "members", "get").mockReturnValue(membersOf([agentId("b")]));
+  onTestFinished(() => members.mockRestore());
+  vi.advanceTimersByTime(15_000);
+  expect(await stream.text()).toMatch(/^event: problem\ndata: .*"NOT_READY"/);
+  for (const path of ["/readyz", "/v1/map"])
+    expect(await agent.ask("GET", path, undefined, accept)).toMatchObject({ status: 503, code: "NOT_READY" });
 });
