@@ -17,15 +17,23 @@ interface Received {
   readonly data: unknown;
 }
 
+const withId = /id: (.*)\ndata: (.*)\n\n/g;
+const withoutId = /(?<=^|\n\n)()data: (.*)\n\n/g;
+
 /** The first events, as many as are asked for. `after`: the id of the last one that the client has. */
-async function events(path: string, count: number, after?: string): Promise<readonly Received[]> {
+async function events(
+  path: string,
+  count: number,
+  after?: string,
+  form = withId,
+): Promise<readonly Received[]> {
   const headers = { accept: "text/event-stream", ...(after !== undefined && { "last-event-id": after }) };
   const left = new AbortController();
   const { body } = await fetch(agent.url + path, { headers, signal: left.signal });
   let text = "";
   for await (const piece of body!.pipeThrough(new TextDecoderStream())) {
     text += piece;
-    const found = [...text.matchAll(/(?:id: (.*)\n)?data: (.*)\n\n/g)];
+    const found = [...text.matchAll(form)];
     if (found.length < count) continue;
     return found.map(([, id = "", data = ""]) => ({ id, data: JSON.parse(data) as unknown }));
   }
@@ -72,7 +80,7 @@ test("requests for approval that wait already have no id, so a client that recon
   const ask = async (name: string): Promise<unknown> =>
     agent.ask("POST", `/v1/gates/${name}/begin`, { args: 1, approvers: ["ann"] });
   for (const name of ["one", "two"]) await ask(name);
-  expect(await events("/v1/gates", 2)).toMatchObject([
+  expect(await events("/v1/gates", 2, undefined, withoutId)).toMatchObject([
     { id: "", data: { name: "one" } },
     { id: "", data: { name: "two" } },
   ]);
