@@ -147,7 +147,7 @@ export class AgentRuntime {
     this.#checked = checked;
     this.#wireVersionMax = options.wireVersionMax ?? wireVersionMax;
     this.doorkeeper = new Doorkeeper({
-      hubs: () => this.groups.flatMap((name) => this.hub(name) ?? []),
+      hubs: () => this.hubs,
       isAgent: (name) => name === this.id || this.#network.addressOf(name as AgentId) !== undefined,
       localAdmin: options.localAdmin,
     });
@@ -283,10 +283,14 @@ export class AgentRuntime {
     return this.#hosting.hub(group);
   }
 
+  /** One for each hosted group. */
+  get hubs(): readonly GroupHub[] {
+    return this.groups.flatMap((name) => this.hub(name) ?? []);
+  }
+
   /** Hosted groups whose leader this agent does not know. */
   leaderless(): readonly GroupName[] {
-    const hubs = this.groups.flatMap((name) => this.hub(name) ?? []);
-    return hubs.filter((hub) => hub.leader === undefined).map((hub) => hub.name);
+    return this.hubs.filter((hub) => hub.leader === undefined).map((hub) => hub.name);
   }
 
   /** An in-process gateway to a hosted group. Throws `GROUP_MISMATCH` if the group is not hosted here. */

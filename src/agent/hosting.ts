@@ -400,12 +400,12 @@ export class Hosting {
 }
 
 /** For the log. */
-function describeMembers({ voters, outgoing, learners, next }: Members, self: AgentId): string {
+function describeMembers(members: Members, self: AgentId): string {
+  const { voters, outgoing, learners, next } = members;
   const parts = [`its voters are ${voters.join(", ")}`];
   if (outgoing.length > 0) parts.push(`in place of ${outgoing.join(", ")}`);
   if (learners.length > 0) parts.push(`its learners ${learners.join(", ")}`);
   if (next.length > 0) parts.push(`its voters to be ${next.join(", ")}`);
-  const isIn = [voters, outgoing, learners].some((list) => list.includes(self));
-  if (!isIn) parts.push(`${self} is not among them`);
+  if (!allMembers(members).has(self)) parts.push(`${self} is not among them`);
   return parts.join("; ");
 }

@@ -19,6 +19,7 @@ import {
 import { abortedError } from "./call.ts";
 import { orderedFor } from "./choice-order.ts";
 import { asGiven, checker, checkSignal, checkTimeoutMs, type Checks } from "./options.ts";
+import { totalOf } from "../voting/ballots.ts";
 
 /** What a voter is asked. `signal` aborts when its time is over, or when the call is aborted. */
 export interface PanelQuestion {
@@ -156,7 +157,7 @@ class Poll {
   /** Asks as few voters at a time as can decide the vote if they agree. */
   async run(): Promise<void> {
     const { question, electorate, voters, voterTimeoutMs, hasOwnQuorum } = this.#parts;
-    const total = [...electorate.weights.values()].reduce((sum, weight) => sum + weight);
+    const total = totalOf(electorate.weights);
     while (this.#electorate.quorum <= total && !isDecided(question, this.#electorate, this.#ballots)) {
       const waiting = [...voters].filter(([name]) => !this.#ballots.has(name));
       const next = waiting.slice(0, this.#fewest(waiting.map(([name]) => name)));

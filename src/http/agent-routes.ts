@@ -31,7 +31,7 @@ export const agentRoutes: readonly Route[] = [
     does: "Readiness check: returns 200 if the agent is a member of each of its groups, and knows their leaders.",
     answer: v.object({ agent: v.string(), groups: v.array(v.string()) }),
     run: async ({ agent }) => {
-      for (const hub of agent.groups.flatMap((name) => agent.hub(name) ?? [])) checkMember(agent, hub);
+      for (const hub of agent.hubs) checkMember(agent, hub);
       const waiting = agent.leaderless();
       if (waiting.length === 0) return { agent: agent.id, groups: [...agent.groups] };
       throw notDone(

@@ -3,6 +3,7 @@ import * as v from "valibot";
 
 import { notDone } from "../core/errors.ts";
 import { checkTtlMs } from "../faces/keep-alive.ts";
+import type { CheckedCall } from "../faces/options.ts";
 import { leaseTopic, type AcquireAnswer, type ReleaseAnswer, type RenewAnswer } from "../state/index.ts";
 import {
   askedAgain,
@@ -46,15 +47,24 @@ interface Held {
   readonly ttlMs: number;
 }
 
-async function renew(request: Asked, own: Omit<Held, "token" | "place">, known: number): Promise<Held> {
-  const { leases, log } = request.group();
+type Renewal = Omit<Held, "token" | "place">;
+
+async function isRenewed(
+  request: Asked,
+  { name, claim: own, ttlMs }: Renewal,
+  call: CheckedCall,
+): Promise<boolean> {
+  const { leases } = request.group();
+  const { answer } = await leases.commandWithClaim<RenewAnswer>("renew", { name, claim: own, ttlMs }, call);
+  return answer.kind === "held";
+}
+
+async function renew(request: Asked, own: Renewal, known: number): Promise<Held> {
   // The command knows only the claim, which may have acquired the lease again. So look for the token first.
-  const { holders } = await log.state.leases.get(own.name, { timeoutMs: request.timeoutMs });
+  const { holders } = await request.group().log.state.leases.get(own.name, { timeoutMs: request.timeoutMs });
   const held = holders.find((holder) => holder.token === known);
-  if (held !== undefined) {
-    const { answer } = await leases.commandWithClaim<RenewAnswer>("renew", own, askedAgain(request));
-    if (answer.kind === "held") return { ...own, token: known, place: held.place };
-  }
+  if (held !== undefined && (await isRenewed(request, own, askedAgain(request))))
+    return { ...own, token: known, place: held.place };
   const hint = "Stop the work that needs it: another client may have held it since.";
   throw notDone("LEASE_LOST", `The lease ${own.name} is not held under this claim and token.`, hint);
 }
@@ -143,16 +153,7 @@ export const leaseRoutes: readonly Route[] = [
     run: acquire,
     stream: async function* (request) {
       const lock = await acquire(request);
-      const { name, claim: own, ttlMs } = lock;
-      yield* keep(lock, ttlMs, request.signal, async (call) => {
-        const table = request.group().leases;
-        const { answer } = await table.commandWithClaim<RenewAnswer>(
-          "renew",
-          { name, claim: own, ttlMs },
-          call,
-        );
-        return answer.kind === "held";
-      });
+      yield* keep(lock, lock.ttlMs, request.signal, async (call) => isRenewed(request, lock, call));
     },
   }),
   route({
