@@ -5,7 +5,7 @@
 import { describe, expect, test } from "vitest";
 import { never, type AgentId, type Sequence, type Term } from "../core/index.ts";
 import type { Decision } from "./messages.ts";
-import { statusMs, TestMember, viewChangeTimeoutMs } from "./test-member.ts";
+import { forwardAfterMs, statusMs, TestMember, viewChangeTimeoutMs } from "./test-member.ts";
 import { status } from "./test-messages.ts";
 
 const at = (sequence: number): Sequence => sequence as Sequence;
@@ -78,6 +78,39 @@ describe("a member that is ahead", () => {
     member.clearSent().advance(statusMs);
     for (let time = 0; time < 10; time++) member.receive(3, status());
     expect(member.sent.filter(({ message }) => message.kind === "prepare")).toHaveLength(1);
+  });
+});
+
+describe("a large batch on a slow link", () => {
+  const large = "x".repeat(20_000);
+  const sending = (): TestMember => {
+    const primary = TestMember.woken({ place: 0 });
+    primary.propose(large);
+    primary.settle();
+    return primary;
+  };
+
+  test("is sent again only after a timeout, however often the backup asks", () => {
+    const primary = sending();
+    const copies = [];
+    for (let passed = 0; passed < forwardAfterMs + statusMs; passed += statusMs) {
+      copies.push(primary.receive(3, status()).sentOf("prePrepare", 3).length);
+      primary.advance(statusMs);
+    }
+    expect(copies.slice(-2)).toEqual([1, 2]);
+  });
+
+  test("is sent again at once on a new connection", () => {
+    const primary = sending();
+    primary.step((core, now, out) => core.linkChanged("m3" as AgentId, true, now, out));
+    expect(primary.receive(3, status()).sentOf("prePrepare", 3)).toHaveLength(2);
+  });
+
+  test("is sent once to a member that asks twice for its decision", () => {
+    const member = TestMember.woken();
+    const request = { kind: "decisionsRequest", after: at(0) } as const;
+    member.decide(1, member.batch(large)).receive(3, request, request).receive(2, request);
+    expect([3, 2].map((place) => member.sentOf("decisions", place).length)).toEqual([1, 1]);
   });
 });
 

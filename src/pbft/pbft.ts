@@ -258,6 +258,7 @@ export class PbftCore implements LogCore<PbftProtocol> {
   linkChanged(_peer: AgentId, up: boolean, now: Now, out: Outbox<PbftProtocol>): void {
     const state = this.#state.begin(now, out);
     if (!up || !state.woken) return;
+    state.transit.clear();
     state.statusPause = state.statusInterval;
     broadcastStatus(state);
     this.#finish();

@@ -39,6 +39,7 @@ import { RequestNumbers } from "./request-numbers.ts";
 import { Requests } from "./requests.ts";
 import { Slot } from "./slots.ts";
 import { groupDigest, statement, type StatementKind } from "./statements.ts";
+import { Transit } from "./transit.ts";
 import { Votes } from "./votes.ts";
 
 export interface Peer {
@@ -94,6 +95,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   readonly forwardAfter: Micros;
   readonly baseViewChangeTimeout: Micros;
   readonly statusInterval: Micros;
+  readonly transit: Transit;
 
   // ── durable state, changed only by `fold` in records.ts ──
   currentView: ViewRecord = { kind: "standing", view: firstView, isActive: true, numbersThrough: 0 };
@@ -202,6 +204,7 @@ export class PbftState extends MemberState<PbftProtocol> {
     this.forwardAfter = microsFromMs(patienceMs[0]);
     this.baseViewChangeTimeout = microsFromMs(patienceMs[1]);
     this.statusInterval = microsFromMs(statusMs);
+    this.transit = new Transit(this.forwardAfter);
     this.statusPause = this.statusInterval;
     this.forwardPause = this.forwardAfter;
     this.numbers = ids.map(() => new RequestNumbers());
@@ -282,7 +285,8 @@ export class PbftState extends MemberState<PbftProtocol> {
   // ── messages: promises leave only once everything written so far is durable ──
 
   sendOnceDurable(to: Place, message: PbftPromise, channel: Channel): void {
-    this.out.sendsOnceDurable.push({ to: this.members[to]!.id, channel, message });
+    if (this.transit.admits(to, message, this.now.monotonic))
+      this.out.sendsOnceDurable.push({ to: this.members[to]!.id, channel, message });
   }
 
   broadcastOnceDurable(message: PbftPromise, channel: Channel): void {
@@ -290,7 +294,8 @@ export class PbftState extends MemberState<PbftProtocol> {
   }
 
   send(to: Place, message: PbftMessage, channel: Channel): void {
-    this.out.sends.push({ to: this.members[to]!.id, channel, message });
+    if (this.transit.admits(to, message, this.now.monotonic))
+      this.out.sends.push({ to: this.members[to]!.id, channel, message });
   }
 
   broadcast(message: PbftMessage, channel: Channel): void {

@@ -58,7 +58,7 @@ export interface MemberOptions {
   readonly messages?: MessageFactory;
 }
 
-const forwardAfterMs = 100;
+export const forwardAfterMs = 100;
 export const viewChangeTimeoutMs = 200;
 export const statusMs = 30;
 

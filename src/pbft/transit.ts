@@ -1,0 +1,49 @@
+/**
+ * Holds back copies of large messages. A member that waits asks again and again for what it lacks. On a slow link the first copy is still
+ * on its way then, and each further one delays all that follows. Holding one back is safe, since any message may be lost.
+ */
+import type { Micros } from "../core/index.ts";
+import type { Batch, PbftMessage, PbftPromise, Place, Request } from "./messages.ts";
+
+/** Messages with up to this many bytes of commands are always sent. */
+const smallBytesMax = 16 * 1024;
+
+export class Transit {
+  readonly #pause: Micros;
+  /** When each large batch or request was last sent, by kind of message and receiver. */
+  #sentAt = new WeakMap<Batch | Request, Map<string, Micros>>();
+
+  /** `pause`: how long a link may take for a large message. */
+  constructor(pause: Micros) {
+    this.#pause = pause;
+  }
+
+  /** Whether to send the message now. If so, it counts as sent. */
+  admits(to: Place, message: PbftMessage | PbftPromise, now: Micros): boolean {
+    const load = largeLoadOf(message);
+    if (load === undefined) return true;
+    const sentAt = this.#sentAt.get(load) ?? new Map<string, Micros>();
+    const key = `${message.kind} ${to}`;
+    if (now - (sentAt.get(key) ?? -Infinity) < this.#pause) return false;
+    this.#sentAt.set(load, sentAt.set(key, now));
+    return true;
+  }
+
+  /** Call this when a link is back: what was on its way is lost. */
+  clear(): void {
+    this.#sentAt = new WeakMap();
+  }
+}
+
+function largeLoadOf(message: PbftMessage | PbftPromise): Batch | Request | undefined {
+  if (message.kind === "request")
+    return message.request.commands.length > smallBytesMax ? message.request : undefined;
+  if (message.kind === "decisions") return message.decisions.find(({ batch }) => isLarge(batch))?.batch;
+  return (message.kind === "prePrepare" || message.kind === "batchAnswer") && isLarge(message.batch)
+    ? message.batch
+    : undefined;
+}
+
+function isLarge({ requests }: Batch): boolean {
+  return requests.reduce((bytes, { commands }) => bytes + commands.length, 0) > smallBytesMax;
+}
