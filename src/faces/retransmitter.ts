@@ -14,8 +14,8 @@ export const retryDelayMs = {
 
 export class Retransmitter {
   readonly #clock: FaceClock;
-  /** Sends everything from this sequence number on. */
-  readonly #retransmit: (from: number) => void;
+  /** Sends everything from this sequence number on. `isGuess`: nothing says that a command was lost. */
+  readonly #retransmit: (from: number, isGuess: boolean) => void;
   /** Whether any command is unanswered. */
   readonly #isWaiting: () => boolean;
   #silenceTimer: FaceTimer | undefined;
@@ -27,7 +27,11 @@ export class Retransmitter {
   #rewindMs = Number.NEGATIVE_INFINITY;
   #rewindCause: "refused" | "outOfOrder" = "refused";
 
-  constructor(clock: FaceClock, retransmit: (from: number) => void, isWaiting: () => boolean) {
+  constructor(
+    clock: FaceClock,
+    retransmit: (from: number, isGuess: boolean) => void,
+    isWaiting: () => boolean,
+  ) {
     this.#clock = clock;
     this.#retransmit = retransmit;
     this.#isWaiting = isWaiting;
@@ -93,7 +97,7 @@ export class Retransmitter {
   #now(): void {
     const from = this.#rewindFrom ?? 0;
     this.cancelRewind();
-    this.#retransmit(from);
+    this.#retransmit(from, false);
   }
 
   #silence(): void {
@@ -101,7 +105,7 @@ export class Retransmitter {
     if (!this.#isWaiting()) return;
     if (!this.#heardSince && this.#rewindFrom === undefined) {
       this.#silenceMs = Math.min(this.#silenceMs * 2, retryDelayMs.silenceMax);
-      this.#retransmit(0);
+      this.#retransmit(0, true);
     }
     this.watch();
   }

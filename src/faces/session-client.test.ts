@@ -173,6 +173,48 @@ describe("lost and repeated messages", () => {
     expect(await answer).toBe("x");
   });
 
+  describe("a large command", () => {
+    const large = "x".repeat(100_000);
+    const copies = ({ gateway }: World): number =>
+      gateway.inFlight.filter(({ commands }) => commands.some(({ length }) => length > large.length)).length;
+
+    test("is sent once on a slow link, and late probes resend no later one", async () => {
+      const it = await opened();
+      const first = run(it, large, { timeoutMs: 60_000 });
+      it.clock.advance(20_000);
+      expect(copies(it)).toBe(1);
+      it.gateway.deliver();
+      await first;
+      const second = run(it, large);
+      it.clock.tick();
+      while (it.gateway.inFlight.length > 1) it.gateway.deliver();
+      expect(copies(it)).toBe(1);
+      it.gateway.deliver();
+      await second;
+      expect(texts(it.gateway.applied)).toEqual([large, large]);
+    });
+
+    test.each(["command", "answer"])(
+      "is sent again once a probe shows that the %s was lost",
+      async (lost) => {
+        const it = await opened();
+        const answer = run(it, large);
+        it.clock.advance(4000);
+        it.gateway.losesAnswers = true;
+        if (lost === "command") it.gateway.lose();
+        else it.gateway.deliver();
+        // The first probe's answer is lost, too.
+        it.gateway.deliver();
+        it.gateway.losesAnswers = false;
+        it.gateway.deliver();
+        expect(copies(it)).toBe(1);
+        it.gateway.deliverAll();
+        expect(await answer).toBe(large);
+        expect(texts(it.gateway.applied)).toEqual([large]);
+      },
+    );
+  });
+
   test("a lost session opening is repeated; the first answer counts", async () => {
     const it = world();
     const answer = run(it, "x");

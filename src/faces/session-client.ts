@@ -51,6 +51,8 @@ const quietMs = 10_000;
  * limits, but refuse the excess, and resending large values costs more than waiting.
  */
 const unsettledBytesMax = 4 * limits.entryBytesMax;
+/** If more bytes are unanswered, we send a probe rather than a copy. */
+const copyBytesMax = 16 * 1024;
 
 const toAnyMember: ProposeOptions = { onlyAsLeader: false, tracked: false };
 const toLeaderOnly: ProposeOptions = { onlyAsLeader: true, tracked: false };
@@ -91,6 +93,8 @@ export class SessionClient implements CommandOwner {
   /** Identifies the session that is being opened; 0 if none is. */
   #nonce = 0;
   #openRefusal: Refusal | undefined;
+  /** The sequence of the next probes. It falls whenever earlier probes no longer say anything about the window. */
+  #probeSequence = Number.MAX_SAFE_INTEGER;
   #flushIsDue = false;
   #partSize = batchPartMin;
   /** How many commands of this tick were sent before the flush. */
@@ -111,7 +115,8 @@ export class SessionClient implements CommandOwner {
     this.#window = this.#newWindow();
     this.#retransmitter = new Retransmitter(
       options.clock,
-      (from) => this.#retransmit(from),
+      (from, isGuess) =>
+        isGuess && this.#window.byteLength > copyBytesMax ? this.#probe() : this.#retransmit(from),
       () => this.#isWaiting,
     );
   }
@@ -147,6 +152,7 @@ export class SessionClient implements CommandOwner {
       return;
     }
     const pending = session === this.#session ? this.#window.get(sequence) : undefined;
+    if (sequence === this.#probeSequence && session === this.#session) this.#retransmit(0);
     if (pending === undefined && !this.#retried.isWaiting) return;
     const answer = tryDecode(bytes);
     if (pending !== undefined) this.#answerPending(pending, answer, bytes);
@@ -434,6 +440,7 @@ export class SessionClient implements CommandOwner {
       pending.outstanding = true;
     }
     if (entries.length === 0) return;
+    this.#probeSequence -= 1;
     this.#gateway.propose(entries, batchOptions);
     this.#retransmitter.watch();
   }
@@ -451,6 +458,21 @@ export class SessionClient implements CommandOwner {
   get #isWaiting(): boolean {
     const isOpening = this.#nonce !== 0 && this.#queue.count > 0;
     return isOpening || !this.#window.isEmpty || this.#retried.isWaiting;
+  }
+
+  /**
+   * A large command may be unanswered only because a link is slow, and each copy would delay all later calls. So we send a small command
+   * after it, under a sequence that the session never reaches. It has no effect. What is unanswered when its answer comes was lost.
+   */
+  #probe(): void {
+    const entry = this.#encoder.filler();
+    writeCommandHeader(entry, {
+      kind: "command",
+      session: this.#session,
+      sequence: this.#probeSequence,
+      unsettled: 1,
+    });
+    this.#gateway.propose([entry], toAnyMember);
   }
 
   /** Sends all unanswered commands again, in order, from this sequence on. */

@@ -31,6 +31,10 @@ export class SessionWindow<T> {
     return this.#next;
   }
 
+  get byteLength(): number {
+    return this.#byteLength;
+  }
+
   get isEmpty(): boolean {
     return this.#lowest === this.#next;
   }
