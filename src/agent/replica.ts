@@ -121,7 +121,7 @@ export class Replica {
           error instanceof QuorateError &&
           (error.code === "DATA_LOCKED" ||
             (isStarted && ["CANNOT_CONNECT", "DENIED", "DISK_FULL"].includes(error.code)));
-        if (passes) this.#tell("warn", error.message);
+        if (passes) this.#tell("warn", `${error.message} ${error.hint}`);
         else failure = error;
       });
       const { leftMs } = this.#watch;
@@ -222,12 +222,7 @@ export class Replica {
     const megabytes = [...files.byPath.values()].reduce((sum, { end }) => sum + end / 1e6, 0);
     const readMs = Math.ceil(readMsPerMegabyte * megabytes);
     await writer.flush({ leaseMs: leaseMs + readMs });
-    using storage = await storageOf(files, () =>
-      this.#tell(
-        "warn",
-        `${this.#engine.name} is near its quota: compact it, or raise its quota and ?quota=`,
-      ),
-    );
+    using storage = await storageOf(files, (what) => this.#tell("warn", `${this.#engine.name} ${what}`));
     await this.#relay?.close();
     this.#relay = undefined;
     const { gossip = {} } = this.#options;
@@ -265,20 +260,24 @@ export class Replica {
 }
 
 /** The journal gets no new segment once the next snapshot would not fit: the group then refuses writes, but answers reads. */
-async function storageOf(files: StoredFiles, onFull: () => void): Promise<Storage & Disposable> {
+async function storageOf(files: StoredFiles, warn: (what: string) => void): Promise<Storage & Disposable> {
   const { writer } = files;
   let limit = Infinity;
+  const timer = setInterval(() => void look(), roomLookMs).unref();
   const look = async (): Promise<void> => {
     const { writtenBytes } = writer;
-    limit = writtenBytes + (await writer.engine.room().catch(() => limit - writtenBytes));
+    const room = await writer.engine.room().catch(() => limit - writtenBytes);
+    limit = writtenBytes + (room ?? Infinity);
+    if (room !== undefined) return;
+    clearInterval(timer);
+    warn("tells its size only to root, so writes are not refused near its quota");
   };
   await look();
-  const timer = setInterval(() => void look(), roomLookMs).unref();
   const snapshotBytes = (): number =>
     Math.max(0, ...[...files.byPath].map(([path, { end }]) => (path.startsWith("snapshots/") ? end : 0)));
   const fits = (byteLength: number): boolean => {
     if (writer.writtenBytes + byteLength < limit) return true;
-    onFull();
+    warn("is near its quota: compact it, or raise its quota and ?quota=");
     return false;
   };
   const hasRoom = (more: number): boolean => fits(snapshotBytes() + more);

@@ -55,8 +55,8 @@ export interface Engine {
   commit(expected: Head | "none" | "any", transaction: Transaction): Promise<boolean>;
   /** Up to `count` parts after this key, in order. */
   parts(after: PartKey, count: number): Promise<readonly Part[]>;
-  /** How many more bytes we may store. */
-  room(): Promise<number>;
+  /** How many more bytes we may store. Undefined if we may not ask. */
+  room(): Promise<number | undefined>;
   /** Idempotent. */
   close(): Promise<void>;
 }

@@ -24,6 +24,27 @@ test("a login soon leaves a silent member, and waits long only for the last one"
   expect(logins.map((login) => login[3].timeoutMs)).toEqual([700, 10_000]);
 });
 
+test("a call that timed out is followed by a new login, since a restored etcd never answers an old token", async () => {
+  const call = vi.spyOn(GrpcClient.prototype, "call").mockResolvedValue(new Received(Buffer.alloc(0)));
+  const engine = await openEngine(`etcd://ann:secret@${members}`);
+  await engine.head();
+  call.mockClear().mockRejectedValueOnce(timedOut);
+  await engine.head();
+  expect(call.mock.calls.map(([, method]) => method.split("/").at(-1))).toEqual([
+    "Range",
+    "Authenticate",
+    "Range",
+  ]);
+});
+
+test("the room is unknown if only root may ask for etcd's size", async () => {
+  const call = vi.spyOn(GrpcClient.prototype, "call").mockRejectedValue(new Error("refused"));
+  const engine = await openEngine(`etcd://${members}`);
+  await expect(engine.room()).rejects.toThrow("refused");
+  call.mockRejectedValue(new Error("etcdserver: permission denied"));
+  expect(await engine.room()).toBeUndefined();
+});
+
 test("a client waits for a silent database only as long as it was told to", async () => {
   vi.spyOn(GrpcClient.prototype, "call").mockReturnValue(new Promise(() => {}));
   await expect(Finder.open(`etcd://${members}`, 1)).rejects.toThrow("does not answer");
@@ -41,6 +62,7 @@ test("a failure names each member that was tried, until one answers", async () =
 
 test.each([
   ["authentication is not enabled", "out of the URL"],
+  ["authentication failed, invalid user ID or password", "password"],
   ["mvcc: database space exceeded", "quota"],
 ])("the hint for `%s` says what to do", async (refusal, hint) => {
   vi.spyOn(GrpcClient.prototype, "call").mockRejectedValue(new Error(`etcdserver: ${refusal}`));

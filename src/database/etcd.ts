@@ -130,9 +130,12 @@ export class Etcd implements Engine {
     });
   }
 
-  /** Old revisions count until etcd compacts them. */
-  async room(): Promise<number> {
-    const status = await this.#read("Maintenance/Status", {});
+  /** Old revisions count until etcd compacts them. Some releases tell their size only to the role `root`. */
+  async room(): Promise<number | undefined> {
+    const status = await this.#read("Maintenance/Status", {}).catch((error: QuorateError) => {
+      if (!error.message.includes("permission denied")) throw error;
+    });
+    if (status === undefined) return undefined;
     return quotaShare * this.#quota - (status.number(answers.dbSizeInUse) || status.number(answers.dbSize));
   }
 
@@ -195,12 +198,15 @@ export class Etcd implements Engine {
       if (hadToken && endedToken.test(thrownMessage(error)))
         return this.#call(path, body, timeoutMs, loginMs);
       if (turn === this.#turn) this.#turn += 1;
-      if ((error as Error).name === "AbortError")
+      const isLate = (error as Error).name === "AbortError";
+      if (isLate) {
         this.#answerMs = Math.min(answerMs.most, 1.5 * this.#answerMs);
-      const why =
-        (error as Error).name === "AbortError"
-          ? "no answer in time, so it hangs or has no leader"
-          : thrownMessage(error) || (error as NodeJS.ErrnoException).code;
+        // etcd holds a call until its log has reached the token's index. After a restore, that may be never.
+        this.#token = undefined;
+      }
+      const why = isLate
+        ? "no answer in time, so it hangs or has no leader"
+        : thrownMessage(error) || (error as NodeJS.ErrnoException).code;
       const member = this.#members[turn % this.#members.length]!;
       this.#faults.set(member, `${this.#members.length > 1 ? `${member}: ` : ""}${why}`);
       const faults = [...this.#faults.values()].join("; ");
@@ -237,7 +243,9 @@ export class Etcd implements Engine {
         `${this.name}: ${why}.`,
         why.includes("not enabled")
           ? "Leave user and password out of the URL."
-          : "docs/database.md has the rights and limits that Quorate needs.",
+          : why.includes("password")
+            ? "Check the user and the password in the URL."
+            : "docs/database.md has the rights and limits that Quorate needs.",
       );
     // The token has expired: the next call logs in again.
     if (endedToken.test(why)) this.#token = undefined;

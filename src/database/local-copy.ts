@@ -54,7 +54,7 @@ export class LocalCopy implements Disposable {
       readdirSync(join(this.path, folder)).map((name) => `${folder}/${name}`);
     const snapshots = within("snapshots");
     const needed = 2 * snapshots.reduce((sum, path) => sum + statSync(join(this.path, path)).size, 0);
-    const room = await writer.engine.room();
+    const room = (await writer.engine.room()) ?? Infinity;
     if (needed > room)
       throw notDone(
         "DISK_FULL",
