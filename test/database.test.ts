@@ -179,6 +179,16 @@ describe("a writer", () => {
     await expect(flushing).rejects.toMatchObject({ code: "DATA_LOCKED" });
     (await other).close();
   });
+
+  it("E4: counts a transaction that it only found there once a later commit is confirmed", async () => {
+    const engine = new MemoryEngine();
+    const writer = await take(engine);
+    const commit = vi.spyOn(engine, "commit");
+    engine.fates.push("answerLost");
+    await writer.flush();
+    expect(commit.mock.settledResults.at(-1)).toEqual({ type: "fulfilled", value: true });
+    writer.close();
+  });
 });
 
 it("E5: a database that went back in time is refused, even by a new replica that never saw it", async () => {

@@ -1,6 +1,6 @@
 /** Handles of groups, on agents and clients alike, and `connect`: a client of agents in other processes. */
 import { badOption } from "../core/arguments.ts";
-import type { QuorateError } from "../core/errors.ts";
+import { notDone, type QuorateError } from "../core/errors.ts";
 import { groupName, type GroupName } from "../core/ids.ts";
 import { ClientPool, silentAgent } from "../client/client-pool.ts";
 import {
@@ -211,7 +211,9 @@ async function openHost(options: CheckedConnect, ifNone: "wait" | "fail"): Promi
       const isNone = error.code === "CANNOT_CONNECT" || error.code === "DATA_MISSING";
       // In a database, another replica may be about to take over.
       if ((ifNone === "fail" && finder === undefined) || !isNone) return attempt.fail(error);
-      attempt.whenLate = () => error;
+      const hint = "If replicas run, their logs say why they can't use the database. Otherwise start one.";
+      const isNoReplica = finder !== undefined && error.code === "CANNOT_CONNECT";
+      attempt.whenLate = () => (isNoReplica ? notDone(error.code, error.message, hint, error) : error);
       attempt.again(undefined);
     };
     let [isWanted, close] = [true, (): void => {}];

@@ -42,6 +42,8 @@ export class Postgres implements Engine {
    */
   #kept: pg.PoolClient | undefined;
   #mayPrepare = true;
+  /** Connections whose commit was told to stop waiting for a synchronous standby. Postgres only warns, and reports success. */
+  readonly #unconfirmed = new WeakSet<pg.PoolClient>();
 
   /** Throws `BAD_OPTION`. */
   constructor({ user, hosts, path, query, folder, name }: DatabaseUrl) {
@@ -69,10 +71,13 @@ export class Postgres implements Engine {
 
   async head(): Promise<Head | undefined> {
     const [row] = await this.#query<Record<string, string>>(
-      `SELECT ${columns} FROM quorate_heads WHERE folder = $1`,
+      `SELECT ${columns}, pg_is_in_recovery() AS is_standby FROM quorate_heads WHERE folder = $1`,
       [this.#folder],
     );
     if (row === undefined) return undefined;
+    // We could never take over there, and its lag would look like a rollback.
+    if (row["is_standby"])
+      throw notDone("CANNOT_CONNECT", `${this.name} is a read-only standby.`, "Name the primary.");
     const {
       epoch,
       number,
@@ -195,7 +200,10 @@ export class Postgres implements Engine {
     // An idle connection has broken. The pool makes another.
     pool.on("error", () => {});
     // The pool does not handle errors of a checked-out connection. Its query gets the error.
-    pool.on("connect", (client) => client.on("error", () => {}));
+    pool.on("connect", (client) => {
+      client.on("error", () => {});
+      client.on("notice", ({ routine }) => routine === "SyncRepWaitForLSN" && this.#unconfirmed.add(client));
+    });
     return pool;
   }
 
@@ -238,6 +246,8 @@ export class Postgres implements Engine {
       client ??= await this.#connect();
       const name = this.#mayPrepare ? transaction?.name : undefined;
       const { rows } = await client.query<Row>({ text, values: parameters, ...(name && { name }) });
+      if (this.#unconfirmed.has(client))
+        throw new Error("its synchronous standby has not confirmed the commit");
       const isWanted = this.#pool.ending || this.#pool.waitingCount > 0;
       if (transaction === undefined || isWanted || this.#kept !== undefined) client.release();
       else this.#kept = client;

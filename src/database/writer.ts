@@ -147,7 +147,7 @@ export class Writer {
         if (!(await this.#commit(this.#head, transaction)))
           throw notDone(
             "DATA_LOCKED",
-            `Another replica has taken over ${this.engine.name}.`,
+            `Another replica has taken over ${this.engine.name}, or it has gone back in time.`,
             "This one stands by.",
           );
       } catch (error) {
@@ -228,8 +228,11 @@ export class Writer {
   ): Promise<boolean> {
     try {
       if (await this.engine.commit(expected, transaction)) return true;
-      const found = turn === "again" ? await this.engine.head() : undefined;
-      return found?.writer === transaction.head.writer && found.number === transaction.head.number;
+      const { head } = transaction;
+      const found = turn === "again" && expected !== head ? await this.engine.head() : undefined;
+      if (!(found?.writer === transaction.head.writer && found.number === head.number)) return false;
+      // We can read it, but it may not have reached a synchronous standby. A later commit that is confirmed covers it.
+      return await this.#attempt(head, { head, puts: [], deletes: [] }, "first");
     } catch (error) {
       if ((error as QuorateError).code !== "CANNOT_CONNECT" || this.#failure !== undefined) throw error;
       this.#lastError = error as QuorateError;

@@ -223,6 +223,33 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     expect(await status()).toBe(200);
   });
 
+  test.each(["cancel", "terminate"])(
+    "E4: acknowledges nothing that a synchronous standby lacks, even if an operator says %s",
+    async (verb) => {
+      const engine = await openEngine(urls.Postgres());
+      const writer = (await Writer.take(engine, undefined, { leaseMs: 60_000 }))!;
+      const requireStandby = async (name: string): Promise<void> => {
+        await postgres.query(`ALTER SYSTEM SET synchronous_standby_names = '${name}'`);
+        await postgres.query("SELECT pg_reload_conf()");
+      };
+      onTestFinished(async () =>
+        requireStandby("").then(async () => writer.release().then(async () => engine.close())),
+      );
+      const waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+      const waits = async (): Promise<boolean> => (await postgres.query(`SELECT 1 ${waiting}`)).length > 0;
+      await requireStandby("away");
+      // The writer's next renewal waits, once the setting holds.
+      await vi.waitUntil(waits, 30_000);
+      const { number } = writer.head;
+      await postgres.query(`SELECT pg_${verb}_backend(pid) ${waiting}`);
+      await vi.waitUntil(async () => (await engine.head())!.number > number, 30_000);
+      await vi.waitUntil(waits, 30_000);
+      expect(writer.head.number).toBe(number);
+      await requireStandby("");
+      await writer.flush();
+    },
+  );
+
   test("leaves no query waiting in Postgres while its table is locked", async () => {
     await postgres.query("CREATE DATABASE locked");
     const dataDir = postgres.url.replace(/postgres$/, "locked");
@@ -325,7 +352,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
 
   test("in etcd refuses writes long before the quota is reached, and still answers reads, also after a takeover", async () => {
     const engine = await openEngine(urls.etcd());
-    const used = 0.8 * 2 ** 31 - (await engine.room());
+    const used = 0.8 * 2 ** 31 - (await engine.room())!;
     await engine.close();
     let isFull = false;
     const warnings: string[] = [];

@@ -46,6 +46,13 @@ export const databaseBugs = [
     title: "E4: finds out what became of a transaction whose connection broke",
   },
   {
+    ...writer,
+    bug: "a transaction that can be read is taken for confirmed",
+    text: 'return await this.#attempt(head, { head, puts: [], deletes: [] }, "first");',
+    becomes: "return true;",
+    title: "E4: counts a transaction that it only found there once a later commit is confirmed",
+  },
+  {
     ...inMemory,
     bug: "an older head of the same writer is believed",
     file: "src/database/watch.ts",
