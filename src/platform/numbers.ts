@@ -12,12 +12,13 @@ export function counted(value: number, noun: string, plural: string = `${noun}s`
 
 /** A duration with two or three significant digits. */
 export function duration(ms: number): string {
-  if (ms >= 60_000) return longDuration(Math.round(ms / 1000));
-  if (ms >= 10_000) return `${(ms / 1000).toFixed(1)} s`;
-  if (ms >= 1000) return `${(ms / 1000).toFixed(2)} s`;
-  if (ms >= 10) return `${Math.round(ms)} ms`;
+  // Each limit is the least value that the line below it would round up to the next unit or digit.
+  if (ms >= 59_950) return longDuration(Math.round(ms / 1000));
+  if (ms >= 9995) return `${(ms / 1000).toFixed(1)} s`;
+  if (ms >= 999.5) return `${(ms / 1000).toFixed(2)} s`;
+  if (ms >= 9.95) return `${Math.round(ms)} ms`;
   if (ms === 0) return "0 ms";
-  return ms >= 1 ? `${ms.toFixed(1)} ms` : `${ms.toFixed(2)} ms`;
+  return ms >= 0.995 ? `${ms.toFixed(1)} ms` : `${ms.toFixed(2)} ms`;
 }
 
 /** In two units, like `3 d 4 h`. Hours are used from 2 h on, days from 2 d on. */
@@ -43,7 +44,8 @@ export function byteSize(bytes: number): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
   let unit = 0;
   let value = bytes;
-  while (value >= 1024 && unit < units.length - 1) {
+  // From here on it would be shown as 1024.0.
+  while (value >= 1023.95 && unit < units.length - 1) {
     value /= 1024;
     unit += 1;
   }

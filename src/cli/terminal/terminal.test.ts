@@ -97,6 +97,16 @@ describe("numbers", () => {
     ]);
   });
 
+  test("a value that is rounded up to the next unit or digit is shown like that value", () => {
+    for (const edge of [1, 10, 1000, 10_000, 60_000]) expect(duration(edge * 0.9999)).toBe(duration(edge));
+    expect([0.994, 9.94, 999.4, 9994, 59_949].map((ms) => duration(ms)).join()).toBe(
+      "0.99 ms,9.9 ms,999 ms,9.99 s,59.9 s",
+    );
+    expect([2 ** 20 - 52, 2 ** 20 - 51, 2 ** 30 - 1].map((bytes) => byteSize(bytes)).join()).toBe(
+      "1023.9 KiB,1.0 MiB,1.0 GiB",
+    );
+  });
+
   test("sizes use units of 1,024 bytes", () => {
     expect([0, 1023, 1024, 16 * 1024 * 1024, 1536].map((bytes) => byteSize(bytes))).toEqual([
       "0 B",
