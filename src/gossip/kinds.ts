@@ -94,7 +94,8 @@ export const counterKind: Kind<Tallies> = {
 export function countOf(tallies: Tallies): number {
   let count = 0;
   for (const [added, taken] of Object.values(tallies)) count += added - taken;
-  return count;
+  // Each writer's tally is finite, but their sum may overflow, and JSON has no infinity.
+  return Math.max(-Number.MAX_VALUE, Math.min(count, Number.MAX_VALUE));
 }
 
 /** The writer's new state after it added `amount`, which may be negative. */

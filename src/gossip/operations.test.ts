@@ -43,6 +43,11 @@ describe("a program", () => {
     expect(read("count/k", { a: add(1) }, { a: add(10), b: add(100) }, add(-11.5))).toEqual([111, 99.5]);
   });
 
+  test.for([1, -1])("reads a sum beyond all numbers as the nearest one, which JSON can carry: %d", (sign) => {
+    const add: ValueChange = { kind: "add", amount: sign * 1e308 };
+    expect(read("count/k", {}, { a: add, b: add })).toEqual([sign * Number.MAX_VALUE]);
+  });
+
   test("inserts a value that another agent removes concurrently, and it stays", () => {
     const [insert, remove] = (["insert", "remove"] as const).map((kind): ValueChange => ({
       kind,
