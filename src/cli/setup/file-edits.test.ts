@@ -31,6 +31,14 @@ test.for(["/old", "/it's old", "/$old"])(
   },
 );
 
+test("numbers in JSON stay as they are written", () => {
+  const items = ["9007199254740993", "0.12345678901234567890", "1e999", "1.0", "-0", "7", '"\\"1.0"'];
+  const theirs = `{\n  "ids": [\n    ${items.join(",\n    ")}\n  ]\n}\n`;
+  const settings = editsOf("claude-code")[1]!;
+  expect(settings.remove(settings.add(theirs))).toBe(theirs);
+  expect(() => settings.add('{ "id": 01 }')).toThrow("can't be changed");
+});
+
 test("the error names the inline table", () => {
   expect(() => edit.add('servers = { other = { command = "x" } }')).toThrow("it sets servers inline");
 });

@@ -1,5 +1,8 @@
 /** Adds our entries to the settings of other programs, and removes them, leaving all else as it is. */
+import { randomUUID } from "node:crypto";
+
 import { isRecord, thrownMessage } from "../../core/arguments.ts";
+import { stringOrNumber } from "../../core/json-text.ts";
 import { refusal } from "../failure.ts";
 
 /** Both functions take the file's text, and return the new one. Undefined: there is no file. */
@@ -60,13 +63,22 @@ export function listEdit(keys: readonly string[], value: unknown, mark: RegExp):
 export function jsonEdit(path: string, edits: readonly JsonEdit[]): FileEdit {
   const edit = (text: string, isAdding: boolean): string => {
     try {
-      const old: unknown = text.trim() === "" ? {} : JSON.parse(text.trim());
+      const json = text.trim() || "{}";
+      // Errors must point into the user's text.
+      JSON.parse(json);
+      // Numbers that would be written differently pass through as marked strings.
+      const mark = randomUUID();
+      const marked = (token: string): string =>
+        token.startsWith('"') || String(Number(token)) === token ? token : `"${mark}${token}"`;
+      const old: unknown = JSON.parse(json.replaceAll(stringOrNumber, marked));
       const changed =
         edits.reduce((all, each) => changeAt(all, each.keys, (value) => each.change(value, isAdding)), old) ??
         {};
       if (JSON.stringify(changed) === JSON.stringify(old)) return text;
       const [indent = "  "] = /^[ \t]+/m.exec(text) ?? [];
-      return `${JSON.stringify(changed, undefined, indent)}\n`.replaceAll("\n", lineEndOf(text));
+      return `${JSON.stringify(changed, undefined, indent)}\n`
+        .replaceAll(new RegExp(`"${mark}(.*?)"`, "g"), "$1")
+        .replaceAll("\n", lineEndOf(text));
     } catch (error) {
       throw unchangeable(path, thrownMessage(error));
     }
