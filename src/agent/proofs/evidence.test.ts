@@ -9,6 +9,7 @@ import { statement } from "../../pbft/statements.ts";
 import { newSigner, nodeVerifier } from "../../platform/cryptography.ts";
 import { encodeEvidenceFile, readEvidence, verifyEvidence } from "./evidence.ts";
 import { evidenceFilesIn, keepEvidence } from "../../files/evidence-folder.ts";
+import { encodeProofFile } from "../../proofs/proof-file.ts";
 import { GroupProofs } from "./group-proofs.ts";
 import { verificationContext, encodeSigners, rosterOf } from "../../proofs/roster.ts";
 
@@ -100,5 +101,18 @@ describe("evidence", () => {
     expect(evidenceFilesIn(folder)).toEqual([path]);
     expect(verifyEvidence(readFileSync(path), { members })).toMatchObject({ kind: "valid" });
     expect(proofs.evidence).toEqual([first]);
+  });
+
+  test("is stored for both members if the names of group and member join to the same text", () => {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-evidence-"));
+    folders.push(folder);
+    const keep = (group: string, accused: string): string => {
+      const bytes = encodeProofFile({ kind: "evidence", roster, proof: new Uint8Array(1) }, { accused });
+      return keepEvidence(folder, group, { accused, bytes });
+    };
+    const paths = [keep("a-b", "c"), keep("a", "b-c")];
+    expect([keep("a-b", "c"), keep("a", "b-c")]).toEqual(paths);
+    expect(paths).toEqual(["a-b-c.json", "a+b-c.json"].map((name) => join(folder, "evidence", name)));
+    expect(evidenceFilesIn(folder)).toHaveLength(2);
   });
 });
