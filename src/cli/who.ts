@@ -1,7 +1,8 @@
 /** `quorate who`: who does what. */
 import type { Command } from "commander";
 
-import { activityIn, activityLines } from "../faces/who.ts";
+import { activityInWorktrees } from "../coding/edits.ts";
+import { activityLines } from "../faces/who.ts";
 import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { newCommand } from "./options.ts";
@@ -13,7 +14,7 @@ export function whoCommand(context: CommandContext): Command {
     "quorate who src/auth      # only who works there",
   ]).argument("[area]", "a path from the project's root, or another name");
   return useGroup(context, command, async ({ log, call }, area: string | undefined) => {
-    const activity = await activityIn(log.state, area, call);
+    const activity = await activityInWorktrees(log.state, area, call);
     context.result(activity, activityLines(activity, shownText));
   });
 }

@@ -1,7 +1,7 @@
 /** Areas that are taken by an edit, without a call of `take_area`. */
-import type { AreaFace } from "../faces/area-face.ts";
-import { holderLine, oneLine } from "../faces/who.ts";
-import { overlap } from "../state/area-names.ts";
+import { type AreaFace, checkAreas } from "../faces/area-face.ts";
+import { activityIn, holderLine, oneLine } from "../faces/who.ts";
+import { anyOverlap, overlap } from "../state/area-names.ts";
 import type { AreaHolder } from "../state/areas.ts";
 import { inAnyWorktree, type Worktree } from "./worktree.ts";
 
@@ -45,3 +45,13 @@ export function inOtherWorktrees(
     .filter((other) => other.holder !== name && other.token > 0 && other.areas.some(isSameElsewhere))
     .map((other) => `In another worktree, ${holderLine(other, oneLine)}`);
 }
+
+/** Like `activityIn`, but a path stands for that path in every worktree. */
+export const activityInWorktrees: typeof activityIn = async (state, area, call) => {
+  if (area === undefined) return activityIn(state, area, call);
+  const meant = checkAreas([area]);
+  const areas = (await state.areas.list(undefined, call)).filter((holder) =>
+    anyOverlap([...holder.areas, ...holder.areas.map(inAnyWorktree)], meant),
+  );
+  return { areas, locks: [], queues: [] };
+};

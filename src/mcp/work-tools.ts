@@ -2,12 +2,12 @@
 import { isAbsolute } from "node:path";
 import * as v from "valibot";
 
-import { endCleanEdits, inOtherWorktrees } from "../coding/edits.ts";
-import type { Worktree } from "../coding/worktree.ts";
+import { activityInWorktrees, endCleanEdits, inOtherWorktrees } from "../coding/edits.ts";
+import { inAnyWorktree, type Worktree } from "../coding/worktree.ts";
 import { badOption } from "../core/arguments.ts";
 import { limits } from "../core/limits.ts";
 import { type AreaLease, checkAreas } from "../faces/area-face.ts";
-import { activityIn, activityLines, holderLine, oneLine, taskAreas } from "../faces/who.ts";
+import { activityLines, holderLine, oneLine, taskAreas } from "../faces/who.ts";
 import { anyOverlap, isPath } from "../state/area-names.ts";
 import { ttlMs } from "./session.ts";
 import { text, tool, type Tool } from "./tool.ts";
@@ -45,8 +45,9 @@ export const workTools: readonly Tool[] = [
     input: { area: v.optional(text("Only this file, folder or name", 1024)) },
     changesNothing: true,
     run: async ({ area }, { session, tree }) => {
-      const meant = area === undefined ? undefined : areasIn(tree, [area])[0];
-      const lines = activityLines(await activityIn(session.state, meant, {}), oneLine);
+      const meant =
+        area === undefined || area.startsWith("worktree:") ? area : inAnyWorktree(areasIn(tree, [area])[0]!);
+      const lines = activityLines(await activityInWorktrees(session.state, meant, {}), oneLine);
       const more = lines.length > linesMax ? [`And ${lines.length - linesMax} more: ask for one area.`] : [];
       return [`You are ${session.name}.`, ...lines.slice(0, linesMax), ...more].join("\n");
     },

@@ -2,7 +2,7 @@
  * Goal: coding agents that use `quorate mcp` don't collide, and one that is gone holds nothing. Method: the official
  * SDK's client, in both generations of the protocol, with real servers and agents.
  */
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -135,6 +135,29 @@ test.concurrent.for(["its input ends", "it is killed", "its model is silent"])(
       check(await ann.call("who")).toMatch(/^You no longer hold src\/auth, task/);
   },
 );
+
+test("who, asked about a path, shows its holders in every worktree", slow, async () => {
+  await using place = new Workplace();
+  const git = (...args: string[]) =>
+    execFileSync("git", ["-c", "user.name=a", "-c", "user.email=a@b", ...args]);
+  git("init", "-q");
+  git("commit", "-q", "--allow-empty", "-m", "first");
+  git("worktree", "add", "-q", "one");
+  await using ann = await host(place.folder);
+  await ann.call("take_area", auth);
+  await using bob = await host(join(place.folder, "one"));
+  await bob.call("take_area", auth);
+  const typed = async (area: string) => (await place.runProcess(["who", area])).stdout;
+  for (const ask of [
+    typed,
+    ...[ann, bob].map((each) => async (area: string) => each.call("who", { area })),
+  ]) {
+    const held = async (area: string) => (await ask(area)).match(/(?<= has )\S+/g);
+    expect(await held("./src/")).toEqual(["src/auth", "worktree:one/src/auth"]);
+    expect(await held("worktree:one")).toEqual(["worktree:one/src/auth"]);
+    expect(await held("docs")).toBeNull();
+  }
+});
 
 test("a server ends when its parent is gone, even if its input stays open", slow, async () => {
   await using place = new Workplace();
