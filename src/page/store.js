@@ -108,6 +108,9 @@ async function requestAsPerson(path, query, body) {
 
 /** Sends a command about one thing. @param {string} kind @param {string | undefined} name @param {string} verb @param {object} body */
 export async function post(kind, name, verb, body) {
+  // URLs drop these segments, also if they are escaped.
+  if (name === "." || name === "..")
+    throw new Error(`Not done: a browser can't send the name "${name}". Use the quorate command.`);
   return requestAsPerson(
     name === undefined ? `${kind}/${verb}` : `${kind}/${encodeURIComponent(name)}/${verb}`,
     {},

@@ -239,6 +239,23 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await page.getByRole("dialog", { name: "Approve refund:1?" }).getByText("did not answer").waitFor();
   });
 
+  test("says why it can't approve a gate whose name a browser drops from paths", async () => {
+    await using place = new Workplace();
+    await place.up("--agents", "1");
+    const { url } = (await place.json(["status", "--url"])) as { url: string };
+    await using bot = await connect({ name: "bot" });
+    const page = await open(await newContext(), url);
+    await press(page, "Say who you are");
+    await typeAndEnter(page, "ann");
+    for (const name of ["..", "."]) {
+      await bot.group().state.gates.once(name, {}, () => {}, { approvers: ["ann"], whenAsked: "return" });
+      await press(page, `Approve ${name}`);
+      await press(page, "Yes, approve");
+      await shows(page, `a browser can't send the name "${name}". Use the quorate command.`);
+      await page.keyboard.press("Escape");
+    }
+  });
+
   test("says who leads, why nothing is decided, and when the connection is lost", async () => {
     await using place = new Workplace();
     const { linkFor, pids } = await withRule(place, 3);
