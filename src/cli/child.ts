@@ -4,6 +4,7 @@ import { constants } from "node:os";
 import type { Readable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { refusal } from "./failure.ts";
+import { killers } from "./interrupts.ts";
 import { ProcessTree } from "./process-tree.ts";
 
 export type Output = typeof process.stdout | typeof process.stderr;
@@ -141,9 +142,11 @@ function forwardSignals(
   };
   for (const name of passedOn) process.once(name, passOn);
   process.on("SIGUSR2", passOnUser).once("SIGQUIT", quit).once("exit", kill);
+  killers.add(kill);
   if (isGroup) process.once("SIGTSTP", stop);
   return {
     [Symbol.dispose]() {
+      killers.delete(kill);
       for (const name of passedOn) process.off(name, passOn);
       process.off("SIGUSR2", passOnUser).off("SIGQUIT", quit).off("exit", kill).off("SIGTSTP", stop);
     },

@@ -1,11 +1,13 @@
 /** Runs the `quorate` command in this process: signals, uncaught errors, output and exit code. */
 import { failureFrom, showFailure, showStack, exitCodes } from "./failure.ts";
-import { interruptSignal } from "./interrupts.ts";
+import { interruptSignal, killers } from "./interrupts.ts";
 import { wantsJson } from "./options.ts";
 import { type CommandsByTitle, run } from "./program.ts";
 import { type CommandIo, printersFor } from "./terminal/printer.ts";
 
 const showCursor = "\u001B[?25h";
+/** After its program was killed, a command has this long to give back its task or lease. */
+const giveBackMsMax = 3000;
 
 /** `commands`: the available ones. Exits the process at the end. */
 export function runInProcess(commands: CommandsByTitle): void {
@@ -16,10 +18,15 @@ export function runInProcess(commands: CommandsByTitle): void {
     process.exit(error.code === "EPIPE" ? exitCodes.ok : exitCodes.failed);
   });
 
+  let isCutShort = false;
   const interrupts = interruptSignal(() => {
+    if (isCutShort) return;
+    isCutShort = true;
     if (process.stdout.isTTY) process.stdout.write(showCursor);
     // Agents that this process started end with it, because they watch their channel to it.
-    process.exit(exitCodes.interrupted);
+    if (killers.size === 0) process.exit(exitCodes.interrupted);
+    for (const kill of killers) kill();
+    setTimeout(() => process.exit(exitCodes.interrupted), giveBackMsMax);
   });
 
   const io: CommandIo = { out: process.stdout, err: process.stderr, environment: process.env };
@@ -33,7 +40,8 @@ export function runInProcess(commands: CommandsByTitle): void {
     process.exit(failure.exitCode);
   });
 
-  void run(process.argv.slice(2), commands, io, interrupts).then((code) => {
+  void run(process.argv.slice(2), commands, io, interrupts).then((own) => {
+    const code = isCutShort ? exitCodes.interrupted : own;
     process.exitCode = code;
     // Exit explicitly, since open handles of a failed command could keep the process alive; but first flush stdout, which may be a pipe.
     process.stdout.write("", () => process.exit(code));

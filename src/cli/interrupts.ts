@@ -1,6 +1,6 @@
 /**
  * Handles Ctrl-C and other signals that end a program. The first asks the command to stop cleanly. Repeats are ignored for a moment, because
- * a terminal signals every process of a pipeline and npm forwards the signal again; a later one ends the process at once.
+ * a terminal signals every process of a pipeline and npm forwards the signal again; a later one ends the process.
  */
 import { once, setMaxListeners } from "node:events";
 
@@ -8,6 +8,9 @@ import { interruption } from "./failure.ts";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const repeatsIgnoredMs = 1500;
+
+/** One function for each program that this process runs. It kills that program. */
+export const killers: Set<() => void> = new Set();
 
 /** Aborts at the first signal. `onRepeat` runs at a later one. */
 export function interruptSignal(onRepeat: () => void): AbortSignal {

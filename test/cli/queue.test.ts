@@ -71,6 +71,22 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     }
   });
 
+  test.for([{ options: [] }, { options: ["--once"] }])(
+    "a second Ctrl-C kills the command, and uses up no attempt: $options",
+    async ({ options }) => {
+      await using place = new Workplace();
+      await place.up();
+      await place.json(["queue", "enqueue", "trainings", "model-7", "--attempts", "1"]);
+      const stubborn = ["--", "sh", "-c", "trap '' INT; echo runs; exec sleep 3600"];
+      const worker = place.start(["queue", "work", "trainings", ...options, ...stubborn]);
+      await worker.shows(/runs/);
+      // Quick repeats are ignored.
+      const pressing = setInterval(() => worker.child.kill("SIGINT"), 200);
+      expect(await worker.exited.finally(() => clearInterval(pressing))).toBe(130);
+      expect(await place.json(["queue"])).toMatchObject({ queues: [{ ready: 1, claimed: 0, dead: 0 }] });
+    },
+  );
+
   test("S35: tasks wait for others, and an old request id says that its task was done before", async () => {
     await using place = new Workplace();
     await place.up();
