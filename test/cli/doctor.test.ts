@@ -3,6 +3,7 @@ import { chmodSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
+import { freePort } from "../support/ports.ts";
 import { Workplace } from "./harness.ts";
 
 interface Page {
@@ -125,6 +126,27 @@ describe("doctor", { timeout: 60_000 }, () => {
     expect(byFolder.page.findings.map(({ what }) => what)).toContain("2 of 2 agents answer");
     expect(byFolder.page.findings.some(({ of }) => of === "agent_1")).toBe(false);
     expect(await up.end()).toBe(0);
+  });
+
+  test("says that an agent was removed, whether it knows that or not, and does not blame the network", async () => {
+    await using place = new Workplace();
+    await place.json(["up", "--agents", "4", "--detach", "--port", String(await freePort(4))]);
+    const removed = ["agent_3", "agent_4"].map(
+      (id) => `group main: warning: ${id} is no member: it was removed, or is not added yet`,
+    );
+    const says = async (expected: unknown[], ...args: string[]) => {
+      await expect
+        .poll(async () => ills((await page(place, ...args)).page).toSorted(), { timeout: 20_000 })
+        .toEqual(expected);
+    };
+    await place.json(["down", "agent_4"]);
+    await place.json(["members", "remove", "agent_3", "agent_4"]);
+    await says([expect.stringContaining("agent_4: warning: it is not running"), ...removed]);
+    // After a restart, the leader no longer tells those that it has removed.
+    await place.json(["down"]);
+    await place.json(["up", "--detach"]);
+    await says(removed);
+    await says(removed, "--data", ".quorate/agent_4");
   });
 
   test("without agents, and with a wrong command line", async () => {

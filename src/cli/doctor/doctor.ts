@@ -18,8 +18,7 @@ import { countsOf, pageLines } from "./printed-findings.ts";
 import { findDataProblem, folderFindings } from "./folder.ts";
 import { accusationLine, evidenceIn } from "../proofs/evidence.ts";
 import { programFindings, watchClocks, clockFindings } from "./here.ts";
-import { clusterFindings } from "./cluster.ts";
-import { groupFindings } from "../../client/diagnosis/group-findings.ts";
+import { clusterFindings, memberFindings } from "./cluster.ts";
 import { hookScriptPath, hostNames } from "../setup/hosts.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
 
@@ -87,7 +86,7 @@ async function examine(options: DoctorOptions, timeoutMs: number, tell: Tell): P
   );
   findings.push(...clusterFindings(views, startCommand(folders)));
   const groups = new Set(views.flatMap(({ groups: theirs }) => [...theirs.keys()]));
-  for (const group of [...groups].toSorted()) findings.push(...groupFindings(group, views));
+  for (const group of [...groups].toSorted()) findings.push(...memberFindings(group, views));
   return findings;
 }
 

@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { agentId, type LogIndex, type Term } from "../../core/ids.ts";
 import type { AgentView } from "../../client/diagnosis/query-agents.ts";
 import { groupFindings } from "../../client/diagnosis/group-findings.ts";
+import { memberFindings } from "./cluster.ts";
 import { elsewhere, issuesIn, leaderless, running, silent, unreached } from "./test-views.ts";
 
 const contradiction = {
@@ -23,6 +24,20 @@ test("a healthy group", () => {
     "3 of 3 voters here, 2 needed: 1 may fail",
     "all have applied the decided entries, up to 10 or nearly",
     "3 of them are at the same entry, with the same state",
+  ]);
+});
+
+test("an agent counts as removed only by its own word, or while there is a leader", () => {
+  const status = { members: ["a", "b"], committed: 11, applied: 11 };
+  const removed = "warning: c is no member: it was removed, or is not added yet";
+  const issues = (...views: AgentView[]): string[] => issuesIn(memberFindings("main", views));
+  const deaf = leaderless("c", { lagMs: 9000 });
+  expect(issues(running("a", { status }), running("b", { status }), deaf)).toEqual([removed]);
+  expect(issues(silent("a"), leaderless("b", status), silent("c"))).not.toContain(removed);
+  expect(issues(silent("a"), silent("b"), leaderless("c", status))).toEqual([
+    removed,
+    "problem: no member leads in term 3",
+    "problem: 0 of 2 voters here, 2 needed; missing: a, b",
   ]);
 });
 
