@@ -1,6 +1,6 @@
 /** Runs the `quorate` command in this process: signals, uncaught errors, output and exit code. */
 import { failureFrom, showFailure, showStack, exitCodes } from "./failure.ts";
-import { interruptSignal, killers } from "./interrupts.ts";
+import { dieOfCtrlCUnderShell, interruptSignal, killers } from "./interrupts.ts";
 import { wantsJson } from "./options.ts";
 import { type CommandsByTitle, run } from "./program.ts";
 import { type CommandIo, printersFor } from "./terminal/printer.ts";
@@ -18,15 +18,23 @@ export function runInProcess(commands: CommandsByTitle): void {
     process.exit(error.code === "EPIPE" ? exitCodes.ok : exitCodes.failed);
   });
 
+  let hadCtrlC = false;
+  process.once("SIGINT", () => (hadCtrlC = true));
+  const exit = (code: number): never => {
+    // Last, after the listeners that clean up.
+    if (hadCtrlC && code === exitCodes.interrupted) process.once("exit", dieOfCtrlCUnderShell);
+    process.exit(code);
+  };
+
   let isCutShort = false;
   const interrupts = interruptSignal(() => {
     if (isCutShort) return;
     isCutShort = true;
     if (process.stdout.isTTY) process.stdout.write(showCursor);
     // Agents that this process started end with it, because they watch their channel to it.
-    if (killers.size === 0) process.exit(exitCodes.interrupted);
+    if (killers.size === 0) exit(exitCodes.interrupted);
     for (const kill of killers) kill();
-    setTimeout(() => process.exit(exitCodes.interrupted), giveBackMsMax);
+    setTimeout(() => exit(exitCodes.interrupted), giveBackMsMax);
   });
 
   const io: CommandIo = { out: process.stdout, err: process.stderr, environment: process.env };
@@ -44,6 +52,6 @@ export function runInProcess(commands: CommandsByTitle): void {
     const code = isCutShort ? exitCodes.interrupted : own;
     process.exitCode = code;
     // Exit explicitly, since open handles of a failed command could keep the process alive; but first flush stdout, which may be a pipe.
-    process.stdout.write("", () => process.exit(code));
+    process.stdout.write("", () => exit(code));
   });
 }

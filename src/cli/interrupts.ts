@@ -2,6 +2,7 @@
  * Handles Ctrl-C and other signals that end a program. The first asks the command to stop cleanly. Repeats are ignored for a moment, because
  * a terminal signals every process of a pipeline and npm forwards the signal again; a later one ends the process.
  */
+import { spawnSync } from "node:child_process";
 import { once, setMaxListeners } from "node:events";
 
 import { interruption } from "./failure.ts";
@@ -29,6 +30,19 @@ export function interruptSignal(onRepeat: () => void): AbortSignal {
     });
   }
   return controller.signal;
+}
+
+/**
+ * A shell ends its loop or script only if we die of SIGINT, and reports that as 130. Any other parent would see no exit code,
+ * so for those this does nothing.
+ */
+export function dieOfCtrlCUnderShell(): void {
+  if (process.platform === "win32") return;
+  const { stdout, error } = spawnSync("ps", ["-o", "args=", "-p", String(process.ppid)], {
+    encoding: "utf8",
+  });
+  if (error !== undefined || !/^(?:\S*\/|-)?(?:ba|da|k|z)?sh\s/.test(stdout)) return;
+  process.removeAllListeners("SIGINT").kill(process.pid, "SIGINT");
 }
 
 export async function untilInterrupted(signal: AbortSignal): Promise<void> {

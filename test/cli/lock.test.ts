@@ -110,6 +110,23 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     expect(await place.run(["lock", "deploy", "--no-wait", "--", "true"])).toMatchObject({ code: 0 });
   });
 
+  test("Ctrl-C ends a loop of bash around it, and a script that traps Ctrl-C sees 130", async () => {
+    await using place = new Workplace();
+    await place.up();
+    const lock = `${quorate} lock deploy --no-wait -- sh -c 'echo runs; exec sleep 3600'`;
+    for (const [script, printed] of [
+      [`while :; do ${lock}; echo goes on; break; done`, "runs\n"],
+      [`trap : INT; ${lock}; echo $?`, "runs\n130\n"],
+    ] as const) {
+      const shell = new Running(spawn("bash", ["-c", script], { detached: true }));
+      await shell.shows(/runs/);
+      // A terminal signals the whole group.
+      process.kill(-shell.pid, "SIGINT");
+      await shell.exited;
+      expect(shell.stdout).toBe(printed);
+    }
+  });
+
   test("ends its command, and everything that it started, if the lease is lost", async () => {
     await using place = new Workplace();
     const { pids } = await place.up();
