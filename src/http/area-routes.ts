@@ -5,7 +5,7 @@ import { notDone } from "../core/errors.ts";
 import { checkAreas, deadlockError, describeBlock } from "../faces/area-face.ts";
 import { checkTtlMs } from "../faces/keep-alive.ts";
 import { type AreaAnswer, areaTopic } from "../state/areas.ts";
-import type { ReleaseAnswer, RenewAnswer } from "../state/index.ts";
+import type { ReleaseAnswer } from "../state/index.ts";
 import {
   askedAgain,
   askUntil,
@@ -15,6 +15,7 @@ import {
   newClaim,
   placeMs,
   releaseIfUnheard,
+  renewGrant,
 } from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
@@ -101,14 +102,15 @@ export const areaRoutes: readonly Route[] = [
     body: wanted,
     answer: v.object({ areas, claim, token, ttlMs: v.number() }),
     run: acquire,
-    stream: async function* (request) {
-      const held = await acquire(request);
-      const renewal = { claim: held.claim, ttlMs: held.ttlMs };
-      yield* keep(held, held.ttlMs, request.signal, async (call) => {
-        const { answer } = await request.group().areas.commandWithClaim<RenewAnswer>("renew", renewal, call);
-        return answer.kind === "held";
-      });
-    },
+    stream: (request) =>
+      keep(
+        () => acquire(request),
+        request.signal,
+        ({ claim: own, token: known, ttlMs }, call) => {
+          const table = request.group().areas;
+          return renewGrant(table, { claim: own, ttlMs }, known, (read) => table.list(read), call);
+        },
+      ),
   }),
   route({
     method: "DELETE",

@@ -7,8 +7,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { QuorateError } from "../core/errors.ts";
 import { clockTickMs } from "../faces/keep-alive.ts";
-import { ordinaryCall, type CheckedCall } from "../faces/options.ts";
-import type { Answered, TableClient } from "../faces/table-client.ts";
+import { ordinaryCall, type CheckedCall, type CheckedRead } from "../faces/options.ts";
+import type { Answered, Details, TableClient } from "../faces/table-client.ts";
+import type { RenewAnswer } from "../state/index.ts";
 import { optional, time, timeOrNone, withDefault, type Part } from "./query.ts";
 import type { Event } from "./route.ts";
 import { claim } from "./shapes.ts";
@@ -83,33 +84,52 @@ export async function askUntil<Answer>(
 }
 
 /**
- * Holds something for as long as the client reads: one event at the beginning, and one for each renewal, so that the client knows how long it is held.
- * When the client leaves, it is renewed no more, and free when its time is over. Ends with `LEASE_LOST` if its time is over, or the group has given it to
- * another client.
+ * Renews the grant with this token, and resolves to its holder; to undefined if it is lost. The command knows only the claim, which
+ * may hold a later grant. So we look for the token first, to leave that one alone, and again, to know which one was renewed.
  */
-export async function* keep(
-  held: unknown,
-  ttlMs: number,
+export async function renewGrant<Holder extends { readonly token: number }>(
+  table: TableClient,
+  renewal: Details,
+  token: number,
+  holders: (read: CheckedRead) => Promise<readonly Holder[]>,
+  call: CheckedCall,
+): Promise<Holder | undefined> {
+  const read = { timeoutMs: call.timeoutMs, signal: call.signal, at: "linearizable" } as const;
+  const find = async (): Promise<Holder | undefined> =>
+    (await holders(read)).find((holder) => holder.token === token);
+  if ((await find()) === undefined) return undefined;
+  const { answer } = await table.commandWithClaim<RenewAnswer>("renew", renewal, call);
+  return answer.kind === "held" ? find() : undefined;
+}
+
+/**
+ * Holds something for as long as the client reads: one event at the beginning, and one for each renewal, so that the client knows how long it is held.
+ * When the client leaves, it is renewed no more, and free when its time is over. Ends with `LEASE_LOST` if its time is over, or `renew`
+ * resolves to undefined.
+ */
+export async function* keep<Held extends { readonly ttlMs: number }>(
+  acquire: () => Promise<Held>,
   signal: AbortSignal,
-  renew: (call: CheckedCall) => Promise<boolean>,
+  renew: (held: Held, call: CheckedCall) => Promise<object | undefined>,
 ): AsyncIterable<Event> {
-  yield { data: held };
+  let askedAtMs = performance.now();
+  const held = await acquire();
+  const { ttlMs } = held;
   let untilMs = performance.now() + ttlMs;
-  for (;;) {
-    await sleep(Math.max(1, Math.min(ttlMs / 3, untilMs - performance.now())), undefined, { signal });
-    const askedAtMs = performance.now();
+  for (let isHeld: boolean | undefined = true; isHeld !== false;) {
+    // A client relies on an event for two thirds of the time. So after a wait in line, or a standstill of this agent, renew first.
+    const isOld = isHeld === true && performance.now() - askedAtMs > ttlMs / 3;
+    if (isHeld === true && !isOld) yield { data: held };
+    const pauseMs = isOld ? 0 : Math.min(ttlMs / 3, untilMs - performance.now());
+    await sleep(Math.max(1, pauseMs), undefined, { signal });
+    askedAtMs = performance.now();
     const call = { timeoutMs: Math.max(1, untilMs - askedAtMs), requestId: "", signal };
     // Without an answer, it is still held until its time is over.
-    const isHeld = await renew(call).catch(() => (askedAtMs < untilMs ? undefined : false));
-    if (isHeld === false) {
-      const hint = "Stop the work that needs it: another client may have it now.";
-      throw new QuorateError("LEASE_LOST", "It is no longer held under this claim.", {
-        outcome: "unknown",
-        hint,
-      });
-    }
-    if (isHeld === undefined) continue;
-    untilMs = askedAtMs + ttlMs;
-    yield { data: held };
+    isHeld = await renew(held, call).then(Boolean, () => (askedAtMs < untilMs ? undefined : false));
+    if (isHeld === true) untilMs = askedAtMs + ttlMs;
   }
+  throw new QuorateError("LEASE_LOST", "It is no longer held under this claim and token.", {
+    outcome: "unknown",
+    hint: "Stop the work that needs it: another client may have it now.",
+  });
 }

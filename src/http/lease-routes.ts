@@ -4,7 +4,7 @@ import * as v from "valibot";
 import { notDone } from "../core/errors.ts";
 import { checkTtlMs } from "../faces/keep-alive.ts";
 import type { CheckedCall } from "../faces/options.ts";
-import { leaseTopic, type AcquireAnswer, type ReleaseAnswer, type RenewAnswer } from "../state/index.ts";
+import { leaseTopic, type AcquireAnswer, type LeaseHolder, type ReleaseAnswer } from "../state/index.ts";
 import {
   askedAgain,
   askUntil,
@@ -14,6 +14,7 @@ import {
   newClaim,
   placeMs,
   releaseIfUnheard,
+  renewGrant,
 } from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
@@ -47,24 +48,26 @@ interface Held {
   readonly ttlMs: number;
 }
 
-type Renewal = Omit<Held, "token" | "place">;
+type Renewal = Omit<Held, "place">;
 
-async function isRenewed(
-  request: Asked,
-  { name, claim: own, ttlMs }: Renewal,
+function renewed(
+  { group }: Asked,
+  { name, claim: own, token: known, ttlMs }: Renewal,
   call: CheckedCall,
-): Promise<boolean> {
-  const { leases } = request.group();
-  const { answer } = await leases.commandWithClaim<RenewAnswer>("renew", { name, claim: own, ttlMs }, call);
-  return answer.kind === "held";
+): Promise<LeaseHolder | undefined> {
+  const { leases, log } = group();
+  return renewGrant(
+    leases,
+    { name, claim: own, ttlMs },
+    known,
+    async (read) => (await log.state.leases.get(name, read)).holders,
+    call,
+  );
 }
 
-async function renew(request: Asked, own: Renewal, known: number): Promise<Held> {
-  // The command knows only the claim, which may have acquired the lease again. So look for the token first.
-  const { holders } = await request.group().log.state.leases.get(own.name, { timeoutMs: request.timeoutMs });
-  const held = holders.find((holder) => holder.token === known);
-  if (held !== undefined && (await isRenewed(request, own, askedAgain(request))))
-    return { ...own, token: known, place: held.place };
+async function renew(request: Asked, own: Renewal): Promise<Held> {
+  const held = await renewed(request, own, askedAgain(request));
+  if (held !== undefined) return { ...own, place: held.place };
   const hint = "Stop the work that needs it: another client may have held it since.";
   throw notDone("LEASE_LOST", `The lease ${own.name} is not held under this claim and token.`, hint);
 }
@@ -75,7 +78,7 @@ async function acquire(request: Asked): Promise<Held> {
   const name = table.named(path.name);
   const own = newClaim(asked.claim);
   const ttlMs = checkTtlMs(asked.ttl);
-  if (asked.token !== undefined) return renew(request, { name, claim: own, ttlMs }, asked.token);
+  if (asked.token !== undefined) return renew(request, { name, claim: own, token: asked.token, ttlMs });
   const waitMs = asked.wait === undefined ? 0 : placeMs;
   const argument = { name, claim: own, ttlMs, places: asked.places, waitMs };
   const asking = askUntil(
@@ -151,10 +154,12 @@ export const leaseRoutes: readonly Route[] = [
     query,
     answer: v.object({ name: v.string(), claim, token, place: v.number(), ttlMs: v.number() }),
     run: acquire,
-    stream: async function* (request) {
-      const lock = await acquire(request);
-      yield* keep(lock, lock.ttlMs, request.signal, async (call) => isRenewed(request, lock, call));
-    },
+    stream: (request) =>
+      keep(
+        () => acquire(request),
+        request.signal,
+        (held, call) => renewed(request, held, call),
+      ),
   }),
   route({
     method: "DELETE",

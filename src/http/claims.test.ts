@@ -1,0 +1,79 @@
+/** Goal: no client is told that it holds what it has lost. Method: a running agent, and an operator who evicts its holders. */
+import { expect, onTestFinished, test, vi } from "vitest";
+
+import { TableClient } from "../faces/table-client.ts";
+import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
+
+async function runningAgent(): Promise<AgentByHttp> {
+  const agent = await agentByHttp();
+  onTestFinished(async () => agent.close());
+  return agent;
+}
+
+/** Runs `act` once, when the group has applied this command and the route does not know that yet. */
+function afterCommand(command: string, act: () => Promise<void>): void {
+  const spy = vi.spyOn(TableClient.prototype, "commandWithClaim");
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(async function (this: TableClient, name, argument, call) {
+    const answered = await this.command(name, argument, call);
+    if (name !== command) return answered;
+    spy.mockRestore();
+    await act();
+    return answered;
+  });
+}
+
+/** The first events of a stream that holds something: `held`, or the code of a problem. */
+async function heard(url: string, body: unknown, count: number): Promise<readonly string[]> {
+  const headers = { accept: "text/event-stream", "content-type": "application/json" };
+  const response = await fetch(url, { method: "PUT", headers, body: JSON.stringify(body) });
+  let text = "";
+  for await (const piece of response.body!.pipeThrough(new TextDecoderStream()))
+    if ((text += piece).split("\n\n").length > count) break;
+  const events = text.split("\n\n").slice(0, -1);
+  return events.map((event) => /"code":"(\w+)"/.exec(event)?.[1] ?? "held");
+}
+
+const holdable = [
+  ["/v1/leases/deploy", {}],
+  ["/v1/areas", { areas: ["src"] }],
+] as const;
+
+test.each(holdable)("a stream renews %s", async (path, body) => {
+  const agent = await runningAgent();
+  expect(await heard(`${agent.url}${path}?ttl=2s`, body, 2)).toEqual(["held", "held"]);
+});
+
+test.each(holdable)("a stream of %s ends if its claim holds a later grant", async (path, body) => {
+  const agent = await runningAgent();
+  const own = `${path}?claim=one&ttl=6s`;
+  const holders = async (): Promise<unknown> => (await agent.ask("GET", path))["holders"];
+  const events = heard(agent.url + own, body, 2);
+  await expect.poll(holders, { timeout: 5000 }).toHaveLength(1);
+  await agent.ask("DELETE", `${path}?claim=one`);
+  await agent.ask("PUT", own, body);
+  expect(await events).toEqual(["held", "LEASE_LOST"]);
+});
+
+test.each(holdable)(
+  "a stream of %s reports no grant that ended while the agent stood still",
+  async (path, body) => {
+    const agent = await runningAgent();
+    afterCommand("acquire", async () => {
+      const rival = await agent.ask("PUT", `${path}?as=rival&wait=20s`, body);
+      expect(rival).toMatchObject({ status: 200 });
+    });
+    expect(await heard(`${agent.url}${path}?ttl=300ms`, body, 1)).toEqual(["LEASE_LOST"]);
+  },
+);
+
+test("a renewal fails if the claim gets a later grant while it is under way", async () => {
+  const agent = await runningAgent();
+  const path = "/v1/leases/deploy?claim=one";
+  const { token } = await agent.ask("PUT", path);
+  afterCommand("renew", async () => {
+    await agent.ask("DELETE", path);
+    await agent.ask("PUT", path);
+  });
+  expect(await agent.ask("PUT", `${path}&token=${String(token)}`)).toMatchObject({ code: "LEASE_LOST" });
+});
