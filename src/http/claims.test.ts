@@ -77,3 +77,14 @@ test("a renewal fails if the claim gets a later grant while it is under way", as
   });
   expect(await agent.ask("PUT", `${path}&token=${String(token)}`)).toMatchObject({ code: "LEASE_LOST" });
 });
+
+test("a renewal of one of several places needs the token of its own claim", async () => {
+  const agent = await runningAgent();
+  const put = async (query: string): Promise<Record<string, unknown>> =>
+    agent.ask("PUT", `/v1/leases/gpu?places=2&${query}`);
+  const [one, two] = [await put("claim=one"), await put("claim=two")];
+  expect(await put(`claim=one&token=${String(two["token"])}`)).toMatchObject({ code: "LEASE_LOST" });
+  expect(await put(`claim=one&token=${String(one["token"])}`)).toEqual(one);
+  // The lease's own number of places counts.
+  expect(await agent.ask("PUT", `/v1/leases/gpu?claim=two&token=${String(two["token"])}`)).toEqual(two);
+});

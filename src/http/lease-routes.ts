@@ -54,20 +54,39 @@ function renewed(
   { group }: Asked,
   { name, claim: own, token: known, ttlMs }: Renewal,
   call: CheckedCall,
-): Promise<LeaseHolder | undefined> {
+): Promise<(LeaseHolder & { readonly places: number }) | undefined> {
   const { leases, log } = group();
   return renewGrant(
     leases,
     { name, claim: own, ttlMs },
     known,
-    async (read) => (await log.state.leases.get(name, read)).holders,
+    async (read) => {
+      const { holders, places } = await log.state.leases.get(name, read);
+      return holders.map((holder) => ({ ...holder, places }));
+    },
     call,
   );
 }
 
+/** Whether the token belongs to a claim that was just renewed, and not to another place. Only `acquire` tells a claim's token. */
+async function isOwn(
+  { group }: Asked,
+  { token: known, ...own }: Renewal,
+  places: number,
+  call: CheckedCall,
+): Promise<boolean> {
+  if (places === 1) return true;
+  // If the claim was released in the meantime, what this acquires ends at once.
+  const argument = { ...own, places, ttlMs: 1, waitMs: 0 };
+  const { answer } = await group().leases.commandWithClaim<AcquireAnswer>("acquire", argument, call);
+  return answer.kind === "held" && answer.token === known;
+}
+
 async function renew(request: Asked, own: Renewal): Promise<Held> {
-  const held = await renewed(request, own, askedAgain(request));
-  if (held !== undefined) return { ...own, place: held.place };
+  const call = askedAgain(request);
+  const held = await renewed(request, own, call);
+  if (held !== undefined && (await isOwn(request, own, held.places, call)))
+    return { ...own, place: held.place };
   const hint = "Stop the work that needs it: another client may have held it since.";
   throw notDone("LEASE_LOST", `The lease ${own.name} is not held under this claim and token.`, hint);
 }
