@@ -24,7 +24,7 @@ import {
 } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { Changes } from "../core/machine.ts";
-import type { Members } from "../core/members.ts";
+import { allMembers, type Members } from "../core/members.ts";
 import type { GroupObserver, HostedGroup, PartedEvent, QueryAnswer, SnapshotNews } from "../driver/hosted.ts";
 import type { Order, OrderResult } from "../driver/orders.ts";
 import type { Clock, Scheduler } from "../driver/world.ts";
@@ -176,6 +176,12 @@ export class GroupHub implements GroupObserver {
   /** The newest that this agent knows of. Undefined until the group is up. */
   get members(): Members | undefined {
     return this.#hosted?.status().members;
+  }
+
+  /** Whether this agent is among the members that it knows to be decided. Undefined until the group is up. */
+  get isMember(): boolean | undefined {
+    const status = this.#hosted?.status();
+    return status && allMembers(status.decidedMembers).has(status.self);
   }
 
   /** Each client's rights, as of this agent's applied index. Undefined until the group is up. */

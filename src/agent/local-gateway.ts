@@ -96,6 +96,10 @@ export class LocalGateway extends AskingGateway implements Subscriber {
     return this.#hub.status();
   }
 
+  isMember(): boolean | undefined {
+    return this.#hub.isMember;
+  }
+
   refreshStatus(done: (result: StatusResult) => void): Cancel {
     return this.#call(done, (settle) => {
       this.#scheduler.soon(() => {

@@ -56,6 +56,16 @@ describe("changeMembers", () => {
     });
   });
 
+  test.each(["leader", "follower"])("a %s that removes itself learns that this is decided", async (role) => {
+    await using group = createConsensus("raft", "a", ["b", "c"], { network: new MemoryNetwork() });
+    await group.propose("before");
+    const id = ["a", "b", "c"].find((one) => (one === group.status().leader) === (role === "leader")) ?? "a";
+    await group.peer(id).changeMembers({ [id]: "removed" });
+    const other = group.peer(id === "a" ? "b" : "a");
+    expect(await other.propose("after")).toBe("after");
+    expect(other.status().members).not.toContain(id);
+  });
+
   test("once the request may have reached a leader, no error says that nothing was done", async () => {
     const gateway = new FakeGateway();
     const clock = new FakeClock();

@@ -24,6 +24,8 @@ export class MemberOrder {
   readonly #change: MemberChange;
   /** The status of an agent in whose log the change is complete. */
   #seenAtRest: GroupStatus | undefined;
+  /** An agent that has yet to join is no member either, but knows nothing of the change. */
+  #wasMember = false;
   #cancel: Cancel | undefined;
 
   constructor(gateway: Gateway, change: MemberChange) {
@@ -33,7 +35,12 @@ export class MemberOrder {
 
   /** One attempt. Calls `done` once, unless it is cancelled. */
   attempt(done: (step: MemberOrderStep) => void): Cancel {
-    this.#order(done);
+    const isMember = this.#gateway.isMember?.();
+    this.#wasMember ||= isMember === true;
+    // No leader takes orders from a removed agent. But that agent has seen the end of the change committed.
+    const seen = this.#wasMember && isMember === false ? this.#gateway.status() : undefined;
+    if (seen !== undefined && isDone(seen, this.#change)) done({ kind: "decided", seen });
+    else this.#order(done);
     return () => this.#cancel?.();
   }
 

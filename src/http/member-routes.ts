@@ -25,7 +25,7 @@ export const memberRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/members",
-    does: "Adds and removes members of a group, all in one step. Ask an agent that stays: one that is removed may never see the change end.",
+    does: "Adds and removes members of a group, all in one step. An agent may remove itself; to repeat that request, ask one that stays.",
     ignoresKey: true,
     body: v.strictObject({
       members: v.pipe(roles, v.description('New roles by agent, like { "d": "voter", "a": "removed" }.')),

@@ -202,6 +202,8 @@ export interface Gateway {
   /** The newest status known without asking. */
   status(): GroupStatus | undefined;
   refreshStatus(done: (result: StatusResult) => void): Cancel;
+  /** Whether the agent is among the members that it knows to be decided. Only a local gateway tells. */
+  isMember?(): boolean | undefined;
   /**
    * The current end of the log: everything that was acknowledged before this call is at or before the index. A remote gateway asks the
    * group, so `lost` also means that the group can't tell at the moment. A local gateway uses the agent's own log: entries that it lacks
