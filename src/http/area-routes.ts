@@ -17,7 +17,7 @@ import {
   releaseIfUnheard,
   renewGrant,
 } from "./claims.ts";
-import { callOf, eventsOf, readWithNews } from "./news.ts";
+import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, reading, waiting } from "./query.ts";
 import { route, type Request, type Route } from "./route.ts";
@@ -90,8 +90,8 @@ export const areaRoutes: readonly Route[] = [
         async (call) => ({ holders: await face.list(area, call) }),
       );
     },
-    stream: ({ query: { area, from }, group, signal }) =>
-      eventsOf(group().log.state.areas.watch(area, { from, signal })),
+    stream: (request) =>
+      fromNow(request, (from) => eventsOf(request.group().log.state.areas.watch(request.query.area, from))),
   }),
   route({
     method: "PUT",

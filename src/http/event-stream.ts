@@ -39,7 +39,7 @@ export async function sendEvents(
     for await (const { id, data } of events) {
       if (response.writableEnded) return;
       const isRead = response.write(
-        `${id === undefined ? "" : `id: ${id}\n`}data: ${JSON.stringify(data)}\n\n`,
+        `${id === undefined ? "" : `id: ${id}\n`}${data === undefined ? "" : `data: ${JSON.stringify(data)}\n`}\n`,
       );
       if (isRead) continue;
       await once(response, "drain", { signal: endsWithin(signal, unreadMsMax) });

@@ -16,7 +16,7 @@ import {
   releaseIfUnheard,
   renewGrant,
 } from "./claims.ts";
-import { callOf, eventsOf, readWithNews } from "./news.ts";
+import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, reading, waiting, whole, withDefault } from "./query.ts";
 import { route, type Request, type Route } from "./route.ts";
@@ -162,8 +162,8 @@ export const leaseRoutes: readonly Route[] = [
         async (call) => leases.get(name, call),
       );
     },
-    stream: ({ path: { name }, query: { from }, group, signal }) =>
-      eventsOf(group().log.state.leases.watch(name, { from, signal })),
+    stream: (request) =>
+      fromNow(request, (from) => eventsOf(request.group().log.state.leases.watch(request.path.name, from))),
   }),
   route({
     method: "PUT",

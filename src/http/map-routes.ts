@@ -4,7 +4,7 @@ import * as v from "valibot";
 import type { MapChange } from "../faces/map-face.ts";
 import type { Json } from "../core/json.ts";
 import { limits } from "../core/limits.ts";
-import { callOf, readWithNews } from "./news.ts";
+import { callOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, reading, waiting, whole, withDefault } from "./query.ts";
 import { route, type Event, type Route } from "./route.ts";
@@ -55,8 +55,8 @@ export const mapRoutes: readonly Route[] = [
         async (call) => map.range({ prefix, after, limit, ...call }),
       );
     },
-    stream: ({ query: { prefix, from }, group, signal }) =>
-      events(group().log.state.map.watch(prefix, { from, signal })),
+    stream: (request) =>
+      fromNow(request, (from) => events(request.group().log.state.map.watch(request.query.prefix, from))),
   }),
   route({
     method: "GET",
@@ -78,8 +78,10 @@ export const mapRoutes: readonly Route[] = [
         next: found.next,
       });
     },
-    stream: ({ path: { key }, query: { from }, group, signal }) =>
-      events(of(key, group().log.state.map.watch(key, { from, signal }))),
+    stream: (request) => {
+      const { key } = request.path;
+      return fromNow(request, (from) => events(of(key, request.group().log.state.map.watch(key, from))));
+    },
   }),
   route({
     method: "PUT",

@@ -5,7 +5,7 @@ import type { ChoiceMotion, NumberMotion } from "../faces/motion-face.ts";
 import { motionTopic, type MotionState } from "../state/index.ts";
 import type { Ballot } from "../voting/index.ts";
 import { askUntil, checkedCall } from "./claims.ts";
-import { callOf, eventsOf, readWithNews } from "./news.ts";
+import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { flag, optional, reading, timeOrNone, waiting, withDefault } from "./query.ts";
 import { route, type Route } from "./route.ts";
@@ -120,8 +120,7 @@ export const motionRoutes: readonly Route[] = [
         async (call) => ({ motions: await motions.list({ ...call, mine: request.query.mine }) }),
       );
     },
-    stream: ({ query: { from }, group, signal }) =>
-      eventsOf(group().log.state.motions.watch({ from, signal })),
+    stream: (request) => fromNow(request, (from) => eventsOf(request.group().log.state.motions.watch(from))),
   }),
   route({
     method: "GET",

@@ -1,6 +1,7 @@
 /** Long polling: responses that wait for a change. */
 import { QuorateError } from "../core/errors.ts";
 import type { Call, ReadAt, ReadCall, WatchOptions } from "../faces/options.ts";
+import { WatchStart } from "../faces/watch-start.ts";
 import type { CallerGroup } from "./callers.ts";
 import type { Event } from "./route.ts";
 
@@ -54,4 +55,23 @@ async function firstOf(changes: AsyncIterable<unknown>): Promise<void> {
 /** Changes as server-sent events. Several may share an index, so a client that reconnects gets those of its last index again. */
 export async function* eventsOf(changes: AsyncIterable<{ readonly index: number }>): AsyncIterable<Event> {
   for await (const change of changes) yield { id: String(change.index), data: change };
+}
+
+/** A stream that begins now unless the query has `from`. It first says where that is, for a client that reconnects before any change. */
+export function fromNow(
+  { query: { from }, group, signal }: Waiting,
+  watch: (options: WatchOptions) => AsyncIterable<Event>,
+): AsyncIterable<Event> {
+  // This throws if the request is wrong, before the response has a status.
+  const resumed = watch({ from: from ?? 0, signal });
+  if (from !== undefined) return resumed;
+  const { client } = group();
+  const start = new WatchStart(client, undefined);
+  return (async function* () {
+    const forEver = { timeoutMs: Number.POSITIVE_INFINITY, signal };
+    if (start.index === undefined)
+      await client.questions.attempt<void>((attempt) => start.find(() => attempt.succeed()), forEver);
+    yield { id: String(start.index) };
+    yield* watch({ from: start.index, signal });
+  })();
 }

@@ -41,7 +41,8 @@ export interface Request<Path = string, Query = unknown, Body = unknown> {
 /** A server-sent event. A client that reconnects sends the `id` of the last one that it got. */
 export interface Event {
   readonly id?: string | undefined;
-  readonly data: unknown;
+  /** Without it, the client only notes the id. */
+  readonly data?: unknown;
 }
 
 interface RouteOf<Path, Query, Body> {

@@ -76,6 +76,35 @@ test("a stream reports who acquires a lease", async () => {
   expect(await waiting).toMatchObject([{ data: { kind: "held", holder: "ann" } }]);
 });
 
+test.each([
+  ["/v1/map", "/v1/map/missed", 1, { key: "missed" }],
+  ["/v1/map/missed", "/v1/map/missed", 2, { value: 2 }],
+  ["/v1/leases/missed", "/v1/leases/missed", {}, { kind: "held" }],
+  ["/v1/areas", "/v1/areas", { areas: ["missed"] }, { areas: ["missed"] }],
+  [
+    "/v1/motions",
+    "/v1/motions/missed",
+    { question: "Go?", choices: ["yes", "no"], voters: ["ann"] },
+    { name: "missed" },
+  ],
+])(
+  "a client of %s that reconnects before its first event misses nothing",
+  async (path, written, value, data) => {
+    const headers = { accept: "text/event-stream" };
+    const { body } = await fetch(agent.url + path, { headers, signal: AbortSignal.timeout(3000) });
+    const reader = body!.pipeThrough(new TextDecoderStream()).getReader();
+    const [, id] = /^id: (\d+)\n\n$/.exec((await reader.read()).value ?? "") ?? [];
+    await reader.cancel();
+    await agent.ask("PUT", written, value);
+    expect(await events(path, 1, id)).toMatchObject([{ data }]);
+  },
+);
+
+test("a stream of a bad name is refused before it begins", async () => {
+  const accept = { accept: "text/event-stream" };
+  expect(await agent.ask("GET", "/v1/leases/%00", undefined, accept)).toMatchObject({ status: 400 });
+});
+
 test("requests for approval that wait already have no id, so a client that reconnects gets all of them again", async () => {
   const ask = async (name: string): Promise<unknown> =>
     agent.ask("POST", `/v1/gates/${name}/begin`, { args: 1, approvers: ["ann"] });
@@ -94,7 +123,7 @@ test("an agent that is no member is not ready, ends its streams at the next hear
   const members = vi.spyOn(GroupHub.prototype, "members", "get").mockReturnValue(membersOf([agentId("b")]));
   onTestFinished(() => members.mockRestore());
   vi.advanceTimersByTime(15_000);
-  expect(await stream.text()).toMatch(/^event: problem\ndata: .*"NOT_READY"/);
+  expect(await stream.text()).toMatch(/^id: \d+\n\nevent: problem\ndata: .*"NOT_READY"/);
   for (const path of ["/readyz", "/v1/map"])
     expect(await agent.ask("GET", path, undefined, accept)).toMatchObject({ status: 503, code: "NOT_READY" });
 });
