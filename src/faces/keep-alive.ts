@@ -30,7 +30,7 @@ export interface KeepAliveOptions {
 
 const ttlMsDefault = 10_000;
 /** With a shorter TTL, a brief delay on any machine would lose the lease. */
-const ttlMsMin = 100;
+export const ttlMsMin = 100;
 
 /** How often we check the clock, and so how soon the signal aborts after a sleep. */
 const lookMs = 500;

@@ -83,7 +83,7 @@ export const accessRoutes: readonly Route[] = [
     run: async (request) => {
       const { path, body, group } = request;
       // A retry creates a new token, which replaces the one whose response was lost.
-      const options = { ...callOf(request), requestId: undefined, prefixes: body.prefixes };
+      const options = { ...callOf(request), prefixes: body.prefixes };
       return { token: await group().log.access.newToken(path.name, body.role, options) };
     },
   }),

@@ -208,3 +208,24 @@ test("a timeout or wait above the limit is refused", async () => {
   for (const query of ["timeout=2d", "from=1&wait=90d"])
     expect(await agent.ask("GET", `/v1/map?${query}`)).toMatchObject({ status: 400 });
 });
+
+test.each([
+  ["PUT /v1/leases/x?ttl=1ms", undefined, {}, "at ttl: Give at least 100ms"],
+  ["PUT /v1/areas?ttl=2d", { areas: ["x"] }, {}, "at ttl: Give at most 1d"],
+  ["POST /v1/gates/x/begin?ttl=2d", {}, {}, "at ttl:"],
+  ["POST /v1/queues/x/take?ttl=2d", undefined, {}, "at ttl:"],
+  ["POST /v1/queues/x/renew?ttl=2d", { id: 1, token: 1 }, {}, "at ttl:"],
+  ["PUT /v1/shared/x?ttl=999999999999d", 1, {}, "at ttl:"],
+  [`PUT /v1/map/x?as=${"n".repeat(256)}`, 1, {}, "at as:"],
+  ["PUT /v1/map/x", 1, { "idempotency-key": "@x" }, 'Idempotency-Key is "@x"'],
+  [
+    "DELETE /v1/leases/x?claim=one",
+    undefined,
+    { "idempotency-key": "x".repeat(70) },
+    "Idempotency-Key has 70",
+  ],
+])("the refusal of %s names what the client sent", async (line, body, headers, words) => {
+  const [method = "", path = ""] = line.split(" ");
+  const detail = expect.stringContaining(words) as string;
+  expect(await agent.ask(method, path, body, headers)).toMatchObject({ status: 400, detail });
+});

@@ -9,6 +9,7 @@ import { badOption } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";
 import { parseJson } from "../core/json-text.ts";
 import { limits } from "../core/limits.ts";
+import { checkRequestId } from "../faces/options.ts";
 import { type CallerGroup, type Callers, checkMember } from "./callers.ts";
 import { sendEvents } from "./event-stream.ts";
 import { HttpError, problemOf } from "./problem.ts";
@@ -66,7 +67,7 @@ export async function answer(
       body,
       agent,
       timeoutMs: timeout,
-      requestId: headers["idempotency-key"],
+      requestId: keyOf(route, headers["idempotency-key"]),
       signal,
       within: (ms: number) => endsWithin(untilAnswered(response, gone), ms),
       group: () => {
@@ -87,6 +88,12 @@ export async function answer(
   } finally {
     if (used !== undefined) used.requests -= 1;
   }
+}
+
+function keyOf({ method, ignoresKey }: Route, key: unknown): string | undefined {
+  return key === undefined || ignoresKey || method === "GET"
+    ? undefined
+    : checkRequestId("Idempotency-Key", key);
 }
 
 function checkEntrance({ isSocketOnly }: Route, { socket }: IncomingMessage): void {

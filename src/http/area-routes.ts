@@ -3,7 +3,6 @@ import * as v from "valibot";
 
 import { notDone } from "../core/errors.ts";
 import { checkAreas, deadlockError, describeBlock } from "../faces/area-face.ts";
-import { checkTtlMs } from "../faces/keep-alive.ts";
 import { type AreaAnswer, areaTopic } from "../state/areas.ts";
 import type { ReleaseAnswer } from "../state/index.ts";
 import {
@@ -49,7 +48,7 @@ interface Held {
 async function acquire(request: Request<"", typeof claiming, typeof wanted>): Promise<Held> {
   const { query, body, group, signal } = request;
   const table = group().areas;
-  const own = { areas: checkAreas(body.areas), claim: newClaim(query.claim), ttlMs: checkTtlMs(query.ttl) };
+  const own = { areas: checkAreas(body.areas), claim: newClaim(query.claim), ttlMs: query.ttl };
   const { intent = "", shared = false } = body;
   const nameless = !("as" in query) || query.as === undefined;
   const argument = { ...own, intent, shared, nameless, waitMs: query.wait === undefined ? 0 : placeMs };

@@ -4,9 +4,11 @@
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import * as v from "valibot";
 
 import { QuorateError } from "../core/errors.ts";
-import { clockTickMs } from "../faces/keep-alive.ts";
+import { limits } from "../core/limits.ts";
+import { clockTickMs, ttlMsMin } from "../faces/keep-alive.ts";
 import { ordinaryCall, type CheckedCall, type CheckedRead } from "../faces/options.ts";
 import type { Answered, Details, TableClient } from "../faces/table-client.ts";
 import type { RenewAnswer } from "../state/index.ts";
@@ -23,7 +25,15 @@ export const claiming: {
     claim,
     "An id that identifies you as the holder. Choose a random one if you want to retry. Default: one that the answer gives.",
   ),
-  ttl: withDefault(time, "30s", "Time to live, counted from the last renewal."),
+  ttl: withDefault(
+    v.pipe(
+      time,
+      v.minValue(ttlMsMin, `Give at least ${ttlMsMin}ms`),
+      v.maxValue(limits.leaseMsMax, "Give at most 1d"),
+    ),
+    "30s",
+    "Time to live, counted from the last renewal.",
+  ),
   wait: optional(timeOrNone, "How long to wait until it is free. Default: not at all"),
 };
 

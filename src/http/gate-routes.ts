@@ -2,7 +2,6 @@
 import * as v from "valibot";
 
 import { entering, isWaiting } from "../faces/gate-entry.ts";
-import { checkTtlMs } from "../faces/keep-alive.ts";
 import { gateTopic, type EnterAnswer, type GateHoldAnswer } from "../state/index.ts";
 import { askedAgain, askUntil, checkedCall, claiming, newClaim } from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
@@ -138,7 +137,7 @@ export const gateRoutes: readonly Route[] = [
       const table = group().gates;
       const name = table.named(request.path.name);
       const own = newClaim(query.claim);
-      const ttlMs = checkTtlMs(query.ttl);
+      const ttlMs = query.ttl;
       const ask = entering(
         body.args ?? null,
         { approvers: body.approvers ?? [], needed: body.needed },

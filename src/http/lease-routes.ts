@@ -2,7 +2,6 @@
 import * as v from "valibot";
 
 import { notDone } from "../core/errors.ts";
-import { checkTtlMs } from "../faces/keep-alive.ts";
 import type { CheckedCall } from "../faces/options.ts";
 import { leaseTopic, type AcquireAnswer, type LeaseHolder, type ReleaseAnswer } from "../state/index.ts";
 import {
@@ -96,7 +95,7 @@ async function acquire(request: Asked): Promise<Held> {
   const table = group().leases;
   const name = table.named(path.name);
   const own = newClaim(asked.claim);
-  const ttlMs = checkTtlMs(asked.ttl);
+  const ttlMs = asked.ttl;
   if (asked.token !== undefined) return renew(request, { name, claim: own, token: asked.token, ttlMs });
   const waitMs = asked.wait === undefined ? 0 : placeMs;
   const argument = { name, claim: own, ttlMs, places: asked.places, waitMs };

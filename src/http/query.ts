@@ -23,6 +23,7 @@ export const time: v.GenericSchema<string, number> = v.pipe(
   v.string(),
   v.check((text) => timeFrom(text) > 0, "Give a time like 500ms, 10s or 5m"),
   v.transform((text) => Math.max(1, Math.round(timeFrom(text)))),
+  v.maxValue(Number.MAX_SAFE_INTEGER, "Give a shorter time"),
 );
 
 /** `0s` gives undefined. */
@@ -60,7 +61,14 @@ export const common: {
 } = {
   group: withDefault(v.string(), "main", "The group."),
   as: optional(
-    v.pipe(v.string(), v.minLength(1)),
+    v.pipe(
+      v.string(),
+      v.minLength(1),
+      v.check(
+        (name) => Buffer.byteLength(name) <= limits.nameBytesMax,
+        `Give at most ${limits.nameBytesMax} bytes`,
+      ),
+    ),
     "The name that the client acts under. Default: the name of its certificate or token, otherwise http",
   ),
   timeout: optional(v.pipe(time, atMostADay), "How long to wait for the group's answer. Default: 5s"),

@@ -1,7 +1,6 @@
 /** Task queues. A worker takes a task, does it, and acknowledges it. */
 import * as v from "valibot";
 
-import { checkTtlMs } from "../faces/keep-alive.ts";
 import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts";
 import { askedAgain, askUntil, checkedCall, claiming, newClaim } from "./claims.ts";
 import { atOf, callOf, readWithNews } from "./news.ts";
@@ -102,7 +101,7 @@ export const queueRoutes: readonly Route[] = [
       const table = group().queues;
       const name = table.named(request.path.name);
       const worker = newClaim(query.claim);
-      const ttlMs = checkTtlMs(query.ttl);
+      const ttlMs = query.ttl;
       const argument = { name, worker, ttlMs, waitMs: Math.min(query.wait ?? 0, ttlMs) };
       const answer = await askUntil(
         table,
@@ -141,7 +140,7 @@ export const queueRoutes: readonly Route[] = [
       run: async (request) => {
         const table = request.group().queues;
         const name = table.named(request.path.name);
-        const details = command === "extend" ? { ttlMs: checkTtlMs(request.query.ttl) } : {};
+        const details = command === "extend" ? { ttlMs: request.query.ttl } : {};
         const argument = { name, ...request.body, ...details };
         const { answer } = await table.command<HeldAnswer>(command, argument, checkedCall(request));
         if (answer.kind === "held") return { name, id: request.body.id, ...details };
