@@ -59,7 +59,8 @@ export async function answer(
     if (denied !== undefined) throw deniedError(denied);
     checkEntrance(route, request);
     const body = route.body && checkedBody(route.body, parseBody(await readBody(request)));
-    const isStream = route.stream !== undefined && headers.accept?.includes("text/event-stream") === true;
+    if (mayWait(route, request, query) && !whileSending(response)) return;
+    const isStream = wantsStream(route, request);
     const signal = isStream ? untilAnswered(response, gone) : gone;
     const call = {
       path,
@@ -104,6 +105,27 @@ function checkEntrance({ isSocketOnly }: Route, { socket }: IncomingMessage): vo
     "This path is answered only on the Unix socket.",
     "Use curl --unix-socket DATA/agent.sock.",
   );
+}
+
+function wantsStream(route: Route, { headers }: IncomingMessage): boolean {
+  return route.stream !== undefined && headers.accept?.includes("text/event-stream") === true;
+}
+
+/** A stream, a long poll, a request that acquires or awaits something, or one with a timeout. All others end within seconds. */
+function mayWait(route: Route, request: IncomingMessage, query: Readonly<Record<string, unknown>>): boolean {
+  if (wantsStream(route, request) || query["timeout"] !== undefined) return true;
+  const takes = route.query ?? {};
+  return "from" in takes ? query["from"] !== undefined : "wait" in takes;
+}
+
+/** Closes the connection once the client has closed its side, because it may be dead. False if it has already. */
+function whileSending(response: ServerResponse): boolean {
+  const { socket } = response.req;
+  const close = (): void => void socket.destroy();
+  if (socket.readableEnded) close();
+  socket.once("end", close);
+  response.once("close", () => socket.off("end", close));
+  return !socket.destroyed;
 }
 
 /** Aborts once the request is answered, or the client has gone. */

@@ -51,6 +51,40 @@ test("a request that arrives byte by byte is answered, and does not block others
   await client.reads('"agent":"a"');
 });
 
+test.each([
+  ["GET /v1/map", 200],
+  ["GET /v1/map/none", 404],
+  ["DELETE /v1/map/none", 200],
+  ["DELETE /v1/leases/none?claim=one", 200],
+])("a client that half-closes after %s gets the answer", async (line, status) => {
+  const client = new Client(await runningAgent());
+  client.socket.end(health.replace("GET /healthz", line));
+  await once(client.socket, "close");
+  expect(client.text).toMatch(new RegExp(`^HTTP/1.1 ${status} .*}\\n$`, "s"));
+});
+
+test("a client that half-closes may be dead, so it waits for nothing and holds nothing", async () => {
+  const agent = await runningAgent();
+  await agent.ask("PUT", "/v1/leases/taken");
+  const asking = (line: string, like = longPoll): string => like.replace(/^\S+ \S+/, line);
+  const sent = [
+    longPoll,
+    stream,
+    asking("PUT /v1/leases/taken?wait=10m"),
+    asking("PUT /v1/leases/kept", stream),
+  ];
+  const clients = sent.map((request) => new Client(agent, request));
+  const waiting = async (): Promise<unknown> => (await agent.ask("GET", "/v1/leases/taken"))["waiting"];
+  await expect.poll(waiting, { timeout: 5000 }).toBe(1);
+  await clients[3]?.reads('"token"');
+  for (const { socket } of clients) socket.end();
+  clients.push(...sent.map((request) => new Client(agent, request)));
+  for (const { socket } of clients.slice(sent.length)) socket.end();
+  await until(() => clients.every(({ socket }) => socket.closed), "all connections are closed");
+  await expect.poll(waiting, { timeout: 5000 }).toBe(0);
+  expect(clients.map(({ text }) => text).join()).not.toMatch(/INTERNAL|ABORTED/);
+});
+
 test("silent connections keep nobody out", async () => {
   const agent = await runningAgent();
   const silent = Array.from({ length: limits.strangersMax + 100 }, () => new Client(agent));

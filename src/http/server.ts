@@ -59,6 +59,8 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
     if (client instanceof Promise) void client.then(go);
     else go(client);
   });
+  // Answer a client that has sent its request and closed its side, as `nc -N` does.
+  Object.assign(server, { httpAllowHalfOpen: true });
   server.on("clientError", refuseUnreadable);
   server.on("checkExpectation", (request, response) => server.emit("request", request, response));
   const leave = (socket: Socket): void => {
@@ -81,6 +83,7 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
     if (guests.size === 0) server.emit("listening");
     guests.set(socket, { visitor, waiting: [], gone: new AbortController(), clients: new Map() });
     socket.once("close", () => leave(socket));
+    socket.allowHalfOpen = true;
     server.emit("connection", socket);
   };
 }
