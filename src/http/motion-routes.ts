@@ -90,7 +90,9 @@ const motion = {
 
 const seen = v.pipe(
   v.string(),
-  v.description("The question that you read. You get 409 if the motion was replaced by one with another."),
+  v.description(
+    "The question that you read. You get 409 if the motion was replaced by one with another before this request arrived.",
+  ),
 );
 
 function noMotion(name: string, found?: object): HttpError {
@@ -179,7 +181,7 @@ export const motionRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/motions/{name}/cast",
-    does: "Casts a ballot under this client's name. Its last ballot before the close counts.",
+    does: "Casts a ballot under this client's name. Its last ballot before the close counts. On a signed motion, a repeat is cast again in spite of its Idempotency-Key.",
     body: v.strictObject({ ballot, reason: v.optional(v.string()), question: v.optional(seen) }),
     answer: v.object({ name: v.string(), counted: v.literal(true) }),
     run: async (request) => {
