@@ -76,7 +76,7 @@ export const accessRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/access/{name}/token",
-    does: "Creates a token for this name, replacing any earlier one.",
+    does: "Creates a token for this name. An earlier token, and certificates with this name, lose their rights.",
     ignoresKey: true,
     body: wanted,
     answer: v.object({ token: v.pipe(v.string(), v.description("Shown only once.")) }),
