@@ -87,13 +87,13 @@ const packagesOnDemand = {
       : null,
 };
 
-/** The SDK's default validator is a third of it, and no tool of ours needs one. @type {import("rolldown").Plugin} */
-const smallValidator = {
-  name: "small-validator",
+/** The SDK's validator of JSON Schema is a third of it. It checks only the forms of elicitation, which we don't use. @type {import("rolldown").Plugin} */
+const noValidator = {
+  name: "no-validator",
   load: (id) =>
     /server.dist.shimsNode\.mjs$/.test(id)
       ? `export { default as process } from "node:process";
-        export { CfWorkerJsonSchemaValidator as DefaultJsonSchemaValidator } from "./validators/cfWorker.mjs";`
+        export class DefaultJsonSchemaValidator { getValidator() { throw new Error("tools/build.mjs leaves the validator out"); } }`
       : null,
 };
 
@@ -114,7 +114,7 @@ const outputFiles = [
     codeSplitting: false,
     strict: true,
   })),
-  ...(await bundled(["mcp/sdk"], smallValidator, {})),
+  ...(await bundled(["mcp/sdk"], noValidator, {})),
   ...(await bundledDeclarations(published.map(nameOf))),
 ];
 const licences = `/* This file holds code of others.
