@@ -15,9 +15,12 @@ import { RemoteBackup } from "../client/remote-backup.ts";
 import { QuorateError } from "../core/errors.ts";
 import { standardState, type StandardState } from "../faces/state-kinds.ts";
 import type { Log } from "../faces/types.ts";
+import { defineMachine } from "../state/index.ts";
+import { MemoryNetwork } from "../net/memory-network.ts";
 import { authoritiesIn } from "../net/tls/credentials.ts";
 import { newToken, tokenBytes } from "../net/token.ts";
 import { Agent, connect } from "./agent-face.ts";
+import { createConsensus } from "./create-consensus.ts";
 import type { ConnectOptions } from "./host-options.ts";
 
 const call = { timeoutMs: 20_000 };
@@ -127,6 +130,20 @@ describe("without keys", { timeout: 60_000 }, () => {
     }
     // The first agent passes its order on to the leader.
     for (const to of ["b", "c"]) expect(await own.transferLeadership(to, call)).toBe(to);
+  });
+
+  test("the history shows a one-letter command of a program's machine by its name", async () => {
+    const m = defineMachine({
+      version: 1,
+      initial: () => ({ n: 0 }),
+      commands: { x: (state, by: number) => (state.n += by) },
+      queries: {},
+    });
+    await using log = createConsensus("raft", "a", [], { state: { m }, network: new MemoryNetwork() });
+    await log.state.m.x(5);
+    const commands = [];
+    for await (const { state, command } of log.history()) commands.push(`${state} ${command}`);
+    expect(commands).toContain("m x");
   });
 
   test("the history says who changed what, and by which proof", async () => {

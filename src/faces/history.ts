@@ -155,7 +155,9 @@ function commandIn(payload: Uint8Array): What | undefined {
       return bytes.length === 0 ? undefined : { proposer, state, command: "propose", names: [] };
     // A map has four commands, numbered from 0. Commands of other kinds begin with the length of their name.
     const ofMap = unlessMalformed(() => mapCommandCodec.decode(bytes));
-    if (ofMap !== undefined)
+    // A one-letter command of another machine can be read as the deletion of a key that begins with a NUL.
+    const isCall = state !== "map" && bytes[0] === 1 && bytes[1] === 0;
+    if (ofMap !== undefined && !(isCall && unlessMalformed(() => callCodec.decode(bytes))))
       return { proposer, state, command: ofMap.kind, names: [...new Set(keysOf(ofMap))] };
     const { name: command, argument } = callCodec.decode(bytes);
     const { name, role } = (isRecord(argument) ? argument : {}) as Readonly<Record<string, unknown>>;
