@@ -2,7 +2,7 @@
 import type { AgentRuntime } from "../agent/agent.ts";
 import { remotePlace } from "../client/diagnosis/agent-place.ts";
 import type { Finding } from "../client/diagnosis/findings.ts";
-import { groupFindings } from "../client/diagnosis/group-findings.ts";
+import { memberFindings } from "../client/diagnosis/group-findings.ts";
 import {
   type AgentView,
   answerMsMax,
@@ -34,7 +34,7 @@ export async function healthOf(agent: AgentRuntime, group: string): Promise<Heal
   const views = await queryAgents([own], answerMsMax, { group });
   const committed = newestOf(views, group)?.committed ?? 0;
   const leader = findLeader(views, group)?.id;
-  const findings = groupFindings(group, views);
+  const findings = memberFindings(group, views);
   return {
     ...(leader !== undefined && { leader }),
     members: views

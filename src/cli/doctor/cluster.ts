@@ -4,13 +4,8 @@ import {
   type AgentView,
   isRemote,
   agentsReaching,
-  findLeader,
-  newestOf,
   notReachedText,
 } from "../../client/diagnosis/query-agents.ts";
-import { groupFindings } from "../../client/diagnosis/group-findings.ts";
-import { takesPart } from "../../net/gateway.ts";
-import { groupDefault } from "../options.ts";
 import { counted, duration } from "../../platform/numbers.ts";
 import { findSyncTimes } from "./disk.ts";
 import { type Finding, Findings, grouped, names } from "../../client/diagnosis/findings.ts";
@@ -47,29 +42,6 @@ export function clusterFindings(
     findSyncTimes(found, report.syncs, `the newest ${report.syncs.count} of its journal`, `${id}: `);
   }
   return found.list;
-}
-
-/** Names the agents that are no members of the group, and compares the others. A removed agent may not know of its removal. */
-export function memberFindings(group: string, views: readonly AgentView[]): readonly Finding[] {
-  const found = new Findings(`group ${group}`);
-  // Without a leader, even the newest status may lack members that were added since.
-  const current = findLeader(views, group) && newestOf(views, group);
-  const members = views.filter(({ id, isLocal, report, groups }) => {
-    const own = groups.get(group);
-    const isStopped = isLocal && report === undefined && group === groupDefault;
-    const known = current ?? own;
-    if (known === undefined || takesPart({ ...known, self: id })) return true;
-    // One that leads, or has another history, is a worse finding.
-    if (own === undefined ? !isStopped : own.role === "leader" || own.contradiction !== undefined)
-      return true;
-    found.warning(
-      `${id} is no member: it was removed, or is not added yet`,
-      `It decides nothing. Take it in: quorate members add ${id}. If it is not needed: quorate down ${id}, and move its folder away.`,
-    );
-    return false;
-  });
-  // If no member answers, the others still know who is missing.
-  return [...found.list, ...groupFindings(group, newestOf(members, group) === undefined ? views : members)];
 }
 
 /** Agents given by address are expected to run; a folder may be examined while its agent is stopped. */

@@ -18,7 +18,8 @@ import { countsOf, pageLines } from "./printed-findings.ts";
 import { findDataProblem, folderFindings } from "./folder.ts";
 import { accusationLine, evidenceIn } from "../proofs/evidence.ts";
 import { programFindings, watchClocks, clockFindings } from "./here.ts";
-import { clusterFindings, memberFindings } from "./cluster.ts";
+import { clusterFindings } from "./cluster.ts";
+import { memberFindings } from "../../client/diagnosis/group-findings.ts";
 import { hookScriptPath, hostNames } from "../setup/hosts.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
 

@@ -2,8 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { agentId, type LogIndex, type Term } from "../../core/ids.ts";
 import type { AgentView } from "../../client/diagnosis/query-agents.ts";
-import { groupFindings } from "../../client/diagnosis/group-findings.ts";
-import { memberFindings } from "./cluster.ts";
+import { groupFindings, memberFindings } from "../../client/diagnosis/group-findings.ts";
 import { elsewhere, issuesIn, leaderless, running, silent, unreached } from "./test-views.ts";
 
 const contradiction = {

@@ -6,7 +6,7 @@ import {
   describeContradiction,
   describeDivergence,
 } from "../../net/contradiction.ts";
-import { type GroupStatus, ownReplicaStatus } from "../../net/gateway.ts";
+import { type GroupStatus, ownReplicaStatus, takesPart } from "../../net/gateway.ts";
 import {
   type AgentView,
   isRemote,
@@ -27,6 +27,29 @@ const silenceMsMax = 2000;
 interface MemberStatus {
   readonly id: string;
   readonly status: GroupStatus;
+}
+
+/** Names the agents that are no members of the group, and compares the others. A removed agent may not know of its removal. */
+export function memberFindings(group: string, views: readonly AgentView[]): readonly Finding[] {
+  const found = new Findings(`group ${group}`);
+  // Without a leader, even the newest status may lack members that were added since.
+  const current = findLeader(views, group) && newestOf(views, group);
+  const members = views.filter(({ id, isLocal, report, groups }) => {
+    const own = groups.get(group);
+    const isStopped = isLocal && report === undefined && group === "main";
+    const known = current ?? own;
+    if (known === undefined || takesPart({ ...known, self: id })) return true;
+    // One that leads, or has another history, is a worse finding.
+    if (own === undefined ? !isStopped : own.role === "leader" || own.contradiction !== undefined)
+      return true;
+    found.warning(
+      `${id} is no member: it was removed, or is not added yet`,
+      `It decides nothing. Take it in: quorate members add ${id}. If it is not needed: quorate down ${id}, and move its folder away.`,
+    );
+    return false;
+  });
+  // If no member answers, the others still know who is missing.
+  return [...found.list, ...groupFindings(group, newestOf(members, group) === undefined ? views : members)];
 }
 
 /** `views`: all agents of the cluster, including those that don't answer. */
