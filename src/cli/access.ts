@@ -55,9 +55,11 @@ function meCommand(context: CommandContext): Command {
 }
 
 function tokenCommand(context: CommandContext): Command {
-  const command = newCommand("token", "print a new token for a name; it replaces an earlier one", [
-    "quorate access token prometheus --role read > token",
-  ])
+  const command = newCommand(
+    "token",
+    "print a new token for a name; it replaces an earlier one, or the name's certificates",
+    ["quorate access token prometheus --role read > token"],
+  )
     .argument("<name>", "whose token it is")
     .option("--pin", "ask the first agent that answers, not the leader; for one with --local-admin");
   return useGroup(context, withRole(command), async (group, name: string, options: RoleOptions) => {
