@@ -41,7 +41,7 @@ Every request that an agent answers. [The guide](guides/http.md) shows how to be
   So do those for shared values, members, transfers, new tokens, logins and hooks.
 - Requests that stream do so with \`Accept: text/event-stream\`, and go on after \`Last-Event-ID\`. A stream that fails or is denied
   ends with an event \`problem\`. If its client loses a right, the connection is closed without one.
-  Without \`from\`, a stream of the map, leases, areas or motions begins with an \`id\` that has no \`data\`.
+  Without \`from\`, a stream of the map, leases, areas or motions begins with an \`id\` that has no \`data\`. An id beyond the log gets 400.
 - Errors are \`application/problem+json\`, with a [\`code\`](errors.md), a \`hint\` and an \`outcome\`.
 - A field with \`?\` may be absent.
 

@@ -65,6 +65,7 @@ export type AskedOutcome =
 
 /** A gate that waits for approval of these arguments. `by`: the client that asks. */
 export interface GateRequest {
+  /** Where a watch can resume. 0 for requests that waited when it began, so that a resumed watch yields them all again. */
   readonly index: number;
   readonly name: string;
   readonly args: Json;
@@ -351,12 +352,13 @@ async function* requests(
 ): AsyncIterable<GateRequest> {
   // A long timeout, so that the watch survives an election.
   const read = checkRead({ signal, timeoutMs: silenceMsMax });
-  let next = from;
-  if (next === undefined) {
+  let next = from ?? 0;
+  // All requests since the log began that still wait: the table has them, even if the log is compacted.
+  if (next <= 1) {
     const now = await unlessEnded(table.commandToRead("tick", {}, read));
     if (now === undefined) return;
     for (const gate of (await unlessEnded(table.list(read, "unfinished").catch(tooOld))) ?? [])
-      yield* requestOf(gate, now.index);
+      yield* requestOf(gate, 0);
     next = now.index + 1;
   }
   for await (const { asks, index } of table.news<GateNews>("", { from: next, signal }))

@@ -52,7 +52,8 @@ export async function answer(
     const [, pathname = "", search = ""] = /^(?:https?:\/\/[^/]*)?([^?]*)(.*)/.exec(request.url ?? "/") ?? [];
     const { row, path } = find(method === "HEAD" ? "GET" : method, pathname, response);
     const { route } = row;
-    const query = queryOf(row, search, route.stream && headers["last-event-id"]);
+    const lastEvent = route.stream && headers["last-event-id"];
+    const query = queryOf(row, search, lastEvent);
     const { group, as, timeout } = query;
     const proposer = nameOf(as, proofOf(client)?.name);
     const denied = route.needs && agent.doorkeeper.objectionToAgentUse(client, route.needs);
@@ -81,14 +82,28 @@ export async function answer(
       groupOfAgent: () => callers.group(group, clientIds.agent, agent.id),
       shared: () => callers.shared(group),
     } as unknown as Request;
-    if (isStream)
-      await sendEvents(response, route.stream!(call), signal, () => used && checkMember(agent, used.hub));
-    else send(response, 200, route.type ?? "application/json", await route.run(call));
+    if (isStream) {
+      const events = route.stream!(call);
+      await checkResumed(used, lastEvent);
+      await sendEvents(response, events, signal, () => used && checkMember(agent, used.hub));
+    } else send(response, 200, route.type ?? "application/json", await route.run(call));
   } catch (error) {
     if (!gone.aborted) refuse(response, error);
   } finally {
     if (used !== undefined) used.requests -= 1;
   }
+}
+
+/** An id beyond the log comes from another group, such as an earlier one at this address. The stream would skip all writes up to it. */
+async function checkResumed(group: CallerGroup | undefined, lastEvent: unknown): Promise<void> {
+  if (group === undefined) return;
+  const { hub } = group;
+  const isBeyond = (): boolean => Number(lastEvent) > hub.appliedIndex + 1;
+  if (isBeyond() && (await new Promise((resolve) => hub.catchUp(resolve))) && isBeyond())
+    throw badOption(
+      `Last-Event-ID is beyond this group's log, which ends at ${hub.appliedIndex}.`,
+      "Read the state anew, and start a stream without it.",
+    );
 }
 
 function keyOf({ method, ignoresKey }: Route, key: unknown): string | undefined {

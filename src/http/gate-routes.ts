@@ -7,7 +7,7 @@ import { askedAgain, askUntil, checkedCall, claiming, newClaim } from "./claims.
 import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting } from "./query.ts";
-import { type Event, route, type Route } from "./route.ts";
+import { route, type Route } from "./route.ts";
 import { claim, json, next, token } from "./shapes.ts";
 import type { GateRule } from "../state/gate-rules.ts";
 
@@ -66,15 +66,6 @@ function refusalOf(
   return new HttpError("CONFLICT", `The gate ${name} ${says}.`, hint, { kind, ...found });
 }
 
-/** A new stream begins with all requests that wait, under one index. A client that resumed there would miss the rest of them. */
-async function* withoutFirstId(events: AsyncIterable<Event>): AsyncIterable<Event> {
-  let first: string | undefined;
-  for await (const event of events) {
-    first ??= event.id;
-    yield event.id === first ? { data: event.data } : event;
-  }
-}
-
 export const gateRoutes: readonly Route[] = [
   route({
     method: "GET",
@@ -90,10 +81,7 @@ export const gateRoutes: readonly Route[] = [
         async (call) => ({ gates: await gates.list(call) }),
       );
     },
-    stream: ({ query: { from }, group, signal }) => {
-      const events = eventsOf(group().log.state.gates.watch({ from, signal }));
-      return from === undefined ? withoutFirstId(events) : events;
-    },
+    stream: ({ query: { from }, group, signal }) => eventsOf(group().log.state.gates.watch({ from, signal })),
   }),
   route({
     method: "GET",

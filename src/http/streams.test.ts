@@ -18,22 +18,16 @@ interface Received {
 }
 
 const withId = /id: (.*)\ndata: (.*)\n\n/g;
-const withoutId = /(?<=^|\n\n)()data: (.*)\n\n/g;
 
 /** The first events, as many as are asked for. `after`: the id of the last one that the client has. */
-async function events(
-  path: string,
-  count: number,
-  after?: string,
-  form = withId,
-): Promise<readonly Received[]> {
+async function events(path: string, count: number, after?: string): Promise<readonly Received[]> {
   const headers = { accept: "text/event-stream", ...(after !== undefined && { "last-event-id": after }) };
   const left = new AbortController();
   const { body } = await fetch(agent.url + path, { headers, signal: left.signal });
   let text = "";
   for await (const piece of body!.pipeThrough(new TextDecoderStream())) {
     text += piece;
-    const found = [...text.matchAll(form)];
+    const found = [...text.matchAll(withId)];
     if (found.length < count) continue;
     return found.map(([, id = "", data = ""]) => ({ id, data: JSON.parse(data) as unknown }));
   }
@@ -105,14 +99,23 @@ test("a stream of a bad name is refused before it begins", async () => {
   expect(await agent.ask("GET", "/v1/leases/%00", undefined, accept)).toMatchObject({ status: 400 });
 });
 
-test("requests for approval that wait already have no id, so a client that reconnects gets all of them again", async () => {
+test("requests for approval that wait already have the id 0, so a client that reconnects gets all of them again", async () => {
   const ask = async (name: string): Promise<unknown> =>
     agent.ask("POST", `/v1/gates/${name}/begin`, { args: 1, approvers: ["ann"] });
   for (const name of ["one", "two"]) await ask(name);
-  expect(await events("/v1/gates", 2, undefined, withoutId)).toMatchObject([
-    { id: "", data: { name: "one" } },
-    { id: "", data: { name: "two" } },
-  ]);
+  for (const after of [undefined, "0"])
+    expect(await events("/v1/gates", 2, after)).toMatchObject([
+      { id: "0", data: { name: "one", index: 0 } },
+      { id: "0", data: { name: "two", index: 0 } },
+    ]);
+});
+
+test("a client that reconnects with an id beyond the log is refused, rather than missing writes", async () => {
+  const headers = { accept: "text/event-stream", "last-event-id": "1000000" };
+  expect(await agent.ask("GET", "/v1/map", undefined, headers)).toMatchObject({
+    status: 400,
+    code: "BAD_OPTION",
+  });
 });
 
 test("an agent that is no member is not ready, ends its streams at the next heartbeat, and takes no new ones", async () => {
