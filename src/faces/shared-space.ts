@@ -1,9 +1,11 @@
 /** Reads, changes and watches the shared values of one kind and name. */
 import { badOption, shown } from "../core/arguments.ts";
 import { checkedJson, type Json } from "../core/json.ts";
+import { limits } from "../core/limits.ts";
 import { isWellFormed } from "../core/text.ts";
 import type { ValueChange } from "../gossip/index.ts";
 import type { Mark, SharedChange } from "../net/fleet-wire.ts";
+import { unlessEnded } from "./call.ts";
 import type { FleetClient } from "./fleet-client.ts";
 import {
   checkSharedCall,
@@ -66,14 +68,35 @@ export class SharedSpace {
 
   /**
    * Yields all values, then changes. If the connection to the agent breaks, another agent starts again with all values,
-   * including deleted keys.
+   * including deleted keys. Keys that it does not know are reported as ended.
    */
   async *watch(options: SharedWatch | undefined): AsyncGenerator<SharedChange, undefined, undefined> {
     const { prefix: within, signal } = checkSharedWatch(options);
     const prefix = this.#prefix + within;
     const answers = this.#client.follow("changes", (since) => ({ kind: "watch", prefix, since }), signal);
-    for await (const { changes } of answers) {
-      for (const { key, ...value } of changes) yield { key: key.slice(this.#prefix.length), ...value };
+    const there = new Set<string>();
+    let life: string | undefined;
+    for await (const { changes, through } of answers) {
+      const unconfirmed = new Set(through.of === life ? [] : there);
+      life = through.of;
+      for (const { key: whole, ...value } of changes) {
+        const key = whole.slice(this.#prefix.length);
+        unconfirmed.delete(key);
+        if (value.value === undefined) there.delete(key);
+        else there.add(key);
+        yield { key, ...value };
+      }
+      if (unconfirmed.size === 0) continue;
+      // An agent can't report the end of a key that it never knew. The other keys may follow in later answers.
+      const all = await unlessEnded(
+        this.list({ prefix: within, signal, timeoutMs: limits.callTimeoutMsMax }),
+      );
+      if (all === undefined) break;
+      for (const { key } of all) unconfirmed.delete(key);
+      for (const key of unconfirmed) {
+        there.delete(key);
+        yield { key };
+      }
     }
     return undefined;
   }

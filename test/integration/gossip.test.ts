@@ -59,3 +59,17 @@ describe("five agents in processes of their own", { timeout: 60_000 }, () => {
     expect(members.filter(({ status }) => status === "dead")).toEqual([]);
   });
 });
+
+test("a watch reports the end of values that a restarted agent no longer has", async () => {
+  const cluster = await new ProcessCluster({ count: 1 }).start();
+  const member = cluster.members[0]!;
+  const fleet = await fleetAt(member);
+  await fleet.setValue("load", 0.1, { endsWithAgent: true });
+  const changes = fleet.values({ signal: AbortSignal.timeout(15_000) })[Symbol.asyncIterator]();
+  expect((await changes.next()).value).toEqual({ key: "load", value: 0.1 });
+  await member.child.kill("SIGKILL");
+  await cluster.restart(member);
+  expect((await changes.next()).value).toEqual({ key: "load" });
+  await fleet.setValue("load", 0.2);
+  expect((await changes.next()).value).toEqual({ key: "load", value: 0.2 });
+});

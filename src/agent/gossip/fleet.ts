@@ -244,8 +244,8 @@ export class Fleet implements FleetGateway {
       // A new watcher does not need to hear of deleted keys.
       const { changes, through } = this.#changesAfter(after, prefix, since === undefined ? "there" : "all");
       after = through;
-      // A new watcher gets its first answer at once, even if it is empty.
-      if (changes.length === 0 && since !== undefined) return undefined;
+      // A watcher that is new to this run gets its first answer at once, even if it is empty.
+      if (changes.length === 0 && since?.of === this.#life) return undefined;
       return { kind: "changes", changes, through: { of: this.#life, revision: through } };
     });
   }
