@@ -69,6 +69,10 @@ describe("quorate vote", { timeout: 120_000 }, () => {
     expect(await place.json([...open, "ann,bob,cyd"])).toMatchObject({ kind: "open" });
     expect(await place.run([...open, "ann"])).toMatchObject({ code: 1 });
     expect(await place.run(["vote", "result", "merge:17"])).toMatchObject({ code: 1 });
+    expect(await place.run(["vote", "result", "merge:17", "--wait", "200ms"])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("merge:17 is open. Missing: ann, bob, cyd.") as string,
+    });
     const numberWithRule = [
       "open",
       "n",

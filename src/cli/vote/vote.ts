@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 
+import { QuorateError } from "../../core/errors.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import type { ChoiceMotion, MotionState, NumberMotion } from "../../faces/motion-face.ts";
 import type { CastAnswer } from "../../state/index.ts";
@@ -254,8 +255,14 @@ function resultCommand(context: CommandContext): Command {
     async (group, name: string, { wait }: { readonly wait: number }): Promise<ExitCode> => {
       const seen = await existing(group, name);
       const { motions } = group.log.state;
-      if (seen.outcome === undefined && wait > 1)
-        await motions.outcome(name, { timeoutMs: wait, signal: context.interrupts });
+      if (seen.outcome === undefined && wait > 1) {
+        try {
+          await motions.outcome(name, { timeoutMs: wait, signal: context.interrupts });
+        } catch (error) {
+          // The next read tells a vote that is still open from a group that does not answer.
+          if (!(error instanceof QuorateError) || error.code !== "TIMEOUT") throw error;
+        }
+      }
       const motion = seen.outcome === undefined ? await existing(group, name) : seen;
       const { outcome } = motion;
       if (outcome === undefined) {
@@ -263,7 +270,7 @@ function resultCommand(context: CommandContext): Command {
         throw refusal(
           "OPEN_VOTE",
           `${shownText(name)} is open. Missing: ${missing}.`,
-          "Wait for it with --wait.",
+          wait > 1 ? "Give a longer --wait." : "Wait for it with --wait.",
         );
       }
       context.result({ vote: motion }, resultLines(motion, outcome, context));
