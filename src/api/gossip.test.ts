@@ -179,6 +179,7 @@ describe.each<[string, SetUp]>([
     expect(await rejectionOf(first.getValue("k", { after: "never" }))).toMatchObject({ code: "BAD_VALUE" });
     expect(await rejectionOf(first.setValue("k", "x".repeat(1_100_000)))).toMatchObject({
       code: "OVERLOADED",
+      hint: expect.stringContaining("Deleted and ended keys count") as string,
     });
     expect(await first.getValue("k")).toBeUndefined();
     const late = rejectionOf(first.getValue("k", { after: "a:1:999", timeoutMs: 20 }));

@@ -351,9 +351,9 @@ const declared = {
   exchangeMembersMax: 2000,
   /** agent: Members whose shared values are kept; each restart of a member counts as another one. Values of further ones are dropped. */
   ledgersMax: 100_000,
-  /** wire: All current shared values written by one agent. More: `OVERLOADED`. */
+  /** wire: All shared values written by one agent; deleted and ended keys count for another day. More: `OVERLOADED`. */
   ledgerBytesMax: 1_048_576, // 1 MiB
-  /** wire: A key of shared state, with its kind and name. Longer: `TOO_LARGE`. */
+  /** wire: A key of shared state, with its kind and name. Longer: `BAD_VALUE`. */
   sharedKeyBytesMax: 512,
   /** Shared values in one message, but at least one. The next comparison sends the rest. */
   deltasBytesMax: 1_048_576, // 1 MiB
