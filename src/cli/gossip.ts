@@ -125,8 +125,8 @@ function seenByOption(): Option {
 
 const seenByWords: Readonly<Record<SeenBy, string>> = {
   self: "one agent",
-  majority: "a majority",
-  all: "all agents",
+  majority: "a majority of the agents that are up",
+  all: "all agents that are up",
 };
 
 function showChange(

@@ -24,7 +24,8 @@ describe("quorate gossip", { timeout: 60_000 }, () => {
     await watch.shows(/gpu0 {2}0\.7/);
     await place.run(["gossip", "set", "gpu1", "idle"]);
     await watch.shows(/gpu1 {2}idle/);
-    await place.run(["gossip", "delete", "gpu0", "--seen-by", "all"]);
+    const deleted = await place.run(["gossip", "delete", "gpu0", "--seen-by", "all"]);
+    expect(deleted.stdout).toBe("gpu0 is deleted, seen by all agents that are up\n");
     await watch.shows(/gpu0 {2}\(deleted\)/);
     expect(await watch.end()).toBe(0);
     expect(await place.run(["gossip", "get", "gpu0"])).toMatchObject({ code: 1 });
