@@ -89,6 +89,19 @@ describe("shared values", () => {
     expect(write(keyFor("last/k"), `${long}!`)).toBe(2);
   });
 
+  test("replace and delete in a full ledger, unless it grows", () => {
+    const agents = three();
+    const write = (key: string, stamp: number, value?: Json): unknown =>
+      agents
+        .of("a")
+        .write(keyFor(key), { stamp, by: "a#1", ...(value !== undefined && { value }) }, agents.now);
+    write("last/small", 1, 1);
+    // The check leaves out the key of a new entry, so this passes the limit.
+    write(`last/${"k".repeat(400)}`, 1, "x".repeat(limits.ledgerBytesMax - 200));
+    expect(write("last/small", 2, 10)).toBe("full");
+    expect([write("last/small", 3, 2), write("last/small", 4)]).toEqual([3, 4]);
+  });
+
   test("of this agent can't be written by peers", () => {
     const agents = three();
     agents.change("a", "last/k", set("mine"));

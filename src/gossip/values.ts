@@ -211,8 +211,9 @@ export class Values {
     const [old, fresh] = [kind && this.#stateIn(kind, before), kind && this.#stateIn(kind, content)];
     const isJoined = kind !== undefined && old !== undefined && fresh !== undefined;
     const whole = isJoined ? encodeJson(kind.lattice.join(old, fresh)) : content;
-    const byteLength = own.byteLength + whole.length - (before?.length ?? 0);
-    return byteLength > limits.ledgerBytesMax ? undefined : this.#write(own, key, whole, now);
+    const growth = whole.length - (before?.length ?? 0);
+    const isFull = growth > 0 && own.byteLength + growth > limits.ledgerBytesMax;
+    return isFull ? undefined : this.#write(own, key, whole, now);
   }
 
   #write(own: Ledger, key: string, content: Uint8Array | undefined, now: Micros): number {
