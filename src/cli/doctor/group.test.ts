@@ -40,6 +40,12 @@ test("an agent counts as removed only by its own word, or while there is a leade
   ]);
 });
 
+test("an agent that knows no members yet is not taken for a group without a leader", () => {
+  expect(issuesIn(memberFindings("main", [leaderless("c", { members: [] })]))).toEqual([
+    "warning: c is no member: it was removed, or is not added yet",
+  ]);
+});
+
 test("a group without any status gives no findings", () => {
   expect(groupFindings("other", all)).toEqual([]);
 });

@@ -67,7 +67,8 @@ function compareMembers(found: Findings, group: string, views: readonly AgentVie
     return status === undefined ? [] : [{ id, status }];
   });
   const newest = newestOf(views, group);
-  if (newest === undefined) return;
+  // An agent that has joined knows no members until it is added.
+  if (newest === undefined || newest.members.length === 0) return;
   const leader = findLeader(views, group);
   const here = new Set(statuses.map(({ id }) => id));
   const voters: Voters = { views, here, hasLeader: leader !== undefined };
