@@ -87,7 +87,7 @@ export interface MotionState {
 export interface MotionFace {
   /** Opens a vote. Idempotent: the same name with the same question is the same motion. */
   open(name: string, motion: ChoiceMotion | NumberMotion, call?: Call): Promise<OpenAnswer>;
-  /** Votes under this client's name. The last ballot before the close counts. */
+  /** Votes under this client's name. The last ballot before the close counts. A signed ballot ignores `requestId`: a repeat is a new ballot. */
   cast(
     name: string,
     ballot: Ballot,

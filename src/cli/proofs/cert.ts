@@ -152,7 +152,9 @@ export function verifyCommand(context: CommandContext): Command {
       throw invalidProof(
         file,
         shownText(verdict.why),
-        "Don't rely on it. Check that the file is complete, and that it was made by these members. Use the keys from its time.",
+        (about ?? says ?? policy) === undefined
+          ? "Don't rely on it. Check that the file is complete, and that it was made by these members. Use the keys from its time."
+          : "Don't rely on it for that. To see what it does prove, verify it without --about, --says and --policy.",
       );
     }
     const [what = "", ...more] = verdict.of === "decision" ? verdictLines(verdict) : proofLines(verdict);
