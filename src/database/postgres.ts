@@ -18,8 +18,12 @@ CREATE TABLE IF NOT EXISTS quorate_parts (
 
 const columns = "epoch, number, writer, replica, address, lease_ms, generation, stopped, has_keys";
 const values = "$2, $3, $4, $5, $6, $7, $8, $9, $10";
-/** We must not acknowledge what the server has not synced. Stricter settings stay as they are. */
-const returning = `RETURNING CASE current_setting('synchronous_commit') WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END`;
+/**
+ * We must not acknowledge what the server has not synced. Stricter settings stay as they are. Only a warning tells that a standby
+ * has not confirmed the commit, so we ask for warnings.
+ */
+const returning = `RETURNING CASE current_setting('synchronous_commit') WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END,
+  set_config('client_min_messages', 'warning', true)`;
 const undefinedTable = "42P01";
 /** Another replica has just created the tables. */
 const duplicates = new Set(["23505", "42P07", "42710"]);
@@ -157,7 +161,7 @@ export class Postgres implements Engine {
     }
     // Prepare the common statement: planning takes as long as running it. Postgres caches the plan only without arrays.
     const name =
-      typeof expected === "object" && deletes.length === 0 && puts.length === 1 ? "quorate_put_2" : undefined;
+      typeof expected === "object" && deletes.length === 0 && puts.length === 1 ? "quorate_put_3" : undefined;
     if (typeof expected !== "object") await this.#create();
     const text = `WITH ${steps.join(", ")} SELECT 1 FROM head`;
     return (await this.#query(text, parameters, { name })).length > 0;

@@ -226,7 +226,8 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
   test.each(["cancel", "terminate"])(
     "E4: acknowledges nothing that a synchronous standby lacks, even if an operator says %s",
     async (verb) => {
-      const engine = await openEngine(urls.Postgres());
+      // A role or server may be set to send no warnings.
+      const engine = await openEngine(`${urls.Postgres()}&options=-c%20client_min_messages%3Derror`);
       const writer = (await Writer.take(engine, undefined, { leaseMs: 60_000 }))!;
       const requireStandby = async (name: string): Promise<void> => {
         await postgres.query(`ALTER SYSTEM SET synchronous_standby_names = '${name}'`);
