@@ -42,6 +42,9 @@ export function dieOfCtrlCUnderShell(): void {
     encoding: "utf8",
   });
   if (error !== undefined || !/^(?:\S*\/|-)?(?:ba|da|k|z)?sh\s/.test(stdout)) return;
+  // Node makes pipes non-blocking, and undoes that only if it exits. The shell's next command would fail with EAGAIN.
+  for (const stream of [process.stdin, process.stdout, process.stderr])
+    (Reflect.get(stream, "_handle") as { setBlocking?(is: true): void } | undefined)?.setBlocking?.(true);
   process.removeAllListeners("SIGINT").kill(process.pid, "SIGINT");
 }
 

@@ -1,5 +1,6 @@
 /** Goal: a command runs only while it holds its lease, is ended if the lease is lost, and then the next one gets it. */
 import { spawn, spawnSync } from "node:child_process";
+import { constants } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 
@@ -126,6 +127,21 @@ describe("quorate lock", { timeout: 60_000 }, () => {
       expect(shell.stdout).toBe(printed);
     }
   });
+
+  test.skipIf(process.platform !== "linux")(
+    "Ctrl-C leaves a shell's pipes blocking for its next command",
+    async () => {
+      await using place = new Workplace();
+      await place.up();
+      await place.start(["lock", "deploy", "--", "sh", "-c", "echo runs; exec sleep 3600"]).shows(/runs/);
+      const script = `trap : INT; ${quorate} lock deploy -- true 2>&1; grep flags /proc/self/fdinfo/1`;
+      const shell = new Running(spawn("bash", ["-c", script], { detached: true }));
+      await shell.shows(/waits for/);
+      process.kill(-shell.pid, "SIGINT");
+      await shell.shows(/flags:\s+\d+\n/);
+      expect(Number.parseInt(shell.stdout.split("flags:")[1]!, 8) & constants.O_NONBLOCK).toBe(0);
+    },
+  );
 
   test("ends its command, and everything that it started, if the lease is lost", async () => {
     await using place = new Workplace();
