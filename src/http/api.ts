@@ -9,7 +9,7 @@ import { badOption } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";
 import { parseJson } from "../core/json-text.ts";
 import { limits } from "../core/limits.ts";
-import { checkRequestId } from "../faces/options.ts";
+import { checkRequestId, ordinaryCall } from "../faces/options.ts";
 import { type CallerGroup, type Callers, checkMember } from "./callers.ts";
 import { sendEvents } from "./event-stream.ts";
 import { HttpError, problemOf } from "./problem.ts";
@@ -84,7 +84,7 @@ export async function answer(
     } as unknown as Request;
     if (isStream) {
       const events = route.stream!(call);
-      await checkResumed(used, lastEvent);
+      await checkResumed(used, lastEvent, timeout);
       await sendEvents(response, events, signal, () => used && checkMember(agent, used.hub));
     } else send(response, 200, route.type ?? "application/json", await route.run(call));
   } catch (error) {
@@ -95,11 +95,21 @@ export async function answer(
 }
 
 /** An id beyond the log comes from another group, such as an earlier one at this address. The stream would skip all writes up to it. */
-async function checkResumed(group: CallerGroup | undefined, lastEvent: unknown): Promise<void> {
+async function checkResumed(
+  group: CallerGroup | undefined,
+  lastEvent: unknown,
+  timeoutMs = ordinaryCall.timeoutMs,
+): Promise<void> {
   if (group === undefined) return;
   const { hub } = group;
   const isBeyond = (): boolean => Number(lastEvent) > hub.appliedIndex + 1;
-  if (isBeyond() && (await new Promise((resolve) => hub.catchUp(resolve))) && isBeyond())
+  if (!isBeyond()) return;
+  const isCurrent = await new Promise((resolve) => {
+    hub.catchUp(resolve);
+    // A pbft group without a quorum never answers.
+    setTimeout(resolve, timeoutMs, false).unref();
+  });
+  if (isCurrent && isBeyond())
     throw badOption(
       `Last-Event-ID is beyond this group's log, which ends at ${hub.appliedIndex}.`,
       "Read the state anew, and start a stream without it.",

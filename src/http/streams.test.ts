@@ -118,6 +118,15 @@ test("a client that reconnects with an id beyond the log is refused, rather than
   });
 });
 
+test("a stream resumes after its timeout if the group can't tell where its log ends", async () => {
+  const silent = vi.spyOn(GroupHub.prototype, "catchUp").mockImplementation(() => {});
+  onTestFinished(() => silent.mockRestore());
+  const headers = { accept: "text/event-stream", "last-event-id": "1000000" };
+  const { status, body } = await fetch(`${agent.url}/v1/map?timeout=50ms`, { headers });
+  await body!.cancel();
+  expect(status).toBe(200);
+});
+
 test("an agent that is no member is not ready, ends its streams at the next heartbeat, and takes no new ones", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   onTestFinished(() => void vi.useRealTimers());
