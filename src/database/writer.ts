@@ -229,9 +229,8 @@ export class Writer {
     try {
       if (await this.engine.commit(expected, transaction)) return true;
       const { head } = transaction;
-      const found = turn === "again" && expected !== head ? await this.engine.head() : undefined;
-      if (!(found?.writer === transaction.head.writer && found.number === head.number)) return false;
-      // We can read it, but it may not have reached a synchronous standby. A later commit that is confirmed covers it.
+      if (turn === "first" || expected === head) return false;
+      // An earlier attempt may be stored. A read could show that, but only a later commit shows that a synchronous standby has it.
       return await this.#attempt(head, { head, puts: [], deletes: [] }, "first");
     } catch (error) {
       if ((error as QuorateError).code !== "CANNOT_CONNECT" || this.#failure !== undefined) throw error;

@@ -41,15 +41,15 @@ export const databaseBugs = [
   {
     ...writer,
     bug: "another's transaction is taken for the one whose answer was lost",
-    text: "found?.writer === transaction.head.writer && found.number",
-    becomes: "found?.number",
+    text: "this.#attempt(head, {",
+    becomes: "this.#attempt({ ...(await this.engine.head()), number: head.number }, {",
     title: "E4: finds out what became of a transaction whose connection broke",
   },
   {
     ...writer,
     bug: "a transaction that can be read is taken for confirmed",
     text: 'return await this.#attempt(head, { head, puts: [], deletes: [] }, "first");',
-    becomes: "return true;",
+    becomes: "return (await this.engine.head())?.writer === head.writer;",
     title: "E4: counts a transaction that it only found there once a later commit is confirmed",
   },
   {
