@@ -3,9 +3,8 @@ import * as v from "valibot";
 
 import { notDone } from "../core/errors.ts";
 import { checkAreas, deadlockError, describeBlock } from "../faces/area-face.ts";
-import type { CheckedCall } from "../faces/options.ts";
 import { type AreaAnswer, areaTopic } from "../state/areas.ts";
-import type { ReleaseAnswer, RenewAnswer } from "../state/index.ts";
+import type { ReleaseAnswer } from "../state/index.ts";
 import {
   askedAgain,
   askUntil,
@@ -15,6 +14,7 @@ import {
   newClaim,
   placeMs,
   releaseIfUnheard,
+  renewGrant,
 } from "./claims.ts";
 import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
@@ -45,9 +45,7 @@ interface Held {
   readonly ttlMs: number;
 }
 
-type Asked = Request<"", typeof claiming, typeof wanted>;
-
-async function acquire(request: Asked): Promise<Held> {
+async function acquire(request: Request<"", typeof claiming, typeof wanted>): Promise<Held> {
   const { query, body, group, signal } = request;
   const table = group().areas;
   const own = { areas: checkAreas(body.areas), claim: newClaim(query.claim), ttlMs: query.ttl };
@@ -73,17 +71,6 @@ async function acquire(request: Asked): Promise<Held> {
       ? "Work on something else, or ask again with ?wait=20s to stand in line."
       : `Ask again within ${placeMs / 1000} s with ?claim=${own.claim} to keep your place in line.`;
   throw new HttpError("CONFLICT", describeBlock(found), hint, { claim: own.claim, ...found });
-}
-
-/** Undefined if the grant is lost. The claim may hold a later one, and only `acquire` tells its token. */
-async function renewed(request: Asked, held: Held, call: CheckedCall): Promise<Held | undefined> {
-  const renewal = { claim: held.claim, ttlMs: held.ttlMs };
-  const { answer } = await request.group().areas.commandWithClaim<RenewAnswer>("renew", renewal, call);
-  if (answer.kind !== "held") return undefined;
-  // If the claim was released in the meantime, what this acquires ends at once.
-  const query = { ...request.query, claim: held.claim, ttl: 1, wait: undefined };
-  const found = await acquire({ ...request, query, timeoutMs: call.timeoutMs });
-  return found.token === held.token ? held : undefined;
 }
 
 export const areaRoutes: readonly Route[] = [
@@ -118,7 +105,10 @@ export const areaRoutes: readonly Route[] = [
       keep(
         () => acquire(request),
         request.signal,
-        (held, call) => renewed(request, held, call),
+        ({ claim: own, token: known, ttlMs }, call) => {
+          const table = request.group().areas;
+          return renewGrant(table, { claim: own, ttlMs }, known, (read) => table.list(read), call);
+        },
       ),
   }),
   route({

@@ -55,6 +55,21 @@ test.each(holdable)("a stream of %s ends if its claim holds a later grant", asyn
   expect(await events).toEqual(["held", "LEASE_LOST"]);
 });
 
+test("a stream of areas ends, and renews nothing, if its claim holds other areas", async () => {
+  const agent = await runningAgent();
+  const own = "/v1/areas?claim=one&ttl=6s";
+  const events = heard(agent.url + own, { areas: ["src"] }, 2);
+  await expect
+    .poll(async () => (await agent.ask("GET", "/v1/areas"))["holders"], { timeout: 5000 })
+    .toHaveLength(1);
+  await agent.ask("DELETE", "/v1/areas?claim=one");
+  await agent.ask("PUT", own, { areas: ["docs"] });
+  const commands = vi.spyOn(TableClient.prototype, "commandWithClaim");
+  onTestFinished(() => commands.mockRestore());
+  expect(await events).toEqual(["held", "LEASE_LOST"]);
+  expect(commands).not.toHaveBeenCalled();
+});
+
 test.each(holdable)(
   "a stream of %s reports no grant that ended while the agent stood still",
   async (path, body) => {

@@ -9,8 +9,9 @@ import * as v from "valibot";
 import { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { clockTickMs, ttlMsMin } from "../faces/keep-alive.ts";
-import { ordinaryCall, type CheckedCall } from "../faces/options.ts";
-import type { Answered, TableClient } from "../faces/table-client.ts";
+import { ordinaryCall, type CheckedCall, type CheckedRead } from "../faces/options.ts";
+import type { Answered, Details, TableClient } from "../faces/table-client.ts";
+import type { RenewAnswer } from "../state/index.ts";
 import { optional, time, timeOrNone, withDefault, type Part } from "./query.ts";
 import type { Event } from "./route.ts";
 import { claim } from "./shapes.ts";
@@ -90,6 +91,25 @@ export async function askUntil<Answer>(
     if (isOver(answer) || leftMs <= 0) return answer;
     await table.waitForNews(topic, index, { timeoutMs: Math.min(leftMs, clockTickMs), signal });
   }
+}
+
+/**
+ * Renews the grant with this token, and resolves to its holder; to undefined if it is lost. The command knows only the claim, which
+ * may hold a later grant. So we look for the token first, to leave that one alone, and again, to know which one was renewed.
+ */
+export async function renewGrant<Holder extends { readonly token: number }>(
+  table: TableClient,
+  renewal: Details,
+  token: number,
+  holders: (read: CheckedRead) => Promise<readonly Holder[]>,
+  call: CheckedCall,
+): Promise<Holder | undefined> {
+  const read = { timeoutMs: call.timeoutMs, signal: call.signal, at: "linearizable" } as const;
+  const find = async (): Promise<Holder | undefined> =>
+    (await holders(read)).find((holder) => holder.token === token);
+  if ((await find()) === undefined) return undefined;
+  const { answer } = await table.commandWithClaim<RenewAnswer>("renew", renewal, call);
+  return answer.kind === "held" ? find() : undefined;
 }
 
 /**

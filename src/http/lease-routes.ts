@@ -3,13 +3,7 @@ import * as v from "valibot";
 
 import { notDone } from "../core/errors.ts";
 import type { CheckedCall } from "../faces/options.ts";
-import {
-  leaseTopic,
-  type AcquireAnswer,
-  type LeaseHolder,
-  type ReleaseAnswer,
-  type RenewAnswer,
-} from "../state/index.ts";
+import { leaseTopic, type AcquireAnswer, type LeaseHolder, type ReleaseAnswer } from "../state/index.ts";
 import {
   askedAgain,
   askUntil,
@@ -19,6 +13,7 @@ import {
   newClaim,
   placeMs,
   releaseIfUnheard,
+  renewGrant,
 } from "./claims.ts";
 import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
@@ -54,25 +49,22 @@ interface Held {
 
 type Renewal = Omit<Held, "place">;
 
-/**
- * Renews the grant with this token, and resolves to its holder; to undefined if it is lost. The command knows only the claim, which
- * may hold a later grant. So we look for the token first, to leave that one alone, and again, to know which one was renewed.
- */
-async function renewed(
+function renewed(
   { group }: Asked,
   { name, claim: own, token: known, ttlMs }: Renewal,
   call: CheckedCall,
 ): Promise<(LeaseHolder & { readonly places: number }) | undefined> {
   const { leases, log } = group();
-  const read = { timeoutMs: call.timeoutMs, signal: call.signal };
-  const find = async (): ReturnType<typeof renewed> => {
-    const { holders, places } = await log.state.leases.get(name, read);
-    const holder = holders.find((each) => each.token === known);
-    return holder && { ...holder, places };
-  };
-  if ((await find()) === undefined) return undefined;
-  const { answer } = await leases.commandWithClaim<RenewAnswer>("renew", { name, claim: own, ttlMs }, call);
-  return answer.kind === "held" ? find() : undefined;
+  return renewGrant(
+    leases,
+    { name, claim: own, ttlMs },
+    known,
+    async (read) => {
+      const { holders, places } = await log.state.leases.get(name, read);
+      return holders.map((holder) => ({ ...holder, places }));
+    },
+    call,
+  );
 }
 
 /** Whether the token belongs to a claim that was just renewed, and not to another place. Only `acquire` tells a claim's token. */
