@@ -1,7 +1,7 @@
 /** Handles of groups, on agents and clients alike, and `connect`: a client of agents in other processes. */
 import { badOption } from "../core/arguments.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
-import { groupName, type GroupName } from "../core/ids.ts";
+import { groupDefault, groupName, type GroupName } from "../core/ids.ts";
 import { ClientPool, silentAgent } from "../client/client-pool.ts";
 import {
   agentSocketsIn,
@@ -98,7 +98,7 @@ export abstract class GroupHost implements Host {
   group(name?: string): Log<StandardState>;
   group(name?: string, spec?: AnySpec): unknown {
     const isChosen = spec !== undefined;
-    const group = groupName(isChosen ? name : (name ?? "main"));
+    const group = groupName(isChosen ? name : (name ?? groupDefault));
     const checked = checkSpec(isChosen ? spec : { mechanism: "raft", state: standardState });
     if (this.#isClosed) throw closedError("notDone");
     if (checked.mechanism === "gossip") return this.#fleetHandle(group, checked);

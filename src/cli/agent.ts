@@ -2,6 +2,7 @@ import { setFlagsFromString } from "node:v8";
 
 import { type Command, Option } from "commander";
 
+import { groupDefault } from "../core/ids.ts";
 import { serveHttp } from "../http/entry.ts";
 import { limits } from "../core/limits.ts";
 import { wireVersionMax, wireVersionMin } from "../core/wire-version.ts";
@@ -18,7 +19,7 @@ import type { CommandContext } from "./context.ts";
 import { failureFrom, showStack, type ExitCode, exitCodes } from "./failure.ts";
 import { untilInterrupted } from "./interrupts.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
-import { addressFrom, collected, groupDefault, newCommand, timeUpTo, wholeNumber } from "./options.ts";
+import { addressFrom, collected, newCommand, timeUpTo, wholeNumber } from "./options.ts";
 import type { Logger } from "../platform/logger.ts";
 import { withDatabaseDefault } from "./in-database.ts";
 

@@ -1,11 +1,11 @@
 /** Waits until the agents of a folder serve. If they elect no leader, says which members can't be reached from here. */
+import { groupDefault } from "../core/ids.ts";
 import { QuorateError } from "../core/errors.ts";
 import { rowsOf } from "./cluster/agents-table.ts";
 import type { RunningCluster } from "./cluster/running-cluster.ts";
 import { openLog } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { type CommandFailure, refusal } from "./failure.ts";
-import { groupDefault } from "./options.ts";
 import { agentPlaces } from "./places.ts";
 import { answerMsMax, queryAgents } from "../client/diagnosis/query-agents.ts";
 import { duration } from "../platform/numbers.ts";

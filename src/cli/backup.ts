@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 
+import { groupDefault } from "../core/ids.ts";
 import { timeFrom } from "../core/time-text.ts";
 import { decodeAnchor } from "../log/fields.ts";
 import { backUp } from "../client/back-up.ts";
@@ -9,7 +10,7 @@ import { backUpInto, type Source } from "./backup-series.ts";
 import type { CommandContext } from "./context.ts";
 import { unlessInterrupted } from "./interrupts.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
-import { type ConnectionOptions, groupDefault, newCommand, wholeNumber, withConnection } from "./options.ts";
+import { type ConnectionOptions, newCommand, wholeNumber, withConnection } from "./options.ts";
 import { reachOf } from "./places.ts";
 import { withProgress, backupFollower } from "./progress.ts";
 import { queryFirst } from "../client/diagnosis/query-agents.ts";

@@ -1,6 +1,7 @@
 /** Connects commands to a group, by default to `main`, which `up` and `agent` run. */
 import type { Command } from "commander";
 
+import { groupDefault } from "../core/ids.ts";
 import type { Call } from "../faces/options.ts";
 import type { ConnectOptions } from "../api/host-options.ts";
 import { type Host, connectNow } from "../api/connect.ts";
@@ -8,7 +9,7 @@ import type { Log } from "../faces/types.ts";
 import type { StandardState } from "../faces/state-kinds.ts";
 import type { CommandContext } from "./context.ts";
 import { usageFailure } from "./failure.ts";
-import { type ConnectionOptions, groupDefault, withConnection, withName } from "./options.ts";
+import { type ConnectionOptions, withConnection, withName } from "./options.ts";
 import { agentPlaces, type FollowedReach, reachOf } from "./places.ts";
 import type { AgentPlace } from "../client/diagnosis/agent-place.ts";
 import { QuorateError } from "../core/errors.ts";

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { AgentOptions } from "../agent/agent.ts";
 import { Replica } from "../agent/replica.ts";
-import { agentId } from "../core/ids.ts";
+import { groupDefault, agentId } from "../core/ids.ts";
 import type { Engine, Head } from "../database/engine.ts";
 import { LocalCopy, memberId } from "../database/local-copy.ts";
 import { openEngine } from "../database/url.ts";
@@ -17,7 +17,6 @@ import type { Fill } from "./cluster/cluster-folder.ts";
 import type { CommandContext } from "./context.ts";
 import { refusal, usageFailure } from "./failure.ts";
 import { untilInterrupted } from "./interrupts.ts";
-import { groupDefault } from "./options.ts";
 import { hasFiles, wholeHead } from "../database/watch.ts";
 
 /** Throws for the first of these options that is given. */

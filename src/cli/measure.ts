@@ -1,12 +1,12 @@
 /** Measures round trips and syncs of running agents, without writing anything, and signatures on this machine. */
 import { queryAgents } from "../client/diagnosis/query-agents.ts";
-import { agentId } from "../core/ids.ts";
+import { groupDefault, agentId } from "../core/ids.ts";
 import type { Measured } from "../planner/index.ts";
 import { newSigner, nodeVerifier } from "../platform/cryptography.ts";
 import { openLog } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { refusal } from "./failure.ts";
-import { type ConnectionOptions, groupDefault } from "./options.ts";
+import { type ConnectionOptions } from "./options.ts";
 import { agentPlaces } from "./places.ts";
 import { syncReport, type SyncReport } from "../files/sync-times.ts";
 

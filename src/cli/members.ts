@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { agentId } from "../core/ids.ts";
+import { groupDefault, agentId } from "../core/ids.ts";
 import { dialAddress, formatAddress } from "../platform/address.ts";
 import type { MemberRoles } from "../faces/member-changes.ts";
 import type { Status } from "../faces/types.ts";
@@ -10,14 +10,7 @@ import type { CommandContext } from "./context.ts";
 import { refusal, usageFailure } from "./failure.ts";
 import { showFleet } from "./gossip.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
-import {
-  withCommands,
-  type ConnectionOptions,
-  groupDefault,
-  namedAddress,
-  newCommand,
-  withConnection,
-} from "./options.ts";
+import { withCommands, type ConnectionOptions, namedAddress, newCommand, withConnection } from "./options.ts";
 import { clusterFolder, reachOf } from "./places.ts";
 import { withProgress } from "./progress.ts";
 import { count } from "../platform/numbers.ts";

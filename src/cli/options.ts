@@ -11,9 +11,6 @@ import { formatAddress, parseAddress } from "../platform/address.ts";
 import { hostedMechanisms } from "../driver/group-options.ts";
 import { usageFailure } from "./failure.ts";
 
-/** The group that `up` and `agent` run. */
-export const groupDefault = "main";
-
 /** The default of `--data`, as the help shows it. */
 export const nearestFolder = "QUORATE_DATA, or the nearest .quorate";
 

@@ -1,10 +1,11 @@
 import { setTimeout } from "node:timers/promises";
 import type { Command } from "commander";
 
+import { groupDefault } from "../core/ids.ts";
 import { rowsOf, agentsTable, mechanismLines, snapshotLines } from "./cluster/agents-table.ts";
 import type { CommandContext } from "./context.ts";
 import { type ExitCode, exitCodes, refusal } from "./failure.ts";
-import { type ConnectionOptions, groupDefault, hasTimeout, newCommand, withConnection } from "./options.ts";
+import { type ConnectionOptions, hasTimeout, newCommand, withConnection } from "./options.ts";
 import { agentPlaces, startCommand } from "./places.ts";
 import { type AgentView, answerMsMax, queryAgents, findLeader } from "../client/diagnosis/query-agents.ts";
 import { urlOf } from "./page-url.ts";

@@ -1,9 +1,10 @@
 import type { Command } from "commander";
 
+import { groupDefault } from "../core/ids.ts";
 import { type OpenLog, useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { usageFailure } from "./failure.ts";
-import { groupDefault, newCommand } from "./options.ts";
+import { newCommand } from "./options.ts";
 
 export function transferCommand(context: CommandContext): Command {
   const command = newCommand("transfer", "make another agent the leader", [

@@ -39,6 +39,9 @@ export function isAgentId(name: unknown): name is AgentId {
   return typeof name === "string" && namePattern.test(name);
 }
 
+/** The group that `up` and `agent` run, and that clients use unless they name another. */
+export const groupDefault = "main";
+
 /** Checks a group's name from outside. Throws `BAD_NAME`. */
 export function groupName(name: unknown): GroupName {
   if (typeof name !== "string" || !namePattern.test(name)) throw badName("a group", name);

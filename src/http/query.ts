@@ -1,6 +1,7 @@
 /** Schemas of query parameters. Each parses its value from a string. */
 import * as v from "valibot";
 
+import { groupDefault } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { timeFrom } from "../core/time-text.ts";
 
@@ -59,7 +60,7 @@ export const common: {
   readonly as: Part<string | undefined>;
   readonly timeout: Part<number | undefined>;
 } = {
-  group: withDefault(v.string(), "main", "The group."),
+  group: withDefault(v.string(), groupDefault, "The group."),
   as: optional(
     v.pipe(
       v.string(),

@@ -15,6 +15,7 @@ import {
 } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 
+import { groupDefault } from "../../core/ids.ts";
 import { QuorateError } from "../../core/errors.ts";
 import {
   type AgentAddress,
@@ -32,7 +33,6 @@ import { checkQuorums } from "../../driver/group-options.ts";
 import { membersAfterChanges } from "../../files/peer-keys.ts";
 import { recoveriesOf } from "../../files/recoveries.ts";
 import { type CommandFailure, isDataLoss, refusal } from "../failure.ts";
-import { groupDefault } from "../options.ts";
 import { portsFrom } from "./free-ports.ts";
 
 const clusterFileName = "cluster.json";

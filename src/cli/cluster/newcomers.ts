@@ -1,7 +1,7 @@
 /** Creates and starts agents that join a running cluster. */
 import { join } from "node:path";
 
-import { agentId } from "../../core/ids.ts";
+import { groupDefault, agentId } from "../../core/ids.ts";
 import type { AgentAddress, ClusterFile } from "../../files/cluster-file.ts";
 import { hostedMechanisms } from "../../driver/group-options.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
@@ -9,7 +9,6 @@ import { clusterIdFrom } from "../../files/cluster-id.ts";
 import type { CommandContext } from "../context.ts";
 import { refusal, withHint } from "../failure.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
-import { groupDefault } from "../options.ts";
 import type { Reach } from "../../client/diagnosis/agent-place.ts";
 import { withProgress } from "../progress.ts";
 import { queryFirst } from "../../client/diagnosis/query-agents.ts";

@@ -2,10 +2,10 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 
+import { groupDefault } from "../../core/ids.ts";
 import { credentialsIn } from "../../client/find-socket.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
 import { failureFrom } from "../failure.ts";
-import { groupDefault } from "../options.ts";
 import { placeOf } from "../places.ts";
 import { answerMsMax, queryAgent } from "../../client/diagnosis/query-agents.ts";
 import { type AgentFolder, readClusterFolder } from "./cluster-folder.ts";

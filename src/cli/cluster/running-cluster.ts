@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 
 import { QuorateError } from "../../core/errors.ts";
-import { groupName } from "../../core/ids.ts";
+import { groupDefault, groupName } from "../../core/ids.ts";
 import { neededOf, quorumOf } from "../../core/quorum.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { createEmptyGroup } from "../../files/backup/restore.ts";
@@ -13,7 +13,6 @@ import { unusable } from "../../files/access.ts";
 import { FolderLock, LockHolder, lockHolder } from "../../files/folder-lock.ts";
 import type { CommandContext } from "../context.ts";
 import { failureFrom, refusal, withHint } from "../failure.ts";
-import { groupDefault } from "../options.ts";
 import { type Tell, withProgress } from "../progress.ts";
 import { counted } from "../../platform/numbers.ts";
 import {

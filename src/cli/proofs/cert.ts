@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 
+import { groupDefault } from "../../core/ids.ts";
 import type { Call } from "../../faces/options.ts";
 import { refuseExisting } from "../../files/backup/backup-writer.ts";
 import { writeFileDurably } from "../../files/durable-file.ts";
@@ -12,7 +13,7 @@ import type { CommandContext } from "../context.ts";
 import { connectThrough, openLog } from "../connection.ts";
 import { usageFailure } from "../failure.ts";
 import { noValue } from "../map.ts";
-import { type ConnectionOptions, groupDefault, newCommand, wholeNumber, withConnection } from "../options.ts";
+import { type ConnectionOptions, newCommand, wholeNumber, withConnection } from "../options.ts";
 import { reachOf } from "../places.ts";
 import { type Reach } from "../../client/diagnosis/agent-place.ts";
 import { count } from "../../platform/numbers.ts";

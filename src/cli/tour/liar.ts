@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { type GroupName, type AgentId, agentId, groupName } from "../../core/ids.ts";
+import { groupDefault, type GroupName, type AgentId, agentId, groupName } from "../../core/ids.ts";
 import type { Network } from "../../driver/world.ts";
 import { Digests } from "../../pbft/batches.ts";
 import type { PbftMessage, PbftPromise, PrePrepare } from "../../pbft/messages.ts";
@@ -13,7 +13,7 @@ import { runAgent } from "../agent.ts";
 import { requestIn } from "../cluster/agent-process.ts";
 import { readAgentFolder } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
-import { groupDefault, newCommand } from "../options.ts";
+import { newCommand } from "../options.ts";
 
 export function liarCommand(context: CommandContext): Command {
   const command = newCommand("liar", "internal: the lying agent of `quorate tour byzantine`").requiredOption(

@@ -1,4 +1,5 @@
 /** Compares what the members say of one group: its leader, quorum, lag and state. */
+import { groupDefault } from "../../core/ids.ts";
 import { byzantineQuorum, neededOf, quorumOf, type QuorumSizes } from "../../core/quorum.ts";
 import {
   afterContradiction,
@@ -36,7 +37,7 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
   const current = findLeader(views, group) && newestOf(views, group);
   const members = views.filter(({ id, isLocal, report, groups }) => {
     const own = groups.get(group);
-    const isStopped = isLocal && report === undefined && group === "main";
+    const isStopped = isLocal && report === undefined && group === groupDefault;
     const known = current ?? own;
     if (known === undefined || takesPart({ ...known, self: id })) return true;
     // One that leads, or has another history, is a worse finding.
