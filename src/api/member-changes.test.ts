@@ -2,6 +2,7 @@
  * Goal: `changeMembers` resolves only once the change is decided, repeats lost requests, and fails with a clear error.
  */
 import { describe, expect, test } from "vitest";
+import { rejectionOf } from "../../test/support/rejection-of.ts";
 import { QuorateError } from "../core/errors.ts";
 import { checkMemberChange } from "../faces/member-changes.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
@@ -20,6 +21,14 @@ const thrown = (act: () => unknown): unknown => {
     return error instanceof QuorateError ? [error.code, error.message] : error;
   }
 };
+
+function faked(): { gateway: FakeGateway; clock: FakeClock; client: GroupClient; log: LogHandle } {
+  const gateway = new FakeGateway();
+  const clock = new FakeClock();
+  const client = new GroupClient({ gateway, proposer: "test", clock });
+  const log = new LogHandle({ client, name: "fake", mechanism: "raft", kinds: {}, isMember: false });
+  return { gateway, clock, client, log };
+}
 
 describe("changeMembers", () => {
   test.each([
@@ -67,10 +76,7 @@ describe("changeMembers", () => {
   });
 
   test("once the request may have reached a leader, no error says that nothing was done", async () => {
-    const gateway = new FakeGateway();
-    const clock = new FakeClock();
-    const client = new GroupClient({ gateway, proposer: "test", clock });
-    const log = new LogHandle({ client, name: "fake", mechanism: "raft", kinds: {}, isMember: false });
+    const { gateway, clock, client, log } = faked();
     const ends = async (
       leave: (caller: AbortController) => void,
       answer?: OrderOutcome,
@@ -90,5 +96,21 @@ describe("changeMembers", () => {
     expect(await ends(abort, { kind: "accepted" })).toMatchObject({ code: "ABORTED", ...unknown });
     expect(await ends(abort, { kind: "notLeader" })).toMatchObject({ code: "ABORTED", outcome: "notDone" });
     expect(await ends(() => client.close())).toMatchObject({ code: "CLOSED", ...unknown });
+  });
+
+  test("a change that a slow leader always refuses is not done, wherever the deadline falls", async () => {
+    for (let timeoutMs = 1000; timeoutMs < 3000; timeoutMs += 100) {
+      const { gateway, clock, log } = faked();
+      const ended = rejectionOf(log.changeMembers({ d: "voter" }, { timeoutMs }));
+      let lastRefusalMs = 0;
+      while (clock.nowMs() <= timeoutMs) {
+        const order = gateway.orders.shift();
+        clock.advance(order === undefined ? 10 : 200);
+        order?.done({ kind: "notLeader" });
+        if (order !== undefined) lastRefusalMs = clock.nowMs();
+      }
+      expect(await ended).toMatchObject({ code: "NO_QUORUM", outcome: "notDone" });
+      expect(timeoutMs - lastRefusalMs, "it tries until shortly before").toBeLessThanOrEqual(500);
+    }
   });
 });

@@ -8,6 +8,9 @@ import type { CheckedWait } from "./options.ts";
 import { retryDelayMs } from "./retransmitter.ts";
 import { Waiter, type Waiters } from "./waiters.ts";
 
+/** The time that we leave for the answer to the last retry of a change: a quarter of the timeout, at most this. */
+const lastAnswerMsMax = 500;
+
 /** A request that is repeated, with back-off, until it succeeds or its deadline passes. */
 export class Attempt<T> extends Waiter {
   readonly #owner: Attempts;
@@ -18,6 +21,7 @@ export class Attempt<T> extends Waiter {
   #timer: FaceTimer | undefined;
   #backOffMs: number = retryDelayMs.backOffMin;
   #settled = false;
+  lastRetryMs: number = Number.POSITIVE_INFINITY;
   refusal: Refusal | undefined = undefined;
   /** Makes the error for a missed deadline. Default: one whose outcome is `notDone`. */
   whenLate: (() => QuorateError) | undefined = undefined;
@@ -51,7 +55,10 @@ export class Attempt<T> extends Waiter {
     if (this.#settled) return;
     this.refusal = refusal;
     const { clock } = this.#owner;
-    const delayMs = this.#backOffMs * (0.75 + clock.random() / 2);
+    // A change that was only refused is known not to be done. A retry that is unanswered at the deadline would make that unknown.
+    const leftMs = this.hasBegun?.() === false ? this.lastRetryMs - clock.nowMs() : Number.POSITIVE_INFINITY;
+    if (leftMs <= 0) return;
+    const delayMs = Math.min(leftMs, this.#backOffMs * (0.75 + clock.random() / 2));
     this.#backOffMs = Math.min(this.#backOffMs * 2, retryDelayMs.backOffMax);
     this.#timer = clock.after(delayMs, () => this.start());
   }
@@ -114,6 +121,7 @@ export class Attempts {
       const attempt = new Attempt<T>(this, start, resolve, reject);
       const nowMs = this.clock.nowMs();
       attempt.deadlineMs = nowMs + timeoutMs;
+      attempt.lastRetryMs = attempt.deadlineMs - Math.min(timeoutMs / 4, lastAnswerMsMax);
       attempt.signal = signal;
       this.waiters.add(attempt, nowMs);
       attempt.start();

@@ -94,7 +94,7 @@ describe("quorate members", { timeout: 120_000 }, () => {
     await fails(2, /is on another machine/, "add", "b=192.0.2.1:7400", "--agent", first);
     // No agent listens there, so the identity of the new member is unknown.
     const nobody = await freeAddress();
-    await fails(1, /could not begin.*\(b\)/, "add", `b=${nobody}`, "--timeout", "1s", "--agent", first);
+    await fails(1, /could not begin.*\(b\)/, "add", `b=${nobody}`, "--timeout", "2s", "--agent", first);
     expect((await list(place, "--agent", first)).members).toHaveLength(1);
     // An agent that was created to join must not found a group of its own.
     const refused = await place.run([

@@ -116,7 +116,7 @@ describe("three agents in processes of their own", { timeout: 120_000 }, () => {
     await expectVersions(one, { agent_2: wireVersionMax, agent_3: 1 });
     await expectVersions(two, { agent_1: wireVersionMax, agent_3: 1 });
     const message: unknown = expect.stringContaining("agent_3");
-    await expect(log.changeMembers({ agent_2: "learner" }, { timeoutMs: 500 })).rejects.toMatchObject({
+    await expect(log.changeMembers({ agent_2: "learner" }, { timeoutMs: 2000 })).rejects.toMatchObject({
       message:
         "The change of members could not begin in time: members that it needs don't answer, or run an earlier version (agent_3).",
       outcome: "notDone",
