@@ -18,13 +18,15 @@ const sources = {
   },
 };
 
+/** By default, optimizing takes a quarter of the time: each file makes other code hot for a moment. Node 22 refuses this flag. */
+const optimizeLater = process.versions.node.startsWith("20.") ? ["--interrupt-budget=600000"] : [];
+
 const everywhere = {
   // With all seeds, a test plays four times as many.
   testTimeout: playsAllSeeds ? 100_000 : 20_000,
   // To load the sources anew for each of 190 files takes as long as most of the tests in them.
   isolate: false,
-  // With V8's defaults, optimizing takes a quarter of the time: each file makes other code hot, and only for a moment.
-  execArgv: ["--interrupt-budget=600000", "--min-semi-space-size=32", "--max-semi-space-size=32"],
+  execArgv: [...optimizeLater, "--min-semi-space-size=32", "--max-semi-space-size=32"],
   setupFiles: fileURLToPath(new URL("./test/support/every-test.ts", import.meta.url)),
 };
 

@@ -2,6 +2,7 @@
  * Agents that another user has started: with sudo, or as root in a container with the folder mounted. Each command names the owner. The test
  * runs as root and becomes `nobody` for a while, so it is skipped elsewhere.
  */
+import { spawnSync } from "node:child_process";
 import { chmodSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -21,10 +22,12 @@ async function asNobody<T>(action: () => Promise<T>, id = nobody): Promise<T> {
   }
 }
 
-/** The other user must also be able to read this program. */
+/** The other user must also be able to read this program, and to start this Node. */
 async function canTry(): Promise<boolean> {
   if (process.getuid?.() !== 0) return false;
-  return asNobody(async () => statSync(join(root, "package.json")).isFile()).catch(() => false);
+  const mayRun = async (): Promise<boolean> =>
+    statSync(join(root, "package.json")).isFile() && spawnSync(process.execPath, ["-v"]).status === 0;
+  return asNobody(mayRun).catch(() => false);
 }
 
 test.runIf(await canTry())(

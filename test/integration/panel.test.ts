@@ -26,6 +26,8 @@ test.runIf(process.platform === "linux" && process.arch === "x64")(
         cwd: folder,
         encoding: "utf8",
         stdio: ["ignore", "pipe", "ignore"],
+        // The test's own timeout cannot end a synchronous call.
+        timeout: 120_000,
       };
       execFileSync("npm", ["install", "--omit=optional", "--no-package-lock"], {
         ...options,
