@@ -106,7 +106,7 @@ async function checkResumed(
   if (!isBeyond()) return;
   const isCurrent = await new Promise((resolve) => {
     hub.catchUp(resolve);
-    // A pbft group without a quorum never answers.
+    // A pbft group without a quorum takes seconds to say so.
     setTimeout(resolve, timeoutMs, false).unref();
   });
   if (isCurrent && isBeyond())

@@ -58,7 +58,7 @@ import {
   reserveNumbers,
   type ProposeResult,
 } from "./proposals.ts";
-import { advanceReads, read } from "./reads.ts";
+import { advanceReads, read, refuseReads } from "./reads.ts";
 import { foundGroup, flushIfDue, recover } from "./records.ts";
 import { signRules } from "./rules.ts";
 import {
@@ -76,6 +76,7 @@ import { PbftState, primaryOf } from "./state.ts";
 import {
   viewChangeDue,
   checkComplaints,
+  isStalled,
   startViewChange,
   receiveNewView,
   receiveViewChange,
@@ -224,7 +225,10 @@ export class PbftCore implements LogCore<PbftProtocol> {
       state.complains = true;
       state.statusDue = now;
     }
-    if (state.statusDue <= now) broadcastStatus(state);
+    if (state.statusDue > now) return;
+    // Otherwise reads would pile up for as long as there is no quorum.
+    if (isStalled(state)) refuseReads(state);
+    broadcastStatus(state);
   }
 
   receive(

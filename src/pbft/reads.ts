@@ -25,9 +25,21 @@ function orderReads(state: PbftState): void {
 export function advanceReads(state: PbftState): void {
   const { orderingReads: ordered, numbers, place, position } = state;
   if (ordered !== undefined && numbers[place]!.has(ordered.number)) {
-    state.confirmedReads.push({ ticket: ordered.ticket, index: position.index });
+    if (ordered.ticket !== undefined)
+      state.confirmedReads.push({ ticket: ordered.ticket, index: position.index });
     state.orderingReads = undefined;
   }
   orderReads(state);
   releaseReads(state);
+}
+
+/** Refuses the reads that wait for a decision. A request in flight stays, but serves no later read, since it is older. */
+export function refuseReads(state: PbftState): void {
+  const { orderingReads: ordered, gatheringReads } = state;
+  for (const ticket of [ordered?.ticket, gatheringReads]) {
+    if (ticket !== undefined)
+      state.out.events.push({ kind: "readRefused", ticket, refusal: { kind: "notLeader" } });
+  }
+  if (ordered !== undefined) ordered.ticket = undefined;
+  state.gatheringReads = undefined;
 }

@@ -3,7 +3,8 @@
  * which gets the same request repeatedly in every possible way.
  */
 import { describe, expect, test } from "vitest";
-import { TestMember } from "./test-member.ts";
+import { limits } from "../core/limits.ts";
+import { TestMember, viewChangeTimeoutMs } from "./test-member.ts";
 
 const answered = (member: TestMember): number =>
   member.events.filter(({ kind }) => kind === "readable").length;
@@ -67,6 +68,27 @@ describe("no answer comes too early", () => {
     expect([member.core.executed, answered(member)], "the state machine lags behind").toEqual([2, 0]);
     member.settle();
     expect([answered(member), member.texts]).toEqual([1, ["x"]]);
+  });
+
+  test("pitfall 53: reads without a quorum are refused, and later ones do not use their request", () => {
+    const member = TestMember.woken();
+    const refused = (): unknown[] =>
+      member.events.flatMap((event) => (event.kind === "readRefused" ? [event.ticket] : []));
+    const tickets = [member.read(), member.read()];
+    const { request } = member.sentOf("request")[0]!;
+    member.advance(2 * viewChangeTimeoutMs - 1);
+    expect(refused(), "a view change has time to finish").toEqual([]);
+    member.advance(limits.statusPauseMsMax);
+    expect(refused()).toEqual(tickets);
+    tickets.push(member.read());
+    member.advance(limits.statusPauseMsMax);
+    expect(refused(), "for as long as that lasts").toEqual(tickets);
+
+    member.read();
+    member.clearSent().decide(1, member.batch([request]));
+    expect(answered(member), "that request is older than the read").toBe(0);
+    member.decide(2, member.batch([member.sentOf("request")[0]!.request]));
+    expect(answered(member)).toBe(1);
   });
 
   test("B13: a read before the first wake waits for it, and then gets a reserved request number", () => {

@@ -39,6 +39,12 @@ export function viewChangeDueAt(state: PbftState): Micros {
   return Math.min(Math.max(since, progressAt) + timeout, since + starvingFactor * timeout) as Micros;
 }
 
+/** Requests have waited without progress for longer than a view change should take: there may be no quorum. */
+export function isStalled(state: PbftState): boolean {
+  const since = Math.max(state.requests.oldest()?.since ?? never, state.progressAt);
+  return state.now.monotonic - since >= 2 * viewChangeTimeout(state);
+}
+
 /** Starts a view change once f + 1 members complain, including this one: at least one of them is correct. */
 export function checkComplaints(state: PbftState): void {
   const { view, isActive, complains, quorum } = state;

@@ -1,4 +1,5 @@
 /** Checks what the correct members of a PBFT group apply, execute and read. */
+import { assert } from "../../core/assert.ts";
 import { decodeText } from "../../core/text.ts";
 import { equalBytes } from "../../core/bytes.ts";
 import { entryKind, entryLength, entryPayload, entryTime } from "../../core/entry.ts";
@@ -27,6 +28,7 @@ export class Checker {
   /** Length of the log when each open read began. */
   readonly #reads = new Map<string, number>();
   readonly #readable = new Set<string>();
+  readonly #refused = new Set<string>();
 
   /** `timeMax`: limit for the logged time of entries. */
   constructor(liars: Pick<ReadonlySet<AgentId>, "has">, timeMax: () => number) {
@@ -73,6 +75,7 @@ export class Checker {
   readable(member: Member, ticket: Ticket): void {
     const name = readName(member, ticket);
     const length = this.#reads.get(name);
+    assert(!this.#refused.has(name), "a refused read is not answered later");
     this.#readable.add(name);
     if (length === undefined || this.#liars.has(member.id) || member.applied >= length) return;
     throw new Violation(
@@ -83,6 +86,14 @@ export class Checker {
 
   isReadable(member: Member, ticket: Ticket): boolean {
     return this.#readable.has(readName(member, ticket));
+  }
+
+  refused(member: Member, ticket: Ticket): void {
+    this.#refused.add(readName(member, ticket));
+  }
+
+  isRefused(member: Member, ticket: Ticket): boolean {
+    return this.#refused.has(readName(member, ticket));
   }
 
   // ── applied entries ──

@@ -200,6 +200,7 @@ export class ByzantineGroup {
   /** A member's core has reported an event. */
   reported(member: Member, event: PbftProtocol["event"]): void {
     if (event.kind === "readable") this.checker.readable(member, event.ticket);
+    if (event.kind === "readRefused") this.checker.refused(member, event.ticket);
     if (this.liars.has(member.id)) return;
     if (event.kind === "lied") this.trace?.write("believe", member.id, { of: event.accused, is: "lying" });
     if (event.kind === "lied") this.signatures.accused(member.id, event.accused, event.evidence);

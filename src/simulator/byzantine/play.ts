@@ -127,6 +127,10 @@ export function converge(group: ByzantineGroup): void {
     if (events.now >= askAt) {
       askAt += events.now < soon ? askingMicros : askingMicrosLater;
       group.propose(prng.pick(correct));
+      // Like a client, we repeat a refused read.
+      for (const read of reads)
+        if (read.ticket !== undefined && checker.isRefused(read.member, read.ticket))
+          read.ticket = group.read(read.member);
     }
     return [...checker.openCommands().filter((command) => asked.has(command)), ...unread()];
   });

@@ -165,6 +165,10 @@ const seen = {
       "pitfall 53: a read waits until it is ordered and everything before it is applied",
     ],
     [
+      "a read uses the older request of reads that were refused",
+      "pitfall 53: reads without a quorum are refused, and later ones do not use their request",
+    ],
+    [
       "what a quorum has accepted is executed",
       "pitfall 54: nothing is applied before a quorum has committed it, even if all members accepted it",
     ],

@@ -357,6 +357,13 @@ const catchingUp = [
     "{ ticket: ordered.ticket, index: 0 as typeof position.index }",
   ),
   mutant(
+    53,
+    "a read uses the older request of reads that were refused",
+    "reads.ts",
+    "  const ticket = (state.gatheringReads ??=",
+    "  if (state.orderingReads !== undefined && state.orderingReads.ticket === undefined)\n    return (state.orderingReads.ticket = state.newTicket());\n  const ticket = (state.gatheringReads ??=",
+  ),
+  mutant(
     41,
     "a snapshot does not say which requests were executed",
     "records.ts",
