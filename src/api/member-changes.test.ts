@@ -22,7 +22,7 @@ const thrown = (act: () => unknown): unknown => {
   }
 };
 
-function faked(): { gateway: FakeGateway; clock: FakeClock; client: GroupClient; log: LogHandle } {
+function faked(): { gateway: FakeGateway; clock: FakeClock; client: GroupClient; log: LogHandle<unknown> } {
   const gateway = new FakeGateway();
   const clock = new FakeClock();
   const client = new GroupClient({ gateway, proposer: "test", clock });
