@@ -42,6 +42,7 @@ Every request that an agent answers. [The guide](guides/http.md) shows how to be
 - Requests that stream do so with \`Accept: text/event-stream\`, and go on after \`Last-Event-ID\`. A stream that fails or is denied
   ends with an event \`problem\`. If its client loses a right, the connection is closed without one.
   Without \`from\`, a stream of the map, leases, areas or motions begins with an \`id\` that has no \`data\`. An id beyond the log gets 400.
+  Shared values that resume at another agent, or after its restart, begin with an event \`reset\`: drop the values that you have.
 - Errors are \`application/problem+json\`, with a [\`code\`](errors.md), a \`hint\` and an \`outcome\`.
 - A field with \`?\` may be absent.
 

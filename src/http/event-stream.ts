@@ -36,12 +36,10 @@ export async function sendEvents(
     }
   }, beatMs);
   try {
-    for await (const { id, data } of events) {
+    for await (const { event, id, data } of events) {
       if (response.writableEnded) return;
-      const isRead = response.write(
-        `${id === undefined ? "" : `id: ${id}\n`}${data === undefined ? "" : `data: ${JSON.stringify(data)}\n`}\n`,
-      );
-      if (isRead) continue;
+      const text = line("event", event) + line("id", id) + line("data", JSON.stringify(data));
+      if (response.write(`${text}\n`)) continue;
       await once(response, "drain", { signal: endsWithin(signal, unreadMsMax) });
     }
     response.end();
@@ -50,4 +48,8 @@ export async function sendEvents(
   } finally {
     clearInterval(beat);
   }
+}
+
+function line(field: string, value: string | undefined): string {
+  return value === undefined ? "" : `${field}: ${value}\n`;
 }

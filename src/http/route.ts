@@ -40,6 +40,8 @@ export interface Request<Path = string, Query = unknown, Body = unknown> {
 
 /** A server-sent event. A client that reconnects sends the `id` of the last one that it got. */
 export interface Event {
+  /** `reset`: the client drops what earlier events told it. */
+  readonly event?: "reset";
   readonly id?: string | undefined;
   /** Without it, the client only notes the id. */
   readonly data?: unknown;

@@ -47,12 +47,19 @@ const changing = {
 
 type Watching = Pick<Request<"", typeof watching>, "query" | "shared" | "signal" | "within">;
 
+interface Batch {
+  /** The mark was that of another agent or run. We start again with all values, and can't name the keys that we never knew. */
+  readonly isReset: boolean;
+  readonly changes: readonly SharedChange[];
+  readonly through: Mark;
+}
+
 /** The changes since `from`. Without `from`, all values come first. */
 async function* changes(
   { shared, signal }: Watching,
   prefix: string,
   from: Mark | undefined,
-): AsyncIterable<{ readonly changes: readonly SharedChange[]; readonly through: Mark }> {
+): AsyncIterable<Batch> {
   const { client, space } = shared();
   for (let since = from; ;) {
     const call = { timeoutMs: Number.POSITIVE_INFINITY, signal };
@@ -60,8 +67,10 @@ async function* changes(
       client.ask("changes", { kind: "watch", prefix: space + prefix, since }, call),
     );
     if (answer === undefined) return;
+    const isReset = since !== undefined && since.of !== answer.through.of;
     since = answer.through;
     yield {
+      isReset,
       changes: answer.changes.map(({ key, ...value }) => ({ key: key.slice(space.length), ...value })),
       through: since,
     };
@@ -73,7 +82,8 @@ async function* events(
   prefix: string,
   isMeant: (key: string) => boolean,
 ): AsyncIterable<Event> {
-  for await (const { changes: all, through } of changes(request, prefix, request.query.from)) {
+  for await (const { isReset, changes: all, through } of changes(request, prefix, request.query.from)) {
+    if (isReset) yield { event: "reset", data: {} };
     const meant = all.filter(({ key }) => isMeant(key));
     // A client that disconnects in the middle of a batch gets the whole batch again.
     for (const [at, data] of meant.entries())
@@ -85,8 +95,12 @@ async function* events(
 async function newsOf(request: Watching, prefix: string, isMeant: (key: string) => boolean): Promise<string> {
   const { from, wait } = request.query;
   if (from !== undefined)
-    for await (const { changes: all } of changes({ ...request, signal: request.within(wait) }, prefix, from))
-      if (all.some(({ key }) => isMeant(key))) break;
+    for await (const { isReset, changes: all } of changes(
+      { ...request, signal: request.within(wait) },
+      prefix,
+      from,
+    ))
+      if (isReset || all.some(({ key }) => isMeant(key))) break;
   // No key begins with this, so the answer comes at once, with the newest mark.
   for await (const { through } of changes(request, "\0", undefined)) return textOf(through);
   return "";

@@ -42,6 +42,15 @@ test("decided values come in their order, from the first one on", async () => {
   expect(await events("/v1/decisions", 1, two!.id)).toEqual([two]);
 });
 
+test("a watcher of shared values that comes from another agent, or an earlier run, is told to drop what it knows", async () => {
+  const headers = { accept: "text/event-stream", "last-event-id": "7@earlier" };
+  const { body } = await fetch(`${agent.url}/v1/shared/ended`, { headers });
+  const reader = body!.pipeThrough(new TextDecoderStream()).getReader();
+  expect((await reader.read()).value).toBe("event: reset\ndata: {}\n\n");
+  await reader.cancel();
+  expect(await agent.ask("GET", "/v1/shared/ended?from=7@earlier&wait=1m")).toMatchObject({ status: 404 });
+});
+
 test("a stream of shared values resumes after Last-Event-ID", async () => {
   await agent.ask("PUT", "/v1/shared/load", 1);
   const [first] = await events("/v1/shared/load", 1);
