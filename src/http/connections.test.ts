@@ -143,6 +143,15 @@ test("an oversized body gets 413, even if the client sends all of it before it r
   expect(await agent.ask("PUT", "/v1/map/a", value)).toMatchObject({ status: 413, code: "TOO_LARGE" });
 });
 
+test("pipelined requests take effect in their order, also if the client has closed its side", async () => {
+  const agent = await runningAgent();
+  const head = "/v1/map/a HTTP/1.1\r\nhost: localhost\r\n";
+  const put = `PUT ${head}content-type: application/json\r\ncontent-length: 1\r\n\r\n7`;
+  const client = new Client(agent, `${put}GET ${head}\r\nDELETE ${head}\r\nGET ${head}\r\n`);
+  await once(client.socket.end(), "close");
+  expect(client.text.match(/(?<=HTTP\/1.1 )\d+/g)).toEqual(["200", "200", "200", "404"]);
+});
+
 test("a client that pipelines too many requests is disconnected", async () => {
   const agent = await runningAgent();
   const client = new Client(agent, longPoll.repeat(100));

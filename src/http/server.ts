@@ -40,14 +40,7 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
     // Node would reject a request without Host, and give no reason.
     requireHostHeader: false,
   };
-  const server = createServer(options, (request, response) => {
-    const guest = guests.get(request.socket);
-    if (guest === undefined || guest.waiting.length >= waitingMax) return void request.socket.destroy();
-    const { waiting } = guest;
-    waiting.push(response);
-    response.on("close", () => {
-      if (waiting.includes(response)) waiting.splice(waiting.indexOf(response), 1);
-    });
+  const serve = (request: IncomingMessage, response: ServerResponse, guest: Guest): void => {
     const go = (client: ClientId | Error): void => {
       if (typeof client !== "string") return refuse(response, client);
       if (request.socket.destroyed) return;
@@ -58,6 +51,21 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
     const client = foreignOrigin(request) ?? identify(request, guest.visitor, agent);
     if (client instanceof Promise) void client.then(go);
     else go(client);
+  };
+  const server = createServer(options, (request, response) => {
+    const guest = guests.get(request.socket);
+    if (guest === undefined || guest.waiting.length >= waitingMax) return void request.socket.destroy();
+    const { waiting } = guest;
+    const before = waiting.at(-1);
+    waiting.push(response);
+    response.on("close", () => {
+      if (waiting.includes(response)) waiting.splice(waiting.indexOf(response), 1);
+    });
+    if (before === undefined) return serve(request, response, guest);
+    // Pipelined requests take effect in their order (RFC 9112, section 9.3.2).
+    before.once("close", () => {
+      if (request.socket.writable) serve(request, response, guest);
+    });
   });
   // Answer a client that has sent its request and closed its side, as `nc -N` does.
   Object.assign(server, { httpAllowHalfOpen: true });
