@@ -14,6 +14,9 @@ interface Listed {
   readonly members: readonly { readonly id: string; readonly part: string }[];
 }
 
+/** With the default, a busy machine causes elections. */
+const steady = ["--election-timeout", "1s"] as const;
+
 async function freeAddress(): Promise<string> {
   return `127.0.0.1:${await freePort()}`;
 }
@@ -22,7 +25,7 @@ async function freeAddress(): Promise<string> {
 async function joins(place: Workplace, id: string, at: string): Promise<{ address: string; agent: Running }> {
   const address = await freeAddress();
   await place.json(["init", "--id", id, "--listen", address, "--join", at, "--data", id]);
-  const agent = place.start(["agent", "--data", id]);
+  const agent = place.start(["agent", "--data", id, ...steady]);
   await agent.shows(/waits to be made a member/);
   return { address, agent };
 }
@@ -42,7 +45,7 @@ describe("quorate members", { timeout: 120_000 }, () => {
     await using place = new Workplace();
     const first = await freeAddress();
     await place.json(["init", "--id", "a", "--listen", first, "--data", "a"]);
-    const a = place.start(["agent", "--data", "a"]);
+    const a = place.start(["agent", "--data", "a", ...steady]);
     await a.shows(/leads in term/);
     await place.json(["put", "before", "1", "--agent", first]);
 
@@ -116,7 +119,7 @@ describe("quorate members", { timeout: 120_000 }, () => {
     await using place = new Workplace();
     const first = await freeAddress();
     await place.json(["init", "--id", "a", "--listen", first, "--data", "a"]);
-    await place.start(["agent", "--data", "a"]).shows(/leads in term/);
+    await place.start(["agent", "--data", "a", ...steady]).shows(/leads in term/);
     const [b, c] = [await joins(place, "b", first), await joins(place, "c", first)];
     await place.json(["members", "add", `c=${c.address}`, "--agent", first]);
     await place.json(["members", "add", `b=${b.address}`, "--learner", "--agent", first]);

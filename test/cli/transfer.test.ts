@@ -3,33 +3,37 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import { Agent } from "../../src/index.ts";
+import { ProcessCluster } from "../support/process-cluster.ts";
 import { freePort } from "../support/runtime.ts";
 import { Workplace } from "./harness.ts";
 
 describe("quorate transfer", { timeout: 60_000 }, () => {
   test("makes the named agent the leader, or another one; and says which can't lead, and why", async () => {
     await using place = new Workplace();
-    const { pids } = await place.up("--agents", "3");
+    // With the default timeouts, a busy machine causes elections.
+    const cluster = await new ProcessCluster({ electionTimeoutMs: [1000, 1200] }).start();
+    await cluster.elect(cluster.member("agent_1"));
+    const at = cluster.members.flatMap(({ address }) => ["--agent", address]);
     for (const to of ["agent_2", "agent_3", "agent_3"]) {
-      expect(await place.json(["transfer", "--to", to])).toEqual({ leader: to });
-      expect(await place.json(["status"])).toMatchObject({ leader: to });
+      expect(await place.json(["transfer", "--to", to, ...at])).toEqual({ leader: to });
+      expect(await place.json(["status", ...at])).toMatchObject({ leader: to });
     }
-    const { leader } = await place.json(["transfer"]);
+    const { leader } = await place.json(["transfer", ...at]);
     expect(["agent_1", "agent_2"]).toContain(leader);
-    expect(await place.json(["put", "k", "1"])).toMatchObject({ key: "k" });
+    expect(await place.json(["put", "k", "1", ...at])).toMatchObject({ key: "k" });
 
-    const stranger = await place.run(["transfer", "--to", "agent_9", "--json"]);
+    const stranger = await place.run(["transfer", "--to", "agent_9", "--json", ...at]);
     expect(stranger.code).toBe(1);
     expect(JSON.parse(stranger.stderr)).toMatchObject({ error: { code: "NOT_READY", outcome: "notDone" } });
 
-    await place.json(["transfer", "--to", "agent_1"]);
-    process.kill(pids[2] ?? 0, "SIGKILL");
-    const dead = await place.run(["transfer", "--to", "agent_3"]);
+    await place.json(["transfer", "--to", "agent_1", ...at]);
+    await cluster.member("agent_3").child.kill("SIGKILL");
+    const dead = await place.run(["transfer", "--to", "agent_3", ...at]);
     expect(dead.code).not.toBe(0);
     expect(dead.stderr).toContain("agent_3");
-    expect(await place.json(["put", "k", "2"])).toMatchObject({ key: "k" });
+    expect(await place.json(["put", "k", "2", ...at])).toMatchObject({ key: "k" });
 
-    const people = await place.run(["transfer", "--to", "agent_2"]);
+    const people = await place.run(["transfer", "--to", "agent_2", ...at]);
     expect(people.stdout.trim()).toBe("agent_2 leads");
   });
 
