@@ -112,7 +112,8 @@ describe("three agents in processes of their own", { timeout: 120_000 }, () => {
     const log = host.group("main", { mechanism: "raft" });
     // An upgraded agent leads. Its refusals name the follower that still runs the old version.
     await three.child.kill("SIGTERM");
-    await cluster.restart(three, 1);
+    // It must not win an election that a busy machine causes.
+    await cluster.restart(three, 1, { electionTimeoutMs: [20_000, 30_000] });
     await expectVersions(one, { agent_2: wireVersionMax, agent_3: 1 });
     await expectVersions(two, { agent_1: wireVersionMax, agent_3: 1 });
     const message: unknown = expect.stringContaining("agent_3");

@@ -73,8 +73,9 @@ export class ProcessCluster {
     return member;
   }
 
-  async restart(member: Member, wireVersionMax?: WireVersion): Promise<void> {
-    member.child = this.#spawn(member.id, wireVersionMax);
+  /** `own`: options for this run of this agent only. */
+  async restart(member: Member, wireVersionMax?: WireVersion, own: ClusterOptions = {}): Promise<void> {
+    member.child = this.#spawn(member.id, wireVersionMax, own);
     await isUp(member);
   }
 
@@ -105,8 +106,8 @@ export class ProcessCluster {
     return new TestSession(pool.gateway("main")).open();
   }
 
-  #spawn(id: string, wireVersionMax?: WireVersion): Child {
-    const { electionPriorities = {}, count: _count, ...forAll } = this.#options;
+  #spawn(id: string, wireVersionMax?: WireVersion, own: ClusterOptions = {}): Child {
+    const { electionPriorities = {}, count: _count, ...forAll } = { ...this.#options, ...own };
     const options = JSON.stringify({ wireVersionMax, electionPriority: electionPriorities[id], ...forAll });
     return new Child("./run-agent.ts", id, join(this.#folder, id), this.#agents, options);
   }
