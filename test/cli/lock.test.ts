@@ -59,7 +59,8 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     const busy = await place.run(["lock", "deploy", "--no-wait", "--json", "--", "true"]);
     expect(busy).toMatchObject({ code: 1, stdout: "" });
     expect(JSON.parse(busy.stderr)).toMatchObject({ error: { code: "BUSY", message: /ann has the lease/ } });
-    const late = await place.run(["lock", "deploy", "--wait", "50ms", "--", "true"]);
+    // Long enough for the first answer on a busy machine: without one, the holder is not named.
+    const late = await place.run(["lock", "deploy", "--wait", "1s", "--", "true"]);
     expect(late).toMatchObject({ code: 1, stderr: /still held by ann.*TIMEOUT.*wait longer with --wait/s });
 
     const leaves = place.start(["lock", "deploy", "--", "true"]);
@@ -67,7 +68,10 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     expect(await leaves.end("SIGINT")).toBe(130);
     const waits = place.start(["lock", "deploy", "--", "echo", "my turn"]);
     await waits.shows(/waits for deploy/);
-    expect(await place.json(["leases"])).toMatchObject({ leases: [{ name: "deploy", waiting: 1 }] });
+    // It says so before it gets in line.
+    await expect
+      .poll(async () => place.json(["leases"]), { timeout: 20_000 })
+      .toMatchObject({ leases: [{ name: "deploy", waiting: 1 }] });
     first.child.stdin?.end();
     expect(await waits.exited).toBe(0);
     expect(waits.stdout).toBe("my turn\n");

@@ -60,7 +60,8 @@ test(
     await using place = new Workplace();
     mkdirSync("src/auth", { recursive: true });
     symlinkSync("src/auth", "link");
-    await using ann = await host(place.folder, ["--wait", "300ms"]);
+    // Only bob's waits run out. Ann's must last until the group answers.
+    await using ann = await host(place.folder);
     await using bob = await host(place.folder, ["--wait", "300ms", "--votes"]);
     const { tools } = await ann.client.listTools();
     expect(tools).toHaveLength(10);
