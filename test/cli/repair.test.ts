@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import { freePort } from "../support/runtime.ts";
-import { Workplace, allGone } from "./harness.ts";
+import { Workplace, allGone, type Running } from "./harness.ts";
 
 const sectorBytes = 4096;
 
@@ -27,6 +27,26 @@ function rot(journal: string): void {
     return;
   }
   throw new Error("the journal has too few blocks");
+}
+
+/** With the default, a busy machine causes elections. */
+const steady = ["--election-timeout", "1s"] as const;
+
+/** Starts three agents that keep their leader, in the folders that `up` would use. Returns their process ids. */
+async function steadyAgents(place: Workplace): Promise<number[]> {
+  const port = await freePort(3);
+  const agents = [0, 1, 2].map((at) => ({ id: `agent_${at + 1}`, address: `127.0.0.1:${port + at}` }));
+  let cluster: string[] = [];
+  const running: Running[] = [];
+  for (const { id, address } of agents) {
+    const peers = agents.flatMap((peer) => (peer.id === id ? [] : ["--peer", `${peer.id}=${peer.address}`]));
+    const data = ["--data", join(".quorate", id)];
+    const made = await place.json(["init", "--id", id, "--listen", address, ...peers, ...data, ...cluster]);
+    cluster = ["--cluster", String(made["cluster"])];
+    running.push(place.start(["agent", ...data, ...steady]));
+  }
+  await Promise.all(running.map(async (agent) => agent.shows(/leads in term/)));
+  return running.map(({ pid }) => pid);
 }
 
 describe("a damaged journal", { timeout: 120_000 }, () => {
@@ -68,7 +88,7 @@ describe("a damaged journal", { timeout: 120_000 }, () => {
 
   test("is repaired, too, if the leader still remembers what the agent had acknowledged", async () => {
     await using place = new Workplace();
-    const { pids } = await place.up("--agents", "3");
+    const pids = await steadyAgents(place);
     for (let at = 0; at < 8; at++) await place.json(["put", `key-${at}`, String(at)]);
     const { leader } = (await place.json(["status"])) as { leader: string };
     const number = [1, 2, 3].find((one) => `agent_${one}` !== leader) ?? 0;
@@ -78,7 +98,7 @@ describe("a damaged journal", { timeout: 120_000 }, () => {
     const folder = join(".quorate", `agent_${number}`);
     rot(join(place.folder, folder, "journal"));
 
-    const back = place.start(["agent", "--data", folder]);
+    const back = place.start(["agent", "--data", folder, ...steady]);
     await back.shows(/begins anew with an empty memory/);
     await back.shows(/repaired; this agent votes again/);
     expect(await place.json(["status"])).toMatchObject({ leader });
