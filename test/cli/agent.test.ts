@@ -74,7 +74,7 @@ describe("init and agent", { timeout: 60_000 }, () => {
   test("calls that time out are unknown, never failed: exit code 3; the same ids again decide nothing twice", async () => {
     await using place = new Workplace();
     const { up, pids } = await place.up("--agents", "2");
-    const { leader } = (await place.json(["status"])) as { leader: string };
+    const { leader } = (await place.statusWithLeader()) as { leader: string };
     const follower = leader === "agent_1" ? 1 : 0;
     const lines = Array.from({ length: 2000 }, (_, at) => JSON.stringify({ id: `d-${at}`, value: at }));
     writeFileSync(join(place.folder, "many.jsonl"), lines.join("\n"));

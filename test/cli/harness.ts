@@ -197,6 +197,15 @@ export class Workplace implements AsyncDisposable {
     return { up, pids: agents.map((agent) => agent.pid) };
   }
 
+  /** The status, once it names a leader. On a busy machine, an election can happen at any time. */
+  async statusWithLeader(): Promise<Record<string, unknown>> {
+    for (;;) {
+      const status = await this.json(["status"]);
+      if (status["leader"] !== null) return status;
+      await sleep(20);
+    }
+  }
+
   /** Resolves once more entries than this are decided. */
   async committed(moreThan: number): Promise<void> {
     for (;;) {

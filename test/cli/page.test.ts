@@ -259,7 +259,7 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
   test("says who leads, why nothing is decided, and when the connection is lost", async () => {
     await using place = new Workplace();
     const { linkFor, pids } = await withRule(place, 3);
-    const { leader, agents } = (await place.json(["status"])) as {
+    const { leader, agents } = (await place.statusWithLeader()) as {
       leader: string;
       agents: { id: string; address: string }[];
     };

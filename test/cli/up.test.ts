@@ -167,7 +167,7 @@ describe("up", { timeout: 60_000 }, () => {
   test("Ctrl-C during a call without effect gives exit code 130", async () => {
     await using place = new Workplace();
     const { up, pids } = await place.up("--agents", "3");
-    const { leader } = (await place.json(["status"])) as unknown as StatusJson;
+    const { leader } = (await place.statusWithLeader()) as unknown as StatusJson;
     const others = pids.filter((_, at) => leader !== `agent_${at + 1}`);
     for (const pid of others) process.kill(pid, "SIGSTOP");
     const get = place.start(["get", "k", "--timeout", "20s"]);
@@ -185,7 +185,7 @@ describe("up", { timeout: 60_000 }, () => {
   test("an agent that ends is shown as down, and is not restarted", async () => {
     await using place = new Workplace();
     const { up, pids } = await place.up("--agents", "3");
-    const status = (await place.json(["status"])) as unknown as StatusJson;
+    const status = (await place.statusWithLeader()) as unknown as StatusJson;
     const leader = status.agents.findIndex((agent) => agent.id === status.leader);
     process.kill(pids[leader]!, "SIGKILL");
     await up.shows(/"state":"down","note":"killed by SIGKILL"/);

@@ -44,7 +44,7 @@ describe("quorate vote", { timeout: 120_000 }, () => {
     /** Takes a step while the leader dies, and starts that agent again. */
     const step = async (...commands: readonly (readonly string[])[]): Promise<readonly object[]> => {
       const agents = await start();
-      const { leader } = await place.json(["status"]);
+      const { leader } = await place.statusWithLeader();
       const steps = commands.map(async (words) => place.json(["vote", ...words, "--timeout", "20s"]));
       process.kill(agents.find(({ id }) => id === leader)!.pid, "SIGKILL");
       return Promise.all(steps);
