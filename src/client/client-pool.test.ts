@@ -22,4 +22,26 @@ describe("connecting", () => {
     const error = await failure(async () => ClientPool.connect({ agents: [silent], connectTimeoutMs: 50 }));
     expect([error.code, error.message]).toEqual(["CANNOT_CONNECT", expect.stringContaining("within 50 ms")]);
   });
+
+  test("accepts another cluster at an address that it was given, but not at one that it has only learnt", async () => {
+    const [given, learnt] = [await freePort(), await freePort()];
+    const strangerAt = async (port: number): Promise<FakeAgent> =>
+      new FakeAgent("stranger", port, {}, new Uint8Array(16).fill(9)).start();
+    const first = await new FakeAgent("first", given).start();
+    const second = await new FakeAgent("second", learnt).start();
+    first.agents = [...first.agents, ...second.agents];
+    const { pool } = await ClientPool.connect({ agents: [first.address] });
+    const forLeader = pool.at(second.address);
+    onTestFinished(() => [pool, forLeader].forEach((each) => each.close()));
+    await first.close();
+    expect((await pool.find()).report.agent).toBe("second");
+
+    await second.close();
+    await strangerAt(learnt);
+    const { code, message } = await failure(async () => pool.find());
+    expect([code, message]).toEqual(["CANNOT_CONNECT", expect.stringContaining("another cluster")]);
+    await expect(forLeader.find()).rejects.toThrow("another cluster");
+    await strangerAt(given);
+    expect(await pool.find()).toMatchObject({ target: first.address, report: { agent: "stranger" } });
+  });
 });

@@ -1,5 +1,5 @@
 /** A client's links, one per agent and shared by its groups, and the agents' addresses. */
-import { QuorateError } from "../core/errors.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
 import { groupName } from "../core/ids.ts";
 import { dialAddress, formatAddress, isReachable, requireReach, type HostPort } from "../platform/address.ts";
 import { ClientLink } from "./client-link.ts";
@@ -20,7 +20,7 @@ export interface ClientOptions {
   readonly token?: Uint8Array | undefined;
   /** Stay with the first agent that answers instead of following the leader. */
   readonly pin?: boolean;
-  /** Accept only agents of this cluster. Default: any cluster. */
+  /** Accept only agents of this cluster. Default: any cluster at the given addresses, and its own at those that an agent reported. */
   readonly cluster?: Uint8Array;
   /** For the agents' logs. */
   readonly name?: string;
@@ -52,6 +52,8 @@ export class ClientPool {
   readonly #links = new Map<string, Shared>();
   readonly #gateways = new Set<RemoteGateway>();
   readonly #learnt = new Map<string, string>();
+  /** The cluster of the last agent that let us in. */
+  #cluster: Uint8Array;
   #closed = false;
 
   /** Does no I/O. Throws `BAD_OPTION` for an invalid address, and `DENIED` for another machine's address without keys. */
@@ -69,6 +71,7 @@ export class ClientPool {
       return formatAddress(target);
     });
     this.#options = { ...options, agents };
+    this.#cluster = options.cluster ?? anyCluster;
     this.pin = options.pin ?? false;
     this.retryMsMax = options.retryMsMax;
   }
@@ -142,9 +145,9 @@ export class ClientPool {
     }
   }
 
-  /** A new pool with the same options, which starts at that address and follows the leader. */
+  /** A new pool with the same options, which starts at that address of our cluster and follows the leader. */
   at(address: string): ClientPool {
-    return new ClientPool({ ...this.#options, agents: [address], pin: false });
+    return new ClientPool({ ...this.#options, agents: [address], cluster: this.#cluster, pin: false });
   }
 
   /** A new gateway to a group, closed with the pool. Throws `BAD_NAME`. */
@@ -178,14 +181,18 @@ export class ClientPool {
 
   #dial(target: string): Shared {
     this.#options.credentials?.refresh();
+    const { agents, others, cluster } = this.#options;
+    // A reported address may have passed to another cluster, such as that of the next project on this machine.
+    const isGiven = agents.includes(target) || others?.().includes(target) === true;
     const watchers = new Set<LinkWatcher>();
     const link = new ClientLink({
       to: targetOf(target),
       credentials: this.#options.credentials,
       token: this.#options.token,
-      cluster: this.#options.cluster ?? anyCluster,
+      cluster: isGiven ? (cluster ?? anyCluster) : this.#cluster,
       name: this.#options.name ?? "",
-      opened: () => {
+      opened: (welcome) => {
+        this.#cluster = Uint8Array.from(welcome.cluster);
         // Deferred, so that the link finishes opening first.
         setImmediate(() => {
           for (const watcher of watchers) if (link.isOpen) watcher.opened(link);
@@ -195,7 +202,7 @@ export class ClientPool {
         if (this.#links.get(target) === shared) this.#links.delete(target);
         const left = [...watchers];
         watchers.clear();
-        for (const watcher of left) watcher.lost(error);
+        for (const watcher of left) watcher.lost(isGiven ? error : unlessForeign(error));
       },
     });
     const shared: Shared = { link, watchers };
@@ -231,6 +238,12 @@ export class ClientPool {
 function targetOf(agent: string): string | HostPort {
   const isPath = /[/\\]/.test(agent) && !/^[a-z]{2,}:\/\//i.test(agent);
   return isPath ? agent : dialAddress(agent, "address of an agent");
+}
+
+/** Our own agent may come back to that address, so callers must not take the refusal as final. */
+function unlessForeign(error: QuorateError): QuorateError {
+  if (!error.message.includes("belongs to another cluster")) return error;
+  return notDone("CANNOT_CONNECT", error.message, "Start the agents of this client's cluster.", error);
 }
 
 export function silentAgent(target: string, timeoutMs: number): QuorateError {

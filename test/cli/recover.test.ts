@@ -77,9 +77,8 @@ describe("quorate recover", { timeout: 120_000 }, () => {
     expect(await place.json(["get", "b", "--agent", address])).toEqual(b);
     const ghost = place.start(["agent", "--data", join(".quorate", "agent_1")]);
     const [, old = ""] = await ghost.shows(/listens on (127\.0\.0\.1:\d+)\. Ctrl-C/);
-    // Only through the old member: after a second without a leader, a client would go on to the survivor.
-    const onlyOld = ["--data", join(".quorate", "agent_1"), "--to", "agent_1"];
-    const cut = await place.run(["propose", "lost", ...onlyOld, "--timeout", "1s"]);
+    // Long enough for the client to try the survivor's address, which the old member reports.
+    const cut = await place.run(["put", "lost", "1", "--agent", old, "--timeout", "2s"]);
     expect([cut.code, cut.stderr]).toEqual([1, expect.stringContaining("NO_QUORUM")]);
     const { members } = (await place.json(["members", "--agent", address])) as unknown as {
       members: { id: string }[];
