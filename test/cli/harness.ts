@@ -328,3 +328,6 @@ export const atTerminal: readonly string[] = [
   'exec script -qefc "$(printf "%q " "$@")" /dev/null',
   "bash",
 ];
+
+/** Flags for agents that must keep their leader. With the default, a busy machine causes elections. */
+export const steady = ["--election-timeout", "1s"] as const;

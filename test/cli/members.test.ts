@@ -7,15 +7,12 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import { freePort, until } from "../support/runtime.ts";
-import { Workplace, allGone, type Running } from "./harness.ts";
+import { Workplace, allGone, steady, type Running } from "./harness.ts";
 
 interface Listed {
   readonly leader: string | null;
   readonly members: readonly { readonly id: string; readonly part: string }[];
 }
-
-/** With the default, a busy machine causes elections. */
-const steady = ["--election-timeout", "1s"] as const;
 
 async function freeAddress(): Promise<string> {
   return `127.0.0.1:${await freePort()}`;

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import { freePort } from "../support/runtime.ts";
-import { Workplace, allGone, type Running } from "./harness.ts";
+import { Workplace, allGone, steady, type Running } from "./harness.ts";
 
 const sectorBytes = 4096;
 
@@ -28,9 +28,6 @@ function rot(journal: string): void {
   }
   throw new Error("the journal has too few blocks");
 }
-
-/** With the default, a busy machine causes elections. */
-const steady = ["--election-timeout", "1s"] as const;
 
 /** Starts three agents that keep their leader, in the folders that `up` would use. Returns their process ids. */
 async function steadyAgents(place: Workplace): Promise<number[]> {
