@@ -153,6 +153,7 @@ export class Replica {
     if (head !== undefined && !this.#watch.isFree) {
       if (this.#watch.leftMs < readEarlyMs && head.generation > 0)
         this.#early ??= new PartReader(this.#engine, head);
+      if (!this.#watch.hasMoved) return;
       this.#standBy(head);
       ready();
       return;

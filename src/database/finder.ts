@@ -1,15 +1,19 @@
 /** Finds the address of a folder's active replica, for clients. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { notDone, type QuorateError } from "../core/errors.ts";
-import type { Engine } from "./engine.ts";
+import type { Engine, Head } from "./engine.ts";
 import { openEngine } from "./url.ts";
 import { HeadWatch } from "./watch.ts";
 
 /** We also poll while all is well, to notice if the database is rolled back. */
 const lookMs = 5000;
 const takeoverLookMs = 150;
+const renewalLookMs = 50;
 /** The least leaves time to connect, so that a short wait does not hide the real error. The most is a timer's limit. */
 const firstLookMs = { least: 1000, most: 2 ** 31 - 1 };
+
+/** The last writer that this process has seen at work, with its URL. It spares the next `open` the wait for a renewal. */
+let lastProven = "";
 
 export class Finder {
   /** The last known address of an active replica. */
@@ -26,7 +30,7 @@ export class Finder {
     this.#watch = new HeadWatch(engine);
   }
 
-  /** Waits for a takeover, up to `waitMs`. Rejects with `DATA_MISSING`, `CANNOT_CONNECT`, `DIVERGED`, `DENIED` or `BAD_OPTION`. */
+  /** Waits for a renewal while the lease runs, and up to `waitMs` for a takeover. Rejects with `DATA_MISSING`, `CANNOT_CONNECT`, `DIVERGED`, `DENIED` or `BAD_OPTION`. */
   static async open(url: string, waitMs: number): Promise<Finder> {
     const endsAtMs = performance.now() + waitMs;
     const finder = new Finder(await openEngine(url));
@@ -34,11 +38,18 @@ export class Finder {
     const hint = "Start one with `quorate up --data URL`, or with `Agent.start`.";
     try {
       let head = await Promise.race([finder.#watch.look(), ...(waitMs > 0 ? [late(name, waitMs)] : [])]);
-      while (head?.address === "" && performance.now() < endsAtMs)
+      const isActive = ({ address, writer }: Head): boolean =>
+        address !== "" && (finder.#watch.hasMoved || lastProven === `${writer} ${url}`);
+      while (head !== undefined && !isActive(head)) {
+        const mayRenew = head.address !== "" && !finder.#watch.isFree;
+        if (!mayRenew && performance.now() >= endsAtMs) break;
+        const pauseMs = mayRenew ? renewalLookMs : takeoverLookMs;
         // oxlint-disable-next-line no-await-in-loop -- polls
-        head = await sleep(takeoverLookMs).then(async () => finder.#watch.look());
+        head = await sleep(pauseMs).then(async () => finder.#watch.look());
+      }
       if (head === undefined) throw notDone("DATA_MISSING", `${name} has no data folder yet.`, hint);
-      if (head.address === "") throw notDone("CANNOT_CONNECT", `No replica of ${name} is active.`, hint);
+      if (!isActive(head)) throw notDone("CANNOT_CONNECT", `No replica of ${name} is active.`, hint);
+      lastProven = `${head.writer} ${url}`;
       finder.address = head.address;
       return finder;
     } catch (error) {

@@ -7,6 +7,8 @@ export class HeadWatch {
   #known: Head | undefined;
   /** When we first saw that head. */
   #sinceMs = 0;
+  /** We have seen the head change. Until then its address proves nothing: the folder may be a copy, or its writer long dead (E8). */
+  hasMoved = false;
 
   constructor(engine: Engine) {
     this.#engine = engine;
@@ -23,7 +25,10 @@ export class HeadWatch {
 
   /** For a head that we wrote ourselves. */
   remember(head: Head): void {
-    if (head.number !== this.#known?.number) this.#sinceMs = performance.now();
+    if (head.number !== this.#known?.number) {
+      this.#sinceMs = performance.now();
+      this.hasMoved = this.#known !== undefined;
+    }
     this.#known = head;
   }
 

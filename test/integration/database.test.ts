@@ -170,6 +170,24 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     expect((await state.leases.acquire("lock")).token).toBeGreaterThan(token);
   });
 
+  test("E8: that was copied leads neither clients nor replicas to the original's replica", async () => {
+    await using place = new Workplace();
+    const [data, copy] = [urls.Postgres(), urls.Postgres()];
+    await using original = await Agent.start({ id: "a", dataDir: data });
+    const { map } = original.group().state;
+    await map.put("k", "original", slow);
+    const copied = (table: string): string =>
+      `CREATE TEMP TABLE copy AS SELECT * FROM ${table} WHERE folder = 'f${folders - 1}'; UPDATE copy SET folder = 'f${folders}'; INSERT INTO ${table} SELECT * FROM copy; DROP TABLE copy;`;
+    await postgres.query(
+      `BEGIN ISOLATION LEVEL REPEATABLE READ; ${copied("quorate_heads")} ${copied("quorate_parts")} COMMIT`,
+    );
+    const { code, stderr } = await place.run(["get", "k", "--data", copy, "--timeout", "1s"]);
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/No replica .* is active/)]);
+    await using second = await Agent.start({ id: "b", dataDir: copy });
+    await second.group().state.map.put("k", "copy", slow);
+    expect((await map.get("k", slow))?.value).toBe("original");
+  });
+
   test("is not replaced by an empty one if its head or its tables are gone", async () => {
     await postgres.query("CREATE DATABASE gone");
     const dataDir = postgres.url.replace(/postgres$/, "gone");

@@ -5,6 +5,11 @@ const inMemory = {
   unseen: "simulated agents have disks",
 };
 const writer = { ...inMemory, file: "src/database/writer.ts" };
+const copied = {
+  ...inMemory,
+  test: "test/integration/database.test.ts",
+  title: "E8: that was copied leads neither clients nor replicas to the original's replica",
+};
 const lease = "E3: stops answering before a standby takes over, also if its machine slept";
 
 /** @type {readonly import("../bugs.mjs").PlantedBug[]} */
@@ -67,5 +72,19 @@ export const databaseBugs = [
     text: "head?.number === this.#head.number && head.writer",
     becomes: "head?.writer",
     title: "E7: that were read before a takeover count only if nothing was written since",
+  },
+  {
+    ...copied,
+    bug: "a client trusts the address in a head that stands still",
+    file: "src/database/finder.ts",
+    text: "(finder.#watch.hasMoved ||",
+    becomes: "(true ||",
+  },
+  {
+    ...copied,
+    bug: "a standby trusts the address in a head that stands still",
+    file: "src/agent/replica.ts",
+    text: "if (!this.#watch.hasMoved) return;",
+    becomes: "",
   },
 ];
