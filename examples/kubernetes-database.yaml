@@ -25,11 +25,14 @@ spec:
         app: quorate
     spec:
       securityContext:
+        runAsNonRoot: true
+        seccompProfile: { type: RuntimeDefault }
         runAsUser: 1000
         fsGroup: 1000
       containers:
         - name: replica
           image: registry.example.com/quorate:0.1.0
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           args: [agent, --keys, /keys/agent_1.pem, --listen, "0.0.0.0:7400", --advertise, "$(POD_IP):7400"]
           env:
             - name: QUORATE_DATA

@@ -40,6 +40,8 @@ spec:
         app: quorate
     spec:
       securityContext:
+        runAsNonRoot: true
+        seccompProfile: { type: RuntimeDefault }
         runAsUser: 1000
         runAsGroup: 1000
         fsGroup: 1000
@@ -56,6 +58,7 @@ spec:
         # Waits until you have moved the agent's data folder here. An empty volume never becomes an agent by itself.
         - name: folder
           image: registry.example.com/quorate:0.1.0
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           command: [sh, -c, "until [ -e /data/agent ]; do sleep 1; done"]
           volumeMounts:
             - name: data
@@ -63,6 +66,7 @@ spec:
       containers:
         - name: agent
           image: registry.example.com/quorate:0.1.0
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           args: [agent, --data, /data/agent, --listen, "0.0.0.0:7400"]
           ports:
             - containerPort: 7400
