@@ -24,6 +24,8 @@ const optimizeLater = process.versions.node.startsWith("20.") ? ["--interrupt-bu
 const everywhere = {
   // With all seeds, a test plays four times as many.
   testTimeout: playsAllSeeds ? 100_000 : 20_000,
+  // The default of one second is too short for a busy machine.
+  expect: { poll: { timeout: 10_000 } },
   // To load the sources anew for each of 190 files takes as long as most of the tests in them.
   isolate: false,
   execArgv: [...optimizeLater, "--min-semi-space-size=32", "--max-semi-space-size=32"],

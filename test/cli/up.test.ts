@@ -63,7 +63,7 @@ describe("up", { timeout: 60_000 }, () => {
     expect(await watch.end()).toBe(0);
     await handOver(place);
 
-    const status = (await place.json(["status"])) as unknown as StatusJson;
+    const status = (await place.statusWithLeader()) as unknown as StatusJson;
     expect(status.agents.map((agent) => agent.id)).toEqual(["agent_1", "agent_2", "agent_3"]);
     expect(status.agents.filter((agent) => agent.status?.role === "leader").map((agent) => agent.id)).toEqual(
       [status.leader],
