@@ -5,6 +5,7 @@ import type { Duplex } from "node:stream";
 import * as v from "valibot";
 
 import type { AgentRuntime } from "../agent/agent.ts";
+import { catchesUp } from "../agent/doorkeeper.ts";
 import { badOption } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";
 import { parseJson } from "../core/json-text.ts";
@@ -104,12 +105,7 @@ async function checkResumed(
   const { hub } = group;
   const isBeyond = (): boolean => Number(lastEvent) > hub.appliedIndex + 1;
   if (!isBeyond()) return;
-  const isCurrent = await new Promise((resolve) => {
-    hub.catchUp(resolve);
-    // A pbft group without a quorum takes seconds to say so.
-    setTimeout(resolve, timeoutMs, false).unref();
-  });
-  if (isCurrent && isBeyond())
+  if ((await catchesUp(hub, timeoutMs)) && isBeyond())
     throw badOption(
       `Last-Event-ID is beyond this group's log, which ends at ${hub.appliedIndex}.`,
       "Read the state anew, and start a stream without it.",

@@ -25,21 +25,17 @@ function orderReads(state: PbftState): void {
 export function advanceReads(state: PbftState): void {
   const { orderingReads: ordered, numbers, place, position } = state;
   if (ordered !== undefined && numbers[place]!.has(ordered.number)) {
-    if (ordered.ticket !== undefined)
-      state.confirmedReads.push({ ticket: ordered.ticket, index: position.index });
+    state.confirmedReads.push({ ticket: ordered.ticket, index: position.index });
     state.orderingReads = undefined;
   }
   orderReads(state);
   releaseReads(state);
 }
 
-/** Refuses the reads that wait for a decision. A request in flight stays, but serves no later read, since it is older. */
+/** Refuses the reads that wait for the next request. Those of the request in flight stay: on a slow link, a retry would be as slow. */
 export function refuseReads(state: PbftState): void {
-  const { orderingReads: ordered, gatheringReads } = state;
-  for (const ticket of [ordered?.ticket, gatheringReads]) {
-    if (ticket !== undefined)
-      state.out.events.push({ kind: "readRefused", ticket, refusal: { kind: "notLeader" } });
-  }
-  if (ordered !== undefined) ordered.ticket = undefined;
+  const { gatheringReads: ticket } = state;
+  if (ticket === undefined) return;
   state.gatheringReads = undefined;
+  state.out.events.push({ kind: "readRefused", ticket, refusal: { kind: "notLeader" } });
 }

@@ -70,12 +70,13 @@ describe("no answer comes too early", () => {
     expect([answered(member), member.texts]).toEqual([1, ["x"]]);
   });
 
-  test("pitfall 53: reads without a quorum are refused, and later ones do not use their request", () => {
+  test("pitfall 53: reads behind a request that takes long are refused, and never use that request", () => {
     const member = TestMember.woken();
     const refused = (): unknown[] =>
       member.events.flatMap((event) => (event.kind === "readRefused" ? [event.ticket] : []));
-    const tickets = [member.read(), member.read()];
+    member.read();
     const { request } = member.sentOf("request")[0]!;
+    const tickets = [member.read()];
     member.advance(2 * viewChangeTimeoutMs - 1);
     expect(refused(), "a view change has time to finish").toEqual([]);
     member.advance(limits.statusPauseMsMax);
@@ -86,9 +87,9 @@ describe("no answer comes too early", () => {
 
     member.read();
     member.clearSent().decide(1, member.batch([request]));
-    expect(answered(member), "that request is older than the read").toBe(0);
+    expect(answered(member), "only the first read, however slow the link was").toBe(1);
     member.decide(2, member.batch([member.sentOf("request")[0]!.request]));
-    expect(answered(member)).toBe(1);
+    expect(answered(member)).toBe(2);
   });
 
   test("B13: a read before the first wake waits for it, and then gets a reserved request number", () => {

@@ -145,8 +145,8 @@ export class PbftState extends MemberState<PbftProtocol> {
   numbersDurable = 0;
   /** The ticket of the reads that will share the next request. */
   gatheringReads: Ticket | undefined;
-  /** Reads whose request, with this number, is not executed yet. No ticket: they were refused. */
-  orderingReads: { ticket: Ticket | undefined; readonly number: number } | undefined;
+  /** Reads whose request, with this number, is not executed yet. */
+  orderingReads: { readonly ticket: Ticket; readonly number: number } | undefined;
   /** Journal reads on behalf of peers: one at a time for each. */
   readonly recalls: Map<Place, { readonly ticket: Ticket; readonly after: Sequence }> = new Map();
   /** Batches that the current view re-proposes, by sequence number. Only those after the stable checkpoint are kept. */

@@ -165,8 +165,8 @@ const seen = {
       "pitfall 53: a read waits until it is ordered and everything before it is applied",
     ],
     [
-      "a read uses the older request of reads that were refused",
-      "pitfall 53: reads without a quorum are refused, and later ones do not use their request",
+      "a read joins the request in flight, which is older",
+      "pitfall 53: reads behind a request that takes long are refused, and never use that request",
     ],
     [
       "what a quorum has accepted is executed",

@@ -358,10 +358,10 @@ const catchingUp = [
   ),
   mutant(
     53,
-    "a read uses the older request of reads that were refused",
+    "a read joins the request in flight, which is older",
     "reads.ts",
     "  const ticket = (state.gatheringReads ??=",
-    "  if (state.orderingReads !== undefined && state.orderingReads.ticket === undefined)\n    return (state.orderingReads.ticket = state.newTicket());\n  const ticket = (state.gatheringReads ??=",
+    "  if (state.orderingReads !== undefined) return state.orderingReads.ticket;\n  const ticket = (state.gatheringReads ??=",
   ),
   mutant(
     41,
