@@ -42,7 +42,9 @@ export class FileRecorder {
   }
 
   /** The relative path; undefined for a file elsewhere. */
-  #placeOf(path: string): string | undefined {
+  #placeOf(path: string | URL): string | undefined {
+    // Node 22 loads modules by URL through the same functions.
+    if (typeof path !== "string") return undefined;
     const place = relative(this.#root, path);
     return place.startsWith("..") ? undefined : place;
   }
