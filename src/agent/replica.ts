@@ -153,9 +153,9 @@ export class Replica {
     if (head !== undefined && !this.#watch.isFree) {
       if (this.#watch.leftMs < readEarlyMs && head.generation > 0)
         this.#early ??= new PartReader(this.#engine, head);
-      if (!this.#watch.hasMoved) return;
       this.#standBy(head);
-      ready();
+      // The start waits for one renewal, so that we pass on its first connections.
+      if (this.#watch.hasMoved || head.leaseMs - this.#watch.leftMs > leaseMs - readEarlyMs) ready();
       return;
     }
     const writer = await Writer.take(this.#engine, head, {
@@ -203,7 +203,7 @@ export class Replica {
     // If the head has our own address, an earlier process wrote it: don't relay to ourselves.
     const target =
       address !== this.address && isReachable(address, this.credentials) ? parseAddress(address) : undefined;
-    this.#relay?.passTo(target, epoch);
+    this.#relay?.passTo(this.#watch.hasMoved ? target : undefined, epoch);
     if (!isNew || address === "" || address === this.address) return;
     if (target === undefined || (isLoopback(target.host) && !replica.endsWith(` at ${hostname()}`)))
       this.#logger.warn(

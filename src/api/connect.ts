@@ -265,6 +265,7 @@ function poolFor(
       ...common,
       agents: [finder.address],
       others,
+      isMeant: (address) => finder.hasNewClusterAt(address),
       credentials: keys,
       retryMsMax: takeoverRetryMs,
     });

@@ -38,7 +38,7 @@ export class CommandContext {
       // Commander passes the arguments, the command's own options, and the command.
       const options = command.optsWithGlobals<{ readonly json?: boolean }>();
       this.json = options.json === true;
-      await findInDatabase(command, options);
+      await findInDatabase(command, options, this.interrupts);
       const notice = !this.json && usesNearest(command) ? strangersNotice() : undefined;
       if (notice !== undefined) this.printers.err.line(this.printers.err.paint("dim", notice));
       const values = [...given.slice(0, -2), options];

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 
 import { isDatabaseUrl } from "../database/url.ts";
-import { usageFailure } from "./failure.ts";
+import { interruption, usageFailure } from "./failure.ts";
 
 /** These open the database themselves. */
 const hosting = new Set(["up", "agent", "restore", "recover"]);
@@ -11,6 +11,7 @@ const hosting = new Set(["up", "agent", "restore", "recover"]);
 export async function findInDatabase(
   command: Command,
   options: { json?: boolean; data?: string; agent?: readonly string[]; database?: string; timeout?: number },
+  interrupts: AbortSignal,
 ): Promise<void> {
   const url = options.data ?? process.env["QUORATE_DATA"];
   if (!isDatabaseUrl(url) || !command.options.some(({ long }) => long === "--data")) return;
@@ -22,7 +23,12 @@ export async function findInDatabase(
     );
   delete options.data;
   if (options.agent.length > 0) return;
-  const finder = await (await import("../database/finder.ts")).Finder.open(url, options.timeout ?? 0);
+  const { Finder } = await import("../database/finder.ts");
+  const finder = await Finder.open(url, options.timeout ?? 0, interrupts).catch((error: unknown) => {
+    throw interrupts.aborted
+      ? interruption("Interrupted while waiting for a replica.", "Nothing was changed.")
+      : error;
+  });
   await finder.close();
   Object.assign(options, { database: url, agent: [finder.address] });
 }

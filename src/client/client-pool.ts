@@ -22,6 +22,8 @@ export interface ClientOptions {
   readonly pin?: boolean;
   /** Accept only agents of this cluster. Default: any cluster at the given addresses, and its own at those that an agent reported. */
   readonly cluster?: Uint8Array;
+  /** Whether a new cluster at this address is the one that is meant. Default: at `agents` and `others`. */
+  readonly isMeant?: (address: string) => boolean;
   /** For the agents' logs. */
   readonly name?: string;
   /** How long `connect` looks for an agent that answers. Default 5,000 ms. */
@@ -181,9 +183,9 @@ export class ClientPool {
 
   #dial(target: string): Shared {
     this.#options.credentials?.refresh();
-    const { agents, others, cluster } = this.#options;
+    const { agents, others, cluster, isMeant } = this.#options;
     // A reported address may have passed to another cluster, such as that of the next project on this machine.
-    const isGiven = agents.includes(target) || others?.().includes(target) === true;
+    const isGiven = isMeant?.(target) ?? (agents.includes(target) || others?.().includes(target) === true);
     const watchers = new Set<LinkWatcher>();
     const link = new ClientLink({
       to: targetOf(target),

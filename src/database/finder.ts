@@ -9,11 +9,12 @@ import { HeadWatch } from "./watch.ts";
 const lookMs = 5000;
 const takeoverLookMs = 150;
 const renewalLookMs = 50;
+const provenMs = 500;
 /** The least leaves time to connect, so that a short wait does not hide the real error. The most is a timer's limit. */
 const firstLookMs = { least: 1000, most: 2 ** 31 - 1 };
 
-/** The last writer that this process has seen at work, with its URL. It spares the next `open` the wait for a renewal. */
-let lastProven = "";
+/** The last writer that this process has seen at work, and until when that counts. A command opens twice, and need wait only once. */
+let proven = { url: "", writer: "", untilMs: 0 };
 
 export class Finder {
   /** The last known address of an active replica. */
@@ -24,6 +25,8 @@ export class Finder {
   readonly #watch: HeadWatch;
   readonly #timer = setInterval(() => this.refresh(), lookMs).unref();
   #isLooking = false;
+  #firstGeneration = 0;
+  #generation = 0;
 
   private constructor(engine: Engine) {
     this.#engine = engine;
@@ -31,31 +34,49 @@ export class Finder {
   }
 
   /** Waits for a renewal while the lease runs, and up to `waitMs` for a takeover. Rejects with `DATA_MISSING`, `CANNOT_CONNECT`, `DIVERGED`, `DENIED` or `BAD_OPTION`. */
-  static async open(url: string, waitMs: number): Promise<Finder> {
+  static async open(url: string, waitMs: number, signal?: AbortSignal): Promise<Finder> {
     const endsAtMs = performance.now() + waitMs;
     const finder = new Finder(await openEngine(url));
     const { name } = finder.#engine;
     const hint = "Start one with `quorate up --data URL`, or with `Agent.start`.";
     try {
       let head = await Promise.race([finder.#watch.look(), ...(waitMs > 0 ? [late(name, waitMs)] : [])]);
+      const provenWriter =
+        proven.url === url && performance.now() < proven.untilMs ? proven.writer : undefined;
       const isActive = ({ address, writer }: Head): boolean =>
-        address !== "" && (finder.#watch.hasMoved || lastProven === `${writer} ${url}`);
+        address !== "" && (finder.#watch.hasMoved || writer === provenWriter);
       while (head !== undefined && !isActive(head)) {
         const mayRenew = head.address !== "" && !finder.#watch.isFree;
         if (!mayRenew && performance.now() >= endsAtMs) break;
         const pauseMs = mayRenew ? renewalLookMs : takeoverLookMs;
-        // oxlint-disable-next-line no-await-in-loop -- polls
-        head = await sleep(pauseMs).then(async () => finder.#watch.look());
+        try {
+          // oxlint-disable-next-line no-await-in-loop -- polls
+          head = await sleep(pauseMs, undefined, { signal }).then(async () => finder.#watch.look());
+        } catch (error) {
+          // An outage of the database is often the reason for a takeover.
+          if (
+            (error as QuorateError).code !== "CANNOT_CONNECT" ||
+            performance.now() + takeoverLookMs >= endsAtMs
+          )
+            throw error;
+        }
       }
       if (head === undefined) throw notDone("DATA_MISSING", `${name} has no data folder yet.`, hint);
       if (!isActive(head)) throw notDone("CANNOT_CONNECT", `No replica of ${name} is active.`, hint);
-      lastProven = `${head.writer} ${url}`;
-      finder.address = head.address;
+      if (finder.#watch.hasMoved)
+        proven = { url, writer: head.writer, untilMs: performance.now() + provenMs };
+      finder.#firstGeneration = head.generation;
+      finder.#note(head);
       return finder;
     } catch (error) {
       await finder.close();
       throw error;
     }
+  }
+
+  /** Whether the folder may be a new cluster, served at this address. Only `recover` and `restore` make one, with a new generation. */
+  hasNewClusterAt(address: string): boolean {
+    return this.#generation !== this.#firstGeneration && address === this.address && !this.#watch.isFree;
   }
 
   /** Settles as `attempt` does, or rejects with `CANNOT_CONNECT` once another replica is active: a suspended one would keep us waiting. */
@@ -78,9 +99,15 @@ export class Finder {
     this.#isLooking = true;
     void this.#watch
       .look()
-      .then((head) => void (this.address = head?.address || this.address))
+      .then((head) => this.#note(head))
       .catch((error: QuorateError) => void (error.code === "DIVERGED" && this.onDiverged(error)))
       .finally(() => (this.#isLooking = false));
+  }
+
+  #note(head: Head | undefined): void {
+    if (head === undefined || head.address === "") return;
+    this.address = head.address;
+    this.#generation = head.generation;
   }
 
   async close(): Promise<void> {

@@ -188,6 +188,30 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     expect((await map.get("k", slow))?.value).toBe("original");
   });
 
+  test("E8: keeps its clients from another cluster at the port of an earlier replica", async () => {
+    const data = urls.Postgres();
+    const first = await Agent.start({ id: "a", dataDir: data });
+    first.group();
+    await using client = await connect({ data, ...slow });
+    const { map } = client.group().state;
+    await map.put("who", "ours", slow);
+    await first.close();
+    await using stranger = await Agent.start({ id: "s", dataDir: urls.Postgres(), listen: first.address });
+    await stranger.group().state.map.put("who", "theirs", slow);
+    await expect(map.get("who", { timeoutMs: 1000 })).rejects.toMatchObject({ outcome: "notDone" });
+    await using second = await Agent.start({ id: "b", dataDir: data });
+    second.group();
+    expect((await map.get("who", slow))?.value).toBe("ours");
+
+    // `recover` makes the folder itself a new cluster.
+    await second.close();
+    await using place = new Workplace();
+    await place.json(["recover", "--data", data, "--force"]);
+    await using third = await Agent.start({ id: "c", dataDir: data });
+    third.group();
+    expect((await map.get("who", slow))?.value).toBe("ours");
+  });
+
   test("is not replaced by an empty one if its head or its tables are gone", async () => {
     await postgres.query("CREATE DATABASE gone");
     const dataDir = postgres.url.replace(/postgres$/, "gone");

@@ -84,7 +84,15 @@ export const databaseBugs = [
     ...copied,
     bug: "a standby trusts the address in a head that stands still",
     file: "src/agent/replica.ts",
-    text: "if (!this.#watch.hasMoved) return;",
-    becomes: "",
+    text: "this.#watch.hasMoved ? target : undefined",
+    becomes: "target",
+  },
+  {
+    ...copied,
+    bug: "a client accepts any cluster at the address of an earlier replica",
+    file: "src/api/connect.ts",
+    text: "finder.hasNewClusterAt(address)",
+    becomes: 'address !== ""',
+    title: "E8: keeps its clients from another cluster at the port of an earlier replica",
   },
 ];
