@@ -122,7 +122,7 @@ export class Doorkeeper {
     const hubs = [...new Set([...this.#groups, ...this.#options.hubs().slice(0, otherGroupsMax)])];
     if (hubs.length === 0)
       return notDone("NOT_READY", "it has no group yet that could know the token", "Try again in a moment.");
-    const areCurrent = await Promise.all(hubs.map(async (hub) => catchesUp(hub, limits.handshakeMsMax)));
+    const areCurrent = await Promise.all(hubs.map(async (hub) => hub.catchesUp(limits.handshakeMsMax)));
     const client = this.#ownerOf(hash, hubs);
     if (client !== undefined) return client;
     if (areCurrent.every(Boolean)) return deniedError(`${deniedStart}the token is unknown or revoked.`);
@@ -132,14 +132,6 @@ export class Doorkeeper {
       "Try again when a majority of the agents runs.",
     );
   }
-}
-
-/** Whether the hub catches up in time. A pbft group without a quorum may never answer. */
-export async function catchesUp(hub: GroupHub, timeoutMs: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    hub.catchUp(resolve);
-    setTimeout(resolve, timeoutMs, false).unref();
-  });
 }
 
 function rightsIn(hub: GroupHub, client: ClientId): Rights {

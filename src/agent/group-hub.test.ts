@@ -15,7 +15,8 @@ import type {
   GroupStatus,
   QueryResult,
 } from "../net/gateway.ts";
-import { GroupHub, type Subscriber } from "./group-hub.ts";
+import { GroupHub } from "./group-hub.ts";
+import type { Subscriber } from "./subscribers.ts";
 import { LocalGateway } from "./local-gateway.ts";
 import { LoopScheduler } from "../platform/scheduler.ts";
 

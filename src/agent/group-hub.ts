@@ -46,7 +46,7 @@ import {
 } from "../net/gateway.ts";
 import { statusOf } from "./group-status.ts";
 import type { FoundEvidence, GroupProofs } from "./proofs/group-proofs.ts";
-import type { Access, ClientId } from "../state/access.ts";
+import type { Access } from "../state/access.ts";
 import {
   foreignSession,
   isOpening,
@@ -57,22 +57,7 @@ import {
 } from "./group-guard.ts";
 import { encodeRejection } from "../state/answers.ts";
 import { isForRecord } from "./proofs/seals.ts";
-
-/** A user of the group in this process. */
-export interface Subscriber {
-  /** The user's identity, for access control. */
-  readonly client: ClientId;
-  answered(session: number, sequence: number, answer: Uint8Array): void;
-  refused(session: number, sequence: number, refusal: Refusal): void;
-  /** The progress of a tracked command. Also called if another proposer in this session tracks it. */
-  progressed(session: number, sequence: number, state: ProgressState): void;
-  /** The leader changed: commands forwarded to the previous one may be lost. */
-  interrupted(): void;
-  /** Role, term, leader or members changed. */
-  statusChanged(): void;
-  /** The last call: the group is no longer hosted here. */
-  closed(error?: QuorateError): void;
-}
+import { type Subscriber, Subscribers } from "./subscribers.ts";
 
 export type LocalEntries =
   | { readonly kind: "entries"; readonly bytes: Uint8Array; readonly withoutEffect: readonly LogIndex[] }
@@ -126,9 +111,7 @@ export class GroupHub implements GroupObserver {
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   readonly #events: HubEvents;
-  readonly #subscribers = new Map<Subscriber, Set<number>>();
-  /** Session → who proposed in it; see `routeOf`. */
-  readonly #routes = new Map<number, Subscriber[]>();
+  readonly #subscribers = new Subscribers((route) => this.#hosted?.untrack(route));
   readonly #polls = new Set<Poll>();
   readonly #watchers = new ChangeWaiters();
   readonly #backups = new GroupBackups();
@@ -238,11 +221,11 @@ export class GroupHub implements GroupObserver {
     if (this.#access !== undefined && this.#access.revision !== this.#accessRevision) this.#accessChanged();
     const session = entrySession(bytes, offset);
     const sequence = entrySequence(bytes, offset);
-    const routes = this.#routes.get(routeOf(session, sequence));
+    const routes = this.#subscribers.on(routeOf(session, sequence));
     if (routes === undefined || this.#problem !== undefined) return;
     for (const subscriber of routes) subscriber.answered(session, sequence, answer);
     // A session is opened under a nonce, which is of no use after that.
-    if (sequence === 0) this.#forget(routeOf(session, sequence), routes);
+    if (sequence === 0) this.#subscribers.forget(routeOf(session, sequence));
   }
 
   #accessChanged(): void {
@@ -251,13 +234,13 @@ export class GroupHub implements GroupObserver {
   }
 
   refused(session: number, sequence: number, refusal: Refusal): void {
-    const routes = this.#routes.get(routeOf(session, sequence));
+    const routes = this.#subscribers.on(routeOf(session, sequence));
     if (routes === undefined) return;
     for (const subscriber of routes) subscriber.refused(session, sequence, refusal);
   }
 
   progressed(session: number, sequence: number, state: ProgressState): void {
-    for (const subscriber of this.#routes.get(routeOf(session, sequence)) ?? [])
+    for (const subscriber of this.#subscribers.on(routeOf(session, sequence)) ?? [])
       subscriber.progressed(session, sequence, state);
   }
 
@@ -273,7 +256,7 @@ export class GroupHub implements GroupObserver {
     if (led !== "") this.#led = led;
     if (interrupted) this.#leaderChanges += 1;
     if (interrupted && status.leader !== undefined) this.#events.led?.(status.leader, status.term);
-    for (const subscriber of this.#subscribers.keys()) {
+    for (const subscriber of this.#subscribers.all()) {
       subscriber.statusChanged();
       if (interrupted) subscriber.interrupted();
     }
@@ -289,7 +272,7 @@ export class GroupHub implements GroupObserver {
     this.#accessChanged();
     this.#lookForProblem();
     if (this.#polls.size > 0 || this.#watchers.count > 0) this.#schedulePolls();
-    for (const subscriber of this.#subscribers.keys()) subscriber.interrupted();
+    for (const subscriber of this.#subscribers.all()) subscriber.interrupted();
   }
 
   snapshotNews(news: SnapshotNews): void {
@@ -328,19 +311,18 @@ export class GroupHub implements GroupObserver {
   }
 
   #tellStatus(): void {
-    for (const subscriber of this.#subscribers.keys()) subscriber.statusChanged();
+    for (const subscriber of this.#subscribers.all()) subscriber.statusChanged();
   }
 
   // ── calls from users ──
 
   subscribe(subscriber: Subscriber): Cancel {
-    this.#subscribers.set(subscriber, new Set());
-    return () => this.#leave(subscriber);
+    this.#subscribers.add(subscriber);
+    return () => this.#subscribers.delete(subscriber);
   }
 
   propose(subscriber: Subscriber, commands: readonly Uint8Array[], options: ProposeOptions = {}): void {
-    const sessions = this.#subscribers.get(subscriber);
-    if (sessions === undefined || this.#hosted === undefined || this.#closed) return;
+    if (!this.#subscribers.has(subscriber) || this.#hosted === undefined || this.#closed) return;
     const admitted: Uint8Array[] = [];
     let before: number | undefined;
     for (const given of commands) {
@@ -349,7 +331,7 @@ export class GroupHub implements GroupObserver {
       const route = routeOfCommand(command);
       if (isOpen ? this.#isKeptOut(subscriber, command, options) : this.#isTurnedAway(subscriber, command))
         continue;
-      if (route !== before) this.#route(route, subscriber, sessions);
+      if (route !== before) this.#subscribers.route(route, subscriber);
       before = route;
       admitted.push(command);
     }
@@ -384,6 +366,17 @@ export class GroupHub implements GroupObserver {
   /** A read barrier: calls back once this agent has applied all acknowledged writes, or with false if it can't be sure. */
   catchUp(done: (isCurrent: boolean) => void): void {
     this.query(anyQuestion, "linearizable", ({ kind }) => done(kind === "reply"));
+  }
+
+  /** Whether that succeeds in time. A pbft group without a quorum may never answer. */
+  async catchesUp(timeoutMs: number): Promise<boolean> {
+    return new Promise((resolve) => {
+      const cancel = this.#after(timeoutMs, () => resolve(false));
+      this.catchUp((isCurrent) => {
+        cancel();
+        resolve(isCurrent);
+      });
+    });
   }
 
   query(question: Uint8Array, at: "linearizable" | "local", done: (answer: QueryAnswer) => void): void {
@@ -466,8 +459,11 @@ export class GroupHub implements GroupObserver {
   }
 
   #checkPollsIn(ms: number): void {
-    const at = (this.#clock.monotonic() + microsFromMs(ms)) as Micros;
-    this.#scheduler.at(at, () => this.#schedulePolls());
+    this.#after(ms, () => this.#schedulePolls());
+  }
+
+  #after(ms: number, task: () => void): Cancel {
+    return this.#scheduler.at((this.#clock.monotonic() + microsFromMs(ms)) as Micros, task);
   }
 
   #refuse(
@@ -533,45 +529,10 @@ export class GroupHub implements GroupObserver {
     this.#events.closed?.();
     this.#polls.clear();
     this.#watchers.clear();
-    const subscribers = [...this.#subscribers.keys()];
-    this.#subscribers.clear();
-    this.#routes.clear();
-    for (const subscriber of subscribers) subscriber.closed(error);
+    this.#subscribers.close(error);
   }
 
   // ── inside ──
-
-  #route(session: number, subscriber: Subscriber, sessions: Set<number>): void {
-    const routes = this.#routes.get(session);
-    if (routes === undefined) {
-      const [first] = this.#routes;
-      if (first !== undefined && this.#routes.size >= limits.sessionRoutesMax) this.#forget(...first);
-      this.#routes.set(session, [subscriber]);
-    } else if (routes.includes(subscriber)) return;
-    else routes.push(subscriber);
-    sessions.add(session);
-  }
-
-  #forget(session: number, routes: readonly Subscriber[]): void {
-    this.#unroute(session);
-    for (const subscriber of routes) this.#subscribers.get(subscriber)?.delete(session);
-  }
-
-  #unroute(session: number): void {
-    this.#routes.delete(session);
-    this.#hosted?.untrack(session);
-  }
-
-  #leave(subscriber: Subscriber): void {
-    const sessions = this.#subscribers.get(subscriber);
-    if (sessions === undefined) return;
-    this.#subscribers.delete(subscriber);
-    for (const session of sessions) {
-      const left = (this.#routes.get(session) ?? []).filter((other) => other !== subscriber);
-      if (left.length === 0) this.#unroute(session);
-      else this.#routes.set(session, left);
-    }
-  }
 
   #poll(check: () => boolean): Cancel {
     const poll: Poll = { check };

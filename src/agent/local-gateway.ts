@@ -19,7 +19,8 @@ import {
 import { AskingGateway, type GatewayRequest, type Results } from "../net/asking-gateway.ts";
 import type { Questions } from "../net/requests.ts";
 import { answers, ifAllowed, type Answer } from "./answers.ts";
-import type { GroupHub, Subscriber } from "./group-hub.ts";
+import type { GroupHub } from "./group-hub.ts";
+import type { Subscriber } from "./subscribers.ts";
 import { type ClientId, clientIds } from "../state/access.ts";
 
 export class LocalGateway extends AskingGateway implements Subscriber {

@@ -5,7 +5,6 @@ import type { Duplex } from "node:stream";
 import * as v from "valibot";
 
 import type { AgentRuntime } from "../agent/agent.ts";
-import { catchesUp } from "../agent/doorkeeper.ts";
 import { badOption } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";
 import { parseJson } from "../core/json-text.ts";
@@ -105,7 +104,7 @@ async function checkResumed(
   const { hub } = group;
   const isBeyond = (): boolean => Number(lastEvent) > hub.appliedIndex + 1;
   if (!isBeyond()) return;
-  if ((await catchesUp(hub, timeoutMs)) && isBeyond())
+  if ((await hub.catchesUp(timeoutMs)) && isBeyond())
     throw badOption(
       `Last-Event-ID is beyond this group's log, which ends at ${hub.appliedIndex}.`,
       "Read the state anew, and start a stream without it.",

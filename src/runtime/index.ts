@@ -35,7 +35,8 @@ export type {
   QueryResult,
   StatusResult,
 } from "../net/gateway.ts";
-export { GroupHub, type Subscriber } from "../agent/group-hub.ts";
+export { GroupHub } from "../agent/group-hub.ts";
+export type { Subscriber } from "../agent/subscribers.ts";
 export {
   hostedMechanisms,
   type GroupOptions,

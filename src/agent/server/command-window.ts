@@ -6,7 +6,8 @@
 import { limits } from "../../core/limits.ts";
 import { Queue } from "../../core/queue.ts";
 import type { ProposeOptions } from "../../net/gateway.ts";
-import type { GroupHub, Subscriber } from "../group-hub.ts";
+import type { GroupHub } from "../group-hub.ts";
+import type { Subscriber } from "../subscribers.ts";
 
 /** Half: the other half is for answers that are larger than the ones before. */
 const bytesUnderWayMax: number = limits.clientAnswersBytesMax / 2;

@@ -1,7 +1,8 @@
 import type { Refusal } from "../../core/boundary.ts";
 import type { ProgressState } from "../../core/decision.ts";
 import type { Cancel } from "../../net/gateway.ts";
-import type { GroupHub, Subscriber } from "../group-hub.ts";
+import type { GroupHub } from "../group-hub.ts";
+import type { Subscriber } from "../subscribers.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import type { ClientId } from "../../state/access.ts";
 
