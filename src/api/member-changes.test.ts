@@ -7,11 +7,8 @@ import { QuorateError } from "../core/errors.ts";
 import { checkMemberChange } from "../faces/member-changes.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
 import { createConsensus } from "./create-consensus.ts";
-import { GroupClient } from "../faces/group-client.ts";
-import { LogHandle } from "../faces/log-face.ts";
 import type { OrderOutcome } from "../net/gateway.ts";
-import { FakeClock } from "../faces/test-clock.ts";
-import { FakeGateway } from "../faces/test-gateway.ts";
+import { fakeLog } from "../faces/test-log.ts";
 
 const thrown = (act: () => unknown): unknown => {
   try {
@@ -22,13 +19,7 @@ const thrown = (act: () => unknown): unknown => {
   }
 };
 
-function faked(): { gateway: FakeGateway; clock: FakeClock; client: GroupClient; log: LogHandle<unknown> } {
-  const gateway = new FakeGateway();
-  const clock = new FakeClock();
-  const client = new GroupClient({ gateway, proposer: "test", clock });
-  const log = new LogHandle({ client, name: "fake", mechanism: "raft", kinds: {}, isMember: false });
-  return { gateway, clock, client, log };
-}
+const faked = () => fakeLog({ kinds: {}, isMember: false });
 
 describe("changeMembers", () => {
   test.each([

@@ -5,21 +5,16 @@
 import { getEventListeners } from "node:events";
 import { describe, expect, test } from "vitest";
 import { connect } from "./agent-face.ts";
-import { GroupClient } from "../faces/group-client.ts";
-import { LogHandle } from "../faces/log-face.ts";
 import { map } from "../faces/state-kinds.ts";
 import { encodeAnswer, mapReplyCodec } from "../state/index.ts";
 import { encodeWith } from "../core/machine.ts";
-import { FakeClock } from "../faces/test-clock.ts";
-import { FakeGateway } from "../faces/test-gateway.ts";
+import { fakeLog } from "../faces/test-log.ts";
 
 const many = 20;
 
 function world() {
-  const gateway = new FakeGateway();
-  const client = new GroupClient({ gateway, proposer: "ann", clock: new FakeClock() });
   const kinds = { config: map<number>() };
-  const log = new LogHandle<typeof kinds>({ client, name: "fake", mechanism: "raft", kinds, isMember: true });
+  const { gateway, log } = fakeLog<typeof kinds>({ kinds, isMember: true });
   const controller = new AbortController();
   const { signal } = controller;
   const listeners = (): number => getEventListeners(signal, "abort").length;

@@ -6,11 +6,11 @@ import { describe, expect, test } from "vitest";
 import { QuorateError } from "../core/errors.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
 import { createConsensus } from "./create-consensus.ts";
-import { GroupClient } from "../faces/group-client.ts";
-import { LogHandle } from "../faces/log-face.ts";
+import type { GroupClient } from "../faces/group-client.ts";
 import type { OrderOutcome } from "../net/gateway.ts";
-import { FakeClock, settle } from "../faces/test-clock.ts";
-import { FakeGateway } from "../faces/test-gateway.ts";
+import { settle } from "../faces/test-clock.ts";
+import type { FakeGateway } from "../faces/test-gateway.ts";
+import { fakeLog } from "../faces/test-log.ts";
 
 describe("within one process", () => {
   test("transfers to the given member, or to any, through any member", async () => {
@@ -70,10 +70,7 @@ describe("whatever the group answers", () => {
     /** The caller has stopped waiting. */
     leave: () => void;
   } {
-    const gateway = new FakeGateway();
-    const clock = new FakeClock();
-    const client = new GroupClient({ gateway, proposer: "test", clock });
-    const log = new LogHandle({ client, name: "fake", mechanism: "raft", kinds: {}, isMember: false });
+    const { gateway, clock, client, log } = fakeLog({ kinds: {}, isMember: false });
     let ended: string | QuorateError | undefined;
     const caller = new AbortController();
     log.transferLeadership(to, { timeoutMs: 3000, signal: caller.signal }).then(

@@ -6,8 +6,6 @@ import { QuorateError } from "../core/errors.ts";
 import { logIndex, term } from "../core/ids.ts";
 import { encodeWith } from "../core/machine.ts";
 import { concatBytes } from "../core/bytes.ts";
-import { GroupClient } from "./group-client.ts";
-import { LogHandle } from "./log-face.ts";
 import { map } from "./state-kinds.ts";
 import {
   encodeAnswer,
@@ -16,16 +14,12 @@ import {
   encodeProposal,
   mapReplyCodec,
 } from "../state/index.ts";
-import { FakeClock, settle } from "./test-clock.ts";
-import { FakeGateway } from "./test-gateway.ts";
+import { settle } from "./test-clock.ts";
+import { fakeLog } from "./test-log.ts";
 
 function world() {
-  const clock = new FakeClock();
-  const gateway = new FakeGateway();
-  const client = new GroupClient({ gateway, proposer: "ann", clock });
   const kinds = { config: map<number>() };
-  const log = new LogHandle<typeof kinds>({ client, name: "fake", mechanism: "raft", kinds, isMember: true });
-  return { clock, gateway, client, log };
+  return fakeLog<typeof kinds>({ kinds, isMember: true });
 }
 
 /** Encodes the change of one key of a map. */
