@@ -41,7 +41,12 @@ const rows = (asked.length > 0 ? asked : ["20", "22", "24", "26"]).map((version)
   // Tests that start processes must find the same Node.
   const env = { ...process.env, PATH: `${programs}${delimiter}${process.env["PATH"] ?? ""}` };
   const args = [join(root, "node_modules", "vitest", "vitest.mjs"), "run", ...forVitest];
-  const { status } = spawnSync(join(programs, "node"), args, { cwd: root, env, stdio: "inherit" });
+  const { status } = spawnSync(join(programs, "node"), args, {
+    cwd: root,
+    env,
+    stdio: "inherit",
+    timeout: 30 * 60_000,
+  });
   return { node: version, result: status === 0 ? "ok" : "FAILED" };
 });
 console.table(rows);
