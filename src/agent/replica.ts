@@ -155,7 +155,7 @@ export class Replica {
         this.#early ??= new PartReader(this.#engine, head);
       this.#standBy(head);
       // The start waits for one renewal, so that we pass on its first connections.
-      if (this.#watch.hasMoved || head.leaseMs - this.#watch.leftMs > leaseMs - readEarlyMs) ready();
+      if (this.#watch.hasMoved || this.#watch.unchangedMs > leaseMs - readEarlyMs) ready();
       return;
     }
     const writer = await Writer.take(this.#engine, head, {

@@ -192,9 +192,9 @@ export async function connect(options: ConnectOptions = {}): Promise<Host> {
   return host;
 }
 
-/** Like `connect`, but fails at once if no agent runs, even with `timeoutMs`. For the command line. */
-export async function connectNow(options: ConnectOptions): Promise<Host> {
-  return openHost(checkConnect(options), "fail");
+/** Like `connect`, but fails at once if no agent runs, even with `timeoutMs`. For the command line, which keeps its `finder` open. */
+export async function connectNow(options: ConnectOptions, finder?: Finder): Promise<Host> {
+  return openHost(checkConnect(options), "fail", finder);
 }
 
 /** The longest retry delay for replicas in a database: a longer one would prolong the outage of a takeover. */
@@ -203,10 +203,10 @@ export const takeoverRetryMs = 150;
 const attempts = new Attempts(nodeFaceClock, new Waiters(nodeFaceClock));
 
 /** `ifNone`: what to do while no agent runs. */
-async function openHost(options: CheckedConnect, ifNone: "wait" | "fail"): Promise<Host> {
+async function openHost(options: CheckedConnect, ifNone: "wait" | "fail", borrowed?: Finder): Promise<Host> {
   const { name = `client-${nodeFaceClock.unique()}`, timeoutMs } = options;
   return attempts.attempt((attempt: Attempt<Host>) => {
-    let finder: Finder | undefined;
+    let finder = borrowed;
     const failed = (error: QuorateError): void => {
       const isNone = error.code === "CANNOT_CONNECT" || error.code === "DATA_MISSING";
       // In a database, another replica may be about to take over.
@@ -219,14 +219,15 @@ async function openHost(options: CheckedConnect, ifNone: "wait" | "fail"): Promi
     let [isWanted, close] = [true, (): void => {}];
     const open = async (): Promise<void> => {
       const data = options.agents === undefined ? (options.data ?? process.env["QUORATE_DATA"]) : undefined;
-      finder = isDatabaseUrl(data)
+      const own = isDatabaseUrl(data)
         ? await (
             await import("../database/finder.ts")
           ).Finder.open(data, 0.9 * (attempt.deadlineMs - nodeFaceClock.nowMs()))
         : undefined;
-      close = () => void finder?.close();
+      finder ??= own;
+      close = () => void own?.close();
       const pool = poolFor(options, name, finder);
-      const host = new ClientHost(pool, name, options.signingKey, async () => finder?.close());
+      const host = new ClientHost(pool, name, options.signingKey, async () => own?.close());
       close = () => void host.close();
       if (!isWanted) return close();
       attempt.whenLate ??= () => silentAgent(pool.targets().join(", "), timeoutMs);

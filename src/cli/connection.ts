@@ -116,12 +116,8 @@ async function openThrough(
 }
 
 export async function connectThrough(
-  { agents, credentials, database }: FollowedReach,
+  { agents, credentials, finder }: FollowedReach,
   options: HostOptions,
 ): Promise<Host> {
-  return connectNow({
-    ...(database === undefined ? { agents } : { data: database }),
-    keys: credentials?.path,
-    ...options,
-  });
+  return connectNow({ agents, keys: credentials?.path, ...options }, finder);
 }

@@ -1,16 +1,27 @@
 /** Lets commands accept a database URL instead of a folder. */
 import type { Command } from "commander";
 
+import type { Finder } from "../database/finder.ts";
 import { isDatabaseUrl } from "../database/url.ts";
 import { interruption, usageFailure } from "./failure.ts";
 
 /** These open the database themselves. */
 const hosting = new Set(["up", "agent", "restore", "recover"]);
 
-/** Puts the URL into `database`. A command that talks to agents also gets the active replica as its `agent`. */
+/**
+ * A command that opens the database itself gets the URL as `database`. One that talks to agents gets the active replica as its `agent`,
+ * and a `finder` that follows takeovers, which the caller must close.
+ */
 export async function findInDatabase(
   command: Command,
-  options: { json?: boolean; data?: string; agent?: readonly string[]; database?: string; timeout?: number },
+  options: {
+    json?: boolean;
+    data?: string;
+    agent?: readonly string[];
+    database?: string;
+    finder?: Finder;
+    timeout?: number;
+  },
   interrupts: AbortSignal,
 ): Promise<void> {
   const url = options.data ?? process.env["QUORATE_DATA"];
@@ -29,8 +40,7 @@ export async function findInDatabase(
       ? interruption("Interrupted while waiting for a replica.", "Nothing was changed.")
       : error;
   });
-  await finder.close();
-  Object.assign(options, { database: url, agent: [finder.address] });
+  Object.assign(options, { finder, agent: [finder.address] });
 }
 
 /** Makes a required `--data` optional if QUORATE_DATA is a database URL, to keep its password out of the process list. */

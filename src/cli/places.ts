@@ -4,6 +4,7 @@ import { basename, dirname, relative, resolve } from "node:path";
 
 import { QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
+import type { Finder } from "../database/finder.ts";
 import { dialAddress, formatAddress, isLoopback, requireReach } from "../platform/address.ts";
 import { agentSocketName, findSocketPath } from "../files/socket-path.ts";
 import {
@@ -30,19 +31,19 @@ export function reachOf(
   options: ReachOptions,
   places: readonly AgentPlace[] = runningPlaces(agentPlaces(options)),
 ): FollowedReach {
-  return { ...reachThrough(places), database: options.database };
+  return { ...reachThrough(places), finder: options.finder };
 }
 
 export interface FollowedReach extends Reach {
-  /** The URL of the data folder, if it is in a database. Clients that have it follow takeovers. */
-  readonly database?: string | undefined;
+  /** If the data folder is in a database. Clients that have it follow takeovers. */
+  readonly finder?: Finder | undefined;
 }
 
 export interface ReachOptions {
   readonly data?: string;
   readonly agent: readonly string[];
   readonly keys?: string;
-  readonly database?: string;
+  readonly finder?: Finder;
 }
 
 /** Throws `DATA_MISSING` without agents or a folder, `BAD_OPTION` for an invalid address, `DENIED` for another machine without keys. */

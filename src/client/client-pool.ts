@@ -4,7 +4,7 @@ import { groupName } from "../core/ids.ts";
 import { dialAddress, formatAddress, isReachable, requireReach, type HostPort } from "../platform/address.ts";
 import { ClientLink } from "./client-link.ts";
 import type { StatusReport } from "../net/client-wire.ts";
-import { anyCluster } from "../files/cluster-id.ts";
+import { anyCluster, ofAnotherCluster } from "../files/cluster-id.ts";
 import { RemoteGateway } from "./remote-gateway.ts";
 import { Timer } from "../platform/timer.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
@@ -54,6 +54,7 @@ export class ClientPool {
   readonly #links = new Map<string, Shared>();
   readonly #gateways = new Set<RemoteGateway>();
   readonly #learnt = new Map<string, string>();
+  #others: readonly string[] = [];
   /** The cluster of the last agent that let us in. */
   #cluster: Uint8Array;
   #closed = false;
@@ -131,7 +132,9 @@ export class ClientPool {
   /** Addresses to try, those given first. */
   targets(): readonly string[] {
     const { agents, others } = this.#options;
-    return this.pin ? agents : [...new Set([...agents, ...this.#learnt.values(), ...(others?.() ?? [])])];
+    if (this.pin) return agents;
+    this.#others = others?.() ?? [];
+    return [...new Set([...agents, ...this.#learnt.values(), ...this.#others])];
   }
 
   /** Where that agent listens, if that is known. */
@@ -183,9 +186,9 @@ export class ClientPool {
 
   #dial(target: string): Shared {
     this.#options.credentials?.refresh();
-    const { agents, others, cluster, isMeant } = this.#options;
+    const { agents, cluster, isMeant } = this.#options;
     // A reported address may have passed to another cluster, such as that of the next project on this machine.
-    const isGiven = isMeant?.(target) ?? (agents.includes(target) || others?.().includes(target) === true);
+    const isGiven = isMeant?.(target) ?? (agents.includes(target) || this.#others.includes(target));
     const watchers = new Set<LinkWatcher>();
     const link = new ClientLink({
       to: targetOf(target),
@@ -244,7 +247,7 @@ function targetOf(agent: string): string | HostPort {
 
 /** Our own agent may come back to that address, so callers must not take the refusal as final. */
 function unlessForeign(error: QuorateError): QuorateError {
-  if (!error.message.includes("belongs to another cluster")) return error;
+  if (!error.message.includes(ofAnotherCluster)) return error;
   return notDone("CANNOT_CONNECT", error.message, "Start the agents of this client's cluster.", error);
 }
 

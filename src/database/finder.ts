@@ -9,12 +9,8 @@ import { HeadWatch } from "./watch.ts";
 const lookMs = 5000;
 const takeoverLookMs = 150;
 const renewalLookMs = 50;
-const provenMs = 500;
 /** The least leaves time to connect, so that a short wait does not hide the real error. The most is a timer's limit. */
 const firstLookMs = { least: 1000, most: 2 ** 31 - 1 };
-
-/** The last writer that this process has seen at work, and until when that counts. A command opens twice, and need wait only once. */
-let proven = { url: "", writer: "", untilMs: 0 };
 
 export class Finder {
   /** The last known address of an active replica. */
@@ -37,34 +33,8 @@ export class Finder {
   static async open(url: string, waitMs: number, signal?: AbortSignal): Promise<Finder> {
     const endsAtMs = performance.now() + waitMs;
     const finder = new Finder(await openEngine(url));
-    const { name } = finder.#engine;
-    const hint = "Start one with `quorate up --data URL`, or with `Agent.start`.";
     try {
-      let head = await Promise.race([finder.#watch.look(), ...(waitMs > 0 ? [late(name, waitMs)] : [])]);
-      const provenWriter =
-        proven.url === url && performance.now() < proven.untilMs ? proven.writer : undefined;
-      const isActive = ({ address, writer }: Head): boolean =>
-        address !== "" && (finder.#watch.hasMoved || writer === provenWriter);
-      while (head !== undefined && !isActive(head)) {
-        const mayRenew = head.address !== "" && !finder.#watch.isFree;
-        if (!mayRenew && performance.now() >= endsAtMs) break;
-        const pauseMs = mayRenew ? renewalLookMs : takeoverLookMs;
-        try {
-          // oxlint-disable-next-line no-await-in-loop -- polls
-          head = await sleep(pauseMs, undefined, { signal }).then(async () => finder.#watch.look());
-        } catch (error) {
-          // An outage of the database is often the reason for a takeover.
-          if (
-            (error as QuorateError).code !== "CANNOT_CONNECT" ||
-            performance.now() + takeoverLookMs >= endsAtMs
-          )
-            throw error;
-        }
-      }
-      if (head === undefined) throw notDone("DATA_MISSING", `${name} has no data folder yet.`, hint);
-      if (!isActive(head)) throw notDone("CANNOT_CONNECT", `No replica of ${name} is active.`, hint);
-      if (finder.#watch.hasMoved)
-        proven = { url, writer: head.writer, untilMs: performance.now() + provenMs };
+      const head = await finder.#activeHead(waitMs, endsAtMs, signal);
       finder.#firstGeneration = head.generation;
       finder.#note(head);
       return finder;
@@ -72,6 +42,30 @@ export class Finder {
       await finder.close();
       throw error;
     }
+  }
+
+  async #activeHead(waitMs: number, endsAtMs: number, signal: AbortSignal | undefined): Promise<Head> {
+    const { name } = this.#engine;
+    const watch = this.#watch;
+    const hint = "Start one with `quorate up --data URL`, or with `Agent.start`.";
+    let head = await Promise.race([watch.look(), ...(waitMs > 0 ? [late(name, waitMs)] : [])]);
+    while (head !== undefined) {
+      const isServed = head.address !== "";
+      if (isServed && watch.hasMoved) return head;
+      const mayRenew = isServed && !watch.isFree;
+      if (!mayRenew && performance.now() >= endsAtMs)
+        throw notDone("CANNOT_CONNECT", `No replica of ${name} is active.`, hint);
+      const pauseMs = mayRenew ? renewalLookMs : takeoverLookMs;
+      try {
+        // oxlint-disable-next-line no-await-in-loop -- polls
+        head = await sleep(pauseMs, undefined, { signal }).then(async () => watch.look());
+      } catch (error) {
+        // An outage of the database is often the reason for a takeover.
+        const isOutage = (error as QuorateError).code === "CANNOT_CONNECT";
+        if (!isOutage || performance.now() + takeoverLookMs >= endsAtMs) throw error;
+      }
+    }
+    throw notDone("DATA_MISSING", `${name} has no data folder yet.`, hint);
   }
 
   /** Whether the folder may be a new cluster, served at this address. Only `recover` and `restore` make one, with a new generation. */

@@ -20,7 +20,11 @@ export class HeadWatch {
   }
 
   get leftMs(): number {
-    return (this.#known?.leaseMs ?? 0) - (performance.now() - this.#sinceMs);
+    return (this.#known?.leaseMs ?? 0) - this.unchangedMs;
+  }
+
+  get unchangedMs(): number {
+    return performance.now() - this.#sinceMs;
   }
 
   /** For a head that we wrote ourselves. */

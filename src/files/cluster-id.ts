@@ -8,6 +8,8 @@ import { toHex } from "../core/byte-text.ts";
 export const clusterIdBytes = 16;
 /** Matches any cluster. For clients only. */
 export const anyCluster: Uint8Array = new Uint8Array(clusterIdBytes);
+/** Part of the wire protocol: this refusal has no code of its own, so clients know it by these words. */
+export const ofAnotherCluster = "belongs to another cluster";
 
 export function clusterIdText(cluster: Uint8Array): string {
   return toHex(cluster);

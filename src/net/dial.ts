@@ -17,7 +17,7 @@ import {
   type Hello,
   type Welcome,
 } from "./handshake.ts";
-import { anyCluster } from "../files/cluster-id.ts";
+import { anyCluster, ofAnotherCluster } from "../files/cluster-id.ts";
 import { throughShortPath } from "../files/socket-path.ts";
 import { lookUp } from "./name-lookup.ts";
 import { dialledName, distrust, partyOf, type Credentials } from "./tls/credentials.ts";
@@ -199,7 +199,7 @@ function greeted(frame: Frame, options: DialOptions, connection: Connection, soc
     throw foreign(to, `it is agent ${welcome.agent}, not ${hello.to}`);
   }
   if (!equalBytes(hello.cluster, anyCluster) && !equalBytes(hello.cluster, welcome.cluster)) {
-    throw foreign(to, "it belongs to another cluster");
+    throw foreign(to, `it ${ofAnotherCluster}`);
   }
   const version = welcomedVersion(welcome, versionMax);
   connection.use(options.welcomed(welcome, connection, version), options.frameBytesMax, options.source);

@@ -26,7 +26,7 @@ import {
   type Hello,
   type Refuse,
 } from "../../net/handshake.ts";
-import { anyCluster } from "../../files/cluster-id.ts";
+import { anyCluster, ofAnotherCluster } from "../../files/cluster-id.ts";
 import { describeError, type Logger } from "../../platform/logger.ts";
 import { listenError } from "../../files/port-holder.ts";
 import { Refusals } from "../../net/refusals.ts";
@@ -300,7 +300,7 @@ export class AgentServer {
     const isPeer = !isClient && hello.role !== "gossip";
     const anyIsFine = isClient && equalBytes(hello.cluster, anyCluster);
     if (!anyIsFine && !equalBytes(hello.cluster, cluster)) {
-      return { code: "DENIED", message: "this agent belongs to another cluster" };
+      return { code: "DENIED", message: `this agent ${ofAnotherCluster}` };
     }
     if (hello.to !== "" && hello.to !== agent) {
       return { code: "DENIED", message: `this is agent ${agent}, not ${hello.to}` };

@@ -77,8 +77,8 @@ export const databaseBugs = [
     ...copied,
     bug: "a client trusts the address in a head that stands still",
     file: "src/database/finder.ts",
-    text: "(finder.#watch.hasMoved ||",
-    becomes: "(true ||",
+    text: "isServed && watch.hasMoved",
+    becomes: "isServed",
   },
   {
     ...copied,
