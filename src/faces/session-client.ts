@@ -53,6 +53,8 @@ const quietMs = 10_000;
 const unsettledBytesMax = 4 * limits.entryBytesMax;
 /** If more bytes are unanswered, we send a probe rather than a copy. */
 const copyBytesMax = 16 * 1024;
+/** The time that we leave for the answer to the last retry of a command that was only refused. */
+const lastAnswerMs = 50;
 
 const toAnyMember: ProposeOptions = { onlyAsLeader: false, tracked: false };
 const toLeaderOnly: ProposeOptions = { onlyAsLeader: true, tracked: false };
@@ -116,7 +118,9 @@ export class SessionClient implements CommandOwner {
     this.#retransmitter = new Retransmitter(
       options.clock,
       (from, isGuess) =>
-        isGuess && this.#window.byteLength > copyBytesMax ? this.#probe() : this.#retransmit(from),
+        isGuess && this.#window.byteLength > copyBytesMax
+          ? this.#probe()
+          : this.#retransmit(from, lastAnswerMs),
       () => this.#isWaiting,
     );
   }
@@ -476,10 +480,16 @@ export class SessionClient implements CommandOwner {
   }
 
   /** Sends all unanswered commands again, in order, from this sequence on. */
-  #retransmit(from: number): void {
+  #retransmit(from: number, answerMs = 0): void {
     if (this.#closed !== undefined) return;
     if (this.#nonce !== 0 && this.#queue.count > 0) this.#open();
-    this.#propose([...this.#window.from(from)]);
+    // A retry that is unanswered at its deadline turns "not done" into "unknown". We can leave out only the last ones, because of the order.
+    const answeredAtMs = this.#clock.nowMs() + answerMs;
+    const again = [...this.#window.from(from)];
+    const last = again.findLastIndex(
+      (one) => one.settled || !one.neverAppended || one.deadlineMs > answeredAtMs,
+    );
+    this.#propose(again.slice(0, last + 1));
     const asked = this.#retried.entries();
     if (asked.length > 0) {
       this.#gateway.propose(asked, this.#retried.isTracked ? tracked : toAnyMember);

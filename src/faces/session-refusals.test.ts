@@ -61,6 +61,21 @@ describe("refusals", () => {
     expect(texts(it.gateway.applied)).toEqual(["kept"]);
   });
 
+  test("a write that is always refused is notDone, although each refusal takes 30 ms", async () => {
+    for (let timeoutMs = 200; timeoutMs < 2000; timeoutMs += 20) {
+      const it = await opened();
+      it.gateway.setStatus({ noLeader: true });
+      const lost = rejectionOf(run(it, "lost", { timeoutMs }));
+      for (let passedMs = 0; passedMs < timeoutMs + 100; passedMs += 5) {
+        it.clock.advance(5);
+        if (it.gateway.inFlight.length === 0) continue;
+        it.clock.advance(30);
+        while (it.gateway.inFlight.length > 0) it.gateway.refuse({ kind: "notLeader" });
+      }
+      expect(await lost, `${timeoutMs} ms`).toMatchObject({ code: "NO_QUORUM", outcome: "notDone" });
+    }
+  });
+
   test("sent, lost, then no leader: NO_QUORUM with an unknown outcome", async () => {
     const it = await opened();
     const lost = rejectionOf(run(it, "lost", { timeoutMs: 200 }));
