@@ -379,7 +379,7 @@ export class Gossip implements Core<GossipProtocol> {
   }
 
   #settleReceipts(): void {
-    if (!this.#receipts.isWaiting) return;
+    if (!this.#receipts.isWaiting || this.#pushPull.isJoining(this.#lastInputAt)) return;
     const others = this.membership.roster.all().filter(isThere);
     for (const { sequence, by } of this.#receipts.settle(others.map(({ member }) => member))) {
       this.#sender.out.events.push({ kind: "seen", sequence, by });

@@ -21,7 +21,7 @@ export type ValueChange =
       readonly endsWithAgent?: boolean | undefined;
     }
   | { readonly kind: "delete" }
-  /** For `max`. No effect if the value is as high already. */
+  /** For `max`. No write if this agent has raised it as high already. */
   | { readonly kind: "raise"; readonly to: number }
   /** For `count`. Negative to subtract. */
   | { readonly kind: "add"; readonly amount: number }
@@ -71,7 +71,8 @@ export function saidAfter(values: Values, key: string, change: ValueChange, now:
       };
     }
     case "raise": {
-      const highest = values.read(maximumKind, key);
+      // Not the joined value: versions and receipts cover only this agent's own writes.
+      const highest = values.ownWord(maximumKind, key);
       return highest === null || change.to > highest ? change.to : undefined;
     }
     case "add":

@@ -18,6 +18,8 @@ export interface PushPullOptions {
 
 /** How often the seeds are asked while no member is known. */
 const joinMicros = 1_000_000;
+/** Seeds that have not answered after this many probe intervals count as down. */
+const joinIntervalsMax = 2;
 /** Dead members that one agent tries at a time. */
 const triesMax = 8;
 
@@ -27,6 +29,7 @@ export class PushPull {
   #exchangeAt: Micros;
   #reconnectAt: Micros;
   #joinAt: Micros;
+  #joiningUntil = 0;
 
   constructor(options: PushPullOptions, now: Micros) {
     const { seeds, random, timings } = options;
@@ -35,6 +38,18 @@ export class PushPull {
     this.#exchangeAt = (now + random.unit() * timings.exchangeIntervalMs * 1000) as Micros;
     this.#reconnectAt = (now + random.unit() * timings.reconnectIntervalMs * 1000) as Micros;
     this.#joinAt = now;
+    this.#expectAnswer(seeds, now);
+  }
+
+  /** A seed may be about to answer, so the members that this agent knows may be far from all. */
+  isJoining(now: Micros): boolean {
+    return now < this.#joiningUntil;
+  }
+
+  #expectAnswer(seeds: readonly Address[], now: Micros): void {
+    const { membership, timings } = this.#options;
+    if (seeds.some((seed) => seed !== membership.card.address))
+      this.#joiningUntil = now + joinIntervalsMax * timings.probeIntervalMs * 1000;
   }
 
   get deadline(): Micros {
@@ -59,6 +74,7 @@ export class PushPull {
 
   join(seeds: readonly Address[], now: Micros): void {
     this.#seeds = [...new Set([...this.#seeds, ...seeds])];
+    this.#expectAnswer(seeds, now);
     this.#askSeeds(seeds, now);
   }
 
@@ -66,6 +82,7 @@ export class PushPull {
   answer(from: Address, wantsAnswer: boolean, now: Micros): void {
     // Answer before we merge: a sender that we take for dead must hear so to refute it.
     if (wantsAnswer) this.#exchange(from, "answer", now);
+    else this.#joiningUntil = 0;
     // When a whole fleet starts, the first peer may know as little as we do. Ask another one soon.
     const { roster } = this.#options.membership;
     if (roster.thereCount === 0) this.#exchangeAt = (now + joinMicros) as Micros;

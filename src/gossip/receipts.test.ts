@@ -61,6 +61,25 @@ describe("G12: a wait for receipts", () => {
     expect(seen()).toBe(2);
   });
 
+  test("of a new agent lasts until a seed has named the members, or stays silent", () => {
+    const waiting = (): { agent: SteppedAgent; isSeen: () => boolean } => {
+      const agent = new SteppedAgent({ seeds: [aCard("b").address] });
+      agent.act((core, now, out) => core.write(keyFor("max/m"), 1, now, out));
+      agent.act((core, now, out) => core.awaitReceipts(1, "all", now, out));
+      return { agent, isSeen: () => agent.events.some(({ kind }) => kind === "seen") };
+    };
+    const { agent, isSeen } = waiting();
+    agent.hear("b", { kind: "exchange", from: aCard("b"), wantsAnswer: false, cards: [], doubts: [] });
+    agent.runTo(300);
+    expect(isSeen()).toBe(false);
+    agent.hear("b", { kind: "receipt", from: b, generation: agent.core.values.own!.generation, through: 1 });
+    expect(isSeen()).toBe(true);
+
+    const alone = waiting();
+    alone.agent.runTo(10_000, alone.isSeen);
+    expect(Math.floor(alone.agent.nowMs / 1000)).toBe(2);
+  });
+
   test("ends at once if there are no other members", () => {
     const receipts = new Receipts();
     receipts.want(1, "all");
