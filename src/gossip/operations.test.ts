@@ -1,5 +1,6 @@
 /** Goal: programs read the result of all changes, for each kind of value. Method: two agents that change one key. */
 import { describe, expect, test } from "vitest";
+import { maximumKind } from "./kinds.ts";
 import { fits, type ValueChange } from "./operations.ts";
 import { keyFor, ValueAgents } from "./test-values.ts";
 
@@ -36,6 +37,14 @@ describe("a program", () => {
   test("raises a number, which never decreases", () => {
     const raise = (to: number): ValueChange => ({ kind: "raise", to });
     expect(read("max/k", { a: raise(-5) }, { a: raise(2), b: raise(1) }, raise(0))).toEqual([2, 2]);
+  });
+
+  test("writes a raise that only another agent has exceeded, so that its version covers it", () => {
+    const agents = new ValueAgents(["a", "b"]);
+    agents.change("a", "max/k", { kind: "raise", to: 100 });
+    agents.exchangeAll();
+    agents.change("b", "max/k", { kind: "raise", to: 50 });
+    expect(agents.of("b").ownWord(maximumKind, keyFor("max/k"))).toBe(50);
   });
 
   test("adds and subtracts, concurrently with other agents", () => {

@@ -102,6 +102,16 @@ export const gossipStateBugs = [
     title: "pitfall 65: does not count a member that has restarted since its receipt",
   },
   {
+    pitfall: 65,
+    bug: "a new agent that knows no members yet takes itself for all of them",
+    file: "src/gossip/push-pull.ts",
+    text: "return now < this.#joiningUntil;",
+    becomes: "return false;",
+    unseen: "an agent that is cut off does the same, and may",
+    test: "src/gossip/receipts.test.ts",
+    title: "of a new agent lasts until a seed has named the members, or stays silent",
+  },
+  {
     pitfall: 66,
     bug: "what an agent said in an earlier life is taken in again and again",
     file: values,
