@@ -103,3 +103,14 @@ test("a renewal of one of several places needs the token of its own claim", asyn
   // The lease's own number of places counts.
   expect(await agent.ask("PUT", `/v1/leases/gpu?claim=two&token=${String(two["token"])}`)).toEqual(two);
 });
+
+test("a worker that waits asks again when a delayed task is due", async () => {
+  const agent = await runningAgent();
+  const waits = vi.spyOn(TableClient.prototype, "waitForNews");
+  onTestFinished(() => waits.mockRestore());
+  await agent.ask("POST", "/v1/queues/mail/tasks", { value: "later", delayMs: 300 });
+  expect(await agent.ask("POST", "/v1/queues/mail/take?wait=30s")).toMatchObject({
+    task: { value: "later" },
+  });
+  expect(waits.mock.calls.filter(([, , { timeoutMs }]) => timeoutMs > 301)).toEqual([]);
+});

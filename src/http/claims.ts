@@ -75,7 +75,10 @@ export function askedAgain(request: Asked): CheckedCall {
   return { ...checkedCall(request), requestId: "" };
 }
 
-/** Asks again on news of `topic`, and often enough to notice that time has passed, until `isOver` or `waitMs` is over. */
+/**
+ * Asks again on news of `topic`, and often enough to notice that time has passed, until `isOver` or `waitMs` is over.
+ * `dueMsOf`: when the answer will change without news.
+ */
 export async function askUntil<Answer>(
   table: TableClient,
   topic: string,
@@ -83,13 +86,17 @@ export async function askUntil<Answer>(
   isOver: (answer: Answer) => boolean,
   waitMs: number,
   signal: AbortSignal,
+  dueMsOf: (answer: Answer) => number = () => clockTickMs,
 ): Promise<Answer> {
   const deadlineMs = performance.now() + waitMs;
   for (;;) {
     const { answer, index } = await ask();
     const leftMs = deadlineMs - performance.now();
     if (isOver(answer) || leftMs <= 0) return answer;
-    await table.waitForNews(topic, index, { timeoutMs: Math.min(leftMs, clockTickMs), signal });
+    await table.waitForNews(topic, index, {
+      timeoutMs: Math.min(leftMs, clockTickMs, dueMsOf(answer)),
+      signal,
+    });
   }
 }
 

@@ -110,6 +110,7 @@ export const queueRoutes: readonly Route[] = [
         ({ kind }) => kind === "task",
         query.wait ?? 0,
         signal,
+        (told) => (told.kind === "empty" ? told.dueMs + 1 : Infinity),
       );
       if (answer.kind !== "task") return { name, task: null };
       const { kind: _, ...task } = answer;
