@@ -72,9 +72,11 @@ export interface MotionState {
   readonly choices?: readonly string[] | undefined;
   readonly rule?: Rule | undefined;
   readonly number?: Scale | undefined;
+  /** The deadline, while the motion is open. */
   readonly closesAtMs: number;
   /** The motion's hash, which signed ballots refer to. */
   readonly sha256?: string | undefined;
+  readonly voters: readonly string[];
   /** Voters that have not answered. */
   readonly missing: readonly string[];
   /** Absent while the motion is open. */
@@ -206,7 +208,7 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
 
 function seenBy(
   proposer: string,
-  { name, question, about, closesAtMs, missing, outcome, ballots, sha256 }: StoredMotion,
+  { name, question, about, closesAtMs, voters, missing, outcome, ballots, sha256 }: StoredMotion,
 ): MotionState {
   const asked =
     "number" in about
@@ -217,6 +219,7 @@ function seenBy(
     question,
     ...asked,
     closesAtMs,
+    voters: voters.map(([voter]) => voter),
     missing,
     ...(outcome !== undefined && { outcome }),
     ...(ballots !== undefined && { ballots }),

@@ -5,6 +5,7 @@ import { badOption } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
 import type { AskedOutcome, GateOutcome } from "../faces/gate-face.ts";
 import { NothingDone } from "../faces/gate-hold.ts";
+import { typedBallot } from "../faces/typed-ballot.ts";
 import type { Json } from "../state/index.ts";
 import { type OpenGate, type Session, ttlMs } from "./session.ts";
 import { text, tool, type Tool, type ToolContext } from "./tool.ts";
@@ -128,7 +129,12 @@ export const voteTools: readonly Tool[] = [
         );
         return lines.join("\n") || `No question waits for ${session.name}.`;
       }
-      const answer = await motions.cast(name, { choice }, { reason });
+      const motion = await motions.get(name);
+      if (motion === undefined) return `Not counted: there is no vote ${oneLine(name)}.`;
+      const words = motion.choices?.includes(choice) === true ? [choice] : choice.trim().split(/\s*,\s*/);
+      const ballot = typedBallot(motion, words);
+      if (ballot === undefined) return "Not counted: give one number, in digits.";
+      const answer = await motions.cast(name, ballot, { reason });
       return answer.kind === "counted" ? "Your ballot is counted." : `Not counted: ${JSON.stringify(answer)}`;
     },
   }),

@@ -107,6 +107,38 @@ test(
   },
 );
 
+test("a name that has voted stays with its session while the vote is open", slow, async () => {
+  await using place = new Workplace();
+  const first = await host(place.folder, ["--votes"]);
+  await first.call("who");
+  await using idle = await host(place.folder, ["--votes", "--idle", "2s"]);
+  const voters = "claude-1,claude-2,claude-3";
+  await place.json([
+    "vote",
+    "open",
+    "n",
+    "How many?",
+    "--number",
+    "1..9",
+    "--quorum",
+    "3",
+    "--voters",
+    voters,
+  ]);
+  expect(await idle.call("vote_cast", { name: "n", choice: "five" })).toContain("Not counted");
+  expect(await idle.call("vote_cast", { name: "n", choice: "5" })).toBe("Your ballot is counted.");
+  await first[Symbol.asyncDispose]();
+  await expect.poll(async () => (await place.run(["who", "session:"])).stdout, soon).not.toContain("claude-");
+
+  // claude-1 is free, and has a vote.
+  const second = await host(place.folder, ["--votes"]);
+  await using third = await host(place.folder, ["--votes"]);
+  expect(await second.call("vote_cast", { name: "n", choice: "1" })).toBe("Your ballot is counted.");
+  await second[Symbol.asyncDispose]();
+  expect(await third.call("vote_cast")).toBe("n: How many? (a number)");
+  expect(await idle.call("vote_cast")).toBe("No question waits for claude-2.");
+});
+
 test.concurrent.for(["its input ends", "it is killed", "its model is silent"])(
   "when %s, areas end, the task goes back, and the action is in doubt",
   slow,

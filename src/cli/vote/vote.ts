@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { QuorateError } from "../../core/errors.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import type { ChoiceMotion, MotionState, NumberMotion } from "../../faces/motion-face.ts";
+import { typedBallot } from "../../faces/typed-ballot.ts";
 import type { CastAnswer } from "../../state/index.ts";
 import type { Ballot, Outcome, Rule } from "../../voting/index.ts";
 import { type OpenLog, useGroup, useGroupAsPerson } from "../connection.ts";
@@ -135,17 +136,19 @@ function motionFrom(question: string, options: OpenOptions): ChoiceMotion | Numb
     throw usageFailure("A vote asks for a choice or for a number.", "Give --choices or --number.");
   if (rule !== undefined && number !== undefined)
     throw usageFailure("A vote on a number has no rule: its outcome is the median.", "Leave out --rule.");
-  const voters = Object.fromEntries(
-    listed(options.voters).map((voter) => {
+  const named = listed(options.voters);
+  const weights = Object.fromEntries(
+    named.map((voter) => {
       const [, name = voter, weight = "1"] = /^(.+)=(\d+)$/.exec(voter) ?? [];
       return [name, Number(weight)];
     }),
   );
-  if (Object.keys(voters).length < listed(options.voters).length)
+  if (Object.keys(weights).length < named.length)
     throw usageFailure("--voters names a voter twice.", "Name each once; ann=2 has two votes.");
   const asked = {
     question,
-    voters,
+    // An object puts names like 17 first, and the same voters in another order are another motion.
+    voters: named.every((name) => Object.hasOwn(weights, name)) ? named : weights,
     quorum,
     vetoes,
     closesInMs,
@@ -195,7 +198,12 @@ function castCommand(context: CommandContext): Command {
       const ballot =
         options.abstain === true
           ? { abstain: true as const }
-          : ballotFrom(motion, given.length > 0 ? given : await askForBallot(motion, context));
+          : typedBallot(motion, given.length > 0 ? given : await askForBallot(motion, context));
+      if (ballot === undefined)
+        throw usageFailure(
+          "This vote asks for one number.",
+          "Write it in digits, without spaces, like 1500.",
+        );
       const { motions } = group.log.state;
       const answer = await motions.cast(name, ballot, { ...group.call, reason: options.reason });
       if (answer.kind === "counted") {
@@ -229,18 +237,6 @@ function notCounted(
     case "noMotion":
       return refusal("NO_SUCH_VOTE", `There is no vote ${vote}.`, "See: quorate vote");
   }
-}
-
-/** Parses a voter's words: a number, a choice, several, or a ranking with `=` between ties. */
-export function ballotFrom({ choices, rule }: MotionState, words: readonly string[]): Ballot {
-  const [only = ""] = words;
-  if (choices === undefined) {
-    if (words.length === 1 && only.trim() !== "") return { number: Number(only) };
-    throw usageFailure("This vote asks for one number.", "Write it without spaces, like 1500.");
-  }
-  if (rule === "approval") return { choices: words };
-  if (rule !== "schulze" && words.length === 1) return { choice: only };
-  return { ranking: words.map((place) => (choices.includes(place) ? place : place.split("="))) };
 }
 
 function resultCommand(context: CommandContext): Command {
