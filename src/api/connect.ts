@@ -12,7 +12,7 @@ import {
 } from "../client/find-socket.ts";
 import type { Gateway } from "../net/gateway.ts";
 import type { FleetGateway } from "../net/fleet-gateway.ts";
-import { RemoteFleet } from "../client/remote-fleet.ts";
+import type { RemoteFleet } from "../client/remote-fleet.ts";
 import { Attempts, type Attempt } from "../faces/attempts.ts";
 import { closedError } from "../faces/call.ts";
 import { nodeFaceClock } from "../platform/face-clock.ts";
@@ -160,7 +160,7 @@ export class ClientHost extends GroupHost {
   }
 
   protected override openFleet(): FleetAccess {
-    this.#fleet ??= new RemoteFleet(this.#pool);
+    this.#fleet ??= this.#pool.fleet();
     return { gateway: this.#fleet, report: () => undefined };
   }
 
@@ -174,7 +174,6 @@ export class ClientHost extends GroupHost {
   }
 
   protected override async end(): Promise<void> {
-    this.#fleet?.close();
     this.#pool.close();
     await this.#endMore?.();
   }
@@ -192,9 +191,9 @@ export async function connect(options: ConnectOptions = {}): Promise<Host> {
   return host;
 }
 
-/** Like `connect`, but fails at once if no agent runs, even with `timeoutMs`. For the command line, which keeps its `finder` open. */
-export async function connectNow(options: ConnectOptions, finder?: Finder): Promise<Host> {
-  return openHost(checkConnect(options), "fail", finder);
+/** Like `connect`, but fails at once if no agent runs, even with `timeoutMs`. For the command line. */
+export async function connectNow(options: ConnectOptions): Promise<Host> {
+  return openHost(checkConnect(options), "fail");
 }
 
 /** The longest retry delay for replicas in a database: a longer one would prolong the outage of a takeover. */
@@ -203,10 +202,10 @@ export const takeoverRetryMs = 150;
 const attempts = new Attempts(nodeFaceClock, new Waiters(nodeFaceClock));
 
 /** `ifNone`: what to do while no agent runs. */
-async function openHost(options: CheckedConnect, ifNone: "wait" | "fail", borrowed?: Finder): Promise<Host> {
+async function openHost(options: CheckedConnect, ifNone: "wait" | "fail"): Promise<Host> {
   const { name = `client-${nodeFaceClock.unique()}`, timeoutMs } = options;
   return attempts.attempt((attempt: Attempt<Host>) => {
-    let finder = borrowed;
+    let finder: Finder | undefined;
     const failed = (error: QuorateError): void => {
       const isNone = error.code === "CANNOT_CONNECT" || error.code === "DATA_MISSING";
       // In a database, another replica may be about to take over.
@@ -219,15 +218,14 @@ async function openHost(options: CheckedConnect, ifNone: "wait" | "fail", borrow
     let [isWanted, close] = [true, (): void => {}];
     const open = async (): Promise<void> => {
       const data = options.agents === undefined ? (options.data ?? process.env["QUORATE_DATA"]) : undefined;
-      const own = isDatabaseUrl(data)
+      finder = isDatabaseUrl(data)
         ? await (
             await import("../database/finder.ts")
           ).Finder.open(data, 0.9 * (attempt.deadlineMs - nodeFaceClock.nowMs()))
         : undefined;
-      finder ??= own;
-      close = () => void own?.close();
+      close = () => void finder?.close();
       const pool = poolFor(options, name, finder);
-      const host = new ClientHost(pool, name, options.signingKey, async () => own?.close());
+      const host = new ClientHost(pool, name, options.signingKey, async () => finder?.close());
       close = () => void host.close();
       if (!isWanted) return close();
       attempt.whenLate ??= () => silentAgent(pool.targets().join(", "), timeoutMs);

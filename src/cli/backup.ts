@@ -8,6 +8,7 @@ import type { BackupReport } from "../files/backup/backup-file.ts";
 import { stockMachines } from "../platform/stock-machines.ts";
 import { backUpInto, type Source } from "./backup-series.ts";
 import type { CommandContext } from "./context.ts";
+import { atActiveReplica } from "./in-database.ts";
 import { unlessInterrupted } from "./interrupts.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
 import { type ConnectionOptions, newCommand, wholeNumber, withConnection } from "./options.ts";
@@ -56,7 +57,7 @@ export function backupCommand(context: CommandContext): Command {
 /** Rejects if no agent answers, or if the group uses pbft. */
 async function sourceOf(options: BackupOptions, context: CommandContext): Promise<Source> {
   const { group, timeout: timeoutMs } = options;
-  const reach = reachOf(options);
+  const reach = reachOf(await atActiveReplica(options, context.interrupts));
   const { report, status } = await unlessInterrupted(context.interrupts, queryFirst(reach, group, timeoutMs));
   refuseWithPbft("backup", status?.mechanism);
   return {

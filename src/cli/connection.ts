@@ -116,8 +116,12 @@ async function openThrough(
 }
 
 export async function connectThrough(
-  { agents, credentials, finder }: FollowedReach,
+  { agents, credentials, database }: FollowedReach,
   options: HostOptions,
 ): Promise<Host> {
-  return connectNow({ agents, keys: credentials?.path, ...options }, finder);
+  return connectNow({
+    ...(database === undefined ? { agents } : { data: database }),
+    keys: credentials?.path,
+    ...options,
+  });
 }

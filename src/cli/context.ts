@@ -1,6 +1,5 @@
 import type { Command } from "commander";
 
-import type { Finder } from "../database/finder.ts";
 import type { Json } from "../state/index.ts";
 import { exitCodes } from "./failure.ts";
 import { usesNearest } from "./options.ts";
@@ -37,17 +36,13 @@ export class CommandContext {
   ): Command {
     return command.action(async (...given: unknown[]) => {
       // Commander passes the arguments, the command's own options, and the command.
-      const options = command.optsWithGlobals<{ readonly json?: boolean; finder?: Finder }>();
+      const options = command.optsWithGlobals<{ readonly json?: boolean }>();
       this.json = options.json === true;
       await findInDatabase(command, options, this.interrupts);
       const notice = !this.json && usesNearest(command) ? strangersNotice() : undefined;
       if (notice !== undefined) this.printers.err.line(this.printers.err.paint("dim", notice));
       const values = [...given.slice(0, -2), options];
-      try {
-        this.exitCode = (await run(...(values as unknown as Values))) ?? exitCodes.ok;
-      } finally {
-        await options.finder?.close();
-      }
+      this.exitCode = (await run(...(values as unknown as Values))) ?? exitCodes.ok;
     });
   }
 

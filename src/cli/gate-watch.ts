@@ -7,6 +7,8 @@ import { runChild } from "./child.ts";
 import type { OpenLog } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { exactText, shownText } from "./values.ts";
+import { atActiveReplica } from "./in-database.ts";
+import { type PageOptions, pageUrl } from "./page-url.ts";
 
 const attemptsMax = 3;
 const retryMs = 1000;
@@ -16,20 +18,29 @@ const commandMsMax = 60_000;
 /** Prints each request, and runs `command` for it unless that is empty. Ends at Ctrl-C. */
 export async function watchRequests(
   { log }: OpenLog,
-  url: string,
+  options: PageOptions,
   command: readonly string[],
   context: CommandContext,
 ): Promise<void> {
   const signal = context.interrupts;
+  let url = await pageUrl(options);
   while (!signal.aborted) {
     try {
-      for await (const request of log.state.gates.watch({ signal }))
+      for await (const request of log.state.gates.watch({ signal })) {
+        // The agent of the last link may be gone. If we find no other, the request must still be told.
+        const last = url;
+        url =
+          options.url ??
+          (await atActiveReplica(options, signal)
+            .then(pageUrl)
+            .catch(() => last));
         await tell(
           request,
           `${url}/#${new URLSearchParams({ gate: request.name }).toString()}`,
           command,
           context,
         );
+      }
       return;
     } catch (error) {
       // A new watch starts with all pending requests, so none is lost.

@@ -17,7 +17,7 @@ import { duration } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
 import { ruleCommand } from "./gate-rules-command.ts";
 import { watchRequests } from "./gate-watch.ts";
-import { type PageOptions, pageUrl, withUrl } from "./page-url.ts";
+import { type PageOptions, withUrl } from "./page-url.ts";
 import { confirm } from "./terminal/confirm.ts";
 import { exactText, shownText } from "./values.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
@@ -60,7 +60,7 @@ If it fails, it is tried twice more.`,
     );
   type Options = PageOptions & { readonly watch?: true };
   return useGroup(context, withUrl(command), async (group, program: readonly string[], options: Options) => {
-    if (options.watch) return watchRequests(group, await pageUrl(options), program, context);
+    if (options.watch) return watchRequests(group, options, program, context);
     if (program.length > 0) throw usageFailure("A command is run only with --watch.", "Add --watch.");
     const gates = await group.log.state.gates.list(group.call);
     return context.result({ gates }, gateLines(gates, context));

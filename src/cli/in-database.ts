@@ -1,27 +1,16 @@
 /** Lets commands accept a database URL instead of a folder. */
 import type { Command } from "commander";
 
-import type { Finder } from "../database/finder.ts";
 import { isDatabaseUrl } from "../database/url.ts";
 import { interruption, usageFailure } from "./failure.ts";
 
 /** These open the database themselves. */
 const hosting = new Set(["up", "agent", "restore", "recover"]);
 
-/**
- * A command that opens the database itself gets the URL as `database`. One that talks to agents gets the active replica as its `agent`,
- * and a `finder` that follows takeovers, which the caller must close.
- */
+/** Puts the URL into `database`. A command that talks to agents also gets the active replica as its `agent`. */
 export async function findInDatabase(
   command: Command,
-  options: {
-    json?: boolean;
-    data?: string;
-    agent?: readonly string[];
-    database?: string;
-    finder?: Finder;
-    timeout?: number;
-  },
+  options: { json?: boolean; data?: string; agent?: readonly string[]; database?: string; timeout?: number },
   interrupts: AbortSignal,
 ): Promise<void> {
   const url = options.data ?? process.env["QUORATE_DATA"];
@@ -34,13 +23,28 @@ export async function findInDatabase(
     );
   delete options.data;
   if (options.agent.length > 0) return;
+  options.database = url;
+  Object.assign(options, await atActiveReplica(options, interrupts));
+}
+
+/**
+ * The options, with the replica that is active now as their `agent`; unchanged without a database. Clients follow takeovers by
+ * themselves. A command that runs for long and asks agents directly must call this again.
+ */
+export async function atActiveReplica<
+  Options extends { readonly database?: string; readonly timeout?: number },
+>(options: Options, interrupts: AbortSignal): Promise<Options> {
+  if (options.database === undefined) return options;
   const { Finder } = await import("../database/finder.ts");
-  const finder = await Finder.open(url, options.timeout ?? 0, interrupts).catch((error: unknown) => {
-    throw interrupts.aborted
-      ? interruption("Interrupted while waiting for a replica.", "Nothing was changed.")
-      : error;
-  });
-  Object.assign(options, { finder, agent: [finder.address] });
+  const finder = await Finder.open(options.database, options.timeout ?? 0, interrupts).catch(
+    (error: unknown) => {
+      throw interrupts.aborted
+        ? interruption("Interrupted while waiting for a replica.", "Nothing was changed.")
+        : error;
+    },
+  );
+  await finder.close();
+  return { ...options, agent: [finder.address] };
 }
 
 /** Makes a required `--data` optional if QUORATE_DATA is a database URL, to keep its password out of the process list. */

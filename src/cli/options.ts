@@ -2,7 +2,6 @@
 import { hostname, userInfo } from "node:os";
 import { Command, InvalidArgumentError, Option } from "commander";
 
-import type { Finder } from "../database/finder.ts";
 import { type AgentId, agentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { timeFrom } from "../core/time-text.ts";
@@ -74,8 +73,8 @@ export function groupChoice(options: GroupChoice): GroupChoice | undefined {
 
 export interface ConnectionOptions {
   readonly data?: string;
-  /** If the data folder is in a database. */
-  readonly finder?: Finder;
+  /** The URL, if the data folder is in a database. */
+  readonly database?: string;
   readonly agent: readonly string[];
   readonly keys?: string;
   readonly timeout: number;

@@ -4,7 +4,6 @@ import { basename, dirname, relative, resolve } from "node:path";
 
 import { QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
-import type { Finder } from "../database/finder.ts";
 import { dialAddress, formatAddress, isLoopback, requireReach } from "../platform/address.ts";
 import { agentSocketName, findSocketPath } from "../files/socket-path.ts";
 import {
@@ -31,19 +30,19 @@ export function reachOf(
   options: ReachOptions,
   places: readonly AgentPlace[] = runningPlaces(agentPlaces(options)),
 ): FollowedReach {
-  return { ...reachThrough(places), finder: options.finder };
+  return { ...reachThrough(places), database: options.database };
 }
 
 export interface FollowedReach extends Reach {
-  /** If the data folder is in a database. Clients that have it follow takeovers. */
-  readonly finder?: Finder | undefined;
+  /** The URL of the data folder, if it is in a database. Clients that have it follow takeovers. */
+  readonly database?: string | undefined;
 }
 
 export interface ReachOptions {
   readonly data?: string;
   readonly agent: readonly string[];
   readonly keys?: string;
-  readonly finder?: Finder;
+  readonly database?: string;
 }
 
 /** Throws `DATA_MISSING` without agents or a folder, `BAD_OPTION` for an invalid address, `DENIED` for another machine without keys. */

@@ -6,6 +6,9 @@ import { rowsOf, agentsTable, mechanismLines, snapshotLines } from "./cluster/ag
 import type { CommandContext } from "./context.ts";
 import { type ExitCode, exitCodes, refusal } from "./failure.ts";
 import { type ConnectionOptions, hasTimeout, newCommand, withConnection } from "./options.ts";
+import { atActiveReplica } from "./in-database.ts";
+import type { QuorateError } from "../core/errors.ts";
+import type { AgentPlace } from "../client/diagnosis/agent-place.ts";
 import { agentPlaces, startCommand } from "./places.ts";
 import { type AgentView, answerMsMax, queryAgents, findLeader } from "../client/diagnosis/query-agents.ts";
 import { urlOf } from "./page-url.ts";
@@ -29,10 +32,10 @@ export function statusCommand(context: CommandContext): Command {
   return context.act(withConnection(command), async (options: StatusOptions) => {
     const places = agentPlaces(options);
     const timeoutMs = hasTimeout(command) ? options.timeout : answerMsMax;
-    const look = async (): Promise<readonly AgentView[]> =>
-      queryAgents(places, timeoutMs, { group: groupDefault });
-    if (options.watch === true) return watch(look, context);
-    const views = await look();
+    const look = async (at: readonly AgentPlace[]): Promise<readonly AgentView[]> =>
+      queryAgents(at, timeoutMs, { group: groupDefault });
+    if (options.watch === true) return watch(look, options, context);
+    const views = await look(places);
     const answering = views.find(({ groups }) => groups.size > 0);
     if (options.url === true && answering !== undefined) {
       const url = urlOf(answering.address, places);
@@ -69,14 +72,18 @@ function show(views: readonly AgentView[], context: CommandContext): void {
   ]);
 }
 
-async function watch(look: () => Promise<readonly AgentView[]>, context: CommandContext): Promise<ExitCode> {
+async function watch(
+  look: (at: readonly AgentPlace[]) => Promise<readonly AgentView[]>,
+  options: StatusOptions,
+  context: CommandContext,
+): Promise<ExitCode> {
   const { out } = context.printers;
   const region = context.liveRegion("out");
-  let last = "";
+  let [last, places] = ["", agentPlaces(options)];
   try {
     while (!context.interrupts.aborted) {
       // oxlint-disable-next-line no-await-in-loop -- one look after the other
-      const views = await look();
+      const views = await look(places);
       const rows = rowsOf(views, groupDefault);
       // Ignore what changes all the time: lag, idleness and peers.
       const steady = { lagMs: 0, hibernating: false, peers: [] };
@@ -86,6 +93,15 @@ async function watch(look: () => Promise<readonly AgentView[]>, context: Command
         region.draw([...agentsTable(rows, out.paint), hint]);
       } else if (text !== last) show(views, context);
       last = text;
+      if (options.database !== undefined && views.every(({ report }) => report === undefined))
+        // oxlint-disable-next-line no-await-in-loop -- before the next look
+        places = await atActiveReplica(options, context.interrupts).then(
+          agentPlaces,
+          (error: QuorateError) => {
+            if (error.code === "DIVERGED") throw error;
+            return places;
+          },
+        );
       // Rejects when interrupted; the loop checks for that itself.
       // oxlint-disable-next-line no-await-in-loop -- and a pause between them
       await setTimeout(refreshMs, undefined, { signal: context.interrupts }).catch(() => {});

@@ -5,6 +5,7 @@ import { dialAddress, formatAddress, isReachable, requireReach, type HostPort } 
 import { ClientLink } from "./client-link.ts";
 import type { StatusReport } from "../net/client-wire.ts";
 import { anyCluster, ofAnotherCluster } from "../files/cluster-id.ts";
+import { RemoteFleet } from "./remote-fleet.ts";
 import { RemoteGateway } from "./remote-gateway.ts";
 import { Timer } from "../platform/timer.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
@@ -52,7 +53,7 @@ export class ClientPool {
   readonly retryMsMax: number | undefined;
   readonly #options: ClientOptions;
   readonly #links = new Map<string, Shared>();
-  readonly #gateways = new Set<RemoteGateway>();
+  readonly #gateways = new Set<RemoteGateway | RemoteFleet>();
   readonly #learnt = new Map<string, string>();
   #others: readonly string[] = [];
   /** The cluster of the last agent that let us in. */
@@ -161,6 +162,14 @@ export class ClientPool {
     this.#gateways.add(gateway);
     if (this.#closed) gateway.close();
     return gateway;
+  }
+
+  /** A new gateway to the fleet, closed with the pool. */
+  fleet(): RemoteFleet {
+    const fleet = new RemoteFleet(this);
+    this.#gateways.add(fleet);
+    if (this.#closed) fleet.close();
+    return fleet;
   }
 
   /** Shares the link to that address, dialling if needed. Returns a function that releases it; the last release closes it. */

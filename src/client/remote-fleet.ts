@@ -1,4 +1,5 @@
 /** A client's gateway to the fleet. Uses any agent that answers, and fails over to another. */
+import type { QuorateError } from "../core/errors.ts";
 import { BackOff } from "../platform/back-off.ts";
 import type { ClientLink, LinkFailure } from "./client-link.ts";
 import type { ClientPool } from "./client-pool.ts";
@@ -23,14 +24,16 @@ export class RemoteFleet implements FleetGateway {
   /** Releases the current agent, or stops the search for one. Undefined if there is neither. */
   #leave: Cancel | undefined;
   readonly #backOff = new BackOff();
+  #closed: { readonly error: QuorateError | undefined } | undefined;
 
   constructor(pool: ClientPool) {
     this.#pool = pool;
   }
 
   ask(request: FleetRequest, done: FleetDone): Cancel {
-    if (isTooLong(request)) {
-      const immediate = setImmediate(() => done({ kind: "full" }));
+    const closed = this.#closed;
+    if (closed !== undefined || isTooLong(request)) {
+      const immediate = setImmediate(() => done({ kind: closed ? "closed" : "full" }, closed?.error));
       return () => clearImmediate(immediate);
     }
     const asked: Asked = { request, repeats: isHarmlessTwice(request), done, cancel: undefined };
@@ -43,7 +46,9 @@ export class RemoteFleet implements FleetGateway {
     };
   }
 
-  close(): void {
+  /** Requests fail with `error`, now and later. */
+  close(error?: QuorateError): void {
+    this.#closed ??= { error };
     this.#end({ kind: "closed" });
   }
 
@@ -51,7 +56,7 @@ export class RemoteFleet implements FleetGateway {
     this.#giveUp();
     const waiting = [...this.#waiting];
     this.#waiting.clear();
-    for (const { done } of waiting) done(answer);
+    for (const { done } of waiting) done(answer, this.#closed?.error);
   }
 
   #send(link: ClientLink, asked: Asked): void {

@@ -9,8 +9,15 @@ import { HeadWatch } from "./watch.ts";
 const lookMs = 5000;
 const takeoverLookMs = 150;
 const renewalLookMs = 50;
+const provenMs = 500;
 /** The least leaves time to connect, so that a short wait does not hide the real error. The most is a timer's limit. */
 const firstLookMs = { least: 1000, most: 2 ** 31 - 1 };
+
+/**
+ * The last writer that this process has seen at work, and until when that counts. A command opens twice, and need wait only once.
+ * It can't hand its finder to its clients: a later client needs a new proof, and must forget a rollback after `recover`.
+ */
+let proven = { url: "", writer: "", untilMs: 0 };
 
 export class Finder {
   /** The last known address of an active replica. */
@@ -34,7 +41,11 @@ export class Finder {
     const endsAtMs = performance.now() + waitMs;
     const finder = new Finder(await openEngine(url));
     try {
-      const head = await finder.#activeHead(waitMs, endsAtMs, signal);
+      const first = await Promise.race([finder.#watch.look(), late(finder.#engine.name, waitMs, signal)]);
+      const isProven = proven.url === url && performance.now() < proven.untilMs;
+      const head = await finder.#activeHead(first, isProven ? proven.writer : undefined, endsAtMs, signal);
+      if (finder.#watch.hasMoved)
+        proven = { url, writer: head.writer, untilMs: performance.now() + provenMs };
       finder.#firstGeneration = head.generation;
       finder.#note(head);
       return finder;
@@ -44,14 +55,18 @@ export class Finder {
     }
   }
 
-  async #activeHead(waitMs: number, endsAtMs: number, signal: AbortSignal | undefined): Promise<Head> {
+  async #activeHead(
+    first: Head | undefined,
+    provenWriter: string | undefined,
+    endsAtMs: number,
+    signal: AbortSignal | undefined,
+  ): Promise<Head> {
     const { name } = this.#engine;
     const watch = this.#watch;
     const hint = "Start one with `quorate up --data URL`, or with `Agent.start`.";
-    let head = await Promise.race([watch.look(), ...(waitMs > 0 ? [late(name, waitMs)] : [])]);
-    while (head !== undefined) {
+    for (let head = first; head !== undefined;) {
       const isServed = head.address !== "";
-      if (isServed && watch.hasMoved) return head;
+      if (isServed && (watch.hasMoved || head.writer === provenWriter)) return head;
       const mayRenew = isServed && !watch.isFree;
       if (!mayRenew && performance.now() >= endsAtMs)
         throw notDone("CANNOT_CONNECT", `No replica of ${name} is active.`, hint);
@@ -110,7 +125,9 @@ export class Finder {
   }
 }
 
-async function late(name: string, waitMs: number): Promise<never> {
-  await sleep(Math.min(Math.max(waitMs, firstLookMs.least), firstLookMs.most), undefined, { ref: false });
+/** Rejects after `waitMs`, where 0 sets no limit, or when the signal aborts. */
+async function late(name: string, waitMs: number, signal: AbortSignal | undefined): Promise<never> {
+  const { least, most } = firstLookMs;
+  await sleep(waitMs > 0 ? Math.min(Math.max(waitMs, least), most) : most, undefined, { ref: false, signal });
   throw notDone("CANNOT_CONNECT", `${name} does not answer.`, "Check the way to it.");
 }

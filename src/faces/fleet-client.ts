@@ -46,11 +46,11 @@ export class FleetClient {
     let mayBeMade = request.kind === "change";
     return this.#attempts.attempt((attempt: Attempt<AnswerOf<Kind>>) => {
       attempt.hasBegun = () => mayBeMade;
-      return this.#gateway.ask(request, (answer) => {
+      return this.#gateway.ask(request, (answer, error) => {
         if (answer.kind === kind) attempt.succeed(answer as AnswerOf<Kind>);
         else {
           if (answer.kind !== "lost" && answer.kind !== "closed") mayBeMade = false;
-          attempt.fail(errorFor(answer));
+          attempt.fail(error ?? errorFor(answer));
         }
       });
     }, wait);

@@ -18,6 +18,7 @@ import { type Database, soakReplicas } from "../soak/replicas.ts";
 import { missingPackage } from "../support/debian.ts";
 import { silentLogger } from "../../src/platform/logger.ts";
 import pg from "pg";
+import { rejectionOf } from "../support/rejection-of.ts";
 import { makeMissingKeys } from "../../src/cli/keys/key-folder.ts";
 
 const missing = await missingPackage(["postgresql", "pgbouncer", "etcd-server"]);
@@ -145,6 +146,9 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     await using agent = await Agent.start({ id: "a", dataDir, onFatal: (error) => errors.push(error) });
     const { map, leases } = agent.group().state;
     await map.put("k", "yesterday", slow);
+    await using client = await connect({ data: dataDir, ...slow });
+    const values = client.group("load", { mechanism: "gossip" }).values()[Symbol.asyncIterator]();
+    const watched = rejectionOf(values.next());
     const own = `WHERE folder = 'f${folders}'`;
     await postgres.query(
       `BEGIN ISOLATION LEVEL REPEATABLE READ; CREATE TABLE heads AS SELECT * FROM quorate_heads ${own}; CREATE TABLE parts AS SELECT * FROM quorate_parts ${own}; COMMIT`,
@@ -160,6 +164,8 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     );
     await vi.waitUntil(() => errors.length > 0, 30_000);
     expect((errors[0] as QuorateError).code).toBe("DIVERGED");
+    expect(await watched).toMatchObject({ code: "DIVERGED" });
+    await client.close();
     await expect(Agent.start({ id: "b", dataDir })).rejects.toThrow("has gone back in time");
     expect(await place.json(["recover", "--data", dataDir])).toMatchObject({ changed: false });
     await place.json(["recover", "--data", dataDir, "--force"]);
@@ -333,6 +339,38 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
       code: 0,
     });
     await first.end("SIGKILL");
+  });
+
+  test("is followed through a takeover by the commands that run until Ctrl-C", async () => {
+    await using place = new Workplace();
+    const data = urls.Postgres();
+    const replica = (): ReturnType<Workplace["start"]> =>
+      place.start(["agent", "--data", data, "--listen", "127.0.0.1:0"]);
+    const first = replica();
+    await first.shows(/127\.0\.0\.1:\d+/);
+    const [status, backups, gates] = [
+      place.start(["status", "--watch", "--data", data]),
+      place.start(["backup", "backups", "--every", "1s", "--json", "--data", data]),
+      place.start(["gates", "--watch", "--data", data]),
+    ];
+    await using client = await connect({ data, ...slow });
+    const { state } = client.group();
+    const ask = async (gate: string): Promise<unknown> =>
+      state.gates.once(gate, {}, () => null, { approvers: ["ann"], whenAsked: "return", ...slow });
+    await ask("before");
+    await Promise.all([status.shows(/leader/), backups.shows(/"index"/), gates.shows(/gate=before/)]);
+    const [, address = ""] = await replica().shows(/standing by[^]*?(127\.0\.0\.1:\d+)/);
+    await first.end("SIGKILL");
+    const version = await state.map.put("k", "after", slow);
+    await ask("after");
+    await Promise.all([status.shows(new RegExp(address)), gates.shows(new RegExp(`${address}/#gate=after`))]);
+    await vi.waitUntil(
+      () => [...backups.stdout.matchAll(/"index": ?(\d+)/g)].some(([, index]) => Number(index) >= version),
+      30_000,
+    );
+    expect(await Promise.all([status, backups, gates].map(async (command) => command.end()))).toEqual([
+      0, 0, 0,
+    ]);
   });
 
   test("that was served with keys is not served without", async () => {

@@ -77,8 +77,8 @@ export const databaseBugs = [
     ...copied,
     bug: "a client trusts the address in a head that stands still",
     file: "src/database/finder.ts",
-    text: "isServed && watch.hasMoved",
-    becomes: "isServed",
+    text: "(watch.hasMoved ||",
+    becomes: "(true ||",
   },
   {
     ...copied,
