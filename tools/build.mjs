@@ -87,6 +87,13 @@ const packagesOnDemand = {
       : null,
 };
 
+/** `cli/quorate.ts` leaves commands with a database to `main.js`. @type {import("rolldown").Plugin} */
+const noDatabases = {
+  name: "no-databases",
+  load: (id) =>
+    /src.database.finder\.ts$/.test(id) ? `throw new Error("tools/build.mjs leaves databases out");` : null,
+};
+
 /** The SDK's validator of JSON Schema is a third of it. It checks only the forms of elicitation, which we don't use. @type {import("rolldown").Plugin} */
 const noValidator = {
   name: "no-validator",
@@ -108,7 +115,7 @@ const outputFiles = [
     chunkFileNames: chunkName,
     minify: keepingNames,
   })),
-  ...(await bundled(["cli/quorate"], [packagesOnDemand, ownCodeOnly], {
+  ...(await bundled(["cli/quorate"], [packagesOnDemand, noDatabases, ownCodeOnly], {
     format: "cjs",
     entryFileNames: "[name].cjs",
     codeSplitting: false,

@@ -349,7 +349,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     const first = replica();
     await first.shows(/127\.0\.0\.1:\d+/);
     const [status, backups, gates] = [
-      place.start(["status", "--watch", "--data", data]),
+      place.start(["status", "--watch", `--data=${data}`]),
       place.start(["backup", "backups", "--every", "1s", "--json", "--data", data]),
       place.start(["gates", "--watch", "--data", data]),
     ];
