@@ -93,35 +93,40 @@ class Quorate:
     @contextmanager
     def take(self, queue: str, wait: float = DAY) -> Iterator[Any]:
         """The next task; None if none came. Done when the block ends, and tried again later if that raises."""
-        path, claim, until = f"/v1/queues/{quote(queue, safe='')}", uuid.uuid4().hex, time.monotonic() + wait
-        task = None
-        while task is None and time.monotonic() < until:
-            task = self.ask("POST", f"{path}/take", claim=claim, wait=_span(until))["task"]
-        if task is None:
-            yield None
-            return
+        path, claim, until = f"/v1/queues/{quote(queue, safe='')}", uuid.uuid4().hex, _now() + wait
+        while not (task := self.ask("POST", f"{path}/take", claim=claim, wait=_span(until))["task"]):
+            if _now() >= until:
+                yield None
+                return
         mine = {"id": task["id"], "token": task["token"]}
         try:
             with self._held(0, 30, "POST", f"{path}/renew", mine):
                 yield task
         except BaseException as error:
-            delay = 1000 * 2 ** (task["attempt"] - 1)
-            self.ask("POST", f"{path}/back", {**mine, "reason": repr(error), "delayMs": delay})
+            delay = 1000 * 2 ** min(task["attempt"] - 1, 16)
+            self.ask("POST", f"{path}/back", {**mine, "reason": repr(error)[:150], "delayMs": delay})
             raise
         self.ask("POST", f"{path}/done", mine)
 
     @contextmanager
     def _held(self, wait: float, ttl: float, *request: Any, **query: Any) -> Iterator[tuple[Any, Lease]]:
         """Repeats the request until it is granted, and then in a thread, which renews what it was granted."""
-        query["ttl"], until = f"{ttl}s", time.monotonic() + wait
+        query["ttl"], until = f"{ttl}s", _now() + wait
         while True:
+            asked = _now()
             try:
                 answer = self.ask(*request, **query, **({"wait": _span(until)} if wait else {}))
-                break
             except QuorateError as error:
-                if "remainingMs" not in error.found or time.monotonic() >= until:
+                mayPass = "remainingMs" in error.found or error.found.get("kind") in ("asking", "uncertified")
+                if not mayPass or _now() >= until:
                     raise
-        lease = Lease(answer.get("token", 0), ttl, lambda: self.ask(*request, **query, seconds=ttl / 4))
+                continue
+            # The grant may be as old as the request. After a wait in line, or a pause of this process, ask again.
+            if _now() < asked + ttl / 3 or answer.get("kind") == "alreadyRan":
+                break
+            if asked > until + 20:
+                raise QuorateError("TIMEOUT", "Each answer came too late.", "Give a longer ttl.", "unknown")
+        lease = Lease(answer.get("token", 0), ttl, asked, lambda: self.ask(*request, **query, seconds=ttl / 4))
         try:
             yield answer, lease
         finally:
@@ -163,15 +168,15 @@ class Quorate:
 class Lease:
     """`token`: give it to what you change, which can then refuse lower ones than it has seen."""
 
-    def __init__(self, token: int, ttl: float, renew: Callable[[], Any]) -> None:
+    def __init__(self, token: int, ttl: float, asked: float, renew: Callable[[], Any]) -> None:
         self.token, self._ttl, self._renew = token, ttl, renew
-        self._until, self._ended = time.monotonic() + ttl * 0.9, threading.Event()
+        self._until, self._ended = asked + ttl * 0.9, threading.Event()
         self._thread = threading.Thread(target=self._keep, daemon=True)
         self._thread.start()
 
     @property
     def lost(self) -> bool:
-        return time.monotonic() > self._until
+        return _now() > self._until
 
     def check(self) -> None:
         if self.lost:
@@ -184,7 +189,7 @@ class Lease:
 
     def _keep(self) -> None:
         while not self._ended.wait(self._ttl / 3) and not self.lost:
-            asked = time.monotonic()
+            asked = _now()
             try:
                 isSame = self._renew().get("token", self.token) == self.token
                 self._until = asked + self._ttl * 0.9 if isSame else 0
@@ -211,8 +216,14 @@ class _Connection(HTTPConnection):
         self.sock.connect(self._path)
 
 
+def _now() -> float:
+    """Goes on while the machine sleeps, as the time of a lock does."""
+    clock = getattr(time, "CLOCK_BOOTTIME", getattr(time, "CLOCK_MONOTONIC", None))
+    return time.monotonic() if clock is None else time.clock_gettime(clock)
+
+
 def _span(until: float) -> str:
-    return f"{min(10, max(0.001, until - time.monotonic())):.3f}s"
+    return f"{min(10, max(0.001, until - _now())):.3f}s"
 
 
 def _sockets() -> list[str]:

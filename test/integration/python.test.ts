@@ -90,11 +90,34 @@ test("the lock of a killed or stopped holder is free after its TTL, and the stop
   expect(stopped.stderr).toContain("LEASE_LOST");
 });
 
+test("a process that stood still while it was granted a lock or a gate does not act on that grant", async () => {
+  const program = python(
+    "def pause(meanwhile):",
+    "  def late(*request, **query):",
+    "    del q.ask",
+    "    answer = q.ask(*request, **query)",
+    "    meanwhile(Quorate())",
+    "    return answer",
+    "  q.ask = late",
+    "pause(lambda other: other.ask('PUT', '/v1/leases/paused', claim='other', wait='10s'))",
+    "try:",
+    "  with q.lock('paused', wait=0, ttl=1): print('inside')",
+    "except QuorateError as error: print(error.code)",
+    "def rerun(other):",
+    "  try: other.once('paused', 1, print)",
+    "  except QuorateError as error: other.ask('POST', '/v1/gates/paused/resolve', {'token': error.found['token']})",
+    "  other.once('paused', 1, lambda _: 'by the other')",
+    "pause(rerun)",
+    "print(q.once('paused', 1, lambda _: 'twice', ttl=1))",
+  );
+  expect(await outputOf(program)).toBe("CONFLICT\nby the other");
+});
+
 test("a task that fails is tried again", async () => {
   const work = python(
     "q.add('mail/letters', 'ann')",
     "try:",
-    "  with q.take('mail/letters') as task: raise ValueError('no stamp')",
+    "  with q.take('mail/letters', wait=0) as task: raise ValueError('no stamp' * 100)",
     "except ValueError: pass",
     "with q.take('mail/letters') as task: print(task['value'], task['attempt'])",
     "with q.take('mail/letters', wait=0.1) as task: print(task)",
