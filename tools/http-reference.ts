@@ -39,10 +39,12 @@ Every request that an agent answers. [The guide](guides/http.md) shows how to be
 - \`Authorization: Bearer TOKEN\` proves [a name and a role](guides/access.md).
 - \`Idempotency-Key\` makes a repeated request count once, at any agent. Requests that acquire something ignore it: repeat those with the same \`claim\`.
   So do those for shared values, members, transfers, new tokens, logins and hooks.
-- Requests that stream do so with \`Accept: text/event-stream\`, and go on after \`Last-Event-ID\`. A stream that fails or is denied
+- Requests that stream do so with \`Accept: text/event-stream\`, and go on after \`Last-Event-ID\`. Except for the map and shared
+  values, the events with that id come again. A stream that fails or is denied
   ends with an event \`problem\`. If its client loses a right, the connection is closed without one.
   Without \`from\`, a stream of the map, leases, areas or motions begins with an \`id\` that has no \`data\`. An id beyond the log gets 400.
   Shared values that resume at another agent, or after its restart, begin with an event \`reset\`: drop the values that you have.
+- Time alone wakes no stream and no request with \`from\`: an expiry or a deadline shows with the next command, or when \`wait\` is over.
 - Errors are \`application/problem+json\`, with a [\`code\`](errors.md), a \`hint\` and an \`outcome\`.
 - A field with \`?\` may be absent.
 

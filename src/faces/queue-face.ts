@@ -37,6 +37,7 @@ import {
 } from "./options.ts";
 import { checkWork, doTasks, type WorkOptions } from "./queue-workers.ts";
 import { stopListeningToAbort, listenToAbort } from "./signals.ts";
+import { clockTickMs } from "./keep-alive.ts";
 import { TableClient } from "./table-client.ts";
 
 /** Options of `enqueue`. */
@@ -162,6 +163,8 @@ export function queueFace<V extends Json>(client: GroupClient, machine: string):
     },
     find: async (queue, id, call) => {
       const argument = { name: table.named(queue), id: checkToken(id, "id") };
+      // This read makes the machine notice a claim or a delay that has ended.
+      await get(queue, call);
       return (await table.ask<TaskPlace | null>("task", argument, checkRead(call))) ?? undefined;
     },
     blocked: async (queue, call) => {
@@ -293,8 +296,10 @@ class TaskClaim<V extends Json> {
   /** Waits for a task or the deadline. Asks when notified, when a delayed task is due, and every `lookMs`. */
   async #wait(signal: AbortSignal): Promise<HeldTask<V> | undefined> {
     const { clock } = this.#table.client;
-    const { name, worker } = this.#argument;
+    const { name, worker, ttlMs } = this.#argument;
     const deadlineMs = this.#deadlineMs;
+    // Nobody tells us of another worker's claim. Its TTL is likely ours, so we look often enough to see when it ends.
+    const pauseMs = Math.min(lookMs, Math.max(ttlMs, clockTickMs));
     for (let isFirst = true; ; isFirst = false) {
       const leftMs = deadlineMs - clock.nowMs();
       if (leftMs <= 0 && !isFirst) return undefined;
@@ -309,7 +314,7 @@ class TaskClaim<V extends Json> {
         await task.decline();
         continue;
       }
-      const newsTimeoutMs = Math.min(lookMs, answer.dueMs + 1, deadlineMs - clock.nowMs());
+      const newsTimeoutMs = Math.min(pauseMs, answer.dueMs + 1, deadlineMs - clock.nowMs());
       if (newsTimeoutMs <= 0) return undefined;
       await this.#table.waitForNews(queueTopic(name, worker), index, { timeoutMs: newsTimeoutMs, signal });
     }

@@ -56,7 +56,8 @@ async function acquire(request: Request<"", typeof claiming, typeof wanted>): Pr
     table,
     areaTopic(own.claim),
     async () => table.commandWithClaim<AreaAnswer>("acquire", argument, askedAgain(request)),
-    ({ kind }) => kind !== "waiting",
+    (told) =>
+      told.kind === "waiting" ? Math.min(...told.inTheWay.map((one) => one.remainingMs)) : undefined,
     query.wait ?? 0,
     signal,
   );

@@ -104,13 +104,41 @@ test("a renewal of one of several places needs the token of its own claim", asyn
   expect(await agent.ask("PUT", `/v1/leases/gpu?claim=two&token=${String(two["token"])}`)).toEqual(two);
 });
 
-test("a worker that waits asks again when a delayed task is due", async () => {
+test.for([
+  ["POST /v1/queues/mail/tasks", "POST /v1/queues/mail/take?", { value: 1, delayMs: 300 }],
+  ["PUT /v1/leases/deploy?ttl=300ms", "PUT /v1/leases/deploy?", {}],
+  ["PUT /v1/areas?ttl=300ms", "PUT /v1/areas?as=other&", { areas: ["src"] }],
+  ["POST /v1/gates/pay/begin?ttl=300ms", "POST /v1/gates/pay/begin?", {}],
+] as const)(
+  "after %s, a request that waits asks again when that time is over",
+  async ([first, then, body]) => {
+    const agent = await runningAgent();
+    const waits = vi.spyOn(TableClient.prototype, "waitForNews");
+    onTestFinished(() => waits.mockRestore());
+    const ask = async (line: string): Promise<unknown> =>
+      agent.ask(...(line.split(" ") as [string, string]), body);
+    expect(await ask(first)).toMatchObject({ status: 200 });
+    // The gate is in doubt by then.
+    expect(await ask(`${then}wait=30s`)).toMatchObject({ status: first.includes("gates") ? 409 : 200 });
+    expect(waits.mock.calls.filter(([, , { timeoutMs }]) => timeoutMs > 301)).toEqual([]);
+  },
+);
+
+test("a worker whose wait is over leaves the line, so that the next task wakes another one", async () => {
   const agent = await runningAgent();
-  const waits = vi.spyOn(TableClient.prototype, "waitForNews");
-  onTestFinished(() => waits.mockRestore());
-  await agent.ask("POST", "/v1/queues/mail/tasks", { value: "later", delayMs: 300 });
-  expect(await agent.ask("POST", "/v1/queues/mail/take?wait=30s")).toMatchObject({
-    task: { value: "later" },
-  });
-  expect(waits.mock.calls.filter(([, , { timeoutMs }]) => timeoutMs > 301)).toEqual([]);
+  expect(await agent.ask("POST", "/v1/queues/mail/take?wait=200ms")).toMatchObject({ task: null });
+  expect(await agent.ask("POST", "/v1/queues/other/tasks", { value: 1 })).toMatchObject({ status: 200 });
+  // A queue is listed for as long as it has a task or a waiter.
+  expect(await agent.ask("GET", "/v1/queues")).toMatchObject({ queues: [{ name: "other" }] });
+});
+
+test("a task whose worker has gone silent is not shown as claimed", async () => {
+  const agent = await runningAgent();
+  const { id } = (await agent.ask("POST", "/v1/queues/mail/tasks", { value: 1 })) as unknown as {
+    id: number;
+  };
+  await agent.ask("POST", "/v1/queues/mail/take?ttl=300ms");
+  await expect
+    .poll(async () => agent.ask("GET", `/v1/queues/mail/tasks/${id}`))
+    .toMatchObject({ state: "ready" });
 });

@@ -76,27 +76,23 @@ export function askedAgain(request: Asked): CheckedCall {
 }
 
 /**
- * Asks again on news of `topic`, and often enough to notice that time has passed, until `isOver` or `waitMs` is over.
- * `dueMsOf`: when the answer will change without news.
+ * Asks again on news of `topic`, and often enough to notice that time has passed, for up to `waitMs`. `dueMsOf`: undefined for a final
+ * answer, or else when it may change without news.
  */
 export async function askUntil<Answer>(
   table: TableClient,
   topic: string,
   ask: () => Promise<Answered<Answer>>,
-  isOver: (answer: Answer) => boolean,
+  dueMsOf: (answer: Answer) => number | undefined,
   waitMs: number,
   signal: AbortSignal,
-  dueMsOf: (answer: Answer) => number = () => clockTickMs,
 ): Promise<Answer> {
   const deadlineMs = performance.now() + waitMs;
   for (;;) {
     const { answer, index } = await ask();
-    const leftMs = deadlineMs - performance.now();
-    if (isOver(answer) || leftMs <= 0) return answer;
-    await table.waitForNews(topic, index, {
-      timeoutMs: Math.min(leftMs, clockTickMs, dueMsOf(answer)),
-      signal,
-    });
+    const [dueMs, leftMs] = [dueMsOf(answer), deadlineMs - performance.now()];
+    if (dueMs === undefined || leftMs <= 0) return answer;
+    await table.waitForNews(topic, index, { timeoutMs: Math.min(leftMs, clockTickMs, dueMs + 1), signal });
   }
 }
 

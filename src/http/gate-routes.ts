@@ -140,7 +140,7 @@ export const gateRoutes: readonly Route[] = [
         table,
         gateTopic(name),
         ask,
-        (heard) => !isWaiting(heard),
+        (told) => (told.kind === "running" ? told.remainingMs : isWaiting(told) ? Infinity : undefined),
         query.wait ?? 0,
         signal,
       );

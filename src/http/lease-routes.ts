@@ -103,7 +103,7 @@ async function acquire(request: Asked): Promise<Held> {
     table,
     leaseTopic(name, own),
     async () => table.commandWithClaim<AcquireAnswer>("acquire", argument, askedAgain(request)),
-    ({ kind }) => kind !== "waiting",
+    (told) => (told.kind === "waiting" ? told.remainingMs : undefined),
     asked.wait ?? 0,
     signal,
   );

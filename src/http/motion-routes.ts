@@ -138,7 +138,7 @@ export const motionRoutes: readonly Route[] = [
         table,
         motionTopic(name, "closed"),
         async () => table.commandToRead<MotionState | null>("look", { name }, checkedCall(request)),
-        (state) => state?.outcome !== undefined || state === null,
+        (state) => (state === null || state.outcome !== undefined ? undefined : Infinity),
         request.query.wait ?? 0,
         request.signal,
       );

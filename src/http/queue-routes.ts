@@ -1,8 +1,9 @@
 /** Task queues. A worker takes a task, does it, and acknowledges it. */
 import * as v from "valibot";
 
+import { ordinaryCall } from "../faces/options.ts";
 import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts";
-import { askedAgain, askUntil, checkedCall, claiming, newClaim } from "./claims.ts";
+import { askedAgain, askUntil, checkedCall, claiming, newClaim, placeMs } from "./claims.ts";
 import { atOf, callOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting, whole } from "./query.ts";
@@ -102,16 +103,23 @@ export const queueRoutes: readonly Route[] = [
       const name = table.named(request.path.name);
       const worker = newClaim(query.claim);
       const ttlMs = query.ttl;
-      const argument = { name, worker, ttlMs, waitMs: Math.min(query.wait ?? 0, ttlMs) };
-      const answer = await askUntil(
-        table,
-        queueTopic(name, worker),
-        async () => table.command<ClaimAnswer>("claim", argument, askedAgain(request)),
-        ({ kind }) => kind === "task",
-        query.wait ?? 0,
-        signal,
-        (told) => (told.kind === "empty" ? told.dueMs + 1 : Infinity),
-      );
+      const waitMs = query.wait ?? 0;
+      const argument = { name, worker, ttlMs, waitMs: Math.min(waitMs, placeMs) };
+      let answer: ClaimAnswer | undefined;
+      try {
+        answer = await askUntil(
+          table,
+          queueTopic(name, worker),
+          async () => table.command<ClaimAnswer>("claim", argument, askedAgain(request)),
+          (told) => (told.kind === "empty" ? told.dueMs : undefined),
+          waitMs,
+          signal,
+        );
+      } finally {
+        // The group tells only one worker of a new task, so it must not tell one that is gone.
+        if (answer?.kind !== "task" && waitMs > 0)
+          table.command("leave", { name, worker }, ordinaryCall).catch(() => {});
+      }
       if (answer.kind !== "task") return { name, task: null };
       const { kind: _, ...task } = answer;
       return { name, task: { ...task, ttlMs } };
