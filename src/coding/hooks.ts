@@ -7,7 +7,6 @@ import { checkRead, ordinaryCall } from "../faces/options.ts";
 import type { TableClient } from "../faces/table-client.ts";
 import { holderLine, oneLine } from "../faces/who.ts";
 import type { AreaAnswer, AreaHolder } from "../state/areas.ts";
-import type { MotionFace } from "../faces/motion-face.ts";
 import { ChangeWatch } from "./change-watch.ts";
 import { edited, editing, editMs, endCleanEdits, inOtherWorktrees } from "./edits.ts";
 import { editedFiles, type HookEvent, notesFor, refusal } from "./hook-event.ts";
@@ -30,7 +29,6 @@ export interface HookCall {
   readonly isStrict: boolean;
   /** Access to the areas as the client of this name. */
   readonly areasAs: (name: string) => { readonly face: AreaFace; readonly table: TableClient<AreaHolder> };
-  readonly motions: () => MotionFace;
 }
 
 export class Hooks {
@@ -43,7 +41,6 @@ export class Hooks {
       { kind, id: event.session_id, side: "hooks", pid },
       {
         list: async () => call.areasAs(kind).face.list(),
-        motions: async () => call.motions().list(),
         take: async (key, area, intent) => {
           const answer = await acquire(call.areasAs(key).table, area, intent, nameMs, `${key} ${area}`);
           return answer.kind === "held" ? answer.token : undefined;

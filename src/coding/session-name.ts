@@ -5,8 +5,7 @@
 import { createHash } from "node:crypto";
 import { hostname } from "node:os";
 
-import { notDone, type QuorateError } from "../core/errors.ts";
-import type { MotionState } from "../faces/motion-face.ts";
+import { notDone } from "../core/errors.ts";
 import { sessionAreas } from "../faces/who.ts";
 import type { AreaHolder } from "../state/areas.ts";
 
@@ -20,13 +19,10 @@ export interface SessionId {
   readonly side: "hooks" | "server";
   /** The process of a host that runs only one session at a time, and gives it a new id at `/clear`. */
   readonly pid: number | undefined;
-  /** The name that it had before it was idle. */
-  readonly earlierName?: string | undefined;
 }
 
 export interface NameTaker<Held> {
   list(): Promise<readonly AreaHolder[]>;
-  motions(): Promise<readonly MotionState[]>;
   /** Takes the area as the client `key`. Resolves to undefined if another client has it. */
   take(key: string, area: string, intent: string): Promise<Held | undefined>;
 }
@@ -35,7 +31,7 @@ export function sessionKey({ kind, id }: SessionId): string {
   return `session-${createHash("sha256").update(`${kind} ${id}`).digest("hex").slice(0, 16)}`;
 }
 
-/** The session's name if it has one, or else a free one. */
+/** The session's name if it has one, or else the lowest free number. */
 export async function takeName<Held>(
   session: SessionId,
   taker: NameTaker<Held>,
@@ -51,8 +47,9 @@ export async function takeName<Held>(
     // oxlint-disable-next-line no-await-in-loop -- another session was faster
     const named = (await taker.list()).filter(({ areas }) => areas[0]!.startsWith(prefix));
     const own = named.find(({ holder, intent = "" }) => holder === key || links.includes(intent));
-    // oxlint-disable-next-line no-await-in-loop -- the same
-    const area = own?.areas[0] ?? sessionAreas + (await freeName(session, named, taker));
+    let number = 1;
+    while (named.some(({ areas }) => areas[0] === `${prefix}${number}`)) number += 1;
+    const area = own?.areas[0] ?? `${prefix}${number}`;
     // oxlint-disable-next-line no-await-in-loop -- the same
     const held = await taker.take(own?.holder ?? key, area, intentOf(side));
     if (held !== undefined) return { name: area.slice(sessionAreas.length), held };
@@ -62,27 +59,4 @@ export async function takeName<Held>(
     "This session gets no name.",
     `See who holds ${sessionAreas} with: quorate who ${sessionAreas}`,
   );
-}
-
-/**
- * Its earlier name, or else the lowest free number. Ballots go by name, so a name that has voted on an open motion stays with its session:
- * otherwise another session could replace that ballot, and this one could vote again.
- */
-async function freeName(
-  { kind, earlierName }: SessionId,
-  named: readonly AreaHolder[],
-  taker: NameTaker<unknown>,
-): Promise<string> {
-  const taken = new Set(named.map(({ areas }) => areas[0]!.slice(sessionAreas.length)));
-  if (earlierName !== undefined && !taken.has(earlierName)) return earlierName;
-  const motions = await taker.motions().catch((error: QuorateError) => {
-    // A role that is limited to some names can't list motions.
-    if (error.code === "DENIED") return [];
-    throw error;
-  });
-  for (const { voters, missing } of motions.filter(({ outcome }) => outcome === undefined))
-    for (const voter of voters) if (!missing.includes(voter)) taken.add(voter);
-  let number = 1;
-  while (taken.has(`${kind}-${number}`)) number += 1;
-  return `${kind}-${number}`;
 }

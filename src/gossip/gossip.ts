@@ -343,7 +343,7 @@ export class Gossip implements Core<GossipProtocol> {
     const { gossipIntervalMs, probeIntervalMs } = this.#options.timings;
     this.#gossipAt = nextIntervalStart(this.#gossipAt, gossipIntervalMs, now);
     if (this.#receipts.isWaiting) this.#askForReceipts();
-    if (!this.#hasNews || this.#gossipToSome(now)) return;
+    if (!this.#hasNews || this.#gossipToSome(now) || this.#receipts.isWaiting) return;
     // No peer is alive: try again at the slower pace of probes.
     this.#gossipAt = nextIntervalStart(this.#gossipAt, probeIntervalMs, now);
   }

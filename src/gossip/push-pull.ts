@@ -18,8 +18,8 @@ export interface PushPullOptions {
 
 /** How often the seeds are asked while no member is known. */
 const joinMicros = 1_000_000;
-/** Seeds that have not answered after this many probe intervals count as down. */
-const joinIntervalsMax = 2;
+/** Seeds that have not answered after this time count as down. It is well below the default timeout of a call. */
+const seedsAnswerMicros = 2_000_000;
 /** Dead members that one agent tries at a time. */
 const triesMax = 8;
 
@@ -30,6 +30,8 @@ export class PushPull {
   #reconnectAt: Micros;
   #joinAt: Micros;
   #joiningUntil = 0;
+  /** One answer is not enough: that seed may be as new as this agent. */
+  #answersMissing = 0;
 
   constructor(options: PushPullOptions, now: Micros) {
     const { seeds, random, timings } = options;
@@ -38,18 +40,17 @@ export class PushPull {
     this.#exchangeAt = (now + random.unit() * timings.exchangeIntervalMs * 1000) as Micros;
     this.#reconnectAt = (now + random.unit() * timings.reconnectIntervalMs * 1000) as Micros;
     this.#joinAt = now;
-    this.#expectAnswer(seeds, now);
+    this.#expectAnswers(seeds, now);
   }
 
   /** A seed may be about to answer, so the members that this agent knows may be far from all. */
   isJoining(now: Micros): boolean {
-    return now < this.#joiningUntil;
+    return this.#answersMissing > 0 && now < this.#joiningUntil;
   }
 
-  #expectAnswer(seeds: readonly Address[], now: Micros): void {
-    const { membership, timings } = this.#options;
-    if (seeds.some((seed) => seed !== membership.card.address))
-      this.#joiningUntil = now + joinIntervalsMax * timings.probeIntervalMs * 1000;
+  #expectAnswers(seeds: readonly Address[], now: Micros): void {
+    this.#answersMissing = seeds.filter((seed) => seed !== this.#options.membership.card.address).length;
+    this.#joiningUntil = now + seedsAnswerMicros;
   }
 
   get deadline(): Micros {
@@ -74,7 +75,7 @@ export class PushPull {
 
   join(seeds: readonly Address[], now: Micros): void {
     this.#seeds = [...new Set([...this.#seeds, ...seeds])];
-    this.#expectAnswer(seeds, now);
+    this.#expectAnswers(seeds, now);
     this.#askSeeds(seeds, now);
   }
 
@@ -82,7 +83,7 @@ export class PushPull {
   answer(from: Address, wantsAnswer: boolean, now: Micros): void {
     // Answer before we merge: a sender that we take for dead must hear so to refute it.
     if (wantsAnswer) this.#exchange(from, "answer", now);
-    else this.#joiningUntil = 0;
+    else this.#answersMissing -= 1;
     // When a whole fleet starts, the first peer may know as little as we do. Ask another one soon.
     const { roster } = this.#options.membership;
     if (roster.thereCount === 0) this.#exchangeAt = (now + joinMicros) as Micros;

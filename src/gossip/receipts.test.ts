@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { agentId } from "../core/index.ts";
 import { Receipts } from "./receipts.ts";
 import { aCard, SteppedAgent } from "./test-members.ts";
+import { gossipProfiles } from "./timings.ts";
 import { keyFor } from "./test-values.ts";
 
 const [b, c, d] = [agentId("b"), agentId("c"), agentId("d")];
@@ -61,9 +62,12 @@ describe("G12: a wait for receipts", () => {
     expect(seen()).toBe(2);
   });
 
-  test("of a new agent lasts until a seed has named the members, or stays silent", () => {
+  test("of a new agent lasts until its seeds have named the members, or stay silent", () => {
     const waiting = (): { agent: SteppedAgent; isSeen: () => boolean } => {
-      const agent = new SteppedAgent({ seeds: [aCard("b").address] });
+      const agent = new SteppedAgent({
+        seeds: [aCard("b").address, aCard("c").address],
+        timings: gossipProfiles.wan,
+      });
       agent.act((core, now, out) => core.write(keyFor("max/m"), 1, now, out));
       agent.act((core, now, out) => core.awaitReceipts(1, "all", now, out));
       return { agent, isSeen: () => agent.events.some(({ kind }) => kind === "seen") };
@@ -73,6 +77,9 @@ describe("G12: a wait for receipts", () => {
     agent.runTo(300);
     expect(isSeen()).toBe(false);
     agent.hear("b", { kind: "receipt", from: b, generation: agent.core.values.own!.generation, through: 1 });
+    expect(isSeen(), "b may be as new as this agent").toBe(false);
+    agent.hear("c", { kind: "exchange", from: aCard("c"), wantsAnswer: false, cards: [], doubts: [] });
+    agent.hear("c", { kind: "receipt", from: c, generation: agent.core.values.own!.generation, through: 1 });
     expect(isSeen()).toBe(true);
 
     const alone = waiting();

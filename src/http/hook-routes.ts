@@ -44,7 +44,6 @@ export const hookRoutes: readonly Route[] = [
         pid: query.pid === undefined ? undefined : Number(query.pid),
         isStrict: query.worktrees === "refuse",
         areasAs: (name) => ({ face: groupAs(name).log.state.areas, table: groupAs(name).areas }),
-        motions: () => groupAs(path.kind).log.state.motions,
       });
     },
   }),

@@ -40,7 +40,6 @@ export class Caller {
   readonly #options: McpOptions;
   #session: Promise<Session> | undefined;
   #id: string | undefined;
-  #earlierName: string | undefined;
   #idle: Timer | undefined;
   /** What the model has lost and has not been told about yet. */
   #lost: string[] = [];
@@ -125,18 +124,11 @@ export class Caller {
     const inClaude = kind === "claude" ? process.env["CLAUDE_CODE_SESSION_ID"] : undefined;
     const id = (this.#id ??= inClaude ?? randomUUID());
     const pid = inClaude === undefined ? undefined : process.ppid;
-    const opening = (this.#session ??= Session.open(open, {
-      kind,
-      id,
-      side: "server",
-      pid,
-      earlierName: this.#earlierName,
-    }));
+    const opening = (this.#session ??= Session.open(open, { kind, id, side: "server", pid }));
     const session = await opening.catch(async (error: unknown) => {
       if (this.#session === opening) this.#session = undefined;
       throw error;
     });
-    this.#earlierName = session.name;
     if (!session.isOver) return session;
     if (this.#session === opening) await this.close();
     return this.#open();

@@ -56,7 +56,6 @@ export class Session {
     try {
       const { name, held } = await takeName(id, {
         list: async () => (await logOf(sessionKey(id))).state.areas.list(),
-        motions: async () => (await logOf(sessionKey(id))).state.motions.list(),
         take: async (key, area, intent) => {
           // The name outlives a killed session's other leases, so that the next session does not inherit them.
           const tried = await (await logOf(key)).state.areas.tryAcquire(area, { intent, ttlMs: 2 * ttlMs });

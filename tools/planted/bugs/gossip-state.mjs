@@ -105,11 +105,11 @@ export const gossipStateBugs = [
     pitfall: 65,
     bug: "a new agent that knows no members yet takes itself for all of them",
     file: "src/gossip/push-pull.ts",
-    text: "return now < this.#joiningUntil;",
+    text: "return this.#answersMissing > 0 && now < this.#joiningUntil;",
     becomes: "return false;",
     unseen: "an agent that is cut off does the same, and may",
     test: "src/gossip/receipts.test.ts",
-    title: "of a new agent lasts until a seed has named the members, or stays silent",
+    title: "of a new agent lasts until its seeds have named the members, or stay silent",
   },
   {
     pitfall: 66,
