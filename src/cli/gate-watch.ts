@@ -32,7 +32,7 @@ export async function watchRequests(
         url =
           options.url ??
           (await atActiveReplica(options, signal)
-            .then(pageUrl)
+            .then(async (now) => pageUrl(now, last))
             .catch(() => last));
         await tell(
           request,

@@ -2,7 +2,8 @@
 import { type Command, InvalidArgumentError } from "commander";
 
 import type { AgentPlace } from "../client/diagnosis/agent-place.ts";
-import { queryAgent, answerMsMax } from "../client/diagnosis/query-agents.ts";
+import { type AgentView, queryAgent, answerMsMax } from "../client/diagnosis/query-agents.ts";
+import { takesPart } from "../net/gateway.ts";
 import type { ConnectionOptions } from "./options.ts";
 import { agentPlaces, runningPlaces } from "./places.ts";
 
@@ -24,11 +25,27 @@ export function withUrl(command: Command): Command {
   );
 }
 
-export async function pageUrl(options: PageOptions): Promise<string> {
+/** That of the first agent that serves. `last` comes first, because a browser is signed in to one agent only. */
+export async function pageUrl(options: PageOptions, last?: string): Promise<string> {
   if (options.url !== undefined) return options.url;
   const places = runningPlaces(agentPlaces(options));
-  const views = await Promise.all(places.map(async (place) => queryAgent(place, answerMsMax)));
+  const rank = ({ address }: AgentPlace): number => Number(urlOf(address, places) !== last);
+  const asked = places
+    .toSorted((a, b) => rank(a) - rank(b))
+    .map(async (place) => queryAgent(place, answerMsMax));
+  const views: AgentView[] = [];
+  for (const answer of asked) {
+    // oxlint-disable-next-line no-await-in-loop -- all are asked at once, and heard in order
+    const view = await answer;
+    if (servesPage(view)) return urlOf(view.address, places);
+    views.push(view);
+  }
   return urlOf((views.find(({ report }) => report !== undefined) ?? views[0]!).address, places);
+}
+
+/** An agent that was removed may still run, but decides nothing. */
+export function servesPage({ groups }: AgentView): boolean {
+  return [...groups.values()].some(takesPart);
 }
 
 export function urlOf(address: string, places: readonly AgentPlace[]): string {

@@ -11,7 +11,7 @@ import type { QuorateError } from "../core/errors.ts";
 import type { AgentPlace } from "../client/diagnosis/agent-place.ts";
 import { agentPlaces, startCommand } from "./places.ts";
 import { type AgentView, answerMsMax, queryAgents, findLeader } from "../client/diagnosis/query-agents.ts";
-import { urlOf } from "./page-url.ts";
+import { servesPage, urlOf } from "./page-url.ts";
 
 interface StatusOptions extends ConnectionOptions {
   readonly watch?: boolean;
@@ -36,7 +36,7 @@ export function statusCommand(context: CommandContext): Command {
       queryAgents(at, timeoutMs, { group: groupDefault });
     if (options.watch === true) return watch(look, options, context);
     const views = await look(places);
-    const answering = views.find(({ groups }) => groups.size > 0);
+    const answering = views.find(servesPage) ?? views.find(({ groups }) => groups.size > 0);
     if (options.url === true && answering !== undefined) {
       const url = urlOf(answering.address, places);
       context.result({ url }, [url]);
@@ -80,6 +80,7 @@ async function watch(
   const { out } = context.printers;
   const region = context.liveRegion("out");
   let [last, places] = ["", agentPlaces(options)];
+  let cluster: string | undefined;
   try {
     while (!context.interrupts.aborted) {
       // oxlint-disable-next-line no-await-in-loop -- one look after the other
@@ -93,15 +94,14 @@ async function watch(
         region.draw([...agentsTable(rows, out.paint), hint]);
       } else if (text !== last) show(views, context);
       last = text;
-      if (options.database !== undefined && views.every(({ report }) => report === undefined))
+      const answered = views.find(({ report }) => report !== undefined)?.report?.cluster;
+      cluster ??= answered;
+      // A folder's members may have changed. A replica's port may have passed to another cluster.
+      if (options.database === undefined || answered === undefined || answered !== cluster) {
         // oxlint-disable-next-line no-await-in-loop -- before the next look
-        places = await atActiveReplica(options, context.interrupts).then(
-          agentPlaces,
-          (error: QuorateError) => {
-            if (error.code === "DIVERGED") throw error;
-            return places;
-          },
-        );
+        const found = await placesNow(options, context);
+        if (found !== undefined) [places, cluster] = [found, undefined];
+      }
       // Rejects when interrupted; the loop checks for that itself.
       // oxlint-disable-next-line no-await-in-loop -- and a pause between them
       await setTimeout(refreshMs, undefined, { signal: context.interrupts }).catch(() => {});
@@ -110,4 +110,14 @@ async function watch(
     region.finish();
   }
   return exitCodes.ok;
+}
+
+/** Undefined if none are found now. Rejects with `DIVERGED`. */
+async function placesNow(options: StatusOptions, context: CommandContext): Promise<AgentPlace[] | undefined> {
+  try {
+    return agentPlaces(await atActiveReplica(options, context.interrupts));
+  } catch (error) {
+    if ((error as QuorateError).code === "DIVERGED") throw error;
+    return undefined;
+  }
 }
