@@ -2,8 +2,8 @@
 import { randomUUID } from "node:crypto";
 import { resolve } from "node:path";
 
-import type { AreaFace } from "../faces/area-face.ts";
-import { checkRead, ordinaryCall } from "../faces/options.ts";
+import { type AreaFace, reserveArea } from "../faces/area-face.ts";
+import { checkRead } from "../faces/options.ts";
 import type { TableClient } from "../faces/table-client.ts";
 import { holderLine, oneLine } from "../faces/who.ts";
 import type { AreaAnswer, AreaHolder } from "../state/areas.ts";
@@ -42,7 +42,11 @@ export class Hooks {
       {
         list: async () => call.areasAs(kind).face.list(),
         take: async (key, area, intent) => {
-          const answer = await acquire(call.areasAs(key).table, area, intent, nameMs, `${key} ${area}`);
+          const answer = await reserveArea(call.areasAs(key).face, area, {
+            intent,
+            ttlMs: nameMs,
+            claim: `${key} ${area}`,
+          });
           return answer.kind === "held" ? answer.token : undefined;
         },
       },
@@ -176,12 +180,13 @@ class HookSession {
   }
 
   async #take(file: string, intent: string, name: string = this.#name): Promise<AreaAnswer> {
-    const { table } = this.#call.areasAs(name);
-    const answer = await acquire(table, file, intent, editMs);
+    const reserve = async (): Promise<AreaAnswer> =>
+      reserveArea(this.#call.areasAs(name).face, file, { intent, ttlMs: editMs, claim: randomUUID() });
+    const answer = await reserve();
     // Once the file has changed, git can't tell whose change it shows.
     if (answer.kind !== "busy" || intent === edited) return answer;
     const hasEnded = await endCleanEdits(this.#face, this.#watch.tree, answer.inTheWay);
-    return hasEnded ? acquire(table, file, intent, editMs) : answer;
+    return hasEnded ? reserve() : answer;
   }
 
   /** Skips the tick that `AreaFace.list` would write: each hook has just renewed its name, which advances the time, too. */
@@ -197,18 +202,6 @@ class HookSession {
   async #evict(held: readonly { readonly token: number }[]): Promise<void> {
     await Promise.all(held.map(async ({ token }) => this.#face.evict(token)));
   }
-}
-
-/** Takes an area without renewing it: it expires after `ttlMs`. */
-async function acquire(
-  table: TableClient,
-  area: string,
-  intent: string,
-  ttlMs: number,
-  claim: string = randomUUID(),
-): Promise<AreaAnswer> {
-  const wanted = { areas: [area], intent, claim, ttlMs, waitMs: 0 };
-  return (await table.commandWithClaim<AreaAnswer>("acquire", wanted, ordinaryCall)).answer;
 }
 
 /** The reasons for a refusal; empty if the area was granted. */

@@ -11,7 +11,16 @@ import { Claim, claimChecks, silenceMsMax } from "./claim.ts";
 import type { GroupClient } from "./group-client.ts";
 import { HeldLease, type Lease } from "./held-lease.ts";
 import { clockTickMs } from "./keep-alive.ts";
-import { checkCall, checker, checkFlag, checkFrom, checkName, checkRead, checkToken } from "./options.ts";
+import {
+  ordinaryCall,
+  checkCall,
+  checker,
+  checkFlag,
+  checkFrom,
+  checkName,
+  checkRead,
+  checkToken,
+} from "./options.ts";
 import type { Call, Checks, ReadCall, WatchOptions } from "./options.ts";
 import { TableClient } from "./table-client.ts";
 
@@ -78,9 +87,21 @@ const checkAreaOptions = checker("areas", '{ intent: "rename login" }', {
 
 type Reply = { readonly kind: "held"; readonly lease: AreaLease } | BusyArea;
 
+const tables = new WeakMap<AreaFace, TableClient<AreaHolder>>();
+
+/** Takes an area without renewing or releasing it: it expires after `ttlMs`. A repeat with the same claim renews it. */
+export async function reserveArea(
+  face: AreaFace,
+  area: string,
+  wanted: { readonly intent: string; readonly ttlMs: number; readonly claim: string },
+): Promise<AreaAnswer> {
+  const argument = { areas: [area], waitMs: 0, ...wanted };
+  return (await tables.get(face)!.commandWithClaim<AreaAnswer>("acquire", argument, ordinaryCall)).answer;
+}
+
 export function areaFace(client: GroupClient, machine: string): AreaFace {
   const table = new TableClient<AreaHolder>(client, machine, { of: "area" });
-  return {
+  const face: AreaFace = {
     acquire: async (areas, options) => {
       const reply = await take(table, areas, options, placeMs);
       if (reply.kind === "held") return reply.lease;
@@ -118,6 +139,8 @@ export function areaFace(client: GroupClient, machine: string): AreaFace {
       };
     },
   };
+  tables.set(face, table);
+  return face;
 }
 
 /** Asks until the areas are held. Resolves to `busy` if `waitMs` is 0 or the call times out in line. */

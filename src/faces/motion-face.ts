@@ -76,7 +76,6 @@ export interface MotionState {
   readonly closesAtMs: number;
   /** The motion's hash, which signed ballots refer to. */
   readonly sha256?: string | undefined;
-  readonly voters: readonly string[];
   /** Voters that have not answered. */
   readonly missing: readonly string[];
   /** Absent while the motion is open. */
@@ -208,7 +207,7 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
 
 function seenBy(
   proposer: string,
-  { name, question, about, closesAtMs, voters, missing, outcome, ballots, sha256 }: StoredMotion,
+  { name, question, about, closesAtMs, missing, outcome, ballots, sha256 }: StoredMotion,
 ): MotionState {
   const asked =
     "number" in about
@@ -219,7 +218,6 @@ function seenBy(
     question,
     ...asked,
     closesAtMs,
-    voters: voters.map(([voter]) => voter),
     missing,
     ...(outcome !== undefined && { outcome }),
     ...(ballots !== undefined && { ballots }),

@@ -83,7 +83,6 @@ const motion = {
   number: v.optional(scale),
   closesAtMs: v.number(),
   sha256: v.optional(v.string()),
-  voters: names,
   missing: v.pipe(names, v.description("Voters that have not voted yet.")),
   outcome: v.optional(outcome),
   ballots: v.optional(v.array(v.object({ voter: v.string(), ballot, reason: v.optional(v.string()) }))),

@@ -5,6 +5,7 @@ import { badOption } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
 import type { AskedOutcome, GateOutcome } from "../faces/gate-face.ts";
 import { NothingDone } from "../faces/gate-hold.ts";
+import type { MotionState } from "../faces/motion-face.ts";
 import { typedBallot } from "../faces/typed-ballot.ts";
 import type { Json } from "../state/index.ts";
 import { type OpenGate, type Session, ttlMs } from "./session.ts";
@@ -99,6 +100,12 @@ export const gateTools: readonly Tool[] = [
   }),
 ];
 
+function askedFor({ choices, rule, number }: MotionState): string {
+  if (choices === undefined) return `a number from ${number?.min} to ${number?.max}`;
+  const how = { approval: "a list of all that you accept: ", schulze: "a list, the best first: " };
+  return (rule === "approval" || rule === "schulze" ? how[rule] : "") + choices.join(" | ");
+}
+
 export const voteTools: readonly Tool[] = [
   tool({
     name: "vote_open",
@@ -119,21 +126,26 @@ export const voteTools: readonly Tool[] = [
   tool({
     name: "vote_cast",
     does: "Votes. Without arguments, lists the questions that wait for you.",
-    input: { name: v.optional(v.string()), choice: v.optional(v.string()), reason: v.optional(v.string()) },
+    input: {
+      name: v.optional(v.string()),
+      choice: v.optional(v.union([v.string(), v.array(v.string())])),
+      reason: v.optional(v.string()),
+    },
     run: async ({ name, choice, reason }, { session }) => {
       const { motions } = session.state;
       if (name === undefined || choice === undefined) {
         const open = await motions.list({ mine: true });
         const lines = open.map((motion) =>
-          oneLine(`${motion.name}: ${motion.question} (${motion.choices?.join(" | ") ?? "a number"})`),
+          oneLine(`${motion.name}: ${motion.question} (${askedFor(motion)})`),
         );
         return lines.join("\n") || `No question waits for ${session.name}.`;
       }
       const motion = await motions.get(name);
       if (motion === undefined) return `Not counted: there is no vote ${oneLine(name)}.`;
-      const words = motion.choices?.includes(choice) === true ? [choice] : choice.trim().split(/\s*,\s*/);
-      const ballot = typedBallot(motion, words);
+      const ballot = typedBallot(motion, [choice].flat());
       if (ballot === undefined) return "Not counted: give one number, in digits.";
+      // Ballots go by name. Another session under this name could replace the ballot, and this one could vote again under a new name.
+      if (motion.outcome === undefined) await session.keepName(motion.closesAtMs);
       const answer = await motions.cast(name, ballot, { reason });
       return answer.kind === "counted" ? "Your ballot is counted." : `Not counted: ${JSON.stringify(answer)}`;
     },

@@ -1,6 +1,7 @@
 /** All that one model holds. This process renews it, because a model can't while it thinks or runs a long command. */
 import { type SessionId, sessionKey, takeName } from "../coding/session-name.ts";
-import type { AreaLease } from "../faces/area-face.ts";
+import { limits } from "../core/limits.ts";
+import { type AreaFace, type AreaLease, reserveArea } from "../faces/area-face.ts";
 import type { Lease } from "../faces/held-lease.ts";
 import type { Task } from "../faces/held-task.ts";
 import type { Faces, StandardState } from "../faces/state-kinds.ts";
@@ -21,6 +22,13 @@ export interface OpenGate {
   end(outcome: { readonly receipt: Json } | Error): Promise<void>;
 }
 
+/** The lease on a session's name, and the client that holds it. */
+interface HeldName {
+  readonly lease: Lease;
+  readonly key: string;
+  readonly areas: AreaFace;
+}
+
 export class Session {
   readonly name: string;
   readonly state: Faces<StandardState>;
@@ -31,14 +39,14 @@ export class Session {
   readonly beginning: Set<string> = new Set();
   readonly areaLine: Line<AreaLease> = new Line();
   readonly lockLine: Line<Lease> = new Line();
-  /** The lease on its name. Once that is lost, another session may get the same name. */
-  readonly #number: Lease;
+  /** Once that is lost, another session may get the same name. */
+  readonly #number: HeldName;
   readonly #connections: readonly AsyncDisposable[];
 
   private constructor(
     name: string,
     log: Log<StandardState>,
-    number: Lease,
+    number: HeldName,
     connections: readonly AsyncDisposable[],
   ) {
     this.name = name;
@@ -58,8 +66,9 @@ export class Session {
         list: async () => (await logOf(sessionKey(id))).state.areas.list(),
         take: async (key, area, intent) => {
           // The name outlives a killed session's other leases, so that the next session does not inherit them.
-          const tried = await (await logOf(key)).state.areas.tryAcquire(area, { intent, ttlMs: 2 * ttlMs });
-          return tried.kind === "held" ? tried.lease : undefined;
+          const { areas } = (await logOf(key)).state;
+          const tried = await areas.tryAcquire(area, { intent, ttlMs: 2 * ttlMs });
+          return tried.kind === "held" ? { lease: tried.lease, key, areas } : undefined;
         },
       });
       return new Session(name, await logOf(name), held, [...logs.values()].toReversed());
@@ -67,6 +76,14 @@ export class Session {
       await Promise.all(Array.from(logs.values(), async (each) => each[Symbol.asyncDispose]()));
       throw error;
     }
+  }
+
+  /** Keeps its name from other sessions until that time, for a day at most, even if this one ends or is idle. */
+  async keepName(untilMs: number): Promise<void> {
+    const { key, areas } = this.#number;
+    const keptMs = Math.min(Math.max(0, untilMs - Date.now()) + ttlMs, limits.leaseMsMax);
+    const wanted = { intent: "voted", ttlMs: Math.ceil(keptMs), claim: `${key} ${untilMs}` };
+    await reserveArea(areas, sessionAreas + this.name, wanted);
   }
 
   /** How long ago its host last ran a hook. */
@@ -78,7 +95,7 @@ export class Session {
   }
 
   get isOver(): boolean {
-    return this.#number.signal.aborted;
+    return this.#number.lease.signal.aborted;
   }
 
   /** What it holds, in words. */

@@ -128,14 +128,16 @@ test("a name that has voted stays with its session while the vote is open", slow
   expect(await idle.call("vote_cast", { name: "n", choice: "five" })).toContain("Not counted");
   expect(await idle.call("vote_cast", { name: "n", choice: "5" })).toBe("Your ballot is counted.");
   await first[Symbol.asyncDispose]();
-  await expect.poll(async () => (await place.run(["who", "session:"])).stdout, soon).not.toContain("claude-");
+  await expect
+    .poll(async () => (await place.run(["who", "session:"])).stdout, soon)
+    .toMatch(/^[^\n]*claude-2[^\n]*voted[^\n]*\n$/);
 
   // claude-1 is free, and has a vote.
   const second = await host(place.folder, ["--votes"]);
   await using third = await host(place.folder, ["--votes"]);
   expect(await second.call("vote_cast", { name: "n", choice: "1" })).toBe("Your ballot is counted.");
   await second[Symbol.asyncDispose]();
-  expect(await third.call("vote_cast")).toBe("n: How many? (a number)");
+  expect(await third.call("vote_cast")).toBe("n: How many? (a number from 1 to 9)");
   expect(await idle.call("vote_cast")).toBe("No question waits for claude-2.");
 });
 
