@@ -1,5 +1,6 @@
 /** Reads the parts of a folder's files, page by page. It prefetches all pages, so a standby can load while a lease runs out (E7). */
-import type { Engine, Head, Part, PartKey } from "./engine.ts";
+import { snapshotOfFile } from "../journal/snapshot-format.ts";
+import { type Engine, type Head, lastNumber, type Part, type PartKey } from "./engine.ts";
 
 /** With parts of 64 KiB, a page has 16 MiB. */
 const pageParts = 256;
@@ -43,10 +44,16 @@ export class PartReader {
       // Throw, so that a partial read is not mistaken for a complete one.
       if (this.#isStopped) throw new Error("the reader was stopped");
       const last = parts.at(-1);
-      if (last !== undefined) this.#ask([last.file, last.part]);
+      if (last !== undefined) this.#ask([last.file, endsInDraft(parts) ? lastNumber : last.part]);
       return parts;
     });
     page.catch(() => this.stop());
     this.#pages.push(page);
   }
+}
+
+/** Whether the page ends in a snapshot that was never finished. The agent deletes that at its start, so we skip the rest of it. */
+function endsInDraft(page: readonly Part[]): boolean {
+  const path = Buffer.from(page.findLast(({ part }) => part === 0)?.bytes ?? []).toString();
+  return snapshotOfFile(path.replace(/^snapshots\//, ""))?.kind === "temporary";
 }
