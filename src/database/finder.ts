@@ -41,7 +41,7 @@ export class Finder {
     const endsAtMs = performance.now() + waitMs;
     const finder = new Finder(await openEngine(url));
     try {
-      const first = await Promise.race([finder.#watch.look(), late(finder.#engine.name, waitMs, signal)]);
+      const first = await inTime(finder.#watch.look(), finder.#engine.name, waitMs, signal);
       const isProven = proven.url === url && performance.now() < proven.untilMs;
       const head = await finder.#activeHead(first, isProven ? proven.writer : undefined, endsAtMs, signal);
       if (finder.#watch.hasMoved)
@@ -125,9 +125,14 @@ export class Finder {
   }
 }
 
-/** Rejects after `waitMs`, where 0 sets no limit, or when the signal aborts. */
-async function late(name: string, waitMs: number, signal: AbortSignal | undefined): Promise<never> {
+/** Settles as `look` does. Rejects after `waitMs`, where 0 sets no limit, or when the signal aborts. */
+async function inTime<T>(look: Promise<T>, name: string, waitMs: number, signal?: AbortSignal): Promise<T> {
   const { least, most } = firstLookMs;
-  await sleep(waitMs > 0 ? Math.min(Math.max(waitMs, least), most) : most, undefined, { ref: false, signal });
-  throw notDone("CANNOT_CONNECT", `${name} does not answer.`, "Check the way to it.");
+  const limitMs = waitMs > 0 ? Math.min(Math.max(waitMs, least), most) : most;
+  const over = new AbortController();
+  const either = AbortSignal.any(signal === undefined ? [over.signal] : [over.signal, signal]);
+  const late = sleep(limitMs, undefined, { ref: false, signal: either }).then(() => {
+    throw notDone("CANNOT_CONNECT", `${name} does not answer.`, "Check the way to it.");
+  });
+  return Promise.race([look, late]).finally(() => over.abort());
 }

@@ -293,7 +293,7 @@ class TaskClaim<V extends Json> {
     }
   }
 
-  /** Waits for a task or the deadline. Asks when notified, when a delayed task is due, and every `lookMs`. */
+  /** Waits for a task or the deadline. Asks when notified, when a delayed task is due, and at least every `lookMs`. */
   async #wait(signal: AbortSignal): Promise<HeldTask<V> | undefined> {
     const { clock } = this.#table.client;
     const { name, worker, ttlMs } = this.#argument;
