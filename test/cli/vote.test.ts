@@ -135,6 +135,15 @@ describe("quorate vote", { timeout: 120_000 }, () => {
       ["cyd", "99"],
     ];
     expect((await ask("replicas", number, numbers)).stdout).toMatch(/^5, from 5 to 5\n/);
+    for (const words of [[""], [" "], ["1", "500"], ["five"]])
+      expect(await place.run(["vote", "cast", "replicas", ...words, "--as", "ann"])).toMatchObject({
+        code: 2,
+        stderr: expect.stringContaining("asks for one number") as string,
+      });
+    await place.json(["vote", "open", "order", "?", "--voters", "17,3,ann"]);
+    expect(await place.json(["vote", "list"])).toMatchObject({
+      votes: expect.arrayContaining([expect.objectContaining({ missing: ["17", "3", "ann"] })]) as unknown,
+    });
     const ranked = ["--choices", "a,b,c", "--rule", "schulze", "--voters", "ann=2,bob"];
     expect(
       (
