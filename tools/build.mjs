@@ -104,6 +104,19 @@ const noValidator = {
       : null,
 };
 
+/** What programs commonly load at their start. The first keeps Node out of the code for browsers. */
+const commonUses = [
+  entryPoints.filter((name) => !/^(index|cli|runtime|tools)\b/.test(name)),
+  ["index"],
+  ["runtime/index", "tools/index"],
+  ["raft/index"],
+  ["browser/index"],
+  ["cli/command", "cli/all-commands"],
+  ["cli/agent"],
+  ["cli/up"],
+  ["cli/gates"],
+];
+
 /** Stack traces still name functions and classes. */
 const keepingNames = {
   compress: { keepNames: { function: true, class: true } },
@@ -113,6 +126,10 @@ const keepingNames = {
 const outputFiles = [
   ...(await bundled(entryPoints, ownCodeOnly, {
     chunkFileNames: chunkName,
+    codeSplitting: {
+      groups: [{ name: chunkByUses(), debugName: "uses" }],
+      includeDependenciesRecursively: false,
+    },
     minify: keepingNames,
   })),
   ...(await bundled(["cli/quorate"], [packagesOnDemand, noDatabases, ownCodeOnly], {
@@ -194,6 +211,8 @@ async function bundled(names, plugin, options) {
     platform: names.includes("browser/index") ? "neutral" : "node",
     transform: { target: "node20.19" },
     plugins: [plugin],
+    // `chunkByUses` needs it.
+    preserveEntrySignatures: "allow-extension",
     write: false,
     // V8 checks at each use whether a top-level `const` or `class` is initialized.
     output: { minify: true, comments: false, topLevelVar: true, ...options },
@@ -230,4 +249,24 @@ function chunkName({ moduleIds }) {
     .map((id) => /src.(\w+)[\\/]/.exec(id.slice(root.length))?.[1] ?? "other")
     .toSorted();
   return `chunks/${folders[Math.floor(folders.length / 2)] ?? "other"}-[hash].js`;
+}
+
+/**
+ * Puts modules into one chunk if the same common uses load them. Left alone, Rolldown tells all entry points and commands apart, and an agent
+ * loads 90 files at a millisecond each. A module's imports have at least its uses, so chunks form no cycle.
+ * @returns {import("rolldown").CodeSplittingNameFunction}
+ */
+function chunkByUses() {
+  /** @type {Set<string>[] | undefined} */
+  let loaded;
+  return (id, context) => {
+    loaded ??= commonUses.map((names) => {
+      const found = new Set(names.map((name) => join(root, "src", `${name}.ts`)));
+      for (const each of found)
+        for (const next of context.getModuleInfo(each)?.importedIds ?? []) found.add(next);
+      return found;
+    });
+    const uses = loaded.map((modules) => Number(modules.has(id))).join("");
+    return uses.includes("1") ? uses : null;
+  };
 }
