@@ -36,7 +36,11 @@ export async function startServer(options) {
   const parts = { ...options, call: { signal, timeoutMs: 1000 } };
   const [loader, routing, scaling] = [new Loader(parts), new Routing(parts), new Scaling(parts)];
   const all = { ...parts, loader, routing };
-  const http = createServer((request, response) => void answer(all, request, response));
+  // Node closes an idle connection after 5 s. On a busy machine, a client may be about to use it just then.
+  const http = createServer(
+    { keepAliveTimeout: 60_000 },
+    (request, response) => void answer(all, request, response),
+  );
   await once(http.listen(options.port, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (http.address()).port}`;
 
