@@ -123,6 +123,8 @@ export class Journal {
     for (const group of started.groups.values()) this.#directoryBytes += runHeaderBytes(group);
     this.#builders.push(new BlockBuilder(this.#o.blockBytesMax));
     this.#reader = new BlockReader(options.checksum);
+    // J30: each start begins a segment, and this life may never fill it.
+    this.#copyForward();
   }
 
   /** The disk has no room for another segment. Take no proposals: the rest of this segment is for records that can't be avoided. */
@@ -368,8 +370,12 @@ export class Journal {
   /** Prepares the next segment, and frees segments that are mostly obsolete. */
   #maintain(): void {
     if (this.#failed || this.#closing !== undefined) return;
-    const { kept, active } = this.#store;
     this.#store.prepare(false);
+    this.#copyForward();
+  }
+
+  #copyForward(): void {
+    const { kept, active } = this.#store;
     if (kept.length <= this.#o.segmentsKeptMax && !this.diskFull) return;
     if (this.#copying !== undefined) return;
     const room = this.diskFull ? (active.byteLength - active.end) / 4 : active.byteLength;

@@ -162,6 +162,38 @@ describe("copying forward", () => {
     expect(stage.recovered("idle")).toEqual(["vote", "entry", "awake"]);
   });
 
+  it("J30: keeps the journal small through many starts that fill no segment", () => {
+    const stage = new JournalStage().open();
+    const texts = Array.from({ length: 40 }, (_, life) => `life ${life}`);
+    for (const text of texts) {
+      stage.store("a", `${text} votes`);
+      stage.store("a", text);
+      expect(stage.segments().length).toBeLessThanOrEqual(
+        limits.segmentsKeptMax + limits.freeSegmentsMax + 1,
+      );
+      stage.crash();
+    }
+    expect(stage.recovered("a")).toEqual(texts.flatMap((text) => [`${text} votes`, text]));
+  });
+
+  it("J30: shrinks a journal that has grown that way, and loses nothing in a crash at any step of that", () => {
+    for (let [steps, isOver] = [0, false]; !isOver; steps++) {
+      const options = { seed: steps + 1, segmentsKeptMax: 100 };
+      const stage = new JournalStage(options).open();
+      for (let life = 0; life < 12; life++) {
+        stage.store("a", filler(`${life}`, 3000));
+        stage.store("b", `${life}`);
+        stage.crash();
+      }
+      expect(stage.segments().length).toBeGreaterThan(12);
+      options.segmentsKeptMax = 4;
+      stage.crash();
+      for (let step = 0; step < steps; step++) isOver = !stage.clock.step();
+      expectPromisesKept(stage.crash(), new Map());
+      if (isOver) expect(stage.segments()).toHaveLength(4);
+    }
+  });
+
   it("J12: does so for fifty idle groups, too", () => {
     const stage = new JournalStage().open();
     for (let group = 0; group < 50; group++) stage.append(`idle-${group}`, `vote ${group}`, `entry ${group}`);

@@ -114,6 +114,24 @@ describe("a full disk", () => {
     expect(stage.failures).toEqual([]);
   });
 
+  it("J14: does not stop a start that copies more than a segment forward", () => {
+    const options = { segmentsKeptMax: 100 };
+    const stage = new JournalStage(options).open();
+    for (let life = 0; life < 30; life++) {
+      stage.store("a", filler(`${life}`, 3500));
+      stage.store("a", "vote");
+      stage.crash();
+    }
+    // The next start finds its segment prepared, and room for only a part of another.
+    stage.store("a", filler("last", 7000));
+    stage.disk.setCapacity(stage.disk.usedBytes + 0.75 * segmentBytes);
+    options.segmentsKeptMax = 4;
+    stage.crash().clock.run();
+    for (let vote = 0; vote < 30; vote++) stage.store("a", "vote");
+    expect([stage.failures, stage.journal.diskFull]).toEqual([[], false]);
+    expect(stage.crash().recovered("a")).toHaveLength(91);
+  });
+
   it("J14: a block that needs the next segment tries at once", () => {
     const stage = new JournalStage({ disk: room(1) }).open();
     stage.store("a", "1");

@@ -223,6 +223,16 @@ export const diskBugs = [
       "pitfall 26: R28: is the one in the group's configuration, even if a snapshot skipped the old member's removal",
   },
   {
+    pitfall: 29,
+    bug: "a start leaves the segments of earlier starts as they are",
+    unseen: "simulated disks are not checked for unused segments",
+    file: "src/journal/journal.ts",
+    text: "may never fill it.\n    this.#copyForward();",
+    becomes: "",
+    test: "src/journal/recycling.test.ts",
+    title: "J30: keeps the journal small through many starts that fill no segment",
+  },
+  {
     pitfall: 26,
     bug: "a group that begins anew lets go of its vote before it has another one",
     file: "src/journal/journal.ts",
