@@ -305,7 +305,8 @@ export class Hosting {
         lost: this.#options.lost,
         anew: removedAt !== undefined,
         snapshotLogBytes: group.snapshotLogBytes,
-        snapshotPatience: () => 1 + Math.random() / 2,
+        // A sole founder need not wait for others, and a shorter log is quicker to replay.
+        snapshotPatience: () => (group.members.voters.length === 1 ? 1 : 1 + Math.random() / 2),
       },
     );
     hub.attach(hosted, state.access);
