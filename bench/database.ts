@@ -213,19 +213,25 @@ async function takeOver(
 ): Promise<Row[]> {
   let active = await replica(url);
   const { map } = (await open({ data: url })).state;
-  const rows: Row[] = [];
-  for (const megabytes of [0, 100]) {
-    for (let from = 0; from < megabytes * 1000; from += 500)
+  let written = 0;
+  const write = async (megabytes: number): Promise<void> => {
+    for (const end = written + megabytes * 1000; written < end;)
       await Promise.all(
-        Array.from({ length: 500 }, async (_, at) =>
-          map.put(`key/${from + at}`, crypto.randomUUID().repeat(28), call),
+        Array.from({ length: 500 }, async () =>
+          map.put(`key/${written++ % 100_000}`, crypto.randomUUID().repeat(28), call),
         ),
       );
+  };
+  const rows: Row[] = [];
+  for (const megabytes of [0, 100]) {
+    await write(megabytes);
     const row: Row = { "state, MB": megabytes };
     for (const signal of ["SIGKILL", "SIGTERM"] as const) {
       const seconds: number[] = [];
       while (seconds.length < repeats) {
         const standby = await replica(url);
+        // So takeovers meet logs of every length, and snapshots under way.
+        await write(megabytes / 5);
         await sleep(1000);
         const startedAt = performance.now();
         await endProcess(active, signal);

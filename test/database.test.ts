@@ -1,5 +1,4 @@
 /** Goal: the rules of src/database/SPEC.md. Method: an engine in memory with small limits, whose connection breaks. Real ones are in `test/integration`. */
-import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import fc from "fast-check";
 import { afterEach, describe, expect, it, vi } from "vitest";
@@ -8,7 +7,6 @@ import { nodeFaceClock } from "../src/platform/face-clock.ts";
 import { runJournalTests } from "../src/testing/journals.ts";
 import type { Head } from "../src/database/engine.ts";
 import { LocalCopy } from "../src/database/local-copy.ts";
-import { PartReader } from "../src/database/part-reader.ts";
 import { StoredFiles } from "../src/database/stored-files.ts";
 import { DatabasePlace, journalIn, MemoryEngine } from "./support/database-place.ts";
 import { isDatabaseUrl, openEngine } from "../src/database/url.ts";
@@ -84,42 +82,9 @@ describe("files", () => {
     await files.writer.release();
     // 160 parts were written. Up to 63 replaced ones may stay until the next load.
     expect(engine.rows.length).toBeLessThan(1 + 4 + 64);
-    using copy = new LocalCopy();
-    await (await StoredFiles.load(await take(engine), copy.path)).writer.release();
+    using copy = new LocalCopy(engine);
+    await (await copy.loader.load(await take(engine))).writer.release();
     expect(engine.rows.slice(1).map(({ bytes }) => bytes.length)).toEqual([2, 2, 2, 2]);
-  });
-
-  it("E7: that were read before a takeover count only if nothing was written since", async () => {
-    const engine = new MemoryEngine();
-    const files = new StoredFiles(await take(engine));
-    const file = files.create("journal/a");
-    const write = async (text: string): Promise<PartReader> => {
-      files.write(file, 0, Buffer.from(text));
-      await files.writer.flush();
-      return new PartReader(engine, engine.stored!);
-    };
-    const [stale, current] = [await write("old"), await write("new")];
-    files.writer.close();
-    const [next, asked] = [await take(engine), vi.spyOn(engine, "parts")];
-    const loaded = async (early: PartReader): Promise<unknown> => {
-      using copy = new LocalCopy();
-      await StoredFiles.load(next, copy.path, early);
-      return [readFileSync(`${copy.path}/journal/a`, "utf8"), asked.mock.calls.length > 0];
-    };
-    expect([await loaded(current), await loaded(stale)]).toEqual([
-      ["new", false],
-      ["new", true],
-    ]);
-    next.close();
-  });
-
-  it("are not written outside the copy, even if the database names such a path", async () => {
-    const files = new StoredFiles(await take(new MemoryEngine()));
-    files.create("journal/../../escaped");
-    await files.writer.release();
-    await expect(StoredFiles.load(files.writer, "never-made")).rejects.toMatchObject({
-      code: "DATA_CORRUPT",
-    });
   });
 });
 

@@ -1,6 +1,6 @@
 /**
  * One of several processes that share a data folder in a database. The active one runs the agent on a local copy. The others watch the
- * folder's head, pass connections on, and take over when its lease is over.
+ * folder's head, keep a copy of its files, pass connections on, and take over when its lease is over.
  */
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,7 +10,6 @@ import { agentId } from "../core/ids.ts";
 import type { Engine, Head } from "../database/engine.ts";
 import { LocalCopy, memberId } from "../database/local-copy.ts";
 import { mirroredDisk } from "../database/mirrored-disk.ts";
-import { PartReader } from "../database/part-reader.ts";
 import type { StoredFiles } from "../database/stored-files.ts";
 import { openEngine } from "../database/url.ts";
 import { HeadWatch } from "../database/watch.ts";
@@ -47,7 +46,8 @@ export class Replica {
   #listen: HostPort = { host: "", port: 0 };
   #relay: Relay | undefined;
   #agent: AgentRuntime | undefined;
-  #early: PartReader | undefined;
+  /** What it has loaded while it stands by. */
+  #copy: LocalCopy | undefined;
   #isLooking = false;
   #running: Promise<void> = Promise.resolve();
   /** Ends this replica's turn as the active one. */
@@ -129,7 +129,7 @@ export class Replica {
       // oxlint-disable-next-line no-await-in-loop -- and a pause between them
       if (failure === undefined) await sleep(pauseMs, undefined, { signal }).catch(() => {});
     }
-    this.#early?.stop();
+    this.#copy?.[Symbol.dispose]();
     await Promise.all([this.#relay?.close(), this.#engine.close()]);
     if (failure === undefined) return;
     if (!isStarted) return refused(failure);
@@ -150,9 +150,10 @@ export class Replica {
         `${this.#engine.name} is served with keys, and this replica has none.`,
         "Give it those of agent_1: see docs/database.md.",
       );
+    const { loader } = (this.#copy ??= new LocalCopy(this.#engine));
     if (head !== undefined && !this.#watch.isFree) {
-      if (this.#watch.leftMs < readEarlyMs && head.generation > 0)
-        this.#early ??= new PartReader(this.#engine, head);
+      if (this.#watch.leftMs < readEarlyMs && head.generation > 0) loader.prefetch(head).catch(() => {});
+      else if (head.address !== "") loader.follow(head);
       this.#standBy(head);
       // The start waits for one renewal, so that we pass on its first connections.
       if (this.#watch.hasMoved || this.#watch.unchangedMs > leaseMs - readEarlyMs) ready();
@@ -163,7 +164,8 @@ export class Replica {
       hasKeys,
     });
     if (writer === undefined) return;
-    using copy = new LocalCopy();
+    using copy = this.#copy;
+    this.#copy = undefined;
     try {
       this.#relay.passTo(undefined);
       await this.#serve(writer, copy, ready);
@@ -175,16 +177,10 @@ export class Replica {
     }
   }
 
-  /** Reads the head. Drops prefetched parts if it has changed. */
   async #look(): Promise<Head | undefined> {
     this.#isLooking = true;
     try {
-      const head = await this.#watch.look();
-      if (this.#early?.isOf(head) === false) {
-        this.#early.stop();
-        this.#early = undefined;
-      }
-      return head;
+      return await this.#watch.look();
     } catch (error) {
       if (this.#closing.signal.aborted) return undefined;
       throw error;
@@ -215,10 +211,11 @@ export class Replica {
   async #serve(writer: Writer, copy: LocalCopy, ready: () => void): Promise<void> {
     const ended = new Promise<Error | undefined>((resolve) => (this.#end = resolve));
     if (writer.head.generation === 0) {
-      copy.create();
-      await copy.store(writer);
+      using first = new LocalCopy(this.#engine);
+      first.create();
+      await first.store(writer);
     }
-    const files = await copy.load(writer, this.#early);
+    const files = await copy.load(writer);
     if (this.#closing.signal.aborted) return;
     const megabytes = [...files.byPath.values()].reduce((sum, { end }) => sum + end / 1e6, 0);
     const readMs = Math.ceil(readMsPerMegabyte * megabytes);

@@ -1,12 +1,13 @@
 /** A local copy of the database's data folder, in the system's temporary folder. */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { notDone } from "../core/errors.ts";
 import { newClusterId } from "../files/cluster-id.ts";
 import { createDataFolder, renewKey } from "../files/data-folder.ts";
 import { recoveriesFile } from "../files/recoveries.ts";
-import type { PartReader } from "./part-reader.ts";
+import type { Engine } from "./engine.ts";
+import { FileLoader } from "./file-loader.ts";
 import { StoredFiles } from "./stored-files.ts";
 import type { Writer } from "./writer.ts";
 import { processExists } from "../platform/process-exists.ts";
@@ -19,13 +20,15 @@ const own = new Set<string>();
 
 export class LocalCopy implements Disposable {
   readonly path: string;
+  readonly loader: FileLoader;
   readonly #parent: string;
 
-  constructor() {
+  constructor(engine: Engine) {
     removeOrphans();
     this.#parent = mkdtempSync(join(tmpdir(), `${prefix}${process.pid}-`));
     own.add(this.#parent);
     this.path = join(this.#parent, memberId);
+    this.loader = new FileLoader(engine, this.path);
   }
 
   /** Creates a new data folder here. */
@@ -34,10 +37,8 @@ export class LocalCopy implements Disposable {
   }
 
   /** Downloads the folder from the database, and generates a key: private keys are never stored there. */
-  async load(writer: Writer, early?: PartReader): Promise<StoredFiles> {
-    rmSync(this.path, { recursive: true, force: true });
-    mkdirSync(this.path, { mode: 0o700 });
-    const files = await StoredFiles.load(writer, this.path, early);
+  async load(writer: Writer): Promise<StoredFiles> {
+    const files = await this.loader.load(writer);
     if (!files.byPath.has("identity.json"))
       throw notDone(
         "DATA_MISSING",
@@ -66,6 +67,7 @@ export class LocalCopy implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    this.loader.stop();
     rmSync(this.#parent, { recursive: true, force: true });
     own.delete(this.#parent);
   }

@@ -1,18 +1,15 @@
 /** The files of a folder as parts in the database: each write is a part, which is deleted soon after later writes have covered it. */
-import { closeSync, ftruncateSync, mkdirSync, openSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { isZero } from "../core/bytes.ts";
-import { notDone } from "../core/errors.ts";
 import { lastNumber, type Part, type PartKey } from "./engine.ts";
-import { filesPerGeneration, PartReader } from "./part-reader.ts";
 import type { Writer } from "./writer.ts";
-import { writeAll } from "../files/durable-file.ts";
 
+/** The numbers of a generation's files begin at a multiple of this. */
+export const filesPerGeneration = 1e10;
 const partBytesMax = 64 * 1024;
 /** Batch size for deletes: each write to a reused segment covers parts, and deleting makes a transaction three times slower. */
 const coveredMax = 64;
-/** Anyone who can write to the database chooses these paths, so we accept only those of a data folder. */
-const validPath = /^(?:(?:journal|snapshots)\/\w[\w.@%+-]*|identity\.json|recoveries\.jsonl)$/;
 
 /** A part's range, trimmed where later parts overlap its ends. Overlaps in the middle are not tracked. */
 interface Extent {
@@ -25,15 +22,11 @@ export class StoredFile {
   readonly number: number;
   /** The length of the file. */
   end = 0;
+  lastPart = 0;
   #extents: Extent[] = [];
-  #lastPart = 0;
 
   constructor(number: number) {
     this.number = number;
-  }
-
-  get nextPart(): number {
-    return this.#lastPart + 1;
   }
 
   /** Notes a part. Returns those that it makes obsolete. */
@@ -47,10 +40,17 @@ export class StoredFile {
     }
     if (covered.length > 0) this.#extents = this.#extents.filter(({ from, to }) => from < to);
     this.#extents.push({ part, from: at, to: end });
-    this.#lastPart = part;
+    this.lastPart = part;
     this.end = Math.max(this.end, end);
     return covered;
   }
+}
+
+export interface LoadedFile {
+  readonly path: string;
+  readonly file: StoredFile;
+  /** Parts that later ones have made obsolete. */
+  readonly covered: number[];
 }
 
 export class StoredFiles {
@@ -65,54 +65,13 @@ export class StoredFiles {
     this.#lastFile = generation * filesPerGeneration;
   }
 
-  /** Writes all files into a local folder. Reuses `early` if the head has not changed. Rejects with `DATA_CORRUPT` or engine errors. */
-  static async load(writer: Writer, folder: string, early?: PartReader): Promise<StoredFiles> {
+  /** Goes on from the files that the database has. */
+  static loaded(writer: Writer, all: Iterable<LoadedFile>): StoredFiles {
     const files = new StoredFiles(writer);
-    const { engine } = writer;
-    const reader = early?.isOf(writer.before) === true ? early : new PartReader(engine, writer.head);
-    const end = files.#lastFile + filesPerGeneration;
-    let open: { readonly file: StoredFile; readonly descriptor: number } | undefined;
-    const finish = (): void => {
-      if (open === undefined) return;
-      ftruncateSync(open.descriptor, open.file.end);
-      closeSync(open.descriptor);
-      open = undefined;
-    };
-    try {
-      for await (const part of reader.parts()) {
-        if (part.file >= end) break;
-        const path = part.part === 0 ? Buffer.from(part.bytes).toString() : undefined;
-        if (
-          path === undefined
-            ? part.file !== open?.file.number
-            : !validPath.test(path) || files.byPath.has(path)
-        )
-          throw notDone(
-            "DATA_CORRUPT",
-            `${engine.name} has a file ${part.file} without a valid name.`,
-            "Restore the database, or a backup of the group.",
-          );
-        if (path !== undefined) {
-          finish();
-          mkdirSync(dirname(join(folder, path)), { recursive: true, mode: 0o700 });
-          open = {
-            file: new StoredFile((files.#lastFile = part.file)),
-            descriptor: openSync(join(folder, path), "w", 0o600),
-          };
-          files.byPath.set(path, open.file);
-        } else if (open !== undefined) {
-          // A new file has zeros already.
-          const zeros = Math.min(part.at + part.length, open.file.end) - part.at - part.bytes.length;
-          writeAll(
-            open.descriptor,
-            zeros > 0 ? Buffer.concat([part.bytes, Buffer.alloc(zeros)]) : part.bytes,
-            part.at,
-          );
-          files.#add(open.file, part);
-        }
-      }
-    } finally {
-      finish();
+    for (const { path, file, covered } of all) {
+      files.byPath.set(path, file);
+      files.#lastFile = Math.max(files.#lastFile, file.number);
+      for (const part of covered) files.#covered.push([file.number, part]);
     }
     files.#deleteCovered();
     return files;
@@ -149,7 +108,7 @@ export class StoredFiles {
       const length = to === used ? given.length - from : to - from;
       const part = {
         file: file.number,
-        part: file.nextPart,
+        part: file.lastPart + 1,
         at: offset + from,
         length,
         bytes: Buffer.from(given.subarray(from, to)),

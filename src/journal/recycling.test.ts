@@ -177,6 +177,7 @@ describe("copying forward", () => {
   });
 
   it("J30: shrinks a journal that has grown that way, and loses nothing in a crash at any step of that", () => {
+    const segmentsLeft: number[] = [];
     for (let [steps, isOver] = [0, false]; !isOver; steps++) {
       const options = { seed: steps + 1, segmentsKeptMax: 100 };
       const stage = new JournalStage(options).open();
@@ -190,8 +191,9 @@ describe("copying forward", () => {
       stage.crash();
       for (let step = 0; step < steps; step++) isOver = !stage.clock.step();
       expectPromisesKept(stage.crash(), new Map());
-      if (isOver) expect(stage.segments()).toHaveLength(4);
+      segmentsLeft.push(stage.segments().length);
     }
+    expect(segmentsLeft.at(-1)).toBe(4);
   });
 
   it("J12: does so for fifty idle groups, too", () => {

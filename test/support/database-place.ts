@@ -10,7 +10,7 @@ import type { Disk } from "../../src/journal/disk.ts";
 import { journalOn, type JournalSubject } from "../../src/testing/journals.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "../../src/database/engine.ts";
 import { mirroredDisk } from "../../src/database/mirrored-disk.ts";
-import { StoredFiles } from "../../src/database/stored-files.ts";
+import { FileLoader } from "../../src/database/file-loader.ts";
 import { Writer } from "../../src/database/writer.ts";
 
 const compare = ({ file, part }: Part, key: PartKey): number => file - key[0] || part - key[1];
@@ -81,7 +81,7 @@ export class DatabasePlace {
     while (writer === undefined) writer = await Writer.take(this.#engine, await this.#engine.head(), {});
     const folder = mkdtempSync(join(this.#folder, "copy-"));
     mkdirSync(join(folder, "journal"));
-    const files = await StoredFiles.load(writer, folder);
+    const files = await new FileLoader(this.#engine, folder).load(writer);
     const local = new NodeDisk(join(folder, "journal"));
     this.#opened = { writer, local, disk: mirroredDisk({ local, files, prefix: "journal/" }) };
     before?.local.close();

@@ -5,6 +5,7 @@ const inMemory = {
   unseen: "simulated agents have disks",
 };
 const writer = { ...inMemory, file: "src/database/writer.ts" };
+const loader = { ...inMemory, file: "src/database/file-loader.ts", test: "src/database/file-loader.test.ts" };
 const copied = {
   ...inMemory,
   test: "test/integration/database.test.ts",
@@ -66,12 +67,25 @@ export const databaseBugs = [
     title: "E5: a database that went back in time is refused, even by a new replica that never saw it",
   },
   {
-    ...inMemory,
+    ...loader,
     bug: "files that were read early are used though their writer has written since",
-    file: "src/database/part-reader.ts",
-    text: "head?.number === this.#head.number && head.writer",
-    becomes: "head?.writer",
-    title: "E7: that were read before a takeover count only if nothing was written since",
+    text: " && pass.head.number === head.number",
+    becomes: "",
+    title: "E7: a takeover reads nothing more only if nothing was written since the prefetch",
+  },
+  {
+    ...loader,
+    bug: "a standby keeps the files of an earlier writer",
+    text: "one?.writer === other.writer &&",
+    becomes: "one !== undefined &&",
+    title: "E7: does not mix the files of two writers that used the same number",
+  },
+  {
+    ...loader,
+    bug: "a standby keeps parts that the database has lost",
+    text: "lastPart - Number(pass.checks)",
+    becomes: "lastPart",
+    title: "E7: drops parts that the database has lost",
   },
   {
     ...copied,

@@ -1,0 +1,188 @@
+import { existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import fc from "fast-check";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { MemoryEngine } from "../../test/support/database-place.ts";
+import { groupName, logIndex } from "../core/ids.ts";
+import { snapshotFileName } from "../journal/snapshot-format.ts";
+import { LocalCopy } from "./local-copy.ts";
+import { StoredFiles } from "./stored-files.ts";
+import { Writer } from "./writer.ts";
+
+afterEach(() => void vi.restoreAllMocks());
+
+/** An active replica's files, and a standby's copy of them. */
+class Stage {
+  readonly engine = new MemoryEngine();
+  readonly copy = new LocalCopy(this.engine);
+  files!: StoredFiles;
+
+  static async start(): Promise<Stage> {
+    const stage = new Stage();
+    onTestFinished(() => stage.end());
+    stage.files = new StoredFiles(await stage.#take());
+    return stage;
+  }
+
+  end(): void {
+    this.files.writer.close();
+    this.copy[Symbol.dispose]();
+  }
+
+  /** Appends each text as a part of its own. */
+  async append(path: string, ...texts: string[]): Promise<void> {
+    const file = this.files.byPath.get(path) ?? this.files.create(path);
+    for (const text of texts) this.files.write(file, file.end, Buffer.from(text));
+    await this.files.writer.flush();
+  }
+
+  /** Lets the standby's pause pass, and one pass over the files. Resolves to the number of parts read. */
+  async follow(): Promise<number> {
+    const nowMs = performance.now() + 6000;
+    vi.spyOn(performance, "now").mockReturnValue(nowMs);
+    return this.partsReadBy(async () => {
+      this.copy.loader.follow(this.engine.stored!);
+      await nextTurn();
+    });
+  }
+
+  async partsReadBy(action: () => Promise<unknown>): Promise<number> {
+    const asked = vi.spyOn(this.engine, "parts");
+    await action();
+    const count = asked.mock.settledResults.flatMap(({ value }): unknown => value).length;
+    asked.mockRestore();
+    return count;
+  }
+
+  /** Resolves to the texts of the new writer's files. */
+  async takeOver(copy = this.copy): Promise<Record<string, string>> {
+    this.files.writer.close();
+    this.files = await copy.loader.load(await this.#take());
+    return textsIn(copy.path);
+  }
+
+  async #take(): Promise<Writer> {
+    return (await Writer.take(this.engine, this.engine.stored, {})) ?? this.#take();
+  }
+}
+
+function textsIn(folder: string): Record<string, string> {
+  const paths = existsSync(folder) ? readdirSync(folder, { recursive: true, encoding: "utf8" }) : [];
+  const files = paths.filter((path) => statSync(join(folder, path)).isFile());
+  return Object.fromEntries(files.map((path) => [path, readFileSync(join(folder, path), "latin1")]));
+}
+
+const many = (count: number): string[] => Array.from({ length: count }, () => "x");
+
+test("E7: a standby that has followed any changes takes over with the same files as a new replica", async () => {
+  const step = fc.tuple(fc.nat(7), fc.constantFrom("a", "b", "c"), fc.nat(20), fc.nat(9), fc.nat(9));
+  const property = fc.asyncProperty(fc.array(step, { maxLength: 60 }), async (steps) => {
+    const stage = await Stage.start();
+    const { engine, files, copy } = stage;
+    // Pages arrive between the writer's transactions.
+    const parts = engine.parts.bind(engine);
+    engine.parts = async (after, count) => nextTurn(await parts(after, Math.min(count, 3)));
+    for (const [at, [kind, name, offset, filled, zeros]] of steps.entries()) {
+      const [path, other] = [`journal/${name}`, `journal/${"abc"[offset % 3]}`];
+      const file = files.byPath.get(path);
+      if (kind === 0) await stage.follow();
+      else if (kind === 1) copy.loader.prefetch(engine.stored!).catch(() => {});
+      else if (kind === 2 && file !== undefined) files.remove(path);
+      else if (kind === 3 && file !== undefined && !files.byPath.has(other)) files.rename(path, other);
+      else
+        files.write(
+          file ?? files.create(path),
+          offset,
+          new Uint8Array(filled + zeros + 1).fill(at + 1, 0, filled),
+        );
+      await files.writer.flush();
+    }
+    const followed = await stage.takeOver();
+    using fresh = new LocalCopy(engine);
+    expect(followed).toEqual(await stage.takeOver(fresh));
+    stage.end();
+  });
+  await fc.assert(property, { numRuns: 60 });
+});
+
+test("reads each part once, and then only the names", async () => {
+  const stage = await Stage.start();
+  await stage.append("journal/a", ...many(300));
+  await stage.append("journal/b", ...many(300));
+  expect(await stage.follow()).toBe(602);
+  expect(await stage.follow()).toBe(2);
+  await stage.append("journal/b", ...many(50));
+  expect(await stage.follow()).toBe(52);
+  expect(await stage.partsReadBy(async () => stage.takeOver())).toBeLessThan(10);
+});
+
+test("E7: a takeover reads nothing more only if nothing was written since the prefetch", async () => {
+  for (const later of [[], ["new"]]) {
+    const stage = await Stage.start();
+    await stage.append("journal/a", "old");
+    await stage.copy.loader.prefetch(stage.engine.stored!);
+    if (later.length > 0) await stage.append("journal/a", ...later);
+    expect((await stage.partsReadBy(async () => stage.takeOver())) > 0).toBe(later.length > 0);
+    expect(textsIn(stage.copy.path)).toEqual({ "journal/a": ["old", ...later].join("") });
+  }
+});
+
+test("E7: does not mix the files of two writers that used the same number", async () => {
+  const stage = await Stage.start();
+  await stage.append("journal/a", "old");
+  await stage.follow();
+  stage.files.remove("journal/a");
+  await stage.files.writer.flush();
+  using other = new LocalCopy(stage.engine);
+  await stage.takeOver(other);
+  await stage.append("journal/a", "new", "er");
+  expect(await stage.takeOver()).toEqual({ "journal/a": "newer" });
+});
+
+test("E7: drops parts that the database has lost", async () => {
+  const stage = await Stage.start();
+  const { engine } = stage;
+  await stage.append("journal/a", "kept");
+  const { stored, rows } = engine;
+  await stage.append("journal/a", "lost");
+  await stage.follow();
+  Object.assign(engine, { stored, rows });
+  expect(await stage.takeOver()).toEqual({ "journal/a": "kept" });
+});
+
+test("loads again what was cleaned out of the temporary folder, or what a failed pass has missed", async () => {
+  const stage = await Stage.start();
+  await stage.append("journal/a", "one");
+  await stage.follow();
+  rmSync(stage.copy.path, { recursive: true });
+  vi.spyOn(stage.engine, "parts").mockRejectedValueOnce(new Error("broken"));
+  await expect(stage.copy.loader.prefetch(stage.engine.stored!)).rejects.toThrow("broken");
+  expect(await stage.takeOver()).toEqual({ "journal/a": "one" });
+});
+
+test("skips an unfinished snapshot until it is whole", async () => {
+  const [draft = "", whole = ""] = (["temporary", "whole"] as const).map(
+    (kind) => `snapshots/${snapshotFileName(groupName("main"), logIndex(7), kind)}`,
+  );
+  const stage = await Stage.start();
+  await stage.append(draft, ...many(600));
+  await stage.append("journal/a", "one");
+  expect(await stage.follow()).toBeLessThan(300);
+  expect(textsIn(stage.copy.path)).toEqual({ [draft]: "", "journal/a": "one" });
+  stage.files.rename(draft, whole);
+  await stage.files.writer.flush();
+  expect(await stage.takeOver()).toEqual({ [whole]: "x".repeat(600), "journal/a": "one" });
+});
+
+test("writes nothing once the copy is deleted, and nothing outside of it", async () => {
+  const stage = await Stage.start();
+  await stage.append("journal/a", "one");
+  const copy = new LocalCopy(stage.engine);
+  const loading = copy.loader.prefetch(stage.engine.stored!);
+  copy[Symbol.dispose]();
+  await expect(loading).rejects.toThrow("stopped");
+  expect(existsSync(copy.path)).toBe(false);
+  await stage.append("journal/../../escaped");
+  await expect(stage.takeOver()).rejects.toMatchObject({ code: "DATA_CORRUPT" });
+});

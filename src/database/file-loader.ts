@@ -1,0 +1,174 @@
+/**
+ * Loads a folder's files from the database into a local folder. Each pass reads only the parts that it lacks, so a standby can follow the
+ * writer, and has little left to load at a takeover (E7).
+ */
+import { closeSync, ftruncateSync, mkdirSync, openSync, rmSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { notDone } from "../core/errors.ts";
+import { writeAll } from "../files/durable-file.ts";
+import { snapshotOfFile } from "../journal/snapshot-format.ts";
+import { type Engine, type Head, lastNumber, type Part, type PartKey } from "./engine.ts";
+import { filesPerGeneration, type LoadedFile, StoredFile, StoredFiles } from "./stored-files.ts";
+import type { Writer } from "./writer.ts";
+
+/** With parts of 64 KiB, a page has 16 MiB. */
+const pagePartsMax = 256;
+/** The pause between two passes of a standby. */
+const followMs = 5000;
+/** Anyone who can write to the database chooses these paths, so we accept only those of a data folder. */
+const validPath = /^(?:(?:journal|snapshots)\/\w[\w.@%+-]*|identity\.json|recoveries\.jsonl)$/;
+
+interface Pass {
+  /** The head that was seen before it began. */
+  readonly head: Head;
+  /** It makes sure that the database still has the last part of each file that was loaded before. */
+  readonly checks: boolean;
+  done?: Promise<void> | undefined;
+  endedAtMs?: number;
+}
+
+export class FileLoader {
+  readonly #engine: Engine;
+  readonly #folder: string;
+  readonly #byPath = new Map<string, LoadedFile>();
+  /** The newest pass. Earlier ones stop at their next page. */
+  #pass: Pass | undefined;
+
+  constructor(engine: Engine, folder: string) {
+    this.#engine = engine;
+    this.#folder = folder;
+  }
+
+  /** Loads what is new in the background, unless a pass runs or has just ended. A later pass repeats what fails. */
+  follow(head: Head): void {
+    const pass = this.#pass;
+    if (pass === undefined || performance.now() - (pass.endedAtMs ?? Infinity) > followMs)
+      void this.#start({ head, checks: false });
+  }
+
+  /** Loads the files as of this head. A takeover that replaces this very head then has nothing left to load. */
+  async prefetch(head: Head): Promise<void> {
+    const pass = this.#pass;
+    const isDone = pass?.checks === true && pass.head.number === head.number && isOneWriter(pass.head, head);
+    return (isDone ? pass.done : undefined) ?? this.#start({ head, checks: true });
+  }
+
+  /** Completes the local folder for a writer that has just taken over. Rejects with `DATA_CORRUPT` or the engine's errors. */
+  async load(writer: Writer): Promise<StoredFiles> {
+    await this.prefetch({ ...(writer.before ?? writer.head), generation: writer.head.generation });
+    this.stop();
+    return StoredFiles.loaded(writer, this.#byPath.values());
+  }
+
+  /** Writes no more to the folder. */
+  stop(): void {
+    this.#pass = undefined;
+  }
+
+  #start(pass: Pass): Promise<void> {
+    // A part never changes while one writer has the folder. The next one may use the numbers of deleted files again.
+    const isOutdated = !isOneWriter(this.#pass?.head, pass.head);
+    this.#pass = pass;
+    const done = this.#run(pass, isOutdated);
+    void done.catch(() => (pass.done = undefined)).then(() => (pass.endedAtMs = performance.now()));
+    return (pass.done = done);
+  }
+
+  async #run(pass: Pass, isOutdated: boolean): Promise<void> {
+    if (isOutdated) this.#keepOnly(new Set());
+    const first = pass.head.generation * filesPerGeneration;
+    const seen = new Set<string>();
+    let current: LoadedFile | undefined;
+    let after: PartKey = [first, 0];
+    let count = this.#byPath.size === 0 ? pagePartsMax : 1;
+    for (;;) {
+      // oxlint-disable-next-line no-await-in-loop -- a page begins where the last one ended
+      const found = await this.#engine.parts(after, count);
+      if (pass !== this.#pass) throw new Error("the pass was stopped");
+      const page = found.filter(({ file }) => file < first + filesPerGeneration);
+      if (current !== undefined && after[1] < current.file.lastPart) {
+        const [last] = page.splice(0, 1);
+        if (last?.file !== after[0] || last.part !== current.file.lastPart) {
+          // The part was covered, or the database has lost it. Load the file again.
+          this.#byPath.delete(current.path);
+          seen.delete(current.path);
+          [current, after] = [undefined, [after[0] - 1, lastNumber]];
+          continue;
+        }
+      }
+      if (page.length === 0) return this.#keepOnly(seen);
+      after = [page.at(-1)!.file, page.at(-1)!.part];
+      count = Math.min(4 * count, pagePartsMax);
+      for (const parts of byFile(page)) {
+        if (parts[0]!.part === 0 || parts[0]!.file !== current?.file.number) {
+          current = this.#open(parts.shift()!, seen);
+          const { number, lastPart } = current.file;
+          // The agent deletes an unfinished snapshot at its start.
+          const isDraft = snapshotOfFile(current.path.replace(/^snapshots\//, ""))?.kind === "temporary";
+          if (isDraft || lastPart > 0) {
+            after = [number, isDraft ? lastNumber : lastPart - Number(pass.checks)];
+            count = 1 + Number(pass.checks);
+            break;
+          }
+        }
+        this.#write(current, parts);
+      }
+    }
+  }
+
+  /** The file that this part names: as far as it was loaded before, or empty. */
+  #open({ file: number, part, bytes }: Part, seen: Set<string>): LoadedFile {
+    const path = Buffer.from(bytes).toString();
+    if (part !== 0 || !validPath.test(path) || seen.has(path))
+      throw notDone(
+        "DATA_CORRUPT",
+        `${this.#engine.name} has a file ${number} without a valid name.`,
+        "Restore the database, or a backup of the group.",
+      );
+    seen.add(path);
+    const [known, local] = [this.#byPath.get(path), join(this.#folder, path)];
+    // Systems clean old files out of their temporary folder.
+    if (known?.file.number === number && statSync(local, { throwIfNoEntry: false })?.size === known.file.end)
+      return known;
+    mkdirSync(dirname(local), { recursive: true, mode: 0o700 });
+    closeSync(openSync(local, "w", 0o600));
+    const loaded = { path, file: new StoredFile(number), covered: [] };
+    this.#byPath.set(path, loaded);
+    return loaded;
+  }
+
+  #write({ path, file, covered }: LoadedFile, parts: readonly Part[]): void {
+    const descriptor = openSync(join(this.#folder, path), "r+");
+    try {
+      for (const part of parts) {
+        // Beyond its end, a file has zeros already.
+        const zeros = Math.min(part.at + part.length, file.end) - part.at - part.bytes.length;
+        writeAll(
+          descriptor,
+          zeros > 0 ? Buffer.concat([part.bytes, Buffer.alloc(zeros)]) : part.bytes,
+          part.at,
+        );
+        covered.push(...file.add(part));
+      }
+      ftruncateSync(descriptor, file.end);
+    } finally {
+      closeSync(descriptor);
+    }
+  }
+
+  #keepOnly(paths: ReadonlySet<string>): void {
+    const others = [...this.#byPath.keys()].filter((path) => !paths.has(path));
+    // Forget all first, in case a deletion fails.
+    for (const path of others) this.#byPath.delete(path);
+    for (const path of others) rmSync(join(this.#folder, path), { force: true });
+  }
+}
+
+function isOneWriter(one: Head | undefined, other: Head): boolean {
+  return one?.writer === other.writer && one.generation === other.generation;
+}
+
+function byFile(page: readonly Part[]): Part[][] {
+  const starts = [...page.keys()].filter((at) => page[at]!.file !== page[at - 1]?.file);
+  return starts.map((start, at) => page.slice(start, starts[at + 1]));
+}
