@@ -40,18 +40,18 @@ export class Session {
   readonly areaLine: Line<AreaLease> = new Line();
   readonly lockLine: Line<Lease> = new Line();
   /** Once that is lost, another session may get the same name. */
-  readonly #number: HeldName;
+  readonly #held: HeldName;
   readonly #connections: readonly AsyncDisposable[];
 
   private constructor(
     name: string,
     log: Log<StandardState>,
-    number: HeldName,
+    held: HeldName,
     connections: readonly AsyncDisposable[],
   ) {
     this.name = name;
     this.state = log.state;
-    this.#number = number;
+    this.#held = held;
     this.#connections = connections;
   }
 
@@ -80,7 +80,7 @@ export class Session {
 
   /** Keeps its name from other sessions until that time, for a day at most, even if this one ends or is idle. */
   async keepName(untilMs: number): Promise<void> {
-    const { key, areas } = this.#number;
+    const { key, areas } = this.#held;
     const keptMs = Math.min(Math.max(0, untilMs - Date.now()) + ttlMs, limits.leaseMsMax);
     const wanted = { intent: "voted", ttlMs: Math.ceil(keptMs), claim: `${key} ${untilMs}` };
     await reserveArea(areas, sessionAreas + this.name, wanted);
@@ -95,7 +95,7 @@ export class Session {
   }
 
   get isOver(): boolean {
-    return this.#number.lease.signal.aborted;
+    return this.#held.lease.signal.aborted;
   }
 
   /** What it holds, in words. */
