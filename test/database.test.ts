@@ -82,7 +82,7 @@ describe("files", () => {
     await files.writer.release();
     // 160 parts were written. Up to 63 replaced ones may stay until the next load.
     expect(engine.rows.length).toBeLessThan(1 + 4 + 64);
-    using copy = new LocalCopy(engine);
+    using copy = await LocalCopy.open(engine);
     await (await copy.loader.load(await take(engine))).writer.release();
     expect(engine.rows.slice(1).map(({ bytes }) => bytes.length)).toEqual([2, 2, 2, 2]);
   });

@@ -48,6 +48,8 @@ export class Replica {
   #agent: AgentRuntime | undefined;
   /** What it has loaded while it stands by. */
   #copy: LocalCopy | undefined;
+  /** Why that last failed, which is not logged twice. */
+  #loadFailure = "";
   #isLooking = false;
   #running: Promise<void> = Promise.resolve();
   /** Ends this replica's turn as the active one. */
@@ -142,6 +144,10 @@ export class Replica {
       this.#relay = new Relay();
       await this.#relay.listen(this.#listen);
     }
+    if (this.#copy?.isLost !== false) {
+      this.#copy?.[Symbol.dispose]();
+      this.#copy = await LocalCopy.open(this.#engine);
+    }
     const head = await this.#look();
     if (this.#closing.signal.aborted) return;
     const hasKeys = this.credentials !== undefined;
@@ -150,10 +156,8 @@ export class Replica {
         `${this.#engine.name} is served with keys, and this replica has none.`,
         "Give it those of agent_1: see docs/database.md.",
       );
-    const { loader } = (this.#copy ??= new LocalCopy(this.#engine));
     if (head !== undefined && !this.#watch.isFree) {
-      if (this.#watch.leftMs < readEarlyMs && head.generation > 0) loader.prefetch(head).catch(() => {});
-      else if (head.address !== "") loader.follow(head);
+      this.#follow(this.#copy, head);
       this.#standBy(head);
       // The start waits for one renewal, so that we pass on its first connections.
       if (this.#watch.hasMoved || this.#watch.unchangedMs > leaseMs - readEarlyMs) ready();
@@ -189,6 +193,17 @@ export class Replica {
     }
   }
 
+  #follow({ loader }: LocalCopy, head: Head): void {
+    const isLate = this.#watch.leftMs < readEarlyMs;
+    // Leave the database to a replica that is taking over.
+    if (head.generation === 0 || (head.address === "" && !isLate)) return;
+    loader.follow(head, isLate).catch(({ message }: Error) => {
+      if (message !== this.#loadFailure)
+        this.#logger.warn(`replica ${this.#options.id} can't keep its copy current: ${message}`);
+      this.#loadFailure = message;
+    });
+  }
+
   #standBy({ epoch, replica, address }: Head): void {
     const isNew = this.#tell(
       "info",
@@ -211,7 +226,7 @@ export class Replica {
   async #serve(writer: Writer, copy: LocalCopy, ready: () => void): Promise<void> {
     const ended = new Promise<Error | undefined>((resolve) => (this.#end = resolve));
     if (writer.head.generation === 0) {
-      using first = new LocalCopy(this.#engine);
+      using first = await LocalCopy.open(this.#engine);
       first.create();
       await first.store(writer);
     }

@@ -63,7 +63,7 @@ export async function restoreToDatabase(url: string, fill: Fill): Promise<string
         `${engine.name} has a data folder already.`,
         "Name another one: add ?folder=NAME to the URL. Nothing was changed.",
       );
-    using copy = new LocalCopy(engine);
+    using copy = await LocalCopy.open(engine);
     const cluster = newClusterId();
     copy.create(cluster);
     await fill(
@@ -85,7 +85,7 @@ export async function recoverDatabase(url: string, force: boolean, context: Comm
     const isEmpty = !(await hasFiles(engine, head));
     if (force) {
       await asWriter(engine, head, async (writer) => {
-        using copy = new LocalCopy(engine);
+        using copy = await LocalCopy.open(engine);
         if (isEmpty) copy.create(newClusterId(undefined, true));
         else {
           await copy.load(writer);

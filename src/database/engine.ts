@@ -53,8 +53,8 @@ export interface Engine {
   head(): Promise<Head | undefined>;
   /** Commits atomically if the head is as expected, else resolves to false. If it rejects, the outcome is unknown. */
   commit(expected: Head | "none" | "any", transaction: Transaction): Promise<boolean>;
-  /** Up to `count` parts after this key, in order. */
-  parts(after: PartKey, count: number): Promise<readonly Part[]>;
+  /** For each key, up to `count` parts after it, in order. Takes up to `limits.operations` keys. */
+  parts(after: readonly PartKey[], count: number): Promise<readonly (readonly Part[])[]>;
   /** How many more bytes we may store. Undefined if we may not ask. */
   room(): Promise<number | undefined>;
   /** Idempotent. */

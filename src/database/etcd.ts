@@ -23,12 +23,12 @@ const headerBytes = 10;
 const range = { key: 1, end: 2, limit: 3 } as const;
 const keyValue = { key: 1, value: 5 } as const;
 const put = { key: 1, value: 2 } as const;
-const operation = { put: 2, deleteRange: 3 } as const;
+const operation = { range: 1, put: 2, deleteRange: 3 } as const;
 const compare = { target: 2, key: 3, createRevision: 5, value: 7 } as const;
 const targets = { create: 1, value: 3 } as const;
 const txn = { compare: 1, success: 2 } as const;
 const login = { name: 1, password: 2 } as const;
-const answers = { kvs: 2, succeeded: 2, token: 2, dbSize: 3, dbSizeInUse: 9 } as const;
+const answers = { kvs: 2, responses: 3, succeeded: 2, token: 2, dbSize: 3, dbSizeInUse: 9 } as const;
 
 export class Etcd implements Engine {
   readonly name: string;
@@ -80,7 +80,10 @@ export class Etcd implements Engine {
   }
 
   async head(): Promise<Head | undefined> {
-    const [found] = await this.#range({ [range.key]: `${this.#prefix}head` });
+    const [found] = this.#within(
+      await this.#read("KV/Range", { [range.key]: `${this.#prefix}head` }),
+      answers.kvs,
+    );
     return found && (JSON.parse(found.bytes(keyValue.value).toString()) as Head);
   }
 
@@ -111,23 +114,19 @@ export class Etcd implements Engine {
     return (await this.#call("KV/Txn", request)).number(answers.succeeded) === 1;
   }
 
-  async parts(after: PartKey, limit: number): Promise<readonly Part[]> {
-    const request = {
-      [range.key]: `${this.#key(after)}\0`,
-      [range.end]: `${this.#prefix}parts0`,
-      [range.limit]: limit,
-    };
-    return (await this.#range(request, answerMs.most)).map((found) => {
-      const [file = 0, part = 0] = found.bytes(keyValue.key).toString().split("/").slice(-2).map(Number);
-      const bytes = found.bytes(keyValue.value);
-      return {
-        file,
-        part,
-        at: bytes.readUIntBE(0, 6),
-        length: bytes.readUInt32BE(6),
-        bytes: bytes.subarray(headerBytes),
-      };
-    });
+  async parts(after: readonly PartKey[], limit: number): Promise<readonly (readonly Part[])[]> {
+    const ranges = after.map((key) => ({
+      [operation.range]: {
+        [range.key]: `${this.#key(key)}\0`,
+        [range.end]: `${this.#prefix}parts0`,
+        [range.limit]: limit,
+      },
+    }));
+    // A transaction that only reads goes through no log.
+    const answer = await this.#read("KV/Txn", { [txn.success]: ranges }, answerMs.most);
+    return this.#within(answer, answers.responses)
+      .flatMap((response) => this.#within(response, operation.range))
+      .map((page) => this.#within(page, answers.kvs).map(partIn));
   }
 
   /** Old revisions count until etcd compacts them. Some releases tell their size only to the role `root`. */
@@ -148,10 +147,9 @@ export class Etcd implements Engine {
     return `${this.#prefix}parts/${key.map((number) => String(number).padStart(16, "0")).join("/")}`;
   }
 
-  async #range(request: Message, timeoutMs?: number): Promise<readonly Received[]> {
-    const found = (await this.#read("KV/Range", request, timeoutMs)).all(answers.kvs);
+  #within(message: Received, field: number): readonly Received[] {
     try {
-      return found.map((bytes) => new Received(bytes));
+      return message.all(field).map((bytes) => new Received(bytes));
     } catch (error) {
       throw notDone(
         "CANNOT_CONNECT",
@@ -251,4 +249,16 @@ export class Etcd implements Engine {
     if (endedToken.test(why)) this.#token = undefined;
     throw error;
   }
+}
+
+function partIn(found: Received): Part {
+  const [file = 0, part = 0] = found.bytes(keyValue.key).toString().split("/").slice(-2).map(Number);
+  const bytes = found.bytes(keyValue.value);
+  return {
+    file,
+    part,
+    at: bytes.readUIntBE(0, 6),
+    length: bytes.readUInt32BE(6),
+    bytes: bytes.subarray(headerBytes),
+  };
 }

@@ -1,25 +1,28 @@
-import { existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import fc from "fast-check";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { MemoryEngine } from "../../test/support/database-place.ts";
 import { groupName, logIndex } from "../core/ids.ts";
+import { FolderLock } from "../files/folder-lock.ts";
 import { snapshotFileName } from "../journal/snapshot-format.ts";
 import { LocalCopy } from "./local-copy.ts";
 import { StoredFiles } from "./stored-files.ts";
 import { Writer } from "./writer.ts";
 
-afterEach(() => void vi.restoreAllMocks());
+afterEach(() => void vi.restoreAllMocks().unstubAllEnvs());
 
 /** An active replica's files, and a standby's copy of them. */
 class Stage {
   readonly engine = new MemoryEngine();
-  readonly copy = new LocalCopy(this.engine);
+  copy!: LocalCopy;
   files!: StoredFiles;
 
   static async start(): Promise<Stage> {
     const stage = new Stage();
+    stage.copy = await LocalCopy.open(stage.engine);
     onTestFinished(() => stage.end());
     stage.files = new StoredFiles(await stage.#take());
     return stage;
@@ -41,16 +44,13 @@ class Stage {
   async follow(): Promise<number> {
     const nowMs = performance.now() + 6000;
     vi.spyOn(performance, "now").mockReturnValue(nowMs);
-    return this.partsReadBy(async () => {
-      this.copy.loader.follow(this.engine.stored!);
-      await nextTurn();
-    });
+    return this.partsReadBy(async () => this.copy.loader.follow(this.engine.stored!, false));
   }
 
   async partsReadBy(action: () => Promise<unknown>): Promise<number> {
     const asked = vi.spyOn(this.engine, "parts");
     await action();
-    const count = asked.mock.settledResults.flatMap(({ value }): unknown => value).length;
+    const count = asked.mock.settledResults.map(({ value }): unknown => value).flat(2).length;
     asked.mockRestore();
     return count;
   }
@@ -87,7 +87,7 @@ test("E7: a standby that has followed any changes takes over with the same files
       const [path, other] = [`journal/${name}`, `journal/${"abc"[offset % 3]}`];
       const file = files.byPath.get(path);
       if (kind === 0) await stage.follow();
-      else if (kind === 1) copy.loader.prefetch(engine.stored!).catch(() => {});
+      else if (kind === 1) copy.loader.follow(engine.stored!, offset % 2 === 0).catch(() => {});
       else if (kind === 2 && file !== undefined) files.remove(path);
       else if (kind === 3 && file !== undefined && !files.byPath.has(other)) files.rename(path, other);
       else
@@ -99,7 +99,7 @@ test("E7: a standby that has followed any changes takes over with the same files
       await files.writer.flush();
     }
     const followed = await stage.takeOver();
-    using fresh = new LocalCopy(engine);
+    using fresh = await LocalCopy.open(engine);
     expect(followed).toEqual(await stage.takeOver(fresh));
     stage.end();
   });
@@ -117,11 +117,34 @@ test("reads each part once, and then only the names", async () => {
   expect(await stage.partsReadBy(async () => stage.takeOver())).toBeLessThan(10);
 });
 
+test("a takeover asks for all known files at once", async () => {
+  const stage = await Stage.start();
+  const files = 5 * stage.engine.limits.operations - 1;
+  for (let file = 0; file < files; file++) await stage.append(`journal/${file}`, "one", "two");
+  await stage.follow();
+  const asked = vi.spyOn(stage.engine, "parts");
+  await stage.takeOver();
+  expect(asked).toHaveBeenCalledTimes(5);
+});
+
+test("a new copy deletes those of killed processes, and none that is in use", async () => {
+  using used = await LocalCopy.open(new MemoryEngine());
+  const left = mkdtempSync(join(tmpdir(), "quorate-copy-"));
+  (await FolderLock.acquire(left)).release();
+  using next = await LocalCopy.open(new MemoryEngine());
+  expect([existsSync(left), used.isLost, next.isLost]).toEqual([false, false, false]);
+  vi.stubEnv("TMPDIR", left);
+  await expect(LocalCopy.open(new MemoryEngine())).rejects.toHaveProperty(
+    "hint",
+    expect.stringContaining("TMPDIR"),
+  );
+});
+
 test("E7: a takeover reads nothing more only if nothing was written since the prefetch", async () => {
   for (const later of [[], ["new"]]) {
     const stage = await Stage.start();
     await stage.append("journal/a", "old");
-    await stage.copy.loader.prefetch(stage.engine.stored!);
+    await stage.copy.loader.follow(stage.engine.stored!, true);
     if (later.length > 0) await stage.append("journal/a", ...later);
     expect((await stage.partsReadBy(async () => stage.takeOver())) > 0).toBe(later.length > 0);
     expect(textsIn(stage.copy.path)).toEqual({ "journal/a": ["old", ...later].join("") });
@@ -134,7 +157,7 @@ test("E7: does not mix the files of two writers that used the same number", asyn
   await stage.follow();
   stage.files.remove("journal/a");
   await stage.files.writer.flush();
-  using other = new LocalCopy(stage.engine);
+  using other = await LocalCopy.open(stage.engine);
   await stage.takeOver(other);
   await stage.append("journal/a", "new", "er");
   expect(await stage.takeOver()).toEqual({ "journal/a": "newer" });
@@ -157,7 +180,7 @@ test("loads again what was cleaned out of the temporary folder, or what a failed
   await stage.follow();
   rmSync(stage.copy.path, { recursive: true });
   vi.spyOn(stage.engine, "parts").mockRejectedValueOnce(new Error("broken"));
-  await expect(stage.copy.loader.prefetch(stage.engine.stored!)).rejects.toThrow("broken");
+  await expect(stage.copy.loader.follow(stage.engine.stored!, true)).rejects.toThrow("broken");
   expect(await stage.takeOver()).toEqual({ "journal/a": "one" });
 });
 
@@ -178,10 +201,10 @@ test("skips an unfinished snapshot until it is whole", async () => {
 test("writes nothing once the copy is deleted, and nothing outside of it", async () => {
   const stage = await Stage.start();
   await stage.append("journal/a", "one");
-  const copy = new LocalCopy(stage.engine);
-  const loading = copy.loader.prefetch(stage.engine.stored!);
+  const copy = await LocalCopy.open(stage.engine);
+  const loading = copy.loader.follow(stage.engine.stored!, true);
   copy[Symbol.dispose]();
-  await expect(loading).rejects.toThrow("stopped");
+  await loading;
   expect(existsSync(copy.path)).toBe(false);
   await stage.append("journal/../../escaped");
   await expect(stage.takeOver()).rejects.toMatchObject({ code: "DATA_CORRUPT" });

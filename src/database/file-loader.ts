@@ -23,6 +23,7 @@ interface Pass {
   readonly head: Head;
   /** It makes sure that the database still has the last part of each file that was loaded before. */
   readonly checks: boolean;
+  /** Undefined once it has failed. */
   done?: Promise<void> | undefined;
   endedAtMs?: number;
 }
@@ -39,23 +40,25 @@ export class FileLoader {
     this.#folder = folder;
   }
 
-  /** Loads what is new in the background, unless a pass runs or has just ended. A later pass repeats what fails. */
-  follow(head: Head): void {
-    const pass = this.#pass;
-    if (pass === undefined || performance.now() - (pass.endedAtMs ?? Infinity) > followMs)
-      void this.#start({ head, checks: false });
+  /**
+   * Loads what is new, unless a pass runs or has just ended. `isLate`: a takeover may be near. If it replaces this very head, it then has
+   * nothing left to load. Rejects as `load` does; a later pass repeats what has failed.
+   */
+  async follow(head: Head, isLate: boolean): Promise<void> {
+    const last = this.#pass;
+    const pausedMs = last === undefined ? Infinity : performance.now() - (last.endedAtMs ?? Infinity);
+    if (pausedMs < (isLate ? 0 : followMs) || this.#checkOf(head) !== undefined) return;
+    const pass = { head, checks: isLate };
+    await this.#start(pass).catch((error: unknown) => {
+      if (pass === this.#pass) throw error;
+    });
   }
 
-  /** Loads the files as of this head. A takeover that replaces this very head then has nothing left to load. */
-  async prefetch(head: Head): Promise<void> {
-    const pass = this.#pass;
-    const isDone = pass?.checks === true && pass.head.number === head.number && isOneWriter(pass.head, head);
-    return (isDone ? pass.done : undefined) ?? this.#start({ head, checks: true });
-  }
-
-  /** Completes the local folder for a writer that has just taken over. Rejects with `DATA_CORRUPT` or the engine's errors. */
+  /** Completes the local folder for a writer that has just taken over. Rejects with `DATA_CORRUPT`, or an error of engine or disk. */
   async load(writer: Writer): Promise<StoredFiles> {
-    await this.prefetch({ ...(writer.before ?? writer.head), generation: writer.head.generation });
+    const head = { ...(writer.before ?? writer.head), generation: writer.head.generation };
+    // Don't wait for an older pass: it may hang on a server that died with the last writer.
+    await (this.#checkOf(head) ?? this.#start({ head, checks: true }));
     this.stop();
     return StoredFiles.loaded(writer, this.#byPath.values());
   }
@@ -63,6 +66,14 @@ export class FileLoader {
   /** Writes no more to the folder. */
   stop(): void {
     this.#pass = undefined;
+  }
+
+  /** The pass that checks the files as of this head, if there is one. */
+  #checkOf(head: Head): Promise<void> | undefined {
+    const pass = this.#pass;
+    const isOfHead =
+      pass?.checks === true && pass.head.number === head.number && isOneWriter(pass.head, head);
+    return isOfHead ? pass.done : undefined;
   }
 
   #start(pass: Pass): Promise<void> {
@@ -80,10 +91,17 @@ export class FileLoader {
     const seen = new Set<string>();
     let current: LoadedFile | undefined;
     let after: PartKey = [first, 0];
-    let count = this.#byPath.size === 0 ? pagePartsMax : 1;
+    const firstCount = 1 + Number(pass.checks);
+    let count = pagePartsMax;
+    const ends = [...this.#byPath.values()]
+      .map((loaded) => endOf(loaded, pass))
+      .filter((end) => end !== undefined);
+    // One request for all known files, not a round trip each. It shows the name that follows each, or the first new parts.
+    const probed = await this.#probe(ends.length === 0 ? [] : [after, ...ends], firstCount);
     for (;;) {
+      let found = probed.get(after.join());
       // oxlint-disable-next-line no-await-in-loop -- a page begins where the last one ended
-      const found = await this.#engine.parts(after, count);
+      found ??= (await this.#engine.parts([after], count))[0]!;
       if (pass !== this.#pass) throw new Error("the pass was stopped");
       const page = found.filter(({ file }) => file < first + filesPerGeneration);
       if (current !== undefined && after[1] < current.file.lastPart) {
@@ -98,22 +116,29 @@ export class FileLoader {
       }
       if (page.length === 0) return this.#keepOnly(seen);
       after = [page.at(-1)!.file, page.at(-1)!.part];
-      count = Math.min(4 * count, pagePartsMax);
+      // Begin with small pages, since known files may follow.
+      count = Math.min(4 * Math.max(found.length, firstCount), pagePartsMax);
       for (const parts of byFile(page)) {
         if (parts[0]!.part === 0 || parts[0]!.file !== current?.file.number) {
           current = this.#open(parts.shift()!, seen);
-          const { number, lastPart } = current.file;
-          // The agent deletes an unfinished snapshot at its start.
-          const isDraft = snapshotOfFile(current.path.replace(/^snapshots\//, ""))?.kind === "temporary";
-          if (isDraft || lastPart > 0) {
-            after = [number, isDraft ? lastNumber : lastPart - Number(pass.checks)];
-            count = 1 + Number(pass.checks);
+          const end = endOf(current, pass);
+          if (end !== undefined) {
+            [after, count] = [end, firstCount];
             break;
           }
         }
         this.#write(current, parts);
       }
     }
+  }
+
+  async #probe(keys: readonly PartKey[], count: number): Promise<Map<string, readonly Part[]>> {
+    const { operations } = this.#engine.limits;
+    const pages: (readonly Part[])[] = [];
+    while (pages.length < keys.length)
+      // oxlint-disable-next-line no-await-in-loop -- one is enough for most folders
+      pages.push(...(await this.#engine.parts(keys.slice(pages.length, pages.length + operations), count)));
+    return new Map(keys.map((key, at) => [key.join(), pages[at]!]));
   }
 
   /** The file that this part names: as far as it was loaded before, or empty. */
@@ -162,6 +187,14 @@ export class FileLoader {
     for (const path of others) this.#byPath.delete(path);
     for (const path of others) rmSync(join(this.#folder, path), { force: true });
   }
+}
+
+/** The key after which a pass goes on in a file. Undefined: it reads the whole file. */
+function endOf({ path, file }: LoadedFile, { checks }: Pass): PartKey | undefined {
+  // The agent deletes an unfinished snapshot at its start.
+  if (snapshotOfFile(path.replace(/^snapshots\//, ""))?.kind === "temporary")
+    return [file.number, lastNumber];
+  return file.lastPart > 0 ? [file.number, file.lastPart - Number(checks)] : undefined;
 }
 
 function isOneWriter(one: Head | undefined, other: Head): boolean {

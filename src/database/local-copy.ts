@@ -2,33 +2,58 @@
 import { existsSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { badOption, thrownMessage } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";
 import { newClusterId } from "../files/cluster-id.ts";
 import { createDataFolder, renewKey } from "../files/data-folder.ts";
+import { FolderLock, LockHolder } from "../files/folder-lock.ts";
+import { ownersIn } from "../files/lock-owner.ts";
 import { recoveriesFile } from "../files/recoveries.ts";
 import type { Engine } from "./engine.ts";
 import { FileLoader } from "./file-loader.ts";
 import { StoredFiles } from "./stored-files.ts";
 import type { Writer } from "./writer.ts";
-import { processExists } from "../platform/process-exists.ts";
 
 /** The one member of all groups in a database. All replicas take this name. */
 export const memberId = "agent_1";
 
 const prefix = "quorate-copy-";
-const own = new Set<string>();
+/** A younger folder may be about to get its lock. */
+const unlockedMsMax = 60_000;
 
 export class LocalCopy implements Disposable {
   readonly path: string;
   readonly loader: FileLoader;
   readonly #parent: string;
+  /** Tells other replicas that the copy is in use. A process id would not, in containers and worker threads. */
+  readonly #lock: FolderLock;
 
-  constructor(engine: Engine) {
-    removeOrphans();
-    this.#parent = mkdtempSync(join(tmpdir(), `${prefix}${process.pid}-`));
-    own.add(this.#parent);
-    this.path = join(this.#parent, memberId);
+  private constructor(engine: Engine, parent: string, lock: FolderLock) {
+    this.#parent = parent;
+    this.#lock = lock;
+    this.path = join(parent, memberId);
     this.loader = new FileLoader(engine, this.path);
+  }
+
+  /** An empty copy. Rejects with `BAD_OPTION` if the temporary folder can't be used. */
+  static async open(engine: Engine): Promise<LocalCopy> {
+    try {
+      const parent = mkdtempSync(join(tmpdir(), prefix));
+      const others = readdirSync(tmpdir()).filter((name) => name.startsWith(prefix));
+      // One that can't be checked or deleted belongs to another user.
+      await Promise.allSettled(others.map(async (name) => removeIfOrphan(join(tmpdir(), name))));
+      return new LocalCopy(engine, parent, await FolderLock.acquire(parent));
+    } catch (error) {
+      throw badOption(
+        `The temporary folder can't hold a copy of ${engine.name}: ${thrownMessage(error)}`,
+        "Set TMPDIR to a folder that this user can write to.",
+      );
+    }
+  }
+
+  /** Whether something has deleted the folder. */
+  get isLost(): boolean {
+    return this.#lock.loss() !== undefined;
   }
 
   /** Creates a new data folder here. */
@@ -68,21 +93,13 @@ export class LocalCopy implements Disposable {
 
   [Symbol.dispose](): void {
     this.loader.stop();
+    this.#lock.release();
     rmSync(this.#parent, { recursive: true, force: true });
-    own.delete(this.#parent);
   }
 }
 
-/** Deletes the copies of killed processes. Such a process may have had our pid, as is usual in a container. */
-function removeOrphans(): void {
-  for (const name of readdirSync(tmpdir())) {
-    const [path, pid] = [join(tmpdir(), name), Number.parseInt(name.slice(prefix.length), 10)];
-    if (!name.startsWith(prefix) || !(pid > 0) || (pid === process.pid ? own.has(path) : processExists(pid)))
-      continue;
-    try {
-      rmSync(path, { recursive: true, force: true });
-    } catch {
-      // It belongs to another user.
-    }
-  }
+/** Deletes the copy of a killed process. */
+async function removeIfOrphan(path: string): Promise<void> {
+  if (ownersIn(path).length === 0 && Date.now() - statSync(path).mtimeMs < unlockedMsMax) return;
+  if ((await LockHolder.of(path)) === undefined) rmSync(path, { recursive: true, force: true });
 }

@@ -167,16 +167,21 @@ export class Postgres implements Engine {
     return (await this.#query(text, parameters, { name })).length > 0;
   }
 
-  async parts([file, part]: PartKey, count: number): Promise<readonly Part[]> {
+  async parts(after: readonly PartKey[], count: number): Promise<readonly (readonly Part[])[]> {
     // Bytes come as text. Base64 is a third shorter than the usual hexadecimal, and quicker to decode. The limit comes first, since without
     // statistics Postgres would encode all later rows for each page.
-    const rows = await this.#query<Omit<Part, "bytes"> & { readonly text: string }>(
-      `SELECT file::float8, part::float8, at::float8, length, encode(bytes, 'base64') AS text FROM (
-         SELECT * FROM quorate_parts WHERE folder = $1 AND (file, part) > ($2, $3) ORDER BY file, part LIMIT $4
-       ) p ORDER BY p.file, p.part`,
-      [this.#folder, file, part, count],
+    const rows = await this.#query<Omit<Part, "bytes"> & { readonly key: number; readonly text: string }>(
+      `SELECT key::int, file::float8, part::float8, at::float8, length, encode(bytes, 'base64') AS text
+       FROM unnest($2::bigint[], $3::bigint[]) WITH ORDINALITY AS k (a, b, key), LATERAL (
+         SELECT * FROM quorate_parts WHERE folder = $1 AND (file, part) > (a, b) ORDER BY file, part LIMIT $4
+       ) p`,
+      [this.#folder, after.map(([file]) => file), after.map(([, part]) => part), count],
     );
-    return rows.map(({ text, ...place }) => ({ ...place, bytes: Buffer.from(text, "base64") }));
+    const pages = after.map((): Part[] => []);
+    // We sort here: Postgres would sort the encoded bytes along, on its disk.
+    for (const { key, text, ...place } of rows.toSorted((a, b) => a.file - b.file || a.part - b.part))
+      pages[key - 1]!.push({ ...place, bytes: Buffer.from(text, "base64") });
+    return pages;
   }
 
   /** Postgres does not report its free space. */

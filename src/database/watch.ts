@@ -74,7 +74,7 @@ export async function hasFiles(engine: Engine, head: Head | undefined): Promise<
 }
 
 async function hasParts(engine: Engine): Promise<boolean> {
-  return (await engine.parts([0, 0], 1)).length > 0;
+  return (await engine.parts([[0, 0]], 1)).flat().length > 0;
 }
 
 function follows(head: Head | undefined, known: Head): boolean {

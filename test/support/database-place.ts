@@ -48,8 +48,9 @@ export class MemoryEngine implements Engine {
     return fits;
   }
 
-  async parts(after: PartKey, count: number): Promise<readonly Part[]> {
-    return this.rows.filter((row) => compare(row, after) > 0).slice(0, count);
+  async parts(after: readonly PartKey[], count: number): Promise<readonly (readonly Part[])[]> {
+    assert(after.length <= this.limits.operations, "a read keeps the limits");
+    return after.map((key) => this.rows.filter((row) => compare(row, key) > 0).slice(0, count));
   }
 
   async room(): Promise<number> {

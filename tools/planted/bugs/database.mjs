@@ -83,7 +83,7 @@ export const databaseBugs = [
   {
     ...loader,
     bug: "a standby keeps parts that the database has lost",
-    text: "lastPart - Number(pass.checks)",
+    text: "lastPart - Number(checks)",
     becomes: "lastPart",
     title: "E7: drops parts that the database has lost",
   },
