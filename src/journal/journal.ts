@@ -71,6 +71,8 @@ export class Journal {
   /** Groups whose names are lost: any unknown name may be one of them. */
   readonly #groupsLost: number;
   readonly #store: SegmentStore;
+  /** The number of the segment that this life began with. */
+  readonly #firstSegment: number;
   readonly #reader: BlockReader;
   /** Copies the needed records out of a mostly obsolete segment, piece by piece. */
   #copying: Steps<void> | undefined;
@@ -116,6 +118,7 @@ export class Journal {
       onError: (error) => this.#fail(error),
     });
     this.#store = started.store;
+    this.#firstSegment = started.store.active.number;
     this.#groups = started.groups;
     this.#groupsLost = started.groupsLost;
     this.#groupsWritten = started.groups.size + started.groupsLost;
@@ -123,8 +126,9 @@ export class Journal {
     for (const group of started.groups.values()) this.#directoryBytes += runHeaderBytes(group);
     this.#builders.push(new BlockBuilder(this.#o.blockBytesMax));
     this.#reader = new BlockReader(options.checksum);
-    // J30: each start begins a segment, and this life may never fill it.
-    this.#copyForward();
+    // J30: each start begins a segment, and this life may never fill it. Damaged files stay, for those who want to salvage them.
+    const isWhole = started.groupsLost === 0 && [...started.groups.values()].every(({ damaged }) => !damaged);
+    if (isWhole) this.#copyForward();
   }
 
   /** The disk has no room for another segment. Take no proposals: the rest of this segment is for records that can't be avoided. */
@@ -207,7 +211,8 @@ export class Journal {
     assert(neededFrom <= group.durable + 1, "only durable records are released");
     group.needed = neededFrom;
     group.index.dropBelow(neededFrom);
-    this.#freeIfFull();
+    // J30: only a directory makes this durable. One comes with the next segment, but short lives never get there.
+    if (this.diskFull || this.#store.active.number === this.#firstSegment) this.#freeObsolete();
     this.#writeNext();
   }
 
@@ -332,7 +337,7 @@ export class Journal {
     // Only now: a flush from within `onDurable` must not overtake the remaining reports.
     this.#syncing = false;
     if (withDirectory || this.diskFull) this.#maintain();
-    this.#freeIfFull();
+    if (this.diskFull) this.#freeObsolete();
     this.#writeNext();
     if (this.#copyWaits && this.#builders[0]!.isEmpty) this.#copyPiece();
     this.#closeIfIdle();
@@ -356,13 +361,13 @@ export class Journal {
       return;
     }
     this.#maintain();
-    this.#freeIfFull();
+    this.#freeObsolete();
     this.#writeNext();
   }
 
-  /** On a full disk, freeing an obsolete segment is worth an extra directory. */
-  #freeIfFull(): void {
-    if (!this.diskFull || !this.#store.hasObsolete) return;
+  /** Asks for an extra directory if that frees a segment. */
+  #freeObsolete(): void {
+    if (!this.#store.hasObsolete) return;
     this.#directoryWanted = true;
     this.#flushWanted = true;
   }

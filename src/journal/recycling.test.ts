@@ -176,6 +176,33 @@ describe("copying forward", () => {
     expect(stage.recovered("a")).toEqual(texts.flatMap((text) => [`${text} votes`, text]));
   });
 
+  it("J30: frees what is released in lives that fill no segment", () => {
+    const stage = new JournalStage().open();
+    for (let life = 0; life < 40; life++) {
+      // Too much to be worth copying.
+      const last = stage.store("a", filler(`${life}`, 6000), filler(`${life}`, 6000));
+      stage.release("a", Math.max(1, last - 3));
+      stage.clock.run();
+      expect(stage.crash().segments().length).toBeLessThanOrEqual(7);
+    }
+    expectPromisesKept(stage, new Map([["a", 77]]));
+  });
+
+  it("leaves the segments of a damaged journal as they are at a start", () => {
+    const options = { segmentsKeptMax: 100 };
+    const stage = new JournalStage(options).open();
+    for (let life = 0; life < 8; life++) {
+      for (const group of ["a", "b", "b"]) stage.store(group, `${life}`);
+      stage.crash();
+    }
+    const { segment, offset } = blocksOf(stage).findLast(({ body }) => body.runs[0]?.name === "a")!;
+    stage.disk.flipBit(segment.name, offset + 40, 1);
+    const damaged = stage.disk.contents(segment.name).slice();
+    options.segmentsKeptMax = 4;
+    for (let life = 0; life < 3; life++) stage.crash().clock.run();
+    expect([stage.isDamaged("a"), stage.disk.contents(segment.name)]).toEqual([true, damaged]);
+  });
+
   it("J30: shrinks a journal that has grown that way, and loses nothing in a crash at any step of that", () => {
     const segmentsLeft: number[] = [];
     for (let [steps, isOver] = [0, false]; !isOver; steps++) {
