@@ -126,9 +126,8 @@ export class Journal {
     for (const group of started.groups.values()) this.#directoryBytes += runHeaderBytes(group);
     this.#builders.push(new BlockBuilder(this.#o.blockBytesMax));
     this.#reader = new BlockReader(options.checksum);
-    // J30: each start begins a segment, and this life may never fill it. Damaged files stay, for those who want to salvage them.
-    const isWhole = started.groupsLost === 0 && [...started.groups.values()].every(({ damaged }) => !damaged);
-    if (isWhole) this.#copyForward();
+    // J30: each start begins a segment, and this life may never fill it.
+    this.#copyForward();
   }
 
   /** The disk has no room for another segment. Take no proposals: the rest of this segment is for records that can't be avoided. */
@@ -199,7 +198,9 @@ export class Journal {
     this.#checkOpen();
     const group = this.#groups.get(name);
     if (group === undefined) return;
-    for (const run of group.index.from(from)) yield* this.#reader.records(run, from);
+    // A run stays in the index while any of its records is needed. The others may be from before a restart of the group.
+    const first = Math.max(from, group.needed);
+    for (const run of group.index.from(first)) yield* this.#reader.records(run, first);
   }
 
   /** The group's recovery needs no record below `neededFrom`, because their replacement is durable. */
@@ -383,6 +384,9 @@ export class Journal {
     const { kept, active } = this.#store;
     if (kept.length <= this.#o.segmentsKeptMax && !this.diskFull) return;
     if (this.#copying !== undefined) return;
+    // Starts alone must not recycle damaged files: somebody may want to salvage them.
+    const isDamaged = this.#groupsLost > 0 || [...this.#groups.values()].some(({ damaged }) => damaged);
+    if (isDamaged && active.number === this.#firstSegment && !this.diskFull) return;
     const room = this.diskFull ? (active.byteLength - active.end) / 4 : active.byteLength;
     const segment = kept.find((one) => one !== active && isWorthCopying(one, room));
     if (segment === undefined) return;

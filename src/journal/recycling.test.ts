@@ -195,12 +195,29 @@ describe("copying forward", () => {
       for (const group of ["a", "b", "b"]) stage.store(group, `${life}`);
       stage.crash();
     }
+    stage.store("c", ...Array.from({ length: 20 }, () => filler("c", 6000)));
+    stage.store("b", "last");
     const { segment, offset } = blocksOf(stage).findLast(({ body }) => body.runs[0]?.name === "a")!;
     stage.disk.flipBit(segment.name, offset + 40, 1);
     const damaged = stage.disk.contents(segment.name).slice();
     options.segmentsKeptMax = 4;
-    for (let life = 0; life < 3; life++) stage.crash().clock.run();
+    for (let life = 0; life < 3; life++) {
+      stage.crash().release("c", 21);
+      stage.clock.run();
+    }
     expect([stage.isDamaged("a"), stage.disk.contents(segment.name)]).toEqual([true, damaged]);
+  });
+
+  it("J28: does not bring back an old record of a restarted group that shares a run with its new one", () => {
+    const stage = new JournalStage({ segmentsKeptMax: 1 }).open();
+    stage.store("a", "old");
+    stage.store("b", "last");
+    stage.crash().append("b", "syncs");
+    // The copy waits for that sync, so the new record joins its block. The next start copies both as one run.
+    stage.flush().clock.run(stage.clock.now);
+    stage.beginAnew("a");
+    stage.store("a", "new");
+    expect(stage.crash().read("a", 1)).toEqual(["2:new"]);
   });
 
   it("J30: shrinks a journal that has grown that way, and loses nothing in a crash at any step of that", () => {
