@@ -26,6 +26,7 @@ import { Relay } from "./relay.ts";
 const lookMs = 150;
 /** With this little of the lease left, the writer has missed a renewal by 200 ms, and a standby starts to prefetch. */
 const readEarlyMs = 900;
+const warnAgainMs = 60_000;
 const roomLookMs = 1000;
 /** Loading a state blocks the process, so it can't renew the lease. We extend the lease for that time, by this much per MB. */
 const readMsPerMegabyte = 40;
@@ -48,8 +49,8 @@ export class Replica {
   #agent: AgentRuntime | undefined;
   /** What it has loaded while it stands by. */
   #copy: LocalCopy | undefined;
-  /** Why that last failed, which is not logged twice. */
-  #loadFailure = "";
+  /** When it last logged that this failed. */
+  #warnedAtMs = -Infinity;
   #isLooking = false;
   #running: Promise<void> = Promise.resolve();
   /** Ends this replica's turn as the active one. */
@@ -147,6 +148,7 @@ export class Replica {
     if (this.#copy?.isLost !== false) {
       this.#copy?.[Symbol.dispose]();
       this.#copy = await LocalCopy.open(this.#engine);
+      if (this.#closing.signal.aborted) return;
     }
     const head = await this.#look();
     if (this.#closing.signal.aborted) return;
@@ -198,9 +200,9 @@ export class Replica {
     // Leave the database to a replica that is taking over.
     if (head.generation === 0 || (head.address === "" && !isLate)) return;
     loader.follow(head, isLate).catch(({ message }: Error) => {
-      if (message !== this.#loadFailure)
-        this.#logger.warn(`replica ${this.#options.id} can't keep its copy current: ${message}`);
-      this.#loadFailure = message;
+      if (performance.now() - this.#warnedAtMs < warnAgainMs) return;
+      this.#warnedAtMs = performance.now();
+      this.#logger.warn(`replica ${this.#options.id} can't keep its copy current: ${message}`);
     });
   }
 

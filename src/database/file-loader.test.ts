@@ -129,11 +129,11 @@ test("a takeover asks for all known files at once", async () => {
 
 test("a new copy deletes those of killed processes, and none that is in use", async () => {
   using used = await LocalCopy.open(new MemoryEngine());
-  const left = mkdtempSync(join(tmpdir(), "quorate-copy-"));
+  const left = mkdtempSync(join(tmpdir(), "quorate-mirror-"));
   (await FolderLock.acquire(left)).release();
   using next = await LocalCopy.open(new MemoryEngine());
   expect([existsSync(left), used.isLost, next.isLost]).toEqual([false, false, false]);
-  vi.stubEnv("TMPDIR", left);
+  vi.stubEnv("TMPDIR", join(import.meta.filename, "below-a-file"));
   await expect(LocalCopy.open(new MemoryEngine())).rejects.toHaveProperty(
     "hint",
     expect.stringContaining("TMPDIR"),

@@ -1,8 +1,8 @@
 /** A local copy of the database's data folder, in the system's temporary folder. */
-import { existsSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { badOption, thrownMessage } from "../core/arguments.ts";
+import { thrownMessage } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";
 import { newClusterId } from "../files/cluster-id.ts";
 import { createDataFolder, renewKey } from "../files/data-folder.ts";
@@ -17,7 +17,7 @@ import type { Writer } from "./writer.ts";
 /** The one member of all groups in a database. All replicas take this name. */
 export const memberId = "agent_1";
 
-const prefix = "quorate-copy-";
+const prefix = "quorate-mirror-";
 /** A younger folder may be about to get its lock. */
 const unlockedMsMax = 60_000;
 
@@ -35,18 +35,23 @@ export class LocalCopy implements Disposable {
     this.loader = new FileLoader(engine, this.path);
   }
 
-  /** An empty copy. Rejects with `BAD_OPTION` if the temporary folder can't be used. */
+  /** An empty copy. Rejects with `DENIED` if the temporary folder can't be used. */
   static async open(engine: Engine): Promise<LocalCopy> {
+    let parent: string | undefined;
     try {
-      const parent = mkdtempSync(join(tmpdir(), prefix));
+      mkdirSync(tmpdir(), { recursive: true });
+      parent = mkdtempSync(join(tmpdir(), prefix));
       const others = readdirSync(tmpdir()).filter((name) => name.startsWith(prefix));
       // One that can't be checked or deleted belongs to another user.
       await Promise.allSettled(others.map(async (name) => removeIfOrphan(join(tmpdir(), name))));
       return new LocalCopy(engine, parent, await FolderLock.acquire(parent));
     } catch (error) {
-      throw badOption(
+      if (parent !== undefined) rmSync(parent, { recursive: true, force: true });
+      throw notDone(
+        "DENIED",
         `The temporary folder can't hold a copy of ${engine.name}: ${thrownMessage(error)}`,
         "Set TMPDIR to a folder that this user can write to.",
+        error,
       );
     }
   }
