@@ -71,6 +71,19 @@ describe("a snapshot", () => {
     expect(world.core.base?.index).toBe(31);
   });
 
+  it("D30: waits until the log of an earlier life is applied", () => {
+    const world = new World({ snapshotLogBytes: 10 * entryBytes });
+    const { hosting } = world;
+    world.group = world.driver.host({
+      ...hosting,
+      create: (recovered) => Object.assign(hosting.create(recovered), { reported: { last: logIndex(25) } }),
+    });
+    world.apply(24);
+    expect(world.files()).toEqual([]);
+    world.apply(25);
+    expect(world.files()).toEqual([file(25)]);
+  });
+
   it("D30: can be delayed by its host, by another factor each time, so that members don't write together", () => {
     const patience = [1.5, 1.2, 1];
     const world = worldOf({ snapshotPatience: () => patience.shift() ?? 9 });
