@@ -49,7 +49,8 @@ export class Replica {
   #agent: AgentRuntime | undefined;
   /** What it has loaded while it stands by. */
   #copy: LocalCopy | undefined;
-  /** When it last logged that this failed. */
+  #firstLoad: Promise<void> | undefined;
+  /** When it last logged that a load failed. */
   #warnedAtMs = -Infinity;
   #isLooking = false;
   #running: Promise<void> = Promise.resolve();
@@ -68,7 +69,7 @@ export class Replica {
       options.keys === undefined ? undefined : agentCredentials(options.keys, memberId, this.#logger);
   }
 
-  /** `dataDir` is the URL. Resolves once it is active or stands by. Rejects as the engine and `AgentRuntime.start` do. */
+  /** `dataDir` is the URL. Resolves once it is active, or stands by with a copy of the files. Rejects as the engine and `AgentRuntime.start` do. */
   static async start(
     options: AgentOptions,
     groups: ReadonlyMap<string, MakeGroup> = new Map(),
@@ -159,10 +160,12 @@ export class Replica {
         "Give it those of agent_1: see docs/database.md.",
       );
     if (head !== undefined && !this.#watch.isFree) {
-      this.#follow(this.#copy, head);
+      const following = this.#follow(this.#copy, head);
+      this.#firstLoad ??= following;
       this.#standBy(head);
-      // The start waits for one renewal, so that we pass on its first connections.
-      if (this.#watch.hasMoved || this.#watch.unchangedMs > leaseMs - readEarlyMs) ready();
+      // The start waits for one renewal, so that we pass on its first connections. And for the copy, so that a takeover is quick from then on.
+      if (this.#watch.hasMoved || this.#watch.unchangedMs > leaseMs - readEarlyMs)
+        void Promise.resolve(this.#firstLoad).then(ready);
       return;
     }
     const writer = await Writer.take(this.#engine, head, {
@@ -195,11 +198,12 @@ export class Replica {
     }
   }
 
-  #follow({ loader }: LocalCopy, head: Head): void {
+  /** Undefined if there is nothing to load now. Never rejects. */
+  #follow({ loader }: LocalCopy, head: Head): Promise<void> | undefined {
     const isLate = this.#watch.leftMs < readEarlyMs;
     // Leave the database to a replica that is taking over.
-    if (head.generation === 0 || (head.address === "" && !isLate)) return;
-    loader.follow(head, isLate).catch(({ message }: Error) => {
+    if (head.generation === 0 || (head.address === "" && !isLate)) return undefined;
+    return loader.follow(head, isLate).catch(({ message }: Error) => {
       if (performance.now() - this.#warnedAtMs < warnAgainMs) return;
       this.#warnedAtMs = performance.now();
       this.#logger.warn(`replica ${this.#options.id} can't keep its copy current: ${message}`);

@@ -8,6 +8,7 @@ import { type EtcdCluster, startEtcd } from "../../bench/etcd.ts";
 import { postgresPrograms, type PostgresServer, startPostgres } from "../../bench/postgres.ts";
 import { schema } from "../../src/database/postgres.ts";
 import { journalIn } from "../support/database-place.ts";
+import { FileLoader } from "../../src/database/file-loader.ts";
 import { openEngine } from "../../src/database/url.ts";
 import { Writer } from "../../src/database/writer.ts";
 import { Agent, connect, defineMachine, type QuorateError } from "../../src/index.ts";
@@ -124,6 +125,23 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
       await place.up("--data", "back");
       expect((await place.run(["get", "more", "--data", "back"])).stdout).toBe("1\n");
     });
+  });
+
+  test("is copied by a standby before its start resolves", async () => {
+    const dataDir = urls.Postgres();
+    await using active = await Agent.start({ id: "a", dataDir });
+    await active.group().state.map.put("model", "v42", slow);
+    let end = (): void => {};
+    const mayEnd = new Promise<void>((resolve) => (end = resolve));
+    const follow = vi.spyOn(FileLoader.prototype, "follow").mockReturnValueOnce(mayEnd);
+    onTestFinished(() => follow.mockRestore());
+    const started = vi.fn<() => void>();
+    const starting = Agent.start({ id: "b", dataDir }).finally(started);
+    // It has seen several renewals by then.
+    await vi.waitUntil(() => follow.mock.calls.length > 10, slow.timeoutMs);
+    expect(started).not.toHaveBeenCalled();
+    end();
+    await (await starting).close();
   });
 
   test("E3: answers no read once its lease is over, until it has renewed it", async () => {
