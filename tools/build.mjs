@@ -104,13 +104,17 @@ const noValidator = {
       : null,
 };
 
-/** What programs commonly load at their start. The first keeps Node out of the code for browsers. */
+/**
+ * What programs commonly load at their start. The first keeps Node out of the code for browsers. `cli/main` keeps the check of Node's version
+ * apart from the code that an old Node can't run.
+ */
 const commonUses = [
   entryPoints.filter((name) => !/^(index|cli|runtime|tools)\b/.test(name)),
   ["index"],
   ["runtime/index", "tools/index"],
   ["raft/index"],
   ["browser/index"],
+  ["cli/main"],
   ["cli/command", "cli/all-commands"],
   ["cli/agent"],
   ["cli/up"],
