@@ -210,7 +210,7 @@ export class Access {
     const rights = this.rightsOf(client);
     if (allows(rights, readAnything)) return undefined;
     // The empty question reveals only the applied index.
-    if (kind === "question" && (bytes.length === 1 || equalBytes(bytes, whoAmI))) return undefined;
+    if (kind === "question" && (bytes.length === 1 || isWhoAmI(bytes))) return undefined;
     try {
       const { machine: name, question } = decodeQuestion(bytes);
       const machine = name === accessMachine ? undefined : this.#machines.named(name)?.machine;
@@ -235,14 +235,18 @@ export class Access {
   }
 }
 
-/** The question for a client's own rights. Only its agent knows who asks: see {@link questionOf}. */
-const whoAmI = encodeQuestion(accessMachine, callBytes("me", {}));
+/** Encoded at its first use: at import, an old Node would fail here before we could say which version we need. */
+let whoAmI: Uint8Array | undefined;
+
+/** Whether a client asks for its own rights. Only its agent knows who asks: see {@link questionOf}. */
+function isWhoAmI(question: Uint8Array): boolean {
+  whoAmI ??= encodeQuestion(accessMachine, callBytes("me", {}));
+  return equalBytes(question, whoAmI);
+}
 
 /** Rewrites `me` into a query for this client's rights. Other questions pass unchanged. */
 export function questionOf(client: ClientId, question: Uint8Array): Uint8Array {
-  return equalBytes(question, whoAmI)
-    ? encodeQuestion(accessMachine, callBytes("rights", { client }))
-    : question;
+  return isWhoAmI(question) ? encodeQuestion(accessMachine, callBytes("rights", { client })) : question;
 }
 
 const readAnything: Need = { role: "read" };
