@@ -25,7 +25,7 @@ import type { GroupHub } from "./group-hub.ts";
 import { GroupMemory } from "../files/group-memory.ts";
 import { checkTuning, type GroupOptions, type GroupTuning } from "../driver/group-options.ts";
 import type { MemberIdentity } from "./hosted-cores.ts";
-import { Hosting, type HostingNetwork, type HostingOptions } from "./hosting.ts";
+import { Hosting, type HostingNetwork, type HostingOptions, type WarmState } from "./hosting.ts";
 import { AgentFleet } from "./gossip/agent-fleet.ts";
 import { FleetLinks } from "./gossip/fleet-links.ts";
 import type { Fleet } from "./gossip/fleet.ts";
@@ -275,8 +275,8 @@ export class AgentRuntime {
   }
 
   /** Starts hosting another group. Throws like `Hosting.host`. */
-  host(group: GroupOptions): GroupHub {
-    return this.#hosting.host(withTuning(group, this.#options));
+  host(group: GroupOptions, warm?: WarmState): GroupHub {
+    return this.#hosting.host(withTuning(group, this.#options), warm);
   }
 
   hub(group: string): GroupHub | undefined {

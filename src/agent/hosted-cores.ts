@@ -1,6 +1,7 @@
 /** Creates a member's core and message codec for each mechanism. */
 import { randomInt } from "node:crypto";
 import { present } from "../core/assert.ts";
+import type { ProtocolCodec } from "../core/boundary.ts";
 import { limits } from "../core/limits.ts";
 import { Prng } from "../core/prng.ts";
 import type { Driver } from "../driver/driver.ts";
@@ -28,7 +29,7 @@ export interface MemberIdentity {
 type Rest = Omit<HostOptions<AnyLogProtocol>, "codec" | "create">;
 
 const logCores = { raft: RaftCore, paxos: PaxosCore } as const satisfies Record<LogMechanism, unknown>;
-const logCodec = logCodecWith(checksumRange);
+export const logCodec: ProtocolCodec<LogProtocol> = logCodecWith(checksumRange);
 const pbftCodec = pbftCodecWith(checksumRange);
 
 export function codecOf(mechanism: HostedMechanism): MessageCodec {
@@ -39,6 +40,8 @@ export function codecOf(mechanism: HostedMechanism): MessageCodec {
 export interface Past {
   readonly removedAt?: LogEnd | undefined;
   readonly remembers?: Remembered | undefined;
+  /** See `LogOptions.applied`. */
+  readonly applied?: LogEnd | undefined;
 }
 
 /** Starts this member in the driver. Throws like `Driver.host`. */
@@ -46,7 +49,7 @@ export function hostCore(
   driver: Driver,
   group: CheckedGroup,
   identity: MemberIdentity | undefined,
-  { removedAt, remembers }: Past,
+  { removedAt, remembers, applied }: Past,
   rest: Rest,
 ): HostedGroup {
   const { mechanism } = group;
@@ -69,6 +72,7 @@ export function hostCore(
           leaseReads,
           beginsAnew: removedAt,
           remembers,
+          applied,
           checksum: checksumRange,
           hibernation: logHibernation,
           limits: {

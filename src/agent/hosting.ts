@@ -53,6 +53,15 @@ export interface HostingNetwork extends Network {
   unregister?(group: GroupName): void;
 }
 
+/** A state that has entries of its group already. The group must have one voter, and its machines must be those of this state. */
+export interface WarmState {
+  readonly state: ReplicatedState;
+  /** Its last entry. */
+  readonly applied: LogEnd;
+  /** About the bytes of its entries after the newest snapshot. */
+  readonly appliedBytes: number;
+}
+
 /** How often we store each group's decided index. After a crash, newer decisions may count as undecided. */
 const decidedNotedMs = 2000;
 
@@ -160,8 +169,9 @@ export class Hosting {
   /**
    * Starts a group from its records in the journal. Throws `BAD_OPTION`, `BAD_NAME`, `UNKNOWN_MECHANISM`, `GROUP_MISMATCH` if
    * it is hosted already, and `DATA_CORRUPT` if its records or snapshot are damaged. Other groups keep running.
+   * With `warm`, it throws `BAD_OPTION` if the journal lacks that state's last entry.
    */
-  host(options: GroupOptions): GroupHub {
+  host(options: GroupOptions, warm?: WarmState): GroupHub {
     const group = checkGroup(this.self, options);
     if (this.#hubs.has(group.name)) {
       throw notDone(
@@ -200,7 +210,7 @@ export class Hosting {
     });
     this.#network.register?.(group.name, withTransfers(codecOf(group.mechanism)));
     try {
-      this.#bringUp(group, hub, undefined);
+      this.#bringUp(group, hub, undefined, warm);
       this.#mayComeBack(group, hub);
     } catch (error) {
       if (!this.#isRepaired(group, hub, error)) {
@@ -289,18 +299,19 @@ export class Hosting {
     if (isFounder && hub.status()?.members.length === 0) this.#options.repair?.(group.name, undefined);
   }
 
-  #bringUp(group: CheckedGroup, hub: GroupHub, removedAt: LogEnd | undefined): void {
+  #bringUp(group: CheckedGroup, hub: GroupHub, removedAt: LogEnd | undefined, warm?: WarmState): void {
     const remembers = removedAt === undefined ? this.#options.memory?.of(group.name) : undefined;
-    const state = new ReplicatedState(group.machines, this.#options.firstRules);
+    const state = warm?.state ?? new ReplicatedState(group.machines, this.#options.firstRules);
     const hosted = hostCore(
       this.#driver,
       group,
       this.#options.identity,
-      { removedAt, remembers },
+      { removedAt, remembers, applied: warm?.applied },
       {
         name: group.name,
         mechanism: group.mechanism,
         state,
+        appliedBytes: warm?.appliedBytes,
         observer: hub,
         lost: this.#options.lost,
         anew: removedAt !== undefined,

@@ -1,6 +1,6 @@
 /**
  * One of several processes that share a data folder in a database. The active one runs the agent on a local copy. The others watch the
- * folder's head, keep a copy of its files, pass connections on, and take over when its lease is over.
+ * folder's head, keep a copy of its files and state, pass connections on, and take over when its lease is over.
  */
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,7 +14,6 @@ import type { StoredFiles } from "../database/stored-files.ts";
 import { openEngine } from "../database/url.ts";
 import { HeadWatch } from "../database/watch.ts";
 import { leaseMs, Writer } from "../database/writer.ts";
-import type { GroupOptions } from "../driver/group-options.ts";
 import { smallJournal } from "../journal/journal.ts";
 import { agentCredentials, type Credentials } from "../net/tls/credentials.ts";
 import { formatAddress, type HostPort, isLoopback, isReachable, parseAddress } from "../platform/address.ts";
@@ -22,6 +21,8 @@ import { type Logger, silentLogger, withoutErrors } from "../platform/logger.ts"
 import { checkPlaces, reachedAt } from "./agent-places.ts";
 import { type AgentOptions, AgentRuntime, type Storage } from "./agent.ts";
 import { Relay } from "./relay.ts";
+import { Standby } from "./standby.ts";
+import type { MakeGroup } from "./warm-group.ts";
 
 const lookMs = 150;
 /** With this little of the lease left, the writer has missed a renewal by 200 ms, and a standby starts to prefetch. */
@@ -30,9 +31,6 @@ const warnAgainMs = 60_000;
 const roomLookMs = 1000;
 /** Loading a state blocks the process, so it can't renew the lease. We extend the lease for that time, by this much per MB. */
 const readMsPerMegabyte = 40;
-
-/** Makes the group's options, with empty state machines. */
-export type MakeGroup = () => Omit<GroupOptions, "members">;
 
 export class Replica {
   readonly credentials: Credentials | undefined;
@@ -47,8 +45,7 @@ export class Replica {
   #listen: HostPort = { host: "", port: 0 };
   #relay: Relay | undefined;
   #agent: AgentRuntime | undefined;
-  /** What it has loaded while it stands by. */
-  #copy: LocalCopy | undefined;
+  #standby: Standby | undefined;
   #firstLoad: Promise<void> | undefined;
   /** When it last logged that a load failed. */
   #warnedAtMs = -Infinity;
@@ -133,7 +130,7 @@ export class Replica {
       // oxlint-disable-next-line no-await-in-loop -- and a pause between them
       if (failure === undefined) await sleep(pauseMs, undefined, { signal }).catch(() => {});
     }
-    this.#copy?.[Symbol.dispose]();
+    this.#standby?.[Symbol.dispose]();
     await Promise.all([this.#relay?.close(), this.#engine.close()]);
     if (failure === undefined) return;
     if (!isStarted) return refused(failure);
@@ -146,9 +143,11 @@ export class Replica {
       this.#relay = new Relay();
       await this.#relay.listen(this.#listen);
     }
-    if (this.#copy?.isLost !== false) {
-      this.#copy?.[Symbol.dispose]();
-      this.#copy = await LocalCopy.open(this.#engine);
+    if (this.#standby?.copy.isLost !== false) {
+      this.#standby?.[Symbol.dispose]();
+      this.#standby = new Standby(await LocalCopy.open(this.#engine), this.#groups, (group, error) =>
+        this.#warnCold(group, error),
+      );
       if (this.#closing.signal.aborted) return;
     }
     const head = await this.#look();
@@ -160,7 +159,7 @@ export class Replica {
         "Give it those of agent_1: see docs/database.md.",
       );
     if (head !== undefined && !this.#watch.isFree) {
-      const following = this.#follow(this.#copy, head);
+      const following = this.#follow(this.#standby, head);
       this.#firstLoad ??= following;
       this.#standBy(head);
       // The start waits for one renewal, so that we pass on its first connections. And for the copy, so that a takeover is quick from then on.
@@ -173,11 +172,11 @@ export class Replica {
       hasKeys,
     });
     if (writer === undefined) return;
-    using copy = this.#copy;
-    this.#copy = undefined;
+    using standby = this.#standby;
+    this.#standby = undefined;
     try {
       this.#relay.passTo(undefined);
-      await this.#serve(writer, copy, ready);
+      await this.#serve(writer, standby, ready);
     } finally {
       await this.#agent?.close();
       this.#agent = undefined;
@@ -199,11 +198,11 @@ export class Replica {
   }
 
   /** Undefined if there is nothing to load now. Never rejects. */
-  #follow({ loader }: LocalCopy, head: Head): Promise<void> | undefined {
+  #follow(standby: Standby, head: Head): Promise<void> | undefined {
     const isLate = this.#watch.leftMs < readEarlyMs;
     // Leave the database to a replica that is taking over.
     if (head.generation === 0 || (head.address === "" && !isLate)) return undefined;
-    return loader.follow(head, isLate).catch(({ message }: Error) => {
+    return standby.follow(head, isLate).catch(({ message }: Error) => {
       if (performance.now() - this.#warnedAtMs < warnAgainMs) return;
       this.#warnedAtMs = performance.now();
       this.#logger.warn(`replica ${this.#options.id} can't keep its copy current: ${message}`);
@@ -229,14 +228,14 @@ export class Replica {
   }
 
   /** Resolves when the replica closes, and rejects if it loses the folder. */
-  async #serve(writer: Writer, copy: LocalCopy, ready: () => void): Promise<void> {
+  async #serve(writer: Writer, standby: Standby, ready: () => void): Promise<void> {
     const ended = new Promise<Error | undefined>((resolve) => (this.#end = resolve));
     if (writer.head.generation === 0) {
       using first = await LocalCopy.open(this.#engine);
       first.create();
       await first.store(writer);
     }
-    const files = await copy.load(writer);
+    const files = await standby.load(writer);
     if (this.#closing.signal.aborted) return;
     const megabytes = [...files.byPath.values()].reduce((sum, { end }) => sum + end / 1e6, 0);
     const readMs = Math.ceil(readMsPerMegabyte * megabytes);
@@ -248,7 +247,7 @@ export class Replica {
     const agent = await AgentRuntime.start({
       ...this.#options,
       id: memberId,
-      dataDir: copy.path,
+      dataDir: standby.copy.path,
       listen: formatAddress(this.#listen),
       advertise: this.address,
       // The only member has nobody to send datagrams to.
@@ -257,7 +256,8 @@ export class Replica {
       onFatal: (error) => this.#end(error.cause instanceof QuorateError ? error.cause : error),
     });
     this.#agent = agent;
-    for (const make of this.#groups.values()) agent.host({ ...make(), members: [memberId] });
+    for (const [name, make] of this.#groups)
+      if (!this.#hostWarm(agent, standby, name)) agent.host({ ...make(), members: [memberId] });
     // A program opens its groups right after it starts, so at the first takeover they are loaded later: keep the long lease.
     const isRead = this.#groups.size > 0;
     await writer.flush({ address: this.address, ...(isRead && { leaseMs }) });
@@ -267,6 +267,24 @@ export class Replica {
     const error = await Promise.race([ended, writer.lost]);
     clearTimeout(later);
     if (error !== undefined) throw error;
+  }
+
+  /** False if the standby has no state of that group that fits the log. */
+  #hostWarm(agent: AgentRuntime, standby: Standby, name: string): boolean {
+    const warm = standby.take(name);
+    if (warm === undefined) return false;
+    try {
+      agent.host({ ...warm.options, members: [memberId] }, warm);
+      return true;
+    } catch (error) {
+      if (!(error instanceof QuorateError) || error.code !== "BAD_OPTION") throw error;
+      this.#warnCold(name, error);
+      return false;
+    }
+  }
+
+  #warnCold(group: string, { message }: Error): void {
+    this.#logger.warn(`replica ${this.#options.id} has to load ${group} anew when it takes over: ${message}`);
   }
 
   /** Logs the line unless it repeats the last one. Returns whether it did. */

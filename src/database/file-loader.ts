@@ -14,7 +14,7 @@ import type { Writer } from "./writer.ts";
 /** With parts of 64 KiB, a page has 16 MiB. */
 const pagePartsMax = 256;
 /** The pause between two passes of a standby. */
-const followMs = 5000;
+const followMs = 1000;
 /** Anyone who can write to the database chooses these paths, so we accept only those of a data folder. */
 const validPath = /^(?:(?:journal|snapshots)\/\w[\w.@%+-]*|identity\.json|recoveries\.jsonl)$/;
 
@@ -29,6 +29,8 @@ interface Pass {
 }
 
 export class FileLoader {
+  /** How often it has begun with the files of another writer, and how many parts it has written. */
+  readonly counts: { restarts: number; parts: number } = { restarts: 0, parts: 0 };
   readonly #engine: Engine;
   readonly #folder: string;
   readonly #byPath = new Map<string, LoadedFile>();
@@ -42,16 +44,17 @@ export class FileLoader {
 
   /**
    * Loads what is new, unless a pass runs or has just ended. `isLate`: a takeover may be near. If it replaces this very head, it then has
-   * nothing left to load. Rejects as `load` does; a later pass repeats what has failed.
+   * nothing left to load. Resolves to whether it has completed a pass. Rejects as `load` does; a later pass repeats what has failed.
    */
-  async follow(head: Head, isLate: boolean): Promise<void> {
+  async follow(head: Head, isLate: boolean): Promise<boolean> {
     const last = this.#pass;
     const pausedMs = last === undefined ? Infinity : performance.now() - (last.endedAtMs ?? Infinity);
-    if (pausedMs < (isLate ? 0 : followMs) || this.#checkOf(head) !== undefined) return;
+    if (pausedMs < (isLate ? 0 : followMs) || this.#checkOf(head) !== undefined) return false;
     const pass = { head, checks: isLate };
     await this.#start(pass).catch((error: unknown) => {
       if (pass === this.#pass) throw error;
     });
+    return pass === this.#pass;
   }
 
   /** Completes the local folder for a writer that has just taken over. Rejects with `DATA_CORRUPT`, or an error of engine or disk. */
@@ -79,6 +82,7 @@ export class FileLoader {
   #start(pass: Pass): Promise<void> {
     // A part never changes while one writer has the folder. The next one may use the numbers of deleted files again.
     const isOutdated = !isOneWriter(this.#pass?.head, pass.head);
+    if (isOutdated) this.counts.restarts += 1;
     this.#pass = pass;
     const done = this.#run(pass, isOutdated);
     void done.catch(() => (pass.done = undefined)).then(() => (pass.endedAtMs = performance.now()));
@@ -174,6 +178,7 @@ export class FileLoader {
           part.at,
         );
         covered.push(...file.add(part));
+        this.counts.parts += 1;
       }
       ftruncateSync(descriptor, file.end);
     } finally {

@@ -10,7 +10,7 @@ import type { AppliedState, GroupObserver } from "./hosted.ts";
 
 export class Applying {
   applied: LogIndex;
-  /** Bytes of all entries applied since the group was started. */
+  /** Bytes of all entries applied since the snapshot that the group started from. */
   appliedBytes = 0;
   readonly #state: AppliedState;
   readonly #observer: GroupObserver;

@@ -136,11 +136,11 @@ export class Driver {
     const recovered = this.#journal.recover(options.name);
     if (recovered.damaged) throw corrupt(options.name);
     const core = options.create({ records: decoded(options, recovered.records), next: recovered.next });
-    if (core.base !== undefined) {
-      runToEnd(restoringState(this.#snapshots, options.name, core.base, options.state));
-    } else {
+    if (options.appliedBytes === undefined) {
       const { applied } = core.status();
-      if (applied > 0) options.state.moveTo?.(applied);
+      if (core.base !== undefined)
+        runToEnd(restoringState(this.#snapshots, options.name, core.base, options.state));
+      else if (applied > 0) options.state.moveTo?.(applied);
     }
     // The group only passes records between core and codec, so it need not know their types.
     const group = new GroupRunner(

@@ -117,6 +117,7 @@ export class GroupRunner implements HostedGroup, Timed {
     this.leader = status.leader;
     this.#leaderHeardAt = host.now.monotonic;
     this.applying = new Applying(options.state, options.observer, status.applied);
+    this.applying.appliedBytes = options.appliedBytes ?? 0;
     this.#queries = new Queries(options.state);
     this.#tracking = new Tracking(options.observer);
     this.#snapshots = new GroupSnapshots(this);

@@ -141,8 +141,10 @@ export interface HostOptions<P extends LogProtocol> {
   readonly create: (recovered: Recovered<P>) => LogCore<P>;
   /** Discards the group's data because it is damaged. The host must make sure that this member's promises no longer count. */
   readonly anew?: boolean;
-  /** The initial state, before the first entry. */
+  /** The initial state, before the first entry, unless `appliedBytes` is given. */
   readonly state: AppliedState;
+  /** Says that the state is at the core's applied index already. The bytes of its entries after the base count towards the next snapshot. */
+  readonly appliedBytes?: number | undefined;
   readonly observer: GroupObserver;
   /** Members that an operator has declared lost: a change of rules does not wait for them. */
   readonly lost?: readonly AgentId[] | undefined;

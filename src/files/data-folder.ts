@@ -153,6 +153,10 @@ export interface DataFolderExpectation {
   readonly cluster?: Uint8Array | undefined;
 }
 
+export function journalFolderOf(path: string): string {
+  return join(path, files.journal);
+}
+
 /** The snapshot folder within a data folder. It may not exist. */
 export function snapshotFolderOf(path: string): string {
   return join(path, files.snapshots);
@@ -160,7 +164,7 @@ export function snapshotFolderOf(path: string): string {
 
 /** Throws `DATA_MISSING` if the folder has no journal. */
 export function requireJournal(path: string): void {
-  const journal = join(path, files.journal);
+  const journal = journalFolderOf(path);
   if (!isPresent(journal) || !hasSegment(allowed(journal, () => readdirSync(journal))))
     throw journalMissing(journal);
 }

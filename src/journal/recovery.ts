@@ -14,9 +14,17 @@ export interface RecoveredJournal extends OrderedBlocks {
   readonly groupsLost: number;
 }
 
-/** Throws `DATA_FOREIGN` or `DATA_VERSION` if a segment does not belong to this journal. */
-export function recoverJournal(disk: Disk, id: Uint8Array, checksum: Checksum): RecoveredJournal {
-  const scans = scanSegments(disk, id, checksum);
+/**
+ * Throws `DATA_FOREIGN` or `DATA_VERSION` if a segment does not belong to this journal. `fromSegment`: leaves out the segments before it,
+ * so groups may seem damaged.
+ */
+export function recoverJournal(
+  disk: Disk,
+  id: Uint8Array,
+  checksum: Checksum,
+  fromSegment = 0,
+): RecoveredJournal {
+  const scans = scanSegments(disk, id, checksum, fromSegment);
   const found = orderBlocks(scans);
   const groups = new Map<GroupName, Group>();
   /** For each group, the position of the last block that proves its last record number. */

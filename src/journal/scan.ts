@@ -47,14 +47,14 @@ export interface SegmentScan {
  * Finds every valid block of all segments, in order of the segment numbers. The files stay open. Throws `DATA_FOREIGN` or
  * `DATA_VERSION` if a segment does not belong to this journal.
  */
-export function scanSegments(disk: Disk, id: Uint8Array, checksum: Checksum): SegmentScan[] {
+export function scanSegments(disk: Disk, id: Uint8Array, checksum: Checksum, fromSegment = 0): SegmentScan[] {
   const scans: SegmentScan[] = [];
   const files: DiskFile[] = [];
   // Reused for all segments. Scans do not refer to it.
   let memory = emptyBytes;
   const numbers = disk.list().flatMap((name) => segmentNumberOf(name) ?? []);
   try {
-    for (const number of numbers.toSorted((a, b) => a - b)) {
+    for (const number of numbers.filter((each) => each >= fromSegment).toSorted((a, b) => a - b)) {
       const name = segmentFileName(number);
       const file = disk.open(name, "existing");
       files.push(file);

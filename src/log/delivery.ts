@@ -39,7 +39,7 @@ export class Delivery {
     this.#applyBytesMax = applyBytesMax;
   }
 
-  /** After a restart, the state starts from the snapshot at `index`. */
+  /** After a restart, the state has the entries up to `index`. */
   startAt(index: LogIndex): void {
     this.delivered = index;
     this.applied = index;

@@ -61,6 +61,11 @@ export interface LogOptions {
    */
   readonly beginsAnew?: LogEnd | undefined;
   readonly remembers?: Remembered | undefined;
+  /**
+   * For a sole voter whose state is ahead of its snapshot: the last entry that the state has. Delivery starts after it. The constructor
+   * throws `BAD_OPTION` if the log lacks that entry, or if there are other voters.
+   */
+  readonly applied?: LogEnd | undefined;
   /** The platform's faster CRC-32. Must give the same results as `crc32Range`, the default. */
   readonly checksum?: RangeChecksum | undefined;
   readonly limits?: Partial<LogLimits>;

@@ -20,8 +20,9 @@ import {
   type Run,
   type Term,
 } from "../core/index.ts";
+import { badOption } from "../core/arguments.ts";
 import { decodeMembers, encodeAnchor } from "./fields.ts";
-import type { BaseRecord, HardState, LogProtocol, LogRecord } from "./messages.ts";
+import type { BaseRecord, HardState, LogEnd, LogProtocol, LogRecord } from "./messages.ts";
 import { PendingRecords } from "./pending-records.ts";
 import type { LogState } from "./state.ts";
 
@@ -162,6 +163,20 @@ export function recover(state: LogState, recovered: Recovered<LogProtocol>): voi
   state.durableBase = base.index;
   state.delivery.startAt(base.index);
   if (count > 0) updateNeededFrom(state);
+}
+
+/** Delivers only the entries after `applied`. No other leader can replace a sole voter's entries, so they count as committed (R10). */
+export function startAfter(state: LogState, { index, term }: LogEnd): void {
+  const { voters, outgoing } = state.members;
+  const isSole = voters.length === 1 && voters[0] === state.self && outgoing.length === 0;
+  if (!isSole || index < state.base.index || state.log.termAt(index) !== term) {
+    throw badOption(
+      `The state has the entry ${index} of term ${term}, which is not one of this sole voter's since its snapshot.`,
+      "Start with an empty state.",
+    );
+  }
+  state.commitThrough(index);
+  state.delivery.startAt(index);
 }
 
 /** Writes the first record. An agent that joins a group writes one without members. */

@@ -59,7 +59,7 @@ import type { Progress } from "./progress.ts";
 import { endBackOff, noteHeard } from "./election-timer.ts";
 import { changeRules, propose, receiveForward, type ProposeResult } from "./proposals.ts";
 import { askOtherVoters, read, receiveReadAnswer, receiveReadRequest, releaseConfirmed } from "./reads.ts";
-import { foundGroup, recover, trimTail } from "./records.ts";
+import { foundGroup, recover, startAfter, trimTail } from "./records.ts";
 import {
   advanceCommitIndex,
   peerLinkChanged,
@@ -144,6 +144,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
     };
     recover(this.#state, recovered);
     applyRemembered(this.#state, options.remembers);
+    if (options.applied !== undefined) startAfter(this.#state, options.applied);
     this.#state.reported = { role: this.role, term: this.term, leader: undefined };
     this.#reportedMembers = this.#state.members;
     this.#lastRole = this.#state.role;

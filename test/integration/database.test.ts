@@ -132,7 +132,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     await using active = await Agent.start({ id: "a", dataDir });
     await active.group().state.map.put("model", "v42", slow);
     let end = (): void => {};
-    const mayEnd = new Promise<void>((resolve) => (end = resolve));
+    const mayEnd = new Promise<boolean>((resolve) => (end = () => resolve(false)));
     const follow = vi.spyOn(FileLoader.prototype, "follow").mockReturnValueOnce(mayEnd);
     onTestFinished(() => follow.mockRestore());
     const started = vi.fn<() => void>();
@@ -142,6 +142,34 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     expect(started).not.toHaveBeenCalled();
     end();
     await (await starting).close();
+  });
+
+  test("E9: is applied by a standby, whose takeover replays nothing", async () => {
+    const dataDir = urls.Postgres();
+    const applied = { active: 0, standby: 0 };
+    const specOf = (replica: keyof typeof applied) => {
+      const add = (state: { n: number }): number => {
+        applied[replica] += 1;
+        return ++state.n;
+      };
+      const counter = defineMachine({
+        version: 1,
+        initial: () => ({ n: 0 }),
+        commands: { add },
+        queries: {},
+      });
+      return { mechanism: "raft", state: { counter } } as const;
+    };
+    await using active = await Agent.start({ id: "a", dataDir });
+    await using standby = await Agent.start({ id: "b", dataDir });
+    const first = active.group("own", specOf("active")).state.counter;
+    const second = standby.group("own", specOf("standby")).state.counter;
+    for (let count = 0; count < 3; count++) await first.add(undefined, slow);
+    await expect.poll(() => applied).toEqual({ active: 3, standby: 3 });
+    await first.add(undefined, slow);
+    await active.close();
+    expect(await second.add(undefined, slow)).toBe(5);
+    expect(applied.standby).toBe(5);
   });
 
   test("E3: answers no read once its lease is over, until it has renewed it", async () => {

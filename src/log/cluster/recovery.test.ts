@@ -14,7 +14,7 @@ import {
   type RecordNumber,
   type Term,
 } from "../../core/index.ts";
-import type { BaseRecord, LogProtocol, LogRecord } from "../messages.ts";
+import type { BaseRecord, LogEnd, LogProtocol, LogRecord } from "../messages.ts";
 import type { ReplicatedLog } from "../replicated-log.ts";
 import { createCore, grants, voteRequest, type End } from "./test-mechanism.ts";
 import { runOf, TestCluster, texts, append, type Content } from "./test-cluster.ts";
@@ -23,9 +23,16 @@ import { baseOf, index } from "./test-stories.ts";
 const members: Members = membersOf([agentId("a"), agentId("b"), agentId("c")]);
 const now = { monotonic: 1_000_000 as Micros, wall: 1 as Micros };
 
-function coreFrom(records: readonly LogRecord[], next: number): ReplicatedLog {
+function coreFrom(records: readonly LogRecord[], next: number, applied?: LogEnd): ReplicatedLog {
   return createCore(
-    { self: members.voters[0]!, members, prng: new Prng(1), electionTimeoutMs: [150, 300], heartbeatMs: 50 },
+    {
+      self: members.voters[0]!,
+      members,
+      prng: new Prng(1),
+      electionTimeoutMs: [150, 300],
+      heartbeatMs: 50,
+      applied,
+    },
     {
       records,
       next: next as RecordNumber,
@@ -349,6 +356,30 @@ describe("recovery from records before the base", () => {
     ).toMatchObject({ base: 6, first: 6, last: 8, committed: 6, applied: 6, term: 4 });
     expect(logOf(core)).toEqual([2, 2, 3, 3]);
     expect([core.neededFrom, core.recordOf(index(6)), core.recordOf(index(8))]).toEqual([17, 17, 17]);
+  });
+
+  test("R10: a sole voter's state may be ahead of its snapshot, but only by entries of its log", () => {
+    const sole = membersOf([agentId("a")]);
+    const from = (at: number, term: number, voters = sole): ReplicatedLog => {
+      const ahead = baseOf({ index: 6, term: 2, members: voters, hardState: { term: 4 as Term } });
+      return coreFrom([entries(5, 2, 2, 3), entries(8, 3), ahead], 20, {
+        index: index(at),
+        term: term as Term,
+      });
+    };
+    expect(from(7, 3).status()).toMatchObject({ base: 6, last: 8, committed: 7, applied: 7 });
+    expect(from(6, 2).status()).toMatchObject({ committed: 6, applied: 6 });
+    const refusal = "not one of this sole voter's";
+    expect(() => from(9, 3), "behind the log").toThrow(refusal);
+    expect(() => from(7, 2), "of another term").toThrow(refusal);
+    expect(() => from(7, 3, members), "with other voters").toThrow(refusal);
+    const older = [
+      entries(4, 2, 2, 2),
+      baseOf({ index: 6, term: 2, members: sole, hardState: { term: 2 as Term } }),
+    ];
+    expect(() => coreFrom(older, 20, { index: index(5), term: 2 as Term }), "before the base").toThrow(
+      refusal,
+    );
   });
 
   test("R31: a base right before the first entry has the term of the entry there", () => {

@@ -6,6 +6,7 @@ const inMemory = {
 };
 const writer = { ...inMemory, file: "src/database/writer.ts" };
 const loader = { ...inMemory, file: "src/database/file-loader.ts", test: "src/database/file-loader.test.ts" };
+const standby = { ...inMemory, file: "src/agent/standby.ts", test: "src/agent/standby.test.ts" };
 const copied = {
   ...inMemory,
   test: "test/integration/database.test.ts",
@@ -86,6 +87,38 @@ export const databaseBugs = [
     text: "lastPart - Number(checks)",
     becomes: "lastPart",
     title: "E7: drops parts that the database has lost",
+  },
+  {
+    ...standby,
+    bug: "a standby keeps the state that it made from an earlier writer's log",
+    text: "    this.#groups.clear();\n",
+    becomes: "",
+    title:
+      "E9: a standby drops its states when another replica takes over, which may have found fewer entries",
+  },
+  {
+    ...standby,
+    bug: "a takeover leaves out the entries since the standby's last pass",
+    text: "await this.#catchUp([...this.#groups.keys()]);",
+    becomes: "",
+    title: "E9: a standby takes over with the states of the active replica, however it has followed",
+  },
+  {
+    ...standby,
+    bug: "the log before a takeover does not count towards the next snapshot",
+    file: "src/driver/group.ts",
+    text: "options.appliedBytes ?? 0",
+    becomes: "0",
+    title: "E9: the entries that a standby has applied count towards the next snapshot",
+  },
+  {
+    ...inMemory,
+    bug: "a sole voter goes on from a state with another entry than its log has",
+    file: "src/log/records.ts",
+    text: "state.log.termAt(index) !== term",
+    becomes: "index > state.log.last",
+    test: "src/log/cluster/recovery.test.ts",
+    title: "R10: a sole voter's state may be ahead of its snapshot, but only by entries of its log",
   },
   {
     ...copied,
