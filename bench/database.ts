@@ -212,27 +212,38 @@ async function takeOver(
   open: (options: { data: string }) => Promise<Log<StandardState>>,
 ): Promise<Row[]> {
   let active = await replica(url);
-  const { map } = (await open({ data: url })).state;
-  let written = 0;
-  const write = async (megabytes: number): Promise<void> => {
-    for (const end = written + megabytes * 1000; written < end;)
-      await Promise.all(
-        Array.from({ length: 500 }, async () =>
-          map.put(`key/${written++ % 100_000}`, crypto.randomUUID().repeat(28), call),
-        ),
-      );
+  const state = (await open({ data: url })).state;
+  const { map } = state;
+  const many = async (count: number, work: () => Promise<unknown>): Promise<void> => {
+    let left = count;
+    await Promise.all(
+      Array.from({ length: 500 }, async () => {
+        while (left-- > 0) await work();
+      }),
+    );
   };
+  let written = 0;
+  const put = async (): Promise<unknown> =>
+    map.put(`key/${written++ % 100_000}`, crypto.randomUUID().repeat(28), call);
+  const task = async (): Promise<void> => {
+    await state.queues.enqueue("bench", "a task", call);
+    await (await state.queues.claim("bench", call))?.acknowledge();
+  };
+  // Each load adds about 20 MB to the log. So takeovers meet logs of every length, and snapshots under way.
+  const cases = [
+    { name: "empty", load: async () => {} },
+    { name: "100 MB, rewritten", fill: async () => many(100_000, put), load: async () => many(20_000, put) },
+    { name: "100 MB, and tasks", load: async () => many(30_000, task) },
+  ];
   const rows: Row[] = [];
-  for (const megabytes of [0, 100]) {
-    await write(megabytes);
-    const row: Row = { "state, MB": megabytes };
+  for (const { name, fill, load } of cases) {
+    await fill?.();
+    const row: Row = { state: name };
     for (const signal of ["SIGKILL", "SIGTERM"] as const) {
       const seconds: number[] = [];
       while (seconds.length < repeats) {
         const standby = await replica(url);
-        // So takeovers meet logs of every length, and snapshots under way.
-        await write(megabytes / 5);
-        await sleep(1000);
+        await load();
         const startedAt = performance.now();
         await endProcess(active, signal);
         await map.put("after", signal, call);
