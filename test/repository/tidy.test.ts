@@ -71,11 +71,13 @@ test("invariants and the code that keeps them are compared in both directions", 
 });
 
 test("a missing test that a specification names is reported", () => {
-  const text = "# Raft\n- **R1** by `log.test.ts`, `all.test.ts` and `gone.test.ts`\n";
+  const text =
+    "# Raft\n- **R1** by `log.test.ts`, `all.test.ts`, `gone.test.ts`, `src/state/gone.test.ts`, `src/state/log.test.ts`\n";
   const spec = { path: "src/log/SPEC.md", text };
   const there = ["src/log/log.test.ts", "test/face/all.test.ts", "src/state/gone.test.ts"];
   expect(lostTests([spec, ...there.map((path) => ({ path, text: "" }))])).toEqual([
     "src/log/SPEC.md: there is no gone.test.ts",
+    "src/log/SPEC.md: there is no src/state/log.test.ts",
   ]);
 });
 

@@ -62,7 +62,7 @@ export function complaints({ path, text }: SourceFile): string[] {
 }
 
 const numbered = /^\s*(?:[-*] |\d+\. |\|\s*)\*\*([A-Z]+\d+)\*\*/gm;
-const testFile = /[\w-]+\.test\.ts\b/g;
+const testFile = /(?:\bsrc\/[\w/-]+\/)?[\w-]+\.test\.ts\b/g;
 const cited = /\b[Ii]nvariants? ([A-Z]+\d+(?:(?:, | and |, and )[A-Z]+\d+)*)/g;
 const invariantName = /\b[A-Z]+\d+\b/g;
 const assertion = /\bassert\w*\([^;]*/g;
@@ -104,7 +104,7 @@ export function unkeptInvariants(files: readonly SourceFile[]): string[] {
 /** Tests that cross folders: those of the log run with Raft and with Multi-Paxos. */
 const acrossFolders = /^(test|src\/log\/cluster)\//;
 
-/** Tests that a folder's specification names, and that are neither in the folder nor among the tests across folders. */
+/** Tests that a folder's specification names, and that are neither in the folder nor among the tests across folders. A path from `src` must be exact. */
 export function lostTests(files: readonly SourceFile[]): string[] {
   const paths = new Set(files.map(({ path }) => path));
   const across = new Set(
@@ -116,7 +116,7 @@ export function lostTests(files: readonly SourceFile[]): string[] {
       const folder = path.slice(0, path.lastIndexOf("/"));
       const names = new Set(text.match(testFile));
       return [...names]
-        .filter((name) => !paths.has(`${folder}/${name}`) && !across.has(name))
+        .filter((name) => !paths.has(name.includes("/") ? name : `${folder}/${name}`) && !across.has(name))
         .map((name) => `${path}: there is no ${name}`);
     });
 }
