@@ -58,7 +58,7 @@ export interface WarmState {
   readonly state: ReplicatedState;
   /** Its last entry. */
   readonly applied: LogEnd;
-  /** About the bytes of its entries after the newest snapshot. */
+  /** The bytes of its entries after its snapshot. */
   readonly appliedBytes: number;
 }
 

@@ -145,9 +145,11 @@ export class Replica {
     }
     if (this.#standby?.copy.isLost !== false) {
       this.#standby?.[Symbol.dispose]();
-      this.#standby = new Standby(await LocalCopy.open(this.#engine), this.#groups, (group, error) =>
-        this.#warnCold(group, error),
-      );
+      this.#standby = new Standby(await LocalCopy.open(this.#engine), {
+        groups: this.#groups,
+        closing: this.#closing.signal,
+        failed: (group, error) => this.#warnCold(group, error),
+      });
       if (this.#closing.signal.aborted) return;
     }
     const head = await this.#look();

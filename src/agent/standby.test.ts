@@ -22,6 +22,7 @@ class Stage {
   readonly engine = new MemoryEngine();
   readonly failures: string[] = [];
   readonly makers = new Map<string, MakeGroup>();
+  readonly closing = new AbortController();
   standby!: Standby;
   agent!: AgentRuntime;
   /** The active replica's maps. */
@@ -43,9 +44,9 @@ class Stage {
     return stage;
   }
 
-  async newStandby(): Promise<Standby> {
+  async newStandby(groups = this.makers): Promise<Standby> {
     const failed = (group: string, { message }: Error) => void this.failures.push(`${group}: ${message}`);
-    return new Standby(await LocalCopy.open(this.engine), this.makers, failed);
+    return new Standby(await LocalCopy.open(this.engine), { groups, closing: this.closing.signal, failed });
   }
 
   async write(name: string, count: number): Promise<void> {
@@ -137,21 +138,50 @@ test("E9: a standby takes over with the states of the active replica, however it
   await fc.assert(property, { numRuns: 8 });
 });
 
-test("E9: a standby that follows restores one snapshot, and then applies each entry once", async () => {
-  const stage = await Stage.start();
-  await stage.write("main", 40);
-  const restoring = vi.spyOn(MapMachine.prototype, "restoring");
+test("E9: a standby applies each entry once, and a takeover applies none again", async () => {
+  const stage = await Stage.start(1e6);
   const apply = vi.spyOn(MapMachine.prototype, "apply");
-  await stage.follow();
-  apply.mockClear();
   for (let round = 0; round < 30; round++) {
     await stage.write("main", 2);
     await stage.follow();
   }
   await stage.takeOver();
   await stage.write("main", 1);
-  expect([restoring.mock.calls.length, apply.mock.calls.length]).toEqual([1, 2 * 60 + 1]);
+  expect(apply).toHaveBeenCalledTimes(2 * 60 + 1);
 });
+
+test("E9: a standby that lacks a machine has no state once a snapshot shows that, and a start from the files is refused", async () => {
+  const stage = await Stage.start();
+  const without: MakeGroup = () => ({ name: "main", mechanism: "raft", machines: {} });
+  using standby = await stage.newStandby(new Map([["main", without]]));
+  await stage.write("main", 1);
+  await stage.follow(standby);
+  await stage.write("main", 12);
+  await expect.poll(() => stage.agent.hub("main")!.status()!.base?.index).toBeGreaterThan(0);
+  await stage.takeOver(standby, () => stage.makers.clear());
+  expect(standby.take("main")).toBeUndefined();
+  expect(stage.failures).toEqual([expect.stringContaining("a machine that this group does not have")]);
+  expect(() => stage.agent.host({ ...without(), members: [memberId] })).toThrow("can't be used");
+});
+
+test.each(["the replica closes", "another replica takes over"])(
+  "a standby stops applying within a slice if %s",
+  async (cause) => {
+    const stage = await Stage.start(1e6);
+    await stage.write("main", 20);
+    // Each entry seems to take longer than a slice.
+    let nowMs = performance.now();
+    vi.spyOn(performance, "now").mockImplementation(() => (nowMs += 10));
+    const head = stage.engine.stored!;
+    const apply = vi.spyOn(MapMachine.prototype, "apply").mockImplementation(() => {
+      if (cause === "the replica closes") stage.closing.abort();
+      else void stage.standby.follow({ ...head, writer: `${head.writer}2` }, false);
+      return { kind: "absent" };
+    });
+    await stage.follow();
+    expect(apply).toHaveBeenCalledTimes(1);
+  },
+);
 
 test("E9: a standby drops its states when another replica takes over, which may have found fewer entries", async () => {
   const stage = await Stage.start(1e6);
@@ -176,7 +206,7 @@ test("E9: the entries that a standby has applied count towards the next snapshot
   await expect.poll(() => stage.agent.hub("main")!.status()!.base?.index).toBeGreaterThan(0);
 });
 
-test("a group that a standby can't apply is reported once, and starts from its files", async () => {
+test("a group that a standby can't apply is not tried again at once, and starts from its files", async () => {
   const stage = await Stage.start();
   await stage.write("main", 40);
   await stage.write("Other", 1);

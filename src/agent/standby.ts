@@ -1,120 +1,144 @@
 /**
- * What a replica keeps while it stands by: a copy of the files, and the state of each group as of the last entry in that copy. So a takeover
- * restores no snapshot and replays no log (E9). We load and apply in turns, because a load may rewrite the files that we apply from.
+ * What a replica keeps while it stands by: a copy of the files, and the state that each group would have after a start from them. So a
+ * takeover restores no snapshot and replays no log (E9). We load and apply in turns, because a load may rewrite the files that we apply from.
  */
+import { existsSync, readdirSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { groupName } from "../core/ids.ts";
+import { type GroupName, groupName, type LogIndex } from "../core/ids.ts";
 import type { Steps } from "../core/steps.ts";
 import type { Head } from "../database/engine.ts";
+import { headToLoad, isOneWriter } from "../database/file-loader.ts";
 import type { LocalCopy } from "../database/local-copy.ts";
 import type { StoredFiles } from "../database/stored-files.ts";
 import type { Writer } from "../database/writer.ts";
-import { journalFolderOf, readIdentity } from "../files/data-folder.ts";
+import { journalFolderOf, readIdentity, snapshotFolderOf } from "../files/data-folder.ts";
 import { NodeDisk } from "../files/node-disk.ts";
 import { recoverJournal } from "../journal/recovery.ts";
+import { snapshotFileName, snapshotOfFile } from "../journal/snapshot-format.ts";
+import { openSnapshotFile } from "../journal/snapshot-reader.ts";
 import { checksum } from "../platform/checksum.ts";
 import { type MakeGroup, WarmGroup } from "./warm-group.ts";
 
+/** We apply for this long at a time: the process also passes connections on, and may have to renew a lease. */
+const sliceMs = 5;
+/** A try that fails may take seconds. */
+const retryMs = 60_000;
+
+export interface StandbyOptions {
+  /** May get more groups later. */
+  readonly groups: ReadonlyMap<string, MakeGroup>;
+  /** Ends the applying. The states are of no use after that. */
+  readonly closing: AbortSignal;
+  /** We have no state of that group, and try again later. */
+  readonly failed: (group: string, error: Error) => void;
+}
+
 export class Standby implements Disposable {
   readonly copy: LocalCopy;
-  readonly #makers: ReadonlyMap<string, MakeGroup>;
-  readonly #failed: (group: string, error: Error) => void;
-  readonly #groups = new Map<string, WarmGroup>();
-  /** Not tried again with this writer's files, because each try may take seconds. */
-  readonly #givenUp = new Set<string>();
-  /** The loader's counts when we last applied. */
-  #seen = { restarts: 0, parts: 0 };
-  /** The segment with the last block that we read. Earlier ones have nothing new. */
+  readonly #options: StandbyOptions;
+  /** Replaced, not cleared, when we drop all states. That ends the applying, too. */
+  #groups = new Map<string, WarmGroup>();
+  readonly #failedAtMs = new Map<string, number>();
+  /** A head of the writer whose entries the states have. */
+  #head: Head | undefined;
+  /** The loader's count when we last applied. */
+  #partsLoaded = 0;
+  /** The segment with the last block that we read. Each segment begins with a directory of all groups, so it shows what we lack before it. */
   #fromSegment = 0;
   #applying: Promise<void> | undefined;
-  #mode: "following" | "takingOver" | "closed" = "following";
+  #isFollowing = true;
 
-  /** `makers` may get more groups later. `failed`: that group will start from its files. */
-  constructor(
-    copy: LocalCopy,
-    makers: ReadonlyMap<string, MakeGroup>,
-    failed: (group: string, error: Error) => void,
-  ) {
+  constructor(copy: LocalCopy, options: StandbyOptions) {
     this.copy = copy;
-    this.#makers = makers;
-    this.#failed = failed;
+    this.#options = options;
   }
 
   /** Loads and applies what is new. Takes the arguments of `FileLoader.follow`, and rejects like it. */
   async follow(head: Head, isLate: boolean): Promise<void> {
+    this.#noteWriter(head);
     if (this.#applying !== undefined) return;
     const isLoaded = await this.copy.loader.follow(head, isLate);
-    if (isLoaded && this.#mode === "following") await this.#catchUp([...this.#makers.keys()]);
+    if (isLoaded && this.#isFollowing && isOneWriter(this.#head, head))
+      await this.#catchUp([...this.#options.groups.keys()]);
   }
 
   /** Completes the copy and the states for a writer that has just taken over. Rejects like `LocalCopy.load`. */
   async load(writer: Writer): Promise<StoredFiles> {
-    this.#mode = "takingOver";
+    this.#isFollowing = false;
+    this.#noteWriter(headToLoad(writer));
     await this.#applying;
     const files = await this.copy.load(writer);
-    this.#forgetOtherWriter();
     await this.#catchUp([...this.#groups.keys()]);
     return files;
   }
 
-  /** Hands over a group after `load`. Undefined if we have applied nothing of it. */
+  /** Hands over a group after `load`. Undefined: it has to start from its files. */
   take(name: string): WarmGroup | undefined {
     const group = this.#groups.get(name);
     this.#groups.delete(name);
-    return group?.applied.index === 0 ? undefined : group;
+    return group?.isUsable === true ? group : undefined;
   }
 
   [Symbol.dispose](): void {
-    this.#mode = "closed";
+    this.#isFollowing = false;
+    this.#groups = new Map();
     this.copy[Symbol.dispose]();
   }
 
   /** A new writer may have found fewer entries than we applied. */
-  #forgetOtherWriter(): void {
-    if (this.copy.loader.counts.restarts === this.#seen.restarts) return;
-    this.#groups.clear();
-    this.#givenUp.clear();
+  #noteWriter(head: Head): void {
+    if (isOneWriter(this.#head, head)) return;
+    this.#head = head;
+    this.#groups = new Map();
+    this.#failedAtMs.clear();
   }
 
-  async #catchUp(all: readonly string[]): Promise<void> {
-    this.#forgetOtherWriter();
-    const { counts } = this.copy.loader;
-    const hasNews = counts.parts > this.#seen.parts;
-    this.#seen = { ...counts };
-    const names = all.filter((name) => !this.#givenUp.has(name) && (hasNews || !this.#groups.has(name)));
-    if (names.length === 0) return;
-    this.#applying = this.#run(this.#steps(names))
-      .catch((error: Error) => names.forEach((name) => this.#giveUp(name, error)))
+  async #catchUp(names: readonly string[]): Promise<void> {
+    const hasNewParts = this.copy.loader.partsLoaded > this.#partsLoaded;
+    this.#partsLoaded = this.copy.loader.partsLoaded;
+    const due = names.filter((name) =>
+      this.#groups.has(name)
+        ? hasNewParts
+        : performance.now() - (this.#failedAtMs.get(name) ?? -Infinity) >= retryMs,
+    );
+    if (due.length === 0) return;
+    this.#applying = this.#inSlices(this.#applyingSteps(due))
+      .catch((error: Error) => due.forEach((name) => this.#fail(name, error)))
       .finally(() => (this.#applying = undefined));
     await this.#applying;
   }
 
-  async #run(steps: Steps<void>): Promise<void> {
+  async #inSlices(steps: Steps<void>): Promise<void> {
+    const groups = this.#groups;
+    let pauseAtMs = 0;
     for (const _ of steps) {
-      // oxlint-disable-next-line no-await-in-loop -- the process does other work between two steps
+      if (performance.now() < pauseAtMs) continue;
+      // oxlint-disable-next-line no-await-in-loop -- the process does other work between two slices
       await nextTurn();
-      if (this.#mode === "closed") return;
+      if (groups !== this.#groups || this.#options.closing.aborted) return;
+      pauseAtMs = performance.now() + sliceMs;
     }
   }
 
-  *#steps(names: readonly string[]): Steps<void> {
+  *#applyingSteps(names: readonly string[]): Steps<void> {
     const { path } = this.copy;
     const { journal: id, cluster } = readIdentity(path);
+    const snapshots = newestSnapshots(path);
     const disk = new NodeDisk(journalFolderOf(path), "read");
     try {
-      let journal = recoverJournal(disk, id, checksum, this.#fromSegment);
-      const isEnough = names.every((name) =>
-        this.#groups.get(name)?.continuesIn(journal.groups.get(groupName(name))),
-      );
-      if (!isEnough && this.#fromSegment > 0) journal = recoverJournal(disk, id, checksum);
-      this.#fromSegment = journal.blocks.at(-1)?.segment.number ?? 0;
-      for (const name of names) {
+      const end = recoverJournal(disk, id, checksum, this.#fromSegment);
+      let whole = this.#fromSegment === 0 ? end : undefined;
+      this.#fromSegment = end.blocks.at(-1)?.segment.number ?? 0;
+      for (const name of names.map(groupName)) {
+        yield;
         try {
-          const group = this.#groups.get(name) ?? new WarmGroup(this.#makers.get(name)!(), path, cluster);
-          this.#groups.set(name, group);
-          yield* group.follow(journal.groups.get(groupName(name)));
+          const group = yield* this.#startingFrom(snapshots.get(name), name, cluster);
+          const journal = group.continuesIn(end.groups.get(name))
+            ? end
+            : (whole ??= recoverJournal(disk, id, checksum));
+          yield* group.applying(journal.groups.get(name));
         } catch (error) {
-          this.#giveUp(name, error as Error);
+          this.#fail(name, error as Error);
         }
       }
     } finally {
@@ -122,9 +146,35 @@ export class Standby implements Disposable {
     }
   }
 
-  #giveUp(name: string, error: Error): void {
-    this.#groups.delete(name);
-    this.#givenUp.add(name);
-    this.#failed(name, error);
+  /** We begin again with each new snapshot, because only a snapshot shows whether our machines are those of the active replica. */
+  *#startingFrom(snapshot: LogIndex | undefined, name: GroupName, cluster: Uint8Array): Steps<WarmGroup> {
+    const known = this.#groups.get(name);
+    if (known !== undefined && (snapshot ?? 0) <= known.base) return known;
+    const group = new WarmGroup(this.#options.groups.get(name)!(), cluster);
+    this.#groups.set(name, group);
+    if (snapshot === undefined) return group;
+    const disk = new NodeDisk(snapshotFolderOf(this.copy.path), "read");
+    try {
+      const found = openSnapshotFile(disk, snapshotFileName(name, snapshot, "whole"), checksum);
+      // It has no header if it was deleted while we loaded it. A newer one follows.
+      if (found.kind === "found") yield* group.restoring(found.reader);
+    } finally {
+      disk.close();
+    }
+    return group;
   }
+
+  #fail(name: string, error: Error): void {
+    this.#groups.delete(name);
+    this.#failedAtMs.set(name, performance.now());
+    this.#options.failed(name, error);
+  }
+}
+
+/** The index of each group's newest snapshot in a data folder. */
+function newestSnapshots(path: string): ReadonlyMap<GroupName, LogIndex> {
+  const folder = snapshotFolderOf(path);
+  const files = (existsSync(folder) ? readdirSync(folder) : []).flatMap((name) => snapshotOfFile(name) ?? []);
+  const whole = files.filter(({ kind }) => kind === "whole").toSorted((a, b) => a.index - b.index);
+  return new Map(whole.map(({ group, index }) => [group, index]));
 }

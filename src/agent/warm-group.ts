@@ -1,24 +1,18 @@
 /**
- * A group's state at a standby, made from the journal of the active replica. The group has one voter, so every stored entry will be
- * committed, and we may apply it at once (E9).
+ * A group's state at a standby: one snapshot of the active replica, and the entries after it. The group has one voter, so every stored entry
+ * will be committed, and we may apply it at once (E9). After an error the state is unusable.
  */
-import { existsSync } from "node:fs";
 import { present } from "../core/assert.ts";
 import { entryIndex, entryLength, entryTerm, type Run } from "../core/entry.ts";
 import type { LogIndex, Term } from "../core/ids.ts";
-import { limits } from "../core/limits.ts";
 import type { Steps } from "../core/steps.ts";
 import type { GroupOptions } from "../driver/group-options.ts";
 import { firstRulesOf } from "../files/cluster-id.ts";
-import { snapshotFolderOf } from "../files/data-folder.ts";
-import { NodeDisk } from "../files/node-disk.ts";
 import { recoveredRecords } from "../journal/block-reader.ts";
 import type { Group } from "../journal/group.ts";
-import { snapshotOfFile } from "../journal/snapshot-format.ts";
-import { openSnapshotFile } from "../journal/snapshot-reader.ts";
+import type { SnapshotReader } from "../journal/snapshot-reader.ts";
 import { decodeAnchor } from "../log/fields.ts";
 import type { LogEnd } from "../log/messages.ts";
-import { checksum } from "../platform/checksum.ts";
 import { ReplicatedState } from "../state/replicated.ts";
 import { logCodec } from "./hosted-cores.ts";
 import type { WarmState } from "./hosting.ts";
@@ -30,79 +24,62 @@ export class WarmGroup implements WarmState {
   /** Its machines are those of `state`. */
   readonly options: ReturnType<MakeGroup>;
   readonly state: ReplicatedState;
+  /** Index of the snapshot that the state began with; 0: none. */
+  base = 0;
   applied: LogEnd = { index: 0 as LogIndex, term: 0 as Term };
   appliedBytes = 0;
-  readonly #folder: string;
-  /** Index of the newest snapshot that we know of. */
-  #base = 0;
+  /** The journal names a later snapshot than `base`. */
+  #isOutdated = false;
+  /** The journal's number of the first record that we have not read. It is no log index. */
   #nextRecord = 1;
-  /** Entries read so far. */
-  #entryCount = 0;
 
-  constructor(options: ReturnType<MakeGroup>, folder: string, cluster: Uint8Array) {
+  constructor(options: ReturnType<MakeGroup>, cluster: Uint8Array) {
     this.options = options;
-    this.#folder = folder;
     this.state = new ReplicatedState(options.machines, firstRulesOf(cluster));
   }
 
-  /** Whether this part of the journal has all records that we have not read. */
-  continuesIn(found: Group | undefined): boolean {
-    return found === undefined || found.index.holds(this.#nextRecord, found.last);
+  /** Whether it has entries, and a start from the files would begin with no later snapshot. */
+  get isUsable(): boolean {
+    return this.applied.index > 0 && !this.#isOutdated;
   }
 
-  /** Applies the new entries. Where some are missing, it stops: the next load brings them, or a snapshot. After an error the state is unusable. */
-  *follow(found: Group | undefined): Steps<void> {
-    if (found === undefined) return;
-    if (this.applied.index === 0 || this.#nextRecord < found.needed) yield* this.#restore();
-    const from = Math.max(this.#nextRecord, found.needed);
-    if (!found.index.holds(from, found.last)) return;
-    for (const bytes of recoveredRecords(found, from)) {
+  /** Call it first, if at all. */
+  *restoring(reader: SnapshotReader): Steps<void> {
+    const { index, anchor } = reader.snapshot;
+    const { term } = present(decodeAnchor(anchor), "a snapshot of a log has an anchor");
+    yield* this.state.restoring(reader.pieces(), reader.snapshot);
+    this.base = index;
+    this.applied = { index, term };
+  }
+
+  /** Whether these are all the records that we have not read. Undefined: the group has none yet. */
+  continuesIn(records: Group | undefined): boolean {
+    return records === undefined || records.index.holds(this.#nextRecord, records.last);
+  }
+
+  /** Applies the new entries, one in each step. It stops at a gap: a later load brings the missing entries, or a snapshot. */
+  *applying(records: Group | undefined): Steps<void> {
+    if (records === undefined) return;
+    const from = Math.max(this.#nextRecord, records.needed);
+    if (!records.index.holds(from, records.last)) return;
+    for (const bytes of recoveredRecords(records, from)) {
       const record = logCodec.decodeRecord(bytes);
-      if (record.kind === "base" && record.index > this.#base) this.#countFrom(record.index);
+      if (record.kind === "base" && record.index > this.base) this.#isOutdated = true;
       if (record.kind !== "entries") continue;
       if (record.run.first > this.applied.index + 1) return;
-      yield* this.#apply(record.run);
+      yield* this.#applyingRun(record.run);
     }
-    this.#nextRecord = found.last + 1;
+    this.#nextRecord = records.last + 1;
   }
 
-  *#apply({ bytes }: Run): Steps<void> {
+  *#applyingRun({ bytes }: Run): Steps<void> {
     for (let offset = 0; offset < bytes.length; offset += entryLength(bytes, offset)) {
-      if (++this.#entryCount % limits.applySliceEntriesMax === 0) yield;
+      yield;
       const index = entryIndex(bytes, offset);
       if (index <= this.applied.index) continue;
       this.state.apply(bytes, offset);
       this.applied = { index, term: entryTerm(bytes, offset) };
       this.appliedBytes += entryLength(bytes, offset);
     }
-  }
-
-  /** Continues from the newest snapshot, if that is ahead of the state. */
-  *#restore(): Steps<void> {
-    const path = snapshotFolderOf(this.#folder);
-    if (!existsSync(path)) return;
-    const disk = new NodeDisk(path, "read");
-    try {
-      const isAhead = (name: string): boolean => {
-        const file = snapshotOfFile(name);
-        return file?.kind === "whole" && file.group === this.options.name && file.index > this.applied.index;
-      };
-      // Names begin with the index, in a fixed width.
-      const newest = disk.list().filter(isAhead).toSorted().at(-1);
-      const found = newest === undefined ? undefined : openSnapshotFile(disk, newest, checksum);
-      if (found?.kind !== "found") return;
-      const { snapshot } = found.reader;
-      const { term } = present(decodeAnchor(snapshot.anchor), "a snapshot of a log has an anchor");
-      yield* this.state.restoring(found.reader.pieces(), snapshot);
-      this.applied = { index: snapshot.index, term };
-      this.#countFrom(snapshot.index);
-    } finally {
-      disk.close();
-    }
-  }
-
-  #countFrom(base: LogIndex): void {
-    this.#base = base;
-    this.appliedBytes = 0;
   }
 }

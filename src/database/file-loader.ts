@@ -29,8 +29,8 @@ interface Pass {
 }
 
 export class FileLoader {
-  /** How often it has begun with the files of another writer, and how many parts it has written. */
-  readonly counts: { restarts: number; parts: number } = { restarts: 0, parts: 0 };
+  /** Rises whenever the local files get new contents. */
+  partsLoaded = 0;
   readonly #engine: Engine;
   readonly #folder: string;
   readonly #byPath = new Map<string, LoadedFile>();
@@ -59,7 +59,7 @@ export class FileLoader {
 
   /** Completes the local folder for a writer that has just taken over. Rejects with `DATA_CORRUPT`, or an error of engine or disk. */
   async load(writer: Writer): Promise<StoredFiles> {
-    const head = { ...(writer.before ?? writer.head), generation: writer.head.generation };
+    const head = headToLoad(writer);
     // Don't wait for an older pass: it may hang on a server that died with the last writer.
     await (this.#checkOf(head) ?? this.#start({ head, checks: true }));
     this.stop();
@@ -82,7 +82,6 @@ export class FileLoader {
   #start(pass: Pass): Promise<void> {
     // A part never changes while one writer has the folder. The next one may use the numbers of deleted files again.
     const isOutdated = !isOneWriter(this.#pass?.head, pass.head);
-    if (isOutdated) this.counts.restarts += 1;
     this.#pass = pass;
     const done = this.#run(pass, isOutdated);
     void done.catch(() => (pass.done = undefined)).then(() => (pass.endedAtMs = performance.now()));
@@ -178,7 +177,7 @@ export class FileLoader {
           part.at,
         );
         covered.push(...file.add(part));
-        this.counts.parts += 1;
+        this.partsLoaded += 1;
       }
       ftruncateSync(descriptor, file.end);
     } finally {
@@ -202,7 +201,12 @@ function endOf({ path, file }: LoadedFile, { checks }: Pass): PartKey | undefine
   return file.lastPart > 0 ? [file.number, file.lastPart - Number(checks)] : undefined;
 }
 
-function isOneWriter(one: Head | undefined, other: Head): boolean {
+/** The head whose files a writer starts from, after it has taken over. */
+export function headToLoad(writer: Writer): Head {
+  return { ...(writer.before ?? writer.head), generation: writer.head.generation };
+}
+
+export function isOneWriter(one: Head | undefined, other: Head): boolean {
   return one?.writer === other.writer && one.generation === other.generation;
 }
 

@@ -91,10 +91,18 @@ export const databaseBugs = [
   {
     ...standby,
     bug: "a standby keeps the state that it made from an earlier writer's log",
-    text: "    this.#groups.clear();\n",
-    becomes: "",
+    text: "this.#head = head;\n    this.#groups = new Map();",
+    becomes: "this.#head = head;",
     title:
       "E9: a standby drops its states when another replica takes over, which may have found fewer entries",
+  },
+  {
+    ...standby,
+    bug: "a standby never reads a later snapshot than its first",
+    text: " && (snapshot ?? 0) <= known.base",
+    becomes: "",
+    title:
+      "E9: a standby that lacks a machine has no state once a snapshot shows that, and a start from the files is refused",
   },
   {
     ...standby,
