@@ -5,7 +5,7 @@ import type { Json } from "./json.ts";
 /** Throws a `SyntaxError` for invalid JSON, and `BAD_VALUE` for a number that would overflow or lose precision. */
 export function parseJson(text: string): Json {
   const value = JSON.parse(text) as Json;
-  const changed = changedNumberIn(text);
+  const changed = typeof value === "string" ? undefined : changedNumberIn(text);
   if (changed === undefined) return value;
   const shown = changed.length > 60 ? `${changed.slice(0, 60)}…` : changed;
   const shell = typeof value === "number" ? `. In a shell: '"${shown}"'` : "";

@@ -120,6 +120,12 @@ test("cross-origin requests are refused, and so are bodies that need no CORS pre
   });
 });
 
+test("any character of a path may be encoded, and is decoded once", async () => {
+  expect(await agent.ask("PUT", "/v%31/%6dap/a%2Fb//%2541%0A+", 1)).toMatchObject({ key: "a/b//%41\n+" });
+  for (const path of ["/v1%2Fmap", "/v1/map%2Fa", "/v1/openapi-json", "/v1/map/"])
+    expect(await agent.ask("GET", path)).toMatchObject({ detail: `There is no ${path}.` });
+});
+
 test("what a state machine refuses comes as a bad request, with its reason", async () => {
   expect(await agent.ask("POST", "/v1/queues/mail/done", { id: 1.5, token: 1 })).toMatchObject({
     status: 400,

@@ -22,13 +22,10 @@ import { endsWithin } from "../platform/ends-within.ts";
 
 const table = routes.map((route) => {
   const query = v.strictObject({ ...common, ...route.query });
+  const names = route.path.match(/\w+(?=\})/g) ?? [];
   // Most requests have no query.
-  return { route, parts: route.path.split("/"), query, byDefault: v.safeParse(query, {}) };
+  return { route, pattern: patternOf(route.path), names, query, byDefault: v.safeParse(query, {}) };
 });
-
-/** Indexed by the path segment after /v1, which rules out most routes. */
-const rowsByWord = new Map<string | undefined, Row[]>();
-for (const row of table) rowsByWord.set(row.parts[2], [...(rowsByWord.get(row.parts[2]) ?? []), row]);
 
 /** The client that sent a request, and the agent and handles that serve it. */
 export interface Caller {
@@ -178,35 +175,35 @@ function nameOf(as: string | undefined, proven: string | undefined): string {
 
 function find(
   method: string,
-  pathname: string,
+  given: string,
   response: ServerResponse,
 ): { readonly row: Row; readonly path: Record<string, string> } {
-  const given = pathname.includes("%") ? pathname.split("/").map(decoded) : pathname.split("/");
-  const others: string[] = [];
-  for (const row of rowsByWord.get(given[2]) ?? []) {
-    const path = match(row.parts, given);
-    if (path === undefined) continue;
-    if (row.route.method === method) return { row, path };
-    others.push(row.route.method);
+  // Clients may encode any character. We encode anew, so that the patterns find their words, and an encoded slash separates nothing.
+  const isEncoded = given.includes("%");
+  const pathname = isEncoded
+    ? given.replaceAll(/[^/]+/g, (part) => encodeURIComponent(decoded(part)))
+    : given;
+  for (const row of table) {
+    const found = row.route.method === method ? row.pattern.exec(pathname) : null;
+    if (found === null) continue;
+    const path: Record<string, string> = {};
+    row.names.forEach((name, at) => (path[name] = isEncoded ? decoded(found[at + 1]!) : found[at + 1]!));
+    return { row, path };
   }
+  const others = table.filter(({ pattern }) => pattern.test(pathname)).map(({ route }) => route.method);
   if (others.length === 0)
-    throw new HttpError("NOT_FOUND", `There is no ${pathname}.`, "/v1/openapi.json describes all paths.");
+    throw new HttpError("NOT_FOUND", `There is no ${given}.`, "/v1/openapi.json describes all paths.");
   response.setHeader("allow", others.join(", "));
-  throw new HttpError("BAD_METHOD", `${pathname} takes no ${method}.`, `Use ${others.join(" or ")}.`);
+  throw new HttpError("BAD_METHOD", `${given} takes no ${method}.`, `Use ${others.join(" or ")}.`);
 }
 
-/** The path parameters. One at the end takes the rest of the path, slashes included. */
-function match(parts: readonly string[], given: readonly string[]): Record<string, string> | undefined {
-  const path: Record<string, string> = {};
-  for (const [at, part] of parts.entries()) {
-    const isLast = at === parts.length - 1;
-    const isNamed = part.startsWith("{");
-    const value = isLast && isNamed ? given.slice(at).join("/") : given[at];
-    if (isNamed ? !value : part !== value) return undefined;
-    if (isNamed) path[part.slice(1, -1)] = value as string;
-    else if (isLast && given.length > parts.length) return undefined;
-  }
-  return path;
+/** Has a group for each parameter. One at the end takes the rest of the path, slashes included. */
+function patternOf(path: string): RegExp {
+  const source = path
+    .replaceAll(".", "[.]")
+    .replace(/\{\w+\}$/, "(.+)")
+    .replaceAll(/\{\w+\}/g, "([^/]+)");
+  return new RegExp(`^${source}$`);
 }
 
 function decoded(part: string): string {

@@ -51,6 +51,22 @@ test("a request that arrives byte by byte is answered, and does not block others
   await client.reads('"agent":"a"');
 });
 
+test("each request of a connection is checked for a foreign host or origin", async () => {
+  const heads = [
+    ["host: evil.example", "403"],
+    ["host: evil.example", "403"],
+    ["host: localhost", "200"],
+    ["host: localhost\r\norigin: http://evil.example", "403"],
+    ["host: evil.example", "403"],
+    ["host: localhost", "200"],
+  ];
+  const requests = heads.map(([head]) => `GET /healthz HTTP/1.1\r\n${head}\r\n\r\n`);
+  const client = new Client(await runningAgent(), requests.join(""));
+  await expect
+    .poll(() => client.text.match(/(?<=HTTP\/1.1 )\d+/g))
+    .toEqual(heads.map(([, status]) => status));
+});
+
 test.each([
   ["GET /v1/map", 200],
   ["GET /v1/map/none", 404],

@@ -23,6 +23,8 @@ interface Guest {
   /** Oldest first, as they are answered. */
   readonly waiting: ServerResponse[];
   readonly gone: AbortController;
+  /** The last `Host` that was accepted on this connection. Its requests rarely differ in it. */
+  host?: string;
   /** The clients seen on this connection (a proxy uses one for many), each with a function that stops watching its rights. */
   readonly clients: Map<ClientId, Cancel>;
 }
@@ -48,7 +50,7 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
       watch(guest, client, request.socket, agent);
       void answer(request, response, { agent, callers, client, gone: guest.gone.signal });
     };
-    const client = foreignOrigin(request) ?? identify(request, guest.visitor, agent);
+    const client = foreignOrigin(request, guest) ?? identify(request, guest.visitor, agent);
     if (client instanceof Promise) void client.then(go);
     else go(client);
   };
@@ -173,14 +175,16 @@ function watch(
  * Rejects cross-origin requests from a browser on this machine. `Origin` reveals the foreign page, and `Host` reveals a foreign
  * name that resolves to this machine (DNS rebinding).
  */
-function foreignOrigin({ headers, socket }: IncomingMessage): QuorateError | undefined {
+function foreignOrigin({ headers, socket }: IncomingMessage, guest: Guest): QuorateError | undefined {
   const { host = "localhost", origin } = headers;
+  if (host === guest.host && origin === undefined) return undefined;
   const name = host
     .toLowerCase()
     .replace(/:\d+$/, "")
     .replace(/^\[(.*)\]$/, "$1");
   const isExpected = "encrypted" in socket || socket.remoteAddress === undefined || isLoopback(name);
   const isSame = origin === undefined || (URL.canParse(origin) && new URL(origin).host === host);
+  if (isExpected) guest.host = host;
   if (isExpected && isSame) return undefined;
   const from = isSame ? host : (origin ?? host);
   return notDone(
