@@ -29,7 +29,7 @@ export async function benchDatabase(
   folder: string,
   turns: Turns,
   progress: (line: string) => void,
-): Promise<Record<"rates" | "takeovers" | "idle", Row[]>> {
+): Promise<Record<"rates" | "idle", Row[]>> {
   const ends: (() => Promise<unknown>)[] = [];
   try {
     const [postgres, etcd, disk] = await Promise.all([
@@ -38,48 +38,35 @@ export async function benchDatabase(
       startQuorate(folder, { count: 1 }),
     ]);
     ends.push(async () => Promise.all([postgres.stop(), etcd.stop(), disk.stop()]));
-    const urls = {
-      Postgres: postgres.url,
-      etcd: `etcd://${etcd.endpoints.map((each) => new URL(each).host).join()}`,
-    };
     const open = async (options: Parameters<typeof connect>[0]): Promise<Log<StandardState>> => {
       const host = await connect(options);
       ends.push(async () => host.close());
       return host.group();
     };
-    const replica = async (url: string): Promise<ChildProcess> => {
-      const child = spawn(process.execPath, [program, "agent", "--data", url], {
-        stdio: ["ignore", "pipe", "ignore"],
-      });
-      ends.push(async () => endProcess(child, "SIGTERM"));
-      await once(child.stdout, "data");
-      return child;
-    };
-    await Promise.all(Object.values(urls).map(replica));
-    const inPostgres = await open({ data: urls.Postgres });
+    await Promise.all([postgres, etcd].map(async ({ url }) => startReplica(url, ends)));
+    const inPostgres = await open({ data: postgres.url });
     const idle = await idleLease(inPostgres, postgres);
     const contenders = {
       "in Postgres": ours(inPostgres),
       "a transaction each": await unbatched(postgres, ends),
-      "in etcd": ours(await open({ data: urls.etcd })),
+      "in etcd": ours(await open({ data: etcd.url })),
       "on a disk": ours(await open({ agents: disk.addresses })),
       ...(await theirs(postgres, ends)),
     };
-    const rates = await inTurns(contenders, turns, progress);
-    const takeovers = [];
-    for (const [engine, url] of Object.entries(urls)) {
-      progress(`database: takeovers in ${engine}`);
-      takeovers.push(
-        ...(await takeOver(`${url}?folder=large`, turns.repeats, replica, open)).map((row) => ({
-          engine,
-          ...row,
-        })),
-      );
-    }
-    return { rates, takeovers, idle };
+    return { rates: await inTurns(contenders, turns, progress), idle };
   } finally {
     for (const end of ends.toReversed()) await end();
   }
+}
+
+/** Resolves once it is active, or stands by. Adds its stop to `ends`. */
+export async function startReplica(url: string, ends: (() => Promise<unknown>)[]): Promise<ChildProcess> {
+  const child = spawn(process.execPath, [program, "agent", "--data", url], {
+    stdio: ["ignore", "pipe", "ignore"],
+  });
+  ends.push(async () => endProcess(child, "SIGTERM"));
+  await once(child.stdout, "data");
+  return child;
 }
 
 function ours({ state: { map, leases, queues } }: Log<StandardState>): Calls {
@@ -200,59 +187,6 @@ async function inTurns(
         "× a transaction each": gain.length === 0 ? "" : median(gain).toFixed(1),
       });
     }
-  }
-  return rows;
-}
-
-/** From the signal to the next acknowledged write: the median, and the worst. */
-async function takeOver(
-  url: string,
-  repeats: number,
-  replica: (url: string) => Promise<ChildProcess>,
-  open: (options: { data: string }) => Promise<Log<StandardState>>,
-): Promise<Row[]> {
-  let active = await replica(url);
-  const state = (await open({ data: url })).state;
-  const { map } = state;
-  const many = async (count: number, work: () => Promise<unknown>): Promise<void> => {
-    let left = count;
-    await Promise.all(
-      Array.from({ length: 500 }, async () => {
-        while (left-- > 0) await work();
-      }),
-    );
-  };
-  let written = 0;
-  const put = async (): Promise<unknown> =>
-    map.put(`key/${written++ % 100_000}`, crypto.randomUUID().repeat(28), call);
-  const task = async (): Promise<void> => {
-    await state.queues.enqueue("bench", "a task", call);
-    await (await state.queues.claim("bench", call))?.acknowledge();
-  };
-  // Each load adds about 20 MB to the log. So takeovers meet logs of every length, and snapshots under way.
-  const cases = [
-    { name: "empty", load: async () => {} },
-    { name: "100 MB, rewritten", fill: async () => many(100_000, put), load: async () => many(20_000, put) },
-    { name: "100 MB, and tasks", load: async () => many(30_000, task) },
-  ];
-  const rows: Row[] = [];
-  for (const { name, fill, load } of cases) {
-    await fill?.();
-    const row: Row = { state: name };
-    for (const signal of ["SIGKILL", "SIGTERM"] as const) {
-      const seconds: number[] = [];
-      while (seconds.length < repeats) {
-        const standby = await replica(url);
-        await load();
-        const startedAt = performance.now();
-        await endProcess(active, signal);
-        await map.put("after", signal, call);
-        seconds.push((performance.now() - startedAt) / 1000);
-        active = standby;
-      }
-      row[`${signal}, s`] = `${median(seconds).toFixed(1)} (${Math.max(...seconds).toFixed(1)})`;
-    }
-    rows.push(row);
   }
   return rows;
 }

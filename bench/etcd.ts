@@ -20,6 +20,8 @@ export function etcdVersion(): string | undefined {
 
 export interface EtcdCluster {
   readonly endpoints: readonly string[];
+  /** For a data folder in it. */
+  readonly url: string;
   readonly pids: readonly number[];
   /** The member that leads, as a position in `endpoints`. */
   leader(): Promise<number>;
@@ -74,6 +76,7 @@ export async function startEtcd(parentFolder: string): Promise<EtcdCluster> {
   }
   return {
     endpoints,
+    url: `etcd://${endpoints.map((each) => new URL(each).host).join()}`,
     pids: children.map((child) => child.pid ?? 0),
     leader: async () => findLeader(endpoints),
     kill: (member) => void children[member]?.kill("SIGKILL"),

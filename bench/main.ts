@@ -31,6 +31,7 @@ import { median, table } from "./report.ts";
 import { benchSimulator, simulatedLoads } from "./simulator.ts";
 import { benchPlannerReal, benchPlannerSimulated } from "./planner.ts";
 import { benchDatabase } from "./database.ts";
+import { benchTakeovers } from "./takeovers.ts";
 import { postgresPrograms } from "./postgres.ts";
 
 const partsToMeasure = {
@@ -48,7 +49,8 @@ const partsToMeasure = {
   locks: "locks taken and given back, one for each caller, and then one that all of them want; beside etcd",
   redis:
     "writes, locks and tasks with one agent and with three, beside Redis and BullMQ, where it is installed",
-  database: "a data folder in Postgres and in etcd, beside a disk, pg-boss and advisory locks; takeovers",
+  database: "a data folder in Postgres and in etcd, beside a disk, pg-boss and advisory locks",
+  takeovers: "the time until a standby serves a data folder in Postgres or etcd, with up to 100 MB of state",
   profile: "one lock of one caller with one agent, step by step, in microseconds",
   crowds:
     "waiters for one lease, handles, large values and watches, each at a size and at ten times that size",
@@ -164,7 +166,8 @@ const measures: Readonly<Record<Part, readonly Measure[]>> = {
     async (folder, options) => cluster(folder, "handOver", options),
   ],
   redis: [redis],
-  database: [database],
+  database: [withDatabases(database)],
+  takeovers: [withDatabases(takeovers)],
   profile: [
     async (folder) =>
       table("One lock from call to return: medians in µs", (results["profile"] = await benchOneLock(folder))),
@@ -337,22 +340,28 @@ async function byzantine(folder: string, isDurable: boolean, options: Options): 
   );
 }
 
+function withDatabases(part: typeof database): typeof database {
+  return async (folder, options) => {
+    if (postgresPrograms() === undefined || etcdVersion() === undefined)
+      return "Postgres or etcd is not installed.";
+    // Postgres runs as another user.
+    chmodSync(folder, 0o755);
+    return part(folder, options).finally(() => progress(""));
+  };
+}
+
 async function database(folder: string, options: Options): Promise<string> {
-  if (postgresPrograms() === undefined || etcdVersion() === undefined)
-    return "Postgres or etcd is not installed.";
-  // Postgres runs as another user.
-  chmodSync(folder, 0o755);
-  const {
-    rates,
-    takeovers,
-    idle: unused,
-  } = (results["database"] = await benchDatabase(folder, options, progress));
-  progress("");
-  return [
-    table("A data folder in a database", rates),
-    table("Takeovers", takeovers),
-    table("Idle in Postgres, a second", unused),
-  ].join("\n");
+  const { rates, idle: unused } = (results["database"] = await benchDatabase(folder, options, progress));
+  return [table("A data folder in a database", rates), table("Idle in Postgres, a second", unused)].join(
+    "\n",
+  );
+}
+
+async function takeovers(folder: string, { repeats }: Options): Promise<string> {
+  return table(
+    "Takeovers: median (worst)",
+    (results["takeovers"] = await benchTakeovers(folder, repeats, progress)),
+  );
 }
 
 async function redis(folder: string, options: Options): Promise<string> {
