@@ -150,6 +150,24 @@ test("E9: a standby applies each entry once, and a takeover applies none again",
   expect(apply).toHaveBeenCalledTimes(2 * 60 + 1);
 });
 
+test.each([
+  ["keeps a state that has the digests of the snapshots", false],
+  ["restores the snapshot if its state has another digest", true],
+])("E9: a standby %s", async (_, differs) => {
+  const stage = await Stage.start();
+  const restoring = vi.spyOn(MapMachine.prototype, "restoring");
+  const base = (): number => stage.agent.hub("main")!.status()!.base?.index ?? 0;
+  for (let round = 0; base() < 30; round++) {
+    await stage.write("main", 1);
+    // The active replica has applied this command already, so only the standby leaves it out.
+    if (differs && round === 8)
+      vi.spyOn(MapMachine.prototype, "apply").mockReturnValueOnce({ kind: "absent" });
+    await stage.follow();
+  }
+  expect(await stage.takeOver()).toContain("main");
+  expect(restoring).toHaveBeenCalledTimes(Number(differs));
+});
+
 test("E9: a standby that lacks a machine has no state once a snapshot shows that, and a start from the files is refused", async () => {
   const stage = await Stage.start();
   const without: MakeGroup = () => ({ name: "main", mechanism: "raft", machines: {} });

@@ -14,7 +14,7 @@ import type { Writer } from "../database/writer.ts";
 import { journalFolderOf, readIdentity, snapshotFolderOf } from "../files/data-folder.ts";
 import { NodeDisk } from "../files/node-disk.ts";
 import { recoverJournal } from "../journal/recovery.ts";
-import { snapshotFileName, snapshotOfFile } from "../journal/snapshot-format.ts";
+import { type SnapshotFileName, snapshotFileName, snapshotOfFile } from "../journal/snapshot-format.ts";
 import { openSnapshotFile } from "../journal/snapshot-reader.ts";
 import { checksum } from "../platform/checksum.ts";
 import { type MakeGroup, WarmGroup } from "./warm-group.ts";
@@ -42,7 +42,7 @@ export class Standby implements Disposable {
   /** A head of the writer whose entries the states have. */
   #head: Head | undefined;
   /** The loader's count when we last applied. */
-  #partsLoaded = 0;
+  #changes = 0;
   /** The segment with the last block that we read. Each segment begins with a directory of all groups, so it shows what we lack before it. */
   #fromSegment = 0;
   #applying: Promise<void> | undefined;
@@ -94,11 +94,11 @@ export class Standby implements Disposable {
   }
 
   async #catchUp(names: readonly string[]): Promise<void> {
-    const hasNewParts = this.copy.loader.partsLoaded > this.#partsLoaded;
-    this.#partsLoaded = this.copy.loader.partsLoaded;
+    const hasChanged = this.copy.loader.changes > this.#changes;
+    this.#changes = this.copy.loader.changes;
     const due = names.filter((name) =>
       this.#groups.has(name)
-        ? hasNewParts
+        ? hasChanged
         : performance.now() - (this.#failedAtMs.get(name) ?? -Infinity) >= retryMs,
     );
     if (due.length === 0) return;
@@ -123,7 +123,7 @@ export class Standby implements Disposable {
   *#applyingSteps(names: readonly string[]): Steps<void> {
     const { path } = this.copy;
     const { journal: id, cluster } = readIdentity(path);
-    const snapshots = newestSnapshots(path);
+    const snapshots = snapshotsIn(path);
     const disk = new NodeDisk(journalFolderOf(path), "read");
     try {
       const end = recoverJournal(disk, id, checksum, this.#fromSegment);
@@ -131,12 +131,25 @@ export class Standby implements Disposable {
       this.#fromSegment = end.blocks.at(-1)?.segment.number ?? 0;
       for (const name of names.map(groupName)) {
         yield;
-        try {
-          const group = yield* this.#startingFrom(snapshots.get(name), name, cluster);
+        const own = snapshots.filter(({ group }) => group === name);
+        const applying = (group: WarmGroup): Steps<void> => {
           const journal = group.continuesIn(end.groups.get(name))
             ? end
             : (whole ??= recoverJournal(disk, id, checksum));
-          yield* group.applying(journal.groups.get(name));
+          return group.applying(
+            journal.groups.get(name),
+            own.map(({ index }) => index),
+          );
+        };
+        try {
+          const known = this.#groups.get(name);
+          if (known !== undefined) yield* applying(known);
+          const group = yield* this.#startingFrom(
+            own.findLast(({ kind }) => kind === "whole")?.index,
+            name,
+            cluster,
+          );
+          if (group !== known) yield* applying(group);
         } catch (error) {
           this.#fail(name, error as Error);
         }
@@ -146,21 +159,27 @@ export class Standby implements Disposable {
     }
   }
 
-  /** We begin again with each new snapshot, because only a snapshot shows whether our machines are those of the active replica. */
+  /** Only a snapshot shows whether our machines are those of the active replica. So we begin again with each that our state has not matched. */
   *#startingFrom(snapshot: LogIndex | undefined, name: GroupName, cluster: Uint8Array): Steps<WarmGroup> {
     const known = this.#groups.get(name);
-    if (known !== undefined && (snapshot ?? 0) <= known.base) return known;
-    const group = new WarmGroup(this.#options.groups.get(name)!(), cluster);
-    this.#groups.set(name, group);
-    if (snapshot === undefined) return group;
+    if (snapshot === undefined || snapshot <= (known?.base ?? 0)) return known ?? this.#begin(name, cluster);
     const disk = new NodeDisk(snapshotFolderOf(this.copy.path), "read");
     try {
       const found = openSnapshotFile(disk, snapshotFileName(name, snapshot, "whole"), checksum);
       // It has no header if it was deleted while we loaded it. A newer one follows.
-      if (found.kind === "found") yield* group.restoring(found.reader);
+      if (found.kind !== "found") return known ?? this.#begin(name, cluster);
+      if (known?.adopt(found.reader.snapshot) === true) return known;
+      const group = this.#begin(name, cluster);
+      yield* group.restoring(found.reader);
+      return group;
     } finally {
       disk.close();
     }
+  }
+
+  #begin(name: GroupName, cluster: Uint8Array): WarmGroup {
+    const group = new WarmGroup(this.#options.groups.get(name)!(), cluster);
+    this.#groups.set(name, group);
     return group;
   }
 
@@ -171,10 +190,9 @@ export class Standby implements Disposable {
   }
 }
 
-/** The index of each group's newest snapshot in a data folder. */
-function newestSnapshots(path: string): ReadonlyMap<GroupName, LogIndex> {
+/** The snapshots of a data folder, oldest first, with those that are being written. */
+function snapshotsIn(path: string): readonly SnapshotFileName[] {
   const folder = snapshotFolderOf(path);
   const files = (existsSync(folder) ? readdirSync(folder) : []).flatMap((name) => snapshotOfFile(name) ?? []);
-  const whole = files.filter(({ kind }) => kind === "whole").toSorted((a, b) => a.index - b.index);
-  return new Map(whole.map(({ group, index }) => [group, index]));
+  return files.toSorted((a, b) => a.index - b.index);
 }

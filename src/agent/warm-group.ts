@@ -3,6 +3,8 @@
  * will be committed, and we may apply it at once (E9). After an error the state is unusable.
  */
 import { present } from "../core/assert.ts";
+import type { Snapshot } from "../core/boundary.ts";
+import { equalBytes } from "../core/bytes.ts";
 import { entryIndex, entryLength, entryTerm, type Run } from "../core/entry.ts";
 import type { LogIndex, Term } from "../core/ids.ts";
 import type { Steps } from "../core/steps.ts";
@@ -24,12 +26,16 @@ export class WarmGroup implements WarmState {
   /** Its machines are those of `state`. */
   readonly options: ReturnType<MakeGroup>;
   readonly state: ReplicatedState;
-  /** Index of the snapshot that the state began with; 0: none. */
+  /** Index of the last snapshot that the state began with, or has matched; 0: none. */
   base = 0;
   applied: LogEnd = { index: 0 as LogIndex, term: 0 as Term };
-  appliedBytes = 0;
-  /** The journal names a later snapshot than `base`. */
-  #isOutdated = false;
+  /** The bytes of all entries that we have applied, and of those up to `base`. */
+  #totalBytes = 0;
+  #baseBytes = 0;
+  /** Index of the last snapshot that the journal names. */
+  #recordedBase = 0;
+  /** What we had at the indexes of the active replica's snapshots. */
+  readonly #marks = new Map<LogIndex, { readonly digest: Uint8Array; readonly totalBytes: number }>();
   /** The journal's number of the first record that we have not read. It is no log index. */
   #nextRecord = 1;
 
@@ -40,7 +46,20 @@ export class WarmGroup implements WarmState {
 
   /** Whether it has entries, and a start from the files would begin with no later snapshot. */
   get isUsable(): boolean {
-    return this.applied.index > 0 && !this.#isOutdated;
+    return this.applied.index > 0 && this.#recordedBase <= this.base;
+  }
+
+  get appliedBytes(): number {
+    return this.#totalBytes - this.#baseBytes;
+  }
+
+  /** Makes this snapshot the base, if our state had its digest at its index. False: it had another, or we don't know. */
+  adopt({ index, digest }: Pick<Snapshot, "index" | "digest">): boolean {
+    const mark = this.#marks.get(index);
+    if (mark === undefined || !equalBytes(mark.digest, digest)) return false;
+    this.base = index;
+    this.#baseBytes = mark.totalBytes;
+    return true;
   }
 
   /** Call it first, if at all. */
@@ -57,29 +76,41 @@ export class WarmGroup implements WarmState {
     return records === undefined || records.index.holds(this.#nextRecord, records.last);
   }
 
-  /** Applies the new entries, one in each step. It stops at a gap: a later load brings the missing entries, or a snapshot. */
-  *applying(records: Group | undefined): Steps<void> {
+  /**
+   * Applies the new entries, one in each step. It stops at a gap: a later load brings the missing entries, or a snapshot. `snapshots`: the
+   * indexes at which we note the digest for `adopt`.
+   */
+  *applying(records: Group | undefined, snapshots: readonly LogIndex[]): Steps<void> {
+    for (const index of this.#marks.keys()) if (!snapshots.includes(index)) this.#marks.delete(index);
+    this.#mark(snapshots);
     if (records === undefined) return;
     const from = Math.max(this.#nextRecord, records.needed);
     if (!records.index.holds(from, records.last)) return;
     for (const bytes of recoveredRecords(records, from)) {
       const record = logCodec.decodeRecord(bytes);
-      if (record.kind === "base" && record.index > this.base) this.#isOutdated = true;
+      if (record.kind === "base") this.#recordedBase = Math.max(this.#recordedBase, record.index);
       if (record.kind !== "entries") continue;
       if (record.run.first > this.applied.index + 1) return;
-      yield* this.#applyingRun(record.run);
+      yield* this.#applyingRun(record.run, snapshots);
     }
     this.#nextRecord = records.last + 1;
   }
 
-  *#applyingRun({ bytes }: Run): Steps<void> {
+  #mark(snapshots: readonly LogIndex[]): void {
+    const { index } = this.applied;
+    if (index > this.base && snapshots.includes(index) && !this.#marks.has(index))
+      this.#marks.set(index, { digest: this.state.digest(), totalBytes: this.#totalBytes });
+  }
+
+  *#applyingRun({ bytes }: Run, snapshots: readonly LogIndex[]): Steps<void> {
     for (let offset = 0; offset < bytes.length; offset += entryLength(bytes, offset)) {
       yield;
       const index = entryIndex(bytes, offset);
       if (index <= this.applied.index) continue;
       this.state.apply(bytes, offset);
       this.applied = { index, term: entryTerm(bytes, offset) };
-      this.appliedBytes += entryLength(bytes, offset);
+      this.#totalBytes += entryLength(bytes, offset);
+      this.#mark(snapshots);
     }
   }
 }

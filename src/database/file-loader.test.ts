@@ -184,18 +184,27 @@ test("loads again what was cleaned out of the temporary folder, or what a failed
   expect(await stage.takeOver()).toEqual({ "journal/a": "one" });
 });
 
-test("skips an unfinished snapshot until it is whole", async () => {
-  const [draft = "", whole = ""] = (["temporary", "whole"] as const).map(
-    (kind) => `snapshots/${snapshotFileName(groupName("main"), logIndex(7), kind)}`,
-  );
+const [draft = "", whole = ""] = (["temporary", "whole"] as const).map(
+  (kind) => `snapshots/${snapshotFileName(groupName("main"), logIndex(7), kind)}`,
+);
+
+test("a takeover skips an unfinished snapshot", async () => {
   const stage = await Stage.start();
   await stage.append(draft, ...many(600));
   await stage.append("journal/a", "one");
-  expect(await stage.follow()).toBeLessThan(300);
-  expect(textsIn(stage.copy.path)).toEqual({ [draft]: "", "journal/a": "one" });
+  expect(await stage.takeOver()).toEqual({ [draft]: "", "journal/a": "one" });
+});
+
+test("loads a snapshot while it is written, and not again when it is whole", async () => {
+  const stage = await Stage.start();
+  await stage.append(draft, ...many(600));
+  await stage.append("journal/a", "one");
+  await stage.follow();
+  await stage.append(draft, "end");
   stage.files.rename(draft, whole);
   await stage.files.writer.flush();
-  expect(await stage.takeOver()).toEqual({ [whole]: "x".repeat(600), "journal/a": "one" });
+  expect(await stage.follow()).toBeLessThan(10);
+  expect(await stage.takeOver()).toEqual({ [whole]: `${"x".repeat(600)}end`, "journal/a": "one" });
 });
 
 test("writes nothing once the copy is deleted, and nothing outside of it", async () => {

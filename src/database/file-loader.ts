@@ -2,7 +2,7 @@
  * Loads a folder's files from the database into a local folder. Each pass reads only the parts that it lacks, so a standby can follow the
  * writer, and has little left to load at a takeover (E7).
  */
-import { closeSync, ftruncateSync, mkdirSync, openSync, rmSync, statSync } from "node:fs";
+import { closeSync, ftruncateSync, mkdirSync, openSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { notDone } from "../core/errors.ts";
 import { writeAll } from "../files/durable-file.ts";
@@ -29,8 +29,8 @@ interface Pass {
 }
 
 export class FileLoader {
-  /** Rises whenever the local files get new contents. */
-  partsLoaded = 0;
+  /** Rises whenever the local files get new contents or names. */
+  changes = 0;
   readonly #engine: Engine;
   readonly #folder: string;
   readonly #byPath = new Map<string, LoadedFile>();
@@ -154,15 +154,29 @@ export class FileLoader {
         "Restore the database, or a backup of the group.",
       );
     seen.add(path);
-    const [known, local] = [this.#byPath.get(path), join(this.#folder, path)];
+    const local = join(this.#folder, path);
+    // By its number, because a snapshot gets another name once it is whole.
+    const known = [...this.#byPath.values()].find(({ file }) => file.number === number);
     // Systems clean old files out of their temporary folder.
-    if (known?.file.number === number && statSync(local, { throwIfNoEntry: false })?.size === known.file.end)
-      return known;
+    if (
+      known !== undefined &&
+      statSync(join(this.#folder, known.path), { throwIfNoEntry: false })?.size === known.file.end
+    )
+      return known.path === path ? known : this.#rename(known, path);
     mkdirSync(dirname(local), { recursive: true, mode: 0o700 });
     closeSync(openSync(local, "w", 0o600));
     const loaded = { path, file: new StoredFile(number), covered: [] };
     this.#byPath.set(path, loaded);
     return loaded;
+  }
+
+  #rename(known: LoadedFile, path: string): LoadedFile {
+    renameSync(join(this.#folder, known.path), join(this.#folder, path));
+    const renamed = { ...known, path };
+    this.#byPath.delete(known.path);
+    this.#byPath.set(path, renamed);
+    this.changes += 1;
+    return renamed;
   }
 
   #write({ path, file, covered }: LoadedFile, parts: readonly Part[]): void {
@@ -177,7 +191,7 @@ export class FileLoader {
           part.at,
         );
         covered.push(...file.add(part));
-        this.partsLoaded += 1;
+        this.changes += 1;
       }
       ftruncateSync(descriptor, file.end);
     } finally {
@@ -195,8 +209,8 @@ export class FileLoader {
 
 /** The key after which a pass goes on in a file. Undefined: it reads the whole file. */
 function endOf({ path, file }: LoadedFile, { checks }: Pass): PartKey | undefined {
-  // The agent deletes an unfinished snapshot at its start.
-  if (snapshotOfFile(path.replace(/^snapshots\//, ""))?.kind === "temporary")
+  // The agent deletes an unfinished snapshot at its start, so a takeover does not wait for one.
+  if (checks && snapshotOfFile(path.replace(/^snapshots\//, ""))?.kind === "temporary")
     return [file.number, lastNumber];
   return file.lastPart > 0 ? [file.number, file.lastPart - Number(checks)] : undefined;
 }

@@ -99,10 +99,18 @@ export const databaseBugs = [
   {
     ...standby,
     bug: "a standby never reads a later snapshot than its first",
-    text: " && (snapshot ?? 0) <= known.base",
-    becomes: "",
+    text: "snapshot <= (known?.base ?? 0)",
+    becomes: "known !== undefined",
     title:
       "E9: a standby that lacks a machine has no state once a snapshot shows that, and a start from the files is refused",
+  },
+  {
+    ...standby,
+    bug: "a standby keeps a state that differs from the snapshot",
+    file: "src/agent/warm-group.ts",
+    text: " || !equalBytes(mark.digest, digest)",
+    becomes: "",
+    title: "E9: a standby restores the snapshot if its state has another digest",
   },
   {
     ...standby,
