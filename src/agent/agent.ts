@@ -447,6 +447,7 @@ export class AgentRuntime {
       snapshots: folder.snapshots,
       ...options.storage?.disks(folder),
       isCurrent: options.storage?.isCurrent,
+      hasStandbys: options.storage !== undefined,
       syncTimes: folder.disk.syncTimes,
       journalId: folder.identity.journal,
       identity,

@@ -79,6 +79,8 @@ export interface HostingOptions extends OrderOptions {
   readonly journal?: { readonly segmentBytes: number; readonly blockBytesMax: number };
   /** For a data folder in a database: true only if it is certain that no other replica has taken over. */
   readonly isCurrent?: (() => boolean) | undefined;
+  /** Other programs may take over these files. So logs name their kinds of state, and a group that fails ends the agent (E10). */
+  readonly hasStandbys?: boolean;
   /** The key with which this agent signs: needed for groups of `pbft`, and for certificates. */
   readonly identity?: MemberIdentity;
   /** The public key of another agent, if it is known. */
@@ -206,7 +208,10 @@ export class Hosting {
       lied: (found) => this.#noteLie(group.name, found),
       accessChanged: () => this.#options.accessChanged?.(hub),
       snapshot: (news) => noteSnapshot(this.#log, group.name, news),
-      failed: (error) => this.#log.error(`${group.name}: ends on this agent: ${error.message} ${error.hint}`),
+      failed: (error) => {
+        this.#log.error(`${group.name}: ends on this agent: ${error.message} ${error.hint}`);
+        if (this.#options.hasStandbys === true) scheduler.soon(() => this.fail(error));
+      },
     });
     this.#network.register?.(group.name, withTransfers(codecOf(group.mechanism)));
     try {
@@ -301,7 +306,9 @@ export class Hosting {
 
   #bringUp(group: CheckedGroup, hub: GroupHub, removedAt: LogEnd | undefined, warm?: WarmState): void {
     const remembers = removedAt === undefined ? this.#options.memory?.of(group.name) : undefined;
-    const state = warm?.state ?? new ReplicatedState(group.machines, this.#options.firstRules);
+    const { firstRules, hasStandbys = false } = this.#options;
+    const state =
+      warm?.state ?? new ReplicatedState(group.machines, firstRules, hasStandbys ? "used" : "all");
     const hosted = hostCore(
       this.#driver,
       group,
@@ -314,6 +321,7 @@ export class Hosting {
         appliedBytes: warm?.appliedBytes,
         observer: hub,
         lost: this.#options.lost,
+        namesKinds: hasStandbys,
         anew: removedAt !== undefined,
         snapshotLogBytes: group.snapshotLogBytes,
         // A sole founder need not wait for others, and a shorter log is quicker to replay.

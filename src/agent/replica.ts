@@ -6,14 +6,16 @@ import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { badOption } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
-import { agentId } from "../core/ids.ts";
+import { agentId, type GroupName } from "../core/ids.ts";
 import type { Engine, Head } from "../database/engine.ts";
 import { LocalCopy, memberId } from "../database/local-copy.ts";
 import { mirroredDisk } from "../database/mirrored-disk.ts";
 import type { StoredFiles } from "../database/stored-files.ts";
 import { openEngine } from "../database/url.ts";
 import { HeadWatch } from "../database/watch.ts";
-import { leaseMs, Writer } from "../database/writer.ts";
+import { leaseMs, offlineLeaseMs, Writer } from "../database/writer.ts";
+import { completeRecovery } from "../files/recover.ts";
+import { unmovedGroups } from "../files/recoveries.ts";
 import { smallJournal } from "../journal/journal.ts";
 import { agentCredentials, type Credentials } from "../net/tls/credentials.ts";
 import { formatAddress, type HostPort, isLoopback, isReachable, parseAddress } from "../platform/address.ts";
@@ -22,7 +24,7 @@ import { checkPlaces, reachedAt } from "./agent-places.ts";
 import { type AgentOptions, AgentRuntime, type Storage } from "./agent.ts";
 import { Relay } from "./relay.ts";
 import { Standby } from "./standby.ts";
-import type { MakeGroup } from "./warm-group.ts";
+import type { MakeGroup, WarmGroup } from "./warm-group.ts";
 
 const lookMs = 150;
 /** With this little of the lease left, the writer has missed a renewal by 200 ms, and a standby starts to prefetch. */
@@ -45,6 +47,8 @@ export class Replica {
   #listen: HostPort = { host: "", port: 0 };
   #relay: Relay | undefined;
   #agent: AgentRuntime | undefined;
+  /** Groups that `#agent` must not host, because their recovery is not complete. */
+  #unmoved: readonly GroupName[] = [];
   #standby: Standby | undefined;
   #firstLoad: Promise<void> | undefined;
   /** When it last logged that a load failed. */
@@ -95,7 +99,7 @@ export class Replica {
   /** Hosts a group from now on, whenever this replica is active. Throws as `AgentRuntime.host` does. */
   host(name: string, make: MakeGroup): void {
     if (this.#groups.has(name)) return;
-    this.#agent?.host({ ...make(), members: [memberId] });
+    if (this.#agent !== undefined) this.#hostOn(this.#agent, name, make);
     this.#groups.set(name, make);
   }
 
@@ -238,7 +242,7 @@ export class Replica {
       await first.store(writer);
     }
     const files = await standby.load(writer);
-    if (this.#closing.signal.aborted) return;
+    if (this.#closing.signal.aborted || (await this.#completeRecovery(writer, standby.copy))) return;
     const megabytes = [...files.byPath.values()].reduce((sum, { end }) => sum + end / 1e6, 0);
     const readMs = Math.ceil(readMsPerMegabyte * megabytes);
     await writer.flush({ leaseMs: leaseMs + readMs });
@@ -258,8 +262,7 @@ export class Replica {
       onFatal: (error) => this.#end(error.cause instanceof QuorateError ? error.cause : error),
     });
     this.#agent = agent;
-    for (const [name, make] of this.#groups)
-      if (!this.#hostWarm(agent, standby, name)) agent.host({ ...make(), members: [memberId] });
+    for (const [name, make] of this.#groups) this.#hostOn(agent, name, make, standby.take(name));
     // A program opens its groups right after it starts, so at the first takeover they are loaded later: keep the long lease.
     const isRead = this.#groups.size > 0;
     await writer.flush({ address: this.address, ...(isRead && { leaseMs }) });
@@ -271,22 +274,35 @@ export class Replica {
     if (error !== undefined) throw error;
   }
 
-  /** False if the standby has no state of that group that fits the log. */
-  #hostWarm(agent: AgentRuntime, standby: Standby, name: string): boolean {
-    const warm = standby.take(name);
-    if (warm === undefined) return false;
+  /** `quorate recover` lacks the program's machines, so we move their groups to an unused index (E6). True: we have replaced the files. */
+  async #completeRecovery(writer: Writer, copy: LocalCopy): Promise<boolean> {
+    this.#unmoved = unmovedGroups(copy.path);
+    const names = this.#unmoved.filter((name) => this.#groups.has(name));
+    if (names.length === 0) return false;
+    await writer.flush({ leaseMs: offlineLeaseMs });
+    const machines = new Map(names.map((name) => [name, this.#groups.get(name)!().machines ?? {}]));
+    await completeRecovery(copy.path, Date.now(), machines);
+    await copy.store(writer);
+    return true;
+  }
+
+  /** Starts a group with the standby's state, if that fits the log. */
+  #hostOn(agent: AgentRuntime, name: string, make: MakeGroup, warm?: WarmGroup): void {
+    // Our next takeover completes its recovery.
+    if (this.#unmoved.includes(name as GroupName)) return this.#end();
     try {
-      agent.host({ ...warm.options, members: [memberId] }, warm);
-      return true;
+      agent.host({ ...(warm?.options ?? make()), members: [memberId] }, warm);
     } catch (error) {
-      if (!(error instanceof QuorateError) || error.code !== "BAD_OPTION") throw error;
+      if (warm === undefined || !(error instanceof QuorateError) || error.code !== "BAD_OPTION") throw error;
       this.#warnCold(name, error);
-      return false;
+      this.#hostOn(agent, name, make);
     }
   }
 
   #warnCold(group: string, { message }: Error): void {
-    this.#logger.warn(`replica ${this.#options.id} has to load ${group} anew when it takes over: ${message}`);
+    this.#logger.warn(
+      `replica ${this.#options.id} can't follow ${group}, so its takeover will be slow or fail: ${message}`,
+    );
   }
 
   /** Logs the line unless it repeats the last one. Returns whether it did. */

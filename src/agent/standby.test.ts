@@ -172,10 +172,9 @@ test("E9: a standby that lacks a machine has no state once a snapshot shows that
   const stage = await Stage.start();
   const without: MakeGroup = () => ({ name: "main", mechanism: "raft", machines: {} });
   using standby = await stage.newStandby(new Map([["main", without]]));
-  await stage.write("main", 1);
-  await stage.follow(standby);
-  await stage.write("main", 12);
+  await stage.write("main", 13);
   await expect.poll(() => stage.agent.hub("main")!.status()!.base?.index).toBeGreaterThan(0);
+  await stage.follow(standby);
   await stage.takeOver(standby, () => stage.makers.clear());
   expect(standby.take("main")).toBeUndefined();
   expect(stage.failures).toEqual([expect.stringContaining("a machine that this group does not have")]);

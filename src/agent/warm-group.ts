@@ -41,7 +41,7 @@ export class WarmGroup implements WarmState {
 
   constructor(options: ReturnType<MakeGroup>, cluster: Uint8Array) {
     this.options = options;
-    this.state = new ReplicatedState(options.machines, firstRulesOf(cluster));
+    this.state = new ReplicatedState(options.machines, firstRulesOf(cluster), "used");
   }
 
   /** Whether it has entries, and a start from the files would begin with no later snapshot. */

@@ -8,7 +8,7 @@ import { groupDefault, agentId } from "../core/ids.ts";
 import type { Engine, Head } from "../database/engine.ts";
 import { LocalCopy, memberId } from "../database/local-copy.ts";
 import { openEngine } from "../database/url.ts";
-import { Writer } from "../database/writer.ts";
+import { offlineLeaseMs, Writer } from "../database/writer.ts";
 import { recoverByForce } from "../files/recover.ts";
 import { newClusterId } from "../files/cluster-id.ts";
 import { serveHttp } from "../http/entry.ts";
@@ -128,11 +128,10 @@ async function asWriter(
     epoch: Math.max(Date.now(), (head?.epoch ?? 0) + 1),
     number: Math.max(Date.now() * 1000, (head?.number ?? 0) + 1),
   };
-  // A long lease: loading a state blocks this process, and a replica that took over meanwhile would serve the old data.
   const writer = await Writer.take(engine, head, {
     ...numbers,
     replica: `a command at ${hostname()}`,
-    leaseMs: 60_000,
+    leaseMs: offlineLeaseMs,
   });
   if (writer === undefined)
     throw refusal(

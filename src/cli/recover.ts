@@ -71,10 +71,13 @@ also the other survivors: quorate init --join, quorate members add.`,
     }
     const done = await recoverByForce(options.data, Date.now());
     writeSingleMemberFile(options.data);
-    const { agent, groups } = done;
+    const { agent, groups, unmoved } = done;
     const cluster = clusterIdText(done.cluster);
-    context.result({ agent, cluster, groups: groups.map(jsonOf), changed: true }, [
+    context.result({ agent, cluster, groups: groups.map(jsonOf), unmoved, changed: true }, [
       ...groups.map((group) => `${agent} continues alone with ${lineOf(group)}`),
+      ...unmoved.map(
+        (group) => `${group} may give out lost versions again: restart its clients, so that they read anew.`,
+      ),
       `It is alone in the new cluster ${cluster}. Never start an agent of the old cluster again:`,
       "move their folders away. Start this agent, then let others join with empty folders (quorate init --join):",
       `  quorate agent --data ${shellQuoted(options.data)}`,

@@ -8,6 +8,8 @@ import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
 
 /** How long others wait for a writer that has gone silent. */
 export const leaseMs = 1500;
+/** For work on the files that blocks the process. A replica that took over meanwhile would serve the old data. */
+export const offlineLeaseMs = 60_000;
 const renewMs = 400;
 /** The clocks of two replicas may run at different rates. */
 const leaseShare = 0.9;

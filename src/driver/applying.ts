@@ -14,6 +14,7 @@ export class Applying {
   appliedBytes = 0;
   readonly #state: AppliedState;
   readonly #observer: GroupObserver;
+  readonly #lastAtStart: LogIndex;
   readonly #commits = new Queue<Commit>();
   readonly #recent = new Queue<Run>();
   #recentBytes = 0;
@@ -25,11 +26,17 @@ export class Applying {
   #entriesLeft = 0;
   #bytesLeft = 0;
 
-  constructor(state: AppliedState, observer: GroupObserver, applied: LogIndex) {
+  constructor(state: AppliedState, observer: GroupObserver, applied: LogIndex, last: LogIndex) {
+    this.#lastAtStart = last;
     this.#state = state;
     this.#observer = observer;
     this.applied = applied;
     this.#queued = applied;
+  }
+
+  /** Entries that the log had at the start are not all applied yet. */
+  get isReplaying(): boolean {
+    return this.applied < this.#lastAtStart;
   }
 
   get hasCommits(): boolean {

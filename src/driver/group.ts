@@ -116,7 +116,7 @@ export class GroupRunner implements HostedGroup, Timed {
     this.role = status.role;
     this.leader = status.leader;
     this.#leaderHeardAt = host.now.monotonic;
-    this.applying = new Applying(options.state, options.observer, status.applied);
+    this.applying = new Applying(options.state, options.observer, status.applied, status.last);
     this.applying.appliedBytes = options.appliedBytes ?? 0;
     this.#queries = new Queries(options.state);
     this.#tracking = new Tracking(options.observer);
@@ -363,6 +363,8 @@ export class GroupRunner implements HostedGroup, Timed {
 
   #changeRules(payload: Uint8Array): void {
     this.#newRules = undefined;
+    // The rest of the log may show that this program can't serve the group. Its rules could then lock out those that can.
+    if (this.options.namesKinds === true && this.applying.isReplaying) return this.#rules?.changeRefused();
     const { kind } = this.feed((now, out) => this.core.changeRules(payload, now, out));
     if (kind !== "accepted") this.#rules?.changeRefused();
   }
@@ -578,6 +580,7 @@ export class GroupRunner implements HostedGroup, Timed {
       self,
       rules,
       lost: this.options.lost ?? [],
+      namesKinds: this.options.namesKinds,
       mayLie: this.options.hashSnapshot !== undefined,
       now: () => now.monotonic,
       status: () => this.core.status(),

@@ -146,6 +146,8 @@ export interface HostOptions<P extends LogProtocol> {
   /** Says that the state is at the core's applied index already. The bytes of its entries after the base count towards the next snapshot. */
   readonly appliedBytes?: number | undefined;
   readonly observer: GroupObserver;
+  /** For a sole voter: logs this program's kinds of state before any command. Then others can tell which commands took effect. */
+  readonly namesKinds?: boolean | undefined;
   /** Members that an operator has declared lost: a change of rules does not wait for them. */
   readonly lost?: readonly AgentId[] | undefined;
   /** Take a snapshot after this many applied bytes. Default `limits.snapshotLogBytes`. */

@@ -12,6 +12,7 @@ import { limits } from "../core/limits.ts";
 import { allMembers } from "../core/members.ts";
 import {
   encodeKnownRules,
+  knowsRules,
   newestForAll,
   writeRules,
   type KnownRules,
@@ -38,6 +39,8 @@ export interface RulesHost {
   readonly lost: readonly AgentId[];
   /** Members may be Byzantine, so a single member's claim is not trusted. */
   readonly mayLie: boolean;
+  /** See `HostOptions.namesKinds`. */
+  readonly namesKinds?: boolean | undefined;
   now(): Micros;
   status(): Pick<LogStatus, "role" | "leader" | "members">;
   versionOf(peer: AgentId): WireVersion | undefined;
@@ -119,6 +122,7 @@ export class GroupRules {
   }
 
   #refusal(name: string): Refusal | undefined {
+    if (this.#mustNameKinds) return { kind: "notReady", agents: [] };
     const kind = this.#host.rules.all.find((each) => each.name === name);
     if (kind !== undefined && this.#isAvailable(kind)) return undefined;
     const { missing, waitsFor = [] } = this.#news ?? {};
@@ -136,7 +140,14 @@ export class GroupRules {
   #updateIsOpen(): void {
     const { all, inForce } = this.#host.rules;
     const haveAllTheSame = inForce.number === 1 || this.#news?.missing.size === 0;
-    this.isOpen = haveAllTheSame && all.every(({ version }) => version > 0);
+    this.isOpen = haveAllTheSame && !this.#mustNameKinds && all.every(({ version }) => version > 0);
+  }
+
+  get #mustNameKinds(): boolean {
+    const { namesKinds, rules } = this.#host;
+    return (
+      namesKinds === true && (rules.inForce.kinds === undefined || !knowsRules(rules.known, rules.inForce))
+    );
   }
 
   // ── events ──
@@ -151,7 +162,7 @@ export class GroupRules {
     this.#changingUntil = 0 as Micros;
     this.#hasExchanged = false;
     const isUsed = this.#host.rules.all.some((kind) => kind.isUsed);
-    if (isUsed || this.#knowsNewer() || this.#host.lost.length > 0) this.#ask();
+    if (isUsed || this.#mustNameKinds || this.#knowsNewer() || this.#host.lost.length > 0) this.#ask();
     this.#updateIsOpen();
   }
 
@@ -204,7 +215,7 @@ export class GroupRules {
     if (inForce === this.#lastInForce) return;
     this.#lastInForce = inForce;
     this.#changingUntil = 0 as Micros;
-    if (this.#hasExchanged) this.#ask();
+    if (this.#hasExchanged || this.#mustNameKinds) this.#ask();
     this.#updateIsOpen();
   }
 
@@ -314,7 +325,7 @@ export class GroupRules {
     const now = this.#host.now();
     // If the members have different kinds of state, log those that all have.
     const mustSay = rules.inForce.number > 1 && rules.inForce.kinds === undefined && missing.size > 0;
-    if (!(this.#isNewer(target) || mustSay) || now < this.#changingUntil) return;
+    if (!(this.#isNewer(target) || mustSay || this.#mustNameKinds) || now < this.#changingUntil) return;
     this.#changingUntil = (now + repeatMicros) as Micros;
     this.#repeatAt = this.#changingUntil;
     const payload = new ByteWriter();

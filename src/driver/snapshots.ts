@@ -51,8 +51,6 @@ export class GroupSnapshots {
   /** What the core is told in the group's next turn. */
   readonly #coreInputs: (() => void)[] = [];
   readonly #requests: TakeRequest[] = [];
-  /** The log's last entry at the start. A snapshot before it is applied would delay the first answer, and be outdated at once. */
-  readonly #replayedAt: LogIndex;
   #taking: Taking | undefined;
   #hashing: Hashing | undefined;
   #base: LogIndex;
@@ -76,7 +74,6 @@ export class GroupSnapshots {
     this.#group = group;
     const { core, host, name } = group;
     this.#base = core.base?.index ?? (0 as LogIndex);
-    this.#replayedAt = core.status().last;
     host.snapshots.keepOnly(name, new Set([this.#base, core.offered ?? this.#base]));
     this.#countFrom(0);
     this.sending = new SnapshotSender(group, this);
@@ -175,7 +172,8 @@ export class GroupSnapshots {
     if (this.#requests.length > 0) return true;
     if (host.now.monotonic < this.#pausedUntil) return false;
     if (this.#damaged) return true;
-    if (applying.applied < this.#replayedAt) return false;
+    // A snapshot would delay the first answer, and be outdated at once.
+    if (applying.isReplaying) return false;
     const { snapshotLogBytes = limits.snapshotLogBytes } = options;
     const bytes = applying.appliedBytes - this.#appliedBytes;
     return bytes >= Math.max(snapshotLogBytes, core.base?.byteLength ?? 0) * this.#delayFactor;

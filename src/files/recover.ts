@@ -2,22 +2,21 @@
  * Recovery after a permanent loss of quorum: makes one stopped agent the only voter of its groups, with the data on its
  * disk. It moves to a new cluster, so that it never communicates with the old members.
  */
-import { join } from "node:path";
 import { notDone, QuorateError } from "../core/errors.ts";
 import type { AgentId, GroupName } from "../core/ids.ts";
 import type { Journal } from "../journal/journal.ts";
 import { logCodec } from "../log/codec.ts";
 import { forceMembers, type Forced, type Survivor } from "../log/force.ts";
 import type { BaseRecord } from "../log/messages.ts";
-import { answerStatuses, type ReplicatedState } from "../state/index.ts";
+import type { ReplicatedState } from "../state/index.ts";
+import { lackedMachine } from "../state/unknown-machine.ts";
 import { storeAtUnusedIndex } from "./backup/restore.ts";
-import { recoveredLog, storedLog, storedState, withJournal } from "./backup/stored-state.ts";
+import { type Machines, recoveredLog, storedLog, storedState, withJournal } from "./backup/stored-state.ts";
 import { clusterIdText, firstRulesOf, newClusterId } from "./cluster-id.ts";
 import { DataFolder, moveToCluster } from "./data-folder.ts";
-import { writeFileDurably } from "./durable-file.ts";
 import { clearStoppedGroups } from "./group-memory.ts";
 import { forgetPeers } from "./peer-keys.ts";
-import { recoveriesFile, recoveriesOf } from "./recoveries.ts";
+import { addRecovery, unmovedGroups } from "./recoveries.ts";
 
 export interface RecoveredByForce {
   readonly agent: AgentId;
@@ -25,6 +24,8 @@ export interface RecoveredByForce {
   readonly from: Uint8Array;
   readonly cluster: Uint8Array;
   readonly groups: readonly { readonly group: GroupName; readonly before: Survivor }[];
+  /** Groups with machines that we lack, or without entries. They go on after their last entry, so they may use lost indexes again. */
+  readonly unmoved: readonly GroupName[];
 }
 
 /**
@@ -45,23 +46,55 @@ export async function recoverByForce(dataDir: string, wallMs: number): Promise<R
   const from = await leaveCluster(dataDir);
   using folder = await DataFolder.open(dataDir);
   const { agent, cluster } = folder.identity;
+  const { groups, unmoved } = await force(folder, wallMs);
+  addRecovery(folder.path, wallMs, {
+    from: clusterIdText(from),
+    cluster: clusterIdText(cluster),
+    groups: groups.map(({ group, before }) => ({ group, last: before.last, term: before.term })),
+    ...(unmoved.length > 0 && { unmoved }),
+  });
+  return { agent, from, cluster, groups, unmoved };
+}
+
+/** Moves groups that the last recovery left unmoved, with their machines. Rejects like `inspectSurvivor`, and if a machine is missing. */
+export async function completeRecovery(
+  dataDir: string,
+  wallMs: number,
+  own: ReadonlyMap<GroupName, Machines>,
+): Promise<void> {
+  using folder = await DataFolder.open(dataDir);
+  await force(folder, wallMs, own);
+  const unmoved = unmovedGroups(dataDir).filter((group) => !own.has(group));
+  addRecovery(dataDir, wallMs, { moved: [...own.keys()], unmoved });
+}
+
+/** With `own`, it changes only those groups. */
+async function force(
+  folder: DataFolder,
+  wallMs: number,
+  own?: ReadonlyMap<GroupName, Machines>,
+): Promise<Pick<RecoveredByForce, "groups" | "unmoved">> {
   const wall = wallMs * 1000;
   const bases = new Map<GroupName, BaseRecord>();
-  for (const { group, forced } of await withJournal(folder, (journal) => forcedGroups(agent, journal))) {
+  const chosen = (journal: Journal) =>
+    forcedGroups(folder.identity.agent, journal, wall, bases).filter(({ group }) => own?.has(group) ?? true);
+  const groups = (await withJournal(folder, chosen)).map(({ group, forced }) => ({
+    group,
+    before: forced.before,
+  }));
+  const unmoved: GroupName[] = [];
+  for (const { group, before } of groups) {
     // oxlint-disable-next-line no-await-in-loop -- a state at a time is in memory
-    const base = await baseAtUnusedIndex(folder, group, forced.before, wall);
-    if (base !== undefined) bases.set(group, base);
+    const base = await baseAtUnusedIndex(folder, group, before, wall, own?.get(group));
+    if (base === undefined) unmoved.push(group);
+    else bases.set(group, base);
   }
-  const groups = await withJournal(folder, (journal) => {
-    const all = forcedGroups(agent, journal, wall, bases);
-    for (const { group, forced } of all) {
+  await withJournal(folder, (journal) => {
+    for (const { group, forced } of chosen(journal)) {
       for (const record of forced.records) journal.append(group, logCodec.encodeRecord(record));
     }
-    return all.map(({ group, forced }) => ({ group, before: forced.before }));
   });
-  const done = { agent, from, cluster, groups };
-  logRecovery(folder.path, done, wallMs);
-  return done;
+  return { groups, unmoved };
 }
 
 /** Moves to a new cluster id first, so that the forced configuration never reaches the old voters. */
@@ -86,17 +119,18 @@ async function baseAtUnusedIndex(
   group: GroupName,
   { lastTerm, members }: Survivor,
   wall: number,
+  own: Machines | undefined,
 ): Promise<BaseRecord | undefined> {
   const log = await storedLog(folder, group);
   if (log === undefined || log.last === 0) return undefined;
   try {
     const isKnown = (_state: ReplicatedState, answer?: Uint8Array): boolean =>
-      answer?.[0] !== answerStatuses.unknownMachine;
-    const state = await storedState(folder, group, log, isKnown);
+      own !== undefined || answer === undefined || !lackedMachine(answer);
+    const state = await storedState(folder, group, log, isKnown, own);
     const anchor = { term: lastTerm, time: Math.max(log.time, wall), members };
     return state && (await storeAtUnusedIndex(folder, { group, state, anchor, used: log.last }));
   } catch (error) {
-    if (error instanceof QuorateError && error.code === "DATA_VERSION") return undefined;
+    if (own === undefined && error instanceof QuorateError && error.code === "DATA_VERSION") return undefined;
     throw error;
   }
 }
@@ -113,17 +147,6 @@ function forcedGroups(
     const { options, recovered } = log;
     return { group, forced: forceMembers(options, recovered, options.members, wall, bases.get(group)) };
   });
-}
-
-function logRecovery(dataDir: string, { from, cluster, groups }: RecoveredByForce, wallMs: number): void {
-  const line = {
-    at: new Date(wallMs).toISOString(),
-    from: clusterIdText(from),
-    cluster: clusterIdText(cluster),
-    groups: groups.map(({ group, before }) => ({ group, last: before.last, term: before.term })),
-  };
-  const lines = [...recoveriesOf(dataDir), JSON.stringify(line)];
-  writeFileDurably(join(dataDir, recoveriesFile), `${lines.join("\n")}\n`, 0o644);
 }
 
 /** The survivor has no entries, for example because it was being repaired. Recovering it would leave the groups empty. */

@@ -85,6 +85,7 @@ export class ReplicatedState {
   /** What each client may do, as of the last applied entry. */
   readonly access: Access;
   readonly #machines: Machines;
+  readonly #needs: "all" | "used";
   #applied = 0;
   #sessions = new Sessions();
   #requestIds = new RequestIds();
@@ -99,9 +100,14 @@ export class ReplicatedState {
 
   /**
    * `machines`: by name, in their initial states. The name "" is reserved for plain decided values, `@access` for roles.
-   * `rules`: the number of the rules that the group started with.
+   * `rules`: the number of the rules that the group started with. `needs`: which of the kinds that the log names must be among `machines`.
    */
-  constructor(machines: Readonly<Record<string, AnyStateMachine>> = {}, rules: number = rulesNumberMax) {
+  constructor(
+    machines: Readonly<Record<string, AnyStateMachine>> = {},
+    rules: number = rulesNumberMax,
+    needs: "all" | "used" = "all",
+  ) {
+    this.#needs = needs;
     assert(!Object.hasOwn(machines, ""), "the machine without a name is the group's own");
     const proposals = proposalsMachine((id) => this.#requestIds.learn(id));
     const grants = grantParts({
@@ -247,8 +253,7 @@ export class ReplicatedState {
       requestIds.restore(decode(requestLayout, reader.frame()));
       if (reader.shouldPause()) yield;
     }
-    const unknown = unknownRules(this.#machines.known, head.rules, head.applied);
-    if (unknown !== undefined) throw unknown;
+    this.#requireRules(head.rules, head.applied);
     const { restored, used } = yield* this.#restoringMachines(reader, head, sessions, requestIds);
     for (const machine of restored) machine.install();
     this.#machines.useRestored(head.rules, used);
@@ -318,9 +323,18 @@ export class ReplicatedState {
       throw thrown;
     }
     if (rules.kinds === undefined || rules.number < this.rules.inForce.number) return;
-    const unknown = unknownRules(this.#machines.known, rules, index);
-    if (unknown !== undefined) throw unknown;
+    this.#requireRules(rules, index);
     this.#machines.follow(rules);
+  }
+
+  /** Throws `DATA_VERSION` unless we can follow these rules. `used`: a kind that is in use. */
+  #requireRules({ number, kinds }: Rules, index: number, used?: string): void {
+    const { known } = this.#machines;
+    const needed = [...(kinds ?? [])].filter(
+      ([name]) => this.#needs === "all" || known.kinds.has(name) || name === used,
+    );
+    const unknown = unknownRules(known, { number, kinds: new Map(needed) }, index);
+    if (unknown !== undefined) throw unknown;
   }
 
   // ── entries ──
@@ -373,7 +387,10 @@ export class ReplicatedState {
       return this.#skip(index, encodeRejection(index, "The command has no whole envelope."));
     }
     const named = this.#machines.find(bytes, cursor.machine, cursor.machineEnd);
-    if (named === undefined) return this.#skip(index, encodeAnswer("unknownMachine", index));
+    if (named === undefined) {
+      this.#requireRules(this.rules.inForce, index, this.#machines.kindOf(bytes.subarray(offset, end)));
+      return this.#skip(index, encodeAnswer("unknownMachine", index));
+    }
     this.#context.setEntry(bytes, offset, index, cursor.proposer, cursor.proposerEnd);
     this.#context.client = client;
     let requestId = "";

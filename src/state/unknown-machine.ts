@@ -1,11 +1,19 @@
 /** Stands in for a machine whose code is not available: only keeps its part of a snapshot. */
 import { type AnyStateMachine, type Codec, MalformedError } from "../core/index.ts";
 import type { MachineDigest } from "./state-snapshot.ts";
+import { decodeAnswer } from "./answers.ts";
 
+const refusal = "the program of this machine is not here";
 const refuse = (): never => {
-  throw new MalformedError("the program of this machine is not here");
+  throw new MalformedError(refusal);
 };
 const nothing: Codec<never> = { write: refuse, decode: refuse };
+
+/** Whether an entry with this answer was for a machine that the state lacks, or has only a stand-in for. */
+export function lackedMachine(bytes: Uint8Array): boolean {
+  const answer = bytes.length === 0 ? undefined : decodeAnswer(bytes);
+  return answer?.kind === "unknownMachine" || (answer?.kind === "rejected" && answer.message === refusal);
+}
 
 /** `digest`: as the snapshot states it, because we can't compute it. */
 export function unknownMachine({

@@ -2,6 +2,7 @@
 import type { Recovered } from "../../core/boundary.ts";
 import { entryLength } from "../../core/entry.ts";
 import type { AgentId, GroupName } from "../../core/ids.ts";
+import type { AnyStateMachine } from "../../core/machine.ts";
 import { membersOf } from "../../core/members.ts";
 import { Prng } from "../../core/prng.ts";
 import { Journal } from "../../journal/journal.ts";
@@ -17,6 +18,8 @@ import { firstRulesOf } from "../cluster-id.ts";
 import type { DataFolder } from "../data-folder.ts";
 import { stockMachines } from "../../platform/stock-machines.ts";
 import { damaged, stateIn } from "./backup-file.ts";
+
+export type Machines = Readonly<Record<string, AnyStateMachine>>;
 
 /** Runs `work`, and waits until the records that it appended are durable. */
 export async function withJournal<T>(folder: DataFolder, work: (journal: Journal) => T): Promise<T> {
@@ -66,17 +69,19 @@ export async function storedLog(folder: DataFolder, group: GroupName): Promise<W
 /**
  * The state after the last entry, committed or not. Calls `goesOn` before the first entry and after each one, and returns
  * undefined once it is false. Rejects with `DATA_VERSION` if the group has kinds of state that this program lacks.
+ * `own`: the group's machines. Default: the built-in ones, and stand-ins for the others in its snapshot.
  */
 export async function storedState(
   folder: DataFolder,
   group: GroupName,
   { base, runs }: WholeLog,
   goesOn: (state: ReplicatedState, answer?: Uint8Array) => boolean,
+  own?: Machines,
 ): Promise<ReplicatedState | undefined> {
   const state =
     base.snapshot === undefined
-      ? new ReplicatedState(stockMachines(), firstRulesOf(folder.identity.cluster))
-      : await snapshotState(folder, group, base.index);
+      ? new ReplicatedState(own ?? stockMachines(), firstRulesOf(folder.identity.cluster), own && "used")
+      : await snapshotState(folder, group, base.index, own);
   if (!goesOn(state)) return undefined;
   for (const { bytes } of runs) {
     for (let offset = 0; offset < bytes.length; offset += entryLength(bytes, offset)) {
@@ -90,12 +95,17 @@ async function snapshotState(
   { snapshots: disk, path }: DataFolder,
   group: GroupName,
   index: WholeLog["last"],
+  own: Machines | undefined,
 ): Promise<ReplicatedState> {
   const found = openSnapshotFile(disk, snapshotFileName(group, index, "whole"), checksum);
   if (found.kind !== "found") throw damaged(`The snapshot of ${group} in ${path}`);
   const { reader } = found;
   try {
-    return (await stateIn(() => reader.pieces(), reader.snapshot, stockMachines())).state;
+    if (own === undefined)
+      return (await stateIn(() => reader.pieces(), reader.snapshot, stockMachines())).state;
+    const state = new ReplicatedState(own, undefined, "used");
+    state.restore(reader.pieces(), reader.snapshot);
+    return state;
   } finally {
     reader.close();
   }

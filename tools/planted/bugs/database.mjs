@@ -12,6 +12,7 @@ const copied = {
   test: "test/integration/database.test.ts",
   title: "E8: that was copied leads neither clients nor replicas to the original's replica",
 };
+const machines = { ...inMemory, test: "test/integration/database-machines.test.ts" };
 const lease = "E3: stops answering before a standby takes over, also if its machine slept";
 
 /** @type {readonly import("../bugs.mjs").PlantedBug[]} */
@@ -101,8 +102,7 @@ export const databaseBugs = [
     bug: "a standby never reads a later snapshot than its first",
     text: "snapshot <= (known?.base ?? 0)",
     becomes: "known !== undefined",
-    title:
-      "E9: a standby that lacks a machine has no state once a snapshot shows that, and a start from the files is refused",
+    title: "E9: a standby restores the snapshot if its state has another digest",
   },
   {
     ...standby,
@@ -135,6 +135,32 @@ export const databaseBugs = [
     becomes: "index > state.log.last",
     test: "src/log/cluster/recovery.test.ts",
     title: "R10: a sole voter's state may be ahead of its snapshot, but only by entries of its log",
+  },
+  {
+    ...machines,
+    bug: "a replica skips the commands of a machine that it lacks",
+    file: "src/state/replicated.ts",
+    text: " || name === used",
+    becomes: "",
+    title: "E10: ends a replica that lacks the machine, and goes on at the next one",
+  },
+  {
+    ...machines,
+    bug: "a replica serves a group whose recovery is not complete",
+    file: "src/agent/replica.ts",
+    text: "unmovedGroups(copy.path)",
+    becomes: "[]",
+    title: "E6: goes on above all lost versions after `recover`, from a log",
+  },
+  {
+    ...machines,
+    bug: "a recovery drops the commands that a stand-in has refused",
+    file: "src/state/unknown-machine.ts",
+    text: "answer.message === refusal",
+    becomes: "false",
+    title: "S32: a recovery keeps the commands of a user's machine after a snapshot",
+    test: "src/api/recover.test.ts",
+    unseen: "no simulation recovers with another program",
   },
   {
     ...copied,
