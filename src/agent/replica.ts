@@ -279,6 +279,7 @@ export class Replica {
     this.#unmoved = unmovedGroups(copy.path);
     const names = this.#unmoved.filter((name) => this.#groups.has(name));
     if (names.length === 0) return false;
+    this.#tell("info", `completes the recovery of ${names.join(", ")}`);
     await writer.flush({ leaseMs: offlineLeaseMs });
     const machines = new Map(names.map((name) => [name, this.#groups.get(name)!().machines ?? {}]));
     await completeRecovery(copy.path, Date.now(), machines);
