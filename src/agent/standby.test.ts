@@ -6,6 +6,7 @@ import { MemoryEngine } from "../../test/support/database-place.ts";
 import { LocalCopy, memberId } from "../database/local-copy.ts";
 import { mirroredDisk } from "../database/mirrored-disk.ts";
 import { Writer } from "../database/writer.ts";
+import { ReplicatedLog } from "../log/replicated-log.ts";
 import { fixedHashKey } from "../state/keyed-hash.ts";
 import { MapMachine } from "../state/map.ts";
 import { AgentRuntime } from "./agent.ts";
@@ -179,6 +180,18 @@ test("E9: a standby that lacks a machine has no state once a snapshot shows that
   expect(standby.take("main")).toBeUndefined();
   expect(stage.failures).toEqual([expect.stringContaining("a machine that this group does not have")]);
   expect(() => stage.agent.host({ ...without(), members: [memberId] })).toThrow("can't be used");
+});
+
+test("E10: a replica logs no rules until it has replayed the log, which may have a command that it lacks the machine for", async () => {
+  const stage = await Stage.start(1e6);
+  // The replay of these takes several turns.
+  for (let count = 0; count < 500; count++) await new TestSession(stage.agent.gateway("main")).open();
+  await stage.write("main", 1);
+  await stage.takeOver(stage.standby, () => stage.makers.clear());
+  const changeRules = vi.spyOn(ReplicatedLog.prototype, "changeRules");
+  const hub = stage.agent.host({ name: "main", mechanism: "raft", machines: {}, members: [memberId] });
+  await expect.poll(() => hub.isClosed).toBe(true);
+  expect(changeRules).not.toHaveBeenCalled();
 });
 
 test.each(["the replica closes", "another replica takes over"])(
