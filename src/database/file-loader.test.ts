@@ -192,7 +192,8 @@ test("a takeover skips an unfinished snapshot", async () => {
   const stage = await Stage.start();
   await stage.append(draft, ...many(600));
   await stage.append("journal/a", "one");
-  expect(await stage.takeOver()).toEqual({ [draft]: "", "journal/a": "one" });
+  expect(await stage.partsReadBy(async () => stage.takeOver())).toBeLessThan(300);
+  expect(textsIn(stage.copy.path)).toEqual({ [draft]: "", "journal/a": "one" });
 });
 
 test("loads a snapshot while it is written, and not again when it is whole", async () => {
