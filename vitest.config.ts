@@ -18,17 +18,34 @@ const sources = {
   },
 };
 
-/** By default, optimizing takes a quarter of the time: each file makes other code hot for a moment. Node 22 refuses this flag. */
-const optimizeLater = process.versions.node.startsWith("20.") ? ["--interrupt-budget=600000"] : [];
+/**
+ * Each file makes other code hot for a moment. By default, V8 spends a third of the time on compiling it, collecting it, and compiling it
+ * again. These flags are for Node 20 only: later versions refuse some of them.
+ */
+const engineFlags = process.versions.node.startsWith("20.")
+  ? [
+      // Optimize a little later, and more cheaply.
+      "--interrupt-budget=200000",
+      "--max-inlined-bytecode-size-cumulative=200",
+      "--no-turbo-loop-peeling",
+      // Keep compiled code for the next file.
+      "--no-flush-bytecode",
+      "--retain-maps-for-n-gc=100",
+      "--no-allocation-site-pretenuring",
+      // Collect less often, and leave the other cores to the other workers.
+      "--initial-old-space-size=768",
+      "--single-threaded-gc",
+    ]
+  : [];
 
 const everywhere = {
   // With all seeds, a test plays four times as many.
   testTimeout: playsAllSeeds ? 100_000 : 20_000,
   // The default of one second is too short for a busy machine.
   expect: { poll: { timeout: 10_000 } },
-  // To load the sources anew for each of 190 files takes as long as most of the tests in them.
+  // To load the sources anew for each file takes as long as most of the tests in them.
   isolate: false,
-  execArgv: [...optimizeLater, "--min-semi-space-size=32", "--max-semi-space-size=32"],
+  execArgv: [...engineFlags, "--min-semi-space-size=32", "--max-semi-space-size=32"],
   setupFiles: fileURLToPath(new URL("./test/support/every-test.ts", import.meta.url)),
 };
 
