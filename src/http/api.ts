@@ -250,12 +250,14 @@ function checkedBody(schema: v.GenericSchema, body: unknown): unknown {
   return copy === body || Array.isArray(body) ? body : { ...(copy as object), ...(body as object) };
 }
 
-function readBody(request: IncomingMessage): Promise<Buffer> {
+function readBody(request: IncomingMessage): Buffer | Promise<Buffer> {
   // A page of another origin can send a form or plain text without a CORS preflight, but not JSON.
   if (!/^application\/json\b/i.test(request.headers["content-type"] ?? "")) {
     const hint = "Send Content-Type: application/json. With curl, --json does that.";
     throw new HttpError("BAD_TYPE", "The content type is not JSON.", hint);
   }
+  if (request.complete && request.readableLength <= limits.batchBytesMax)
+    return (request.read() as Buffer | null) ?? Buffer.alloc(0);
   return new Promise((resolve, reject) => {
     const pieces: Buffer[] = [];
     let length = 0;

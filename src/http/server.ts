@@ -5,6 +5,7 @@ import type { Socket } from "node:net";
 import type { AgentRuntime } from "../agent/agent.ts";
 import { limits } from "../core/limits.ts";
 import { isLoopback } from "../platform/address.ts";
+import { LoopScheduler } from "../platform/scheduler.ts";
 import type { Visitor } from "../net/tls/entrance.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { answer, refuse, refuseUnreadable } from "./api.ts";
@@ -33,6 +34,7 @@ interface Guest {
 export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visitor) => void {
   const callers = new Callers(agent);
   const guests = new Map<Socket, Guest>();
+  const scheduler = new LoopScheduler();
   const options = {
     maxHeaderSize: 16_384,
     headersTimeout: limits.handshakeMsMax,
@@ -63,7 +65,9 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
     response.on("close", () => {
       if (waiting.includes(response)) waiting.splice(waiting.indexOf(response), 1);
     });
-    if (before === undefined) return serve(request, response, guest);
+    // We serve the requests of all connections together, after Node has parsed them. Most bodies are complete by then, and their commands
+    // leave as one batch.
+    if (before === undefined) return scheduler.soon(() => serve(request, response, guest));
     // Pipelined requests take effect in their order (RFC 9112, section 9.3.2).
     before.once("close", () => {
       if (request.socket.writable) serve(request, response, guest);
