@@ -448,6 +448,7 @@ export class AgentRuntime {
       ...options.storage?.disks(folder),
       isCurrent: options.storage?.isCurrent,
       hasStandbys: options.storage !== undefined,
+      isOneMachine: asker.credentials === undefined,
       syncTimes: folder.disk.syncTimes,
       journalId: folder.identity.journal,
       identity,

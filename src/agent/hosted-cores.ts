@@ -9,7 +9,7 @@ import type { HostedGroup, HostOptions, LogProtocol as AnyLogProtocol } from "..
 import type { MessageCodec } from "../driver/transfer-messages.ts";
 import { logCodecWith } from "../log/codec.ts";
 import type { LogEnd, LogProtocol } from "../log/messages.ts";
-import { logHibernation, type LogMechanism, type Remembered } from "../log/options.ts";
+import { logHibernation, type LogMechanism, type LogOptions } from "../log/options.ts";
 import { PaxosCore } from "../paxos/paxos.ts";
 import { pbftCodecWith } from "../pbft/codec.ts";
 import type { PbftProtocol } from "../pbft/messages.ts";
@@ -36,12 +36,9 @@ export function codecOf(mechanism: HostedMechanism): MessageCodec {
   return mechanism === "pbft" ? pbftCodec : logCodec;
 }
 
-/** What a member knows of earlier runs besides its journal. `removedAt`: the group removed it there, and it starts empty. */
-export interface Past {
+/** What the host adds to a group's options. `removedAt`: the group removed this member there, and it starts empty. */
+interface FromHost extends Pick<LogOptions, "remembers" | "applied" | "thrift"> {
   readonly removedAt?: LogEnd | undefined;
-  readonly remembers?: Remembered | undefined;
-  /** See `LogOptions.applied`. */
-  readonly applied?: LogEnd | undefined;
 }
 
 /** Starts this member in the driver. Throws like `Driver.host`. */
@@ -49,7 +46,7 @@ export function hostCore(
   driver: Driver,
   group: CheckedGroup,
   identity: MemberIdentity | undefined,
-  { removedAt, remembers, applied }: Past,
+  { removedAt, ...fromHost }: FromHost,
   rest: Rest,
 ): HostedGroup {
   const { mechanism } = group;
@@ -71,8 +68,7 @@ export function hostCore(
           priority: electionPriority,
           leaseReads,
           beginsAnew: removedAt,
-          remembers,
-          applied,
+          ...fromHost,
           checksum: checksumRange,
           hibernation: logHibernation,
           limits: {

@@ -22,6 +22,7 @@ import type { Clock, Network, Scheduler } from "../driver/world.ts";
 import type { Disk } from "../journal/disk.ts";
 import { Journal } from "../journal/journal.ts";
 import { SnapshotStore } from "../journal/snapshots.ts";
+import { logThrift } from "../log/options.ts";
 import type { LogEnd } from "../log/messages.ts";
 import { ReplicatedState } from "../state/replicated.ts";
 import { checksum } from "../platform/checksum.ts";
@@ -81,6 +82,8 @@ export interface HostingOptions extends OrderOptions {
   readonly isCurrent?: (() => boolean) | undefined;
   /** Other programs may take over these files. So logs name their kinds of state, and a group that fails ends the agent (E10). */
   readonly hasStandbys?: boolean;
+  /** All members share this machine's disk and processors. */
+  readonly isOneMachine?: boolean;
   /** The key with which this agent signs: needed for groups of `pbft`, and for certificates. */
   readonly identity?: MemberIdentity;
   /** The public key of another agent, if it is known. */
@@ -313,7 +316,12 @@ export class Hosting {
       this.#driver,
       group,
       this.#options.identity,
-      { removedAt, remembers, applied: warm?.applied },
+      {
+        removedAt,
+        remembers,
+        applied: warm?.applied,
+        thrift: this.#options.isOneMachine === true ? logThrift : undefined,
+      },
       {
         name: group.name,
         mechanism: group.mechanism,

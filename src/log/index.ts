@@ -6,6 +6,7 @@ export {
   logMechanisms,
   logTimings,
   type HibernationOptions,
+  type ThriftOptions,
   type LogLimits,
   type LogMechanism,
   type LogOptions,

@@ -25,6 +25,13 @@ export class Progress {
   commitSent = 0 as LogIndex;
   /** The last entry that the peer forwarded. Its callers wait until that is committed. */
   forwardedThrough = 0 as LogIndex;
+  /** Its last acknowledgement was for entries that were committed already. See `thrift.ts`, also for the next three. */
+  isSpare = false;
+  /** The time and `Log.bytesAppended` when an append last reached the end of the log. */
+  sentAllAt: number = Number.NEGATIVE_INFINITY;
+  sentAllBytes = 0;
+  /** No append is deferred before this time. */
+  eagerUntil = 0;
   heardAt: Micros;
   hasAnswered = false;
   /** As in its last heartbeat answer. Undefined until then, and for agents of the first wire version. */

@@ -62,9 +62,11 @@ import { askOtherVoters, read, receiveReadAnswer, receiveReadRequest, releaseCon
 import { foundGroup, recover, startAfter, trimTail } from "./records.ts";
 import {
   advanceCommitIndex,
+  noteCallersAt,
   peerLinkChanged,
   receiveMatched,
   receiveRejected,
+  sendDeferred,
   snapshotDelivered,
 } from "./replication.ts";
 import { anchorNow, baseMayBeDurable, snapshotArrived, snapshotTaken } from "./snapshots.ts";
@@ -106,6 +108,14 @@ function fromPastLeader<M>(receive: Handler<M>): Handler<M> {
   };
 }
 
+/** Commands and reads that a member passes on for its callers. */
+function forCallers<M>(receive: Handler<M>): Handler<M> {
+  return (state, from, message) => {
+    receive(state, from, message);
+    noteCallersAt(state, from);
+  };
+}
+
 /** Messages of unknown candidates and leaders are handled, too: this agent may not know the newest members yet. */
 const handlers: Handlers<Exclude<LogMessage | LogPromise, ElectionMessage | CampaignNow>> = {
   append: fromLeader(receiveAppend),
@@ -117,11 +127,11 @@ const handlers: Handlers<Exclude<LogMessage | LogPromise, ElectionMessage | Camp
   heartbeatAnswer: toLeader(receiveHeartbeatAnswer),
   hibernating: toLeader(receiveHibernating),
   wakeUp: receiveWakeUp,
-  forward: receiveForward,
+  forward: forCallers(receiveForward),
   forwardRefused: fromPastLeader(({ out }, _, { commands, refusal }) =>
     out.events.push({ kind: "refused", commands, refusal }),
   ),
-  readRequest: receiveReadRequest,
+  readRequest: forCallers(receiveReadRequest),
   readAnswer: fromPastLeader(receiveReadAnswer),
 };
 
@@ -153,7 +163,8 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
   // ── queries ──
 
   get deadline(): Micros {
-    return this.#state.deadline;
+    const { role, deadline } = this.#state;
+    return role.kind === "leader" && role.deferredUntil < deadline ? role.deferredUntil : deadline;
   }
 
   get neededFrom(): RecordNumber {
@@ -258,11 +269,17 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
   wake(now: Now, out: Outbox<LogProtocol>): void {
     const state = this.#state.begin(now, out);
     if (!state.woken) this.#wakeFirst();
-    else if (now.monotonic < state.deadline) return;
-    else if (isAsleep(state)) sleepTimerFired(state);
+    else if (now.monotonic < this.deadline) return;
+    else if (now.monotonic >= state.deadline) this.#timerFired();
+    if (state.role.kind === "leader") sendDeferred(state, state.role);
+    this.#finish();
+  }
+
+  #timerFired(): void {
+    const state = this.#state;
+    if (isAsleep(state)) sleepTimerFired(state);
     else if (state.role.kind === "leader") heartbeatDue(state, state.role);
     else electionTimerFired(state, this.#election);
-    this.#finish();
   }
 
   #wakeFirst(): void {

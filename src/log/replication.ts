@@ -3,7 +3,9 @@ import {
   assert,
   jointCommittedIndex,
   limits,
+  never,
   present,
+  type AgentId,
   type LogIndex,
   type Run,
   sliceRun,
@@ -13,6 +15,7 @@ import type { Append, AppendMatched, AppendRejected } from "./messages.ts";
 import type { Progress } from "./progress.ts";
 import { sendHeartbeat } from "./reads.ts";
 import type { LeaderState, PackedAppend, LogState } from "./state.ts";
+import { beEager, deferAppend, noteSentAll } from "./thrift.ts";
 import { sendCampaignNow } from "./transfer.ts";
 
 /** If a peer answers this many heartbeats but no append, the append was lost. */
@@ -27,9 +30,26 @@ export function replicate(state: LogState, leading: LeaderState): void {
   for (const peer of leading.peers.values()) replicateTo(state, leading, peer);
 }
 
+/** Sends the deferred appends that are due. */
+export function sendDeferred(state: LogState, leading: LeaderState): void {
+  if (state.now.monotonic < leading.deferredUntil) return;
+  leading.deferredUntil = never;
+  replicate(state, leading);
+}
+
+/** Callers at that member wait for its state, so its appends must not be deferred. */
+export function noteCallersAt(state: LogState, id: AgentId): void {
+  const { role } = state;
+  if (role.kind !== "leader" || state.deferralMax === 0) return;
+  const peer = role.peers.get(id);
+  if (peer === undefined) return;
+  beEager(state, peer);
+  replicateTo(state, role, peer);
+}
+
 function replicateTo(state: LogState, leading: LeaderState, peer: Progress): void {
   if (peer.mode === "probe" && !peer.probeSent) probe(state, leading, peer);
-  if (peer.mode !== "replicate") return;
+  if (peer.mode !== "replicate" || peer.next > state.log.last || deferAppend(state, leading, peer)) return;
   while (peer.next <= state.log.last && peer.windowOpen(state.limits) && peer.load === undefined) {
     if (!sendEntries(state, leading, peer)) return;
   }
@@ -78,6 +98,7 @@ function sendPacked(
   if (peer.window.count === 0) peer.lastAnswerBeat = leading.beat;
   state.send(peer.id, packed.message, channel);
   peer.sent(packed.last, packed.byteLength);
+  if (packed.last === state.log.last) noteSentAll(state, peer);
   if (channel === "bulk") peer.bulkThrough = packed.last;
   noteCommitSent(state, peer, packed.last);
 }
@@ -202,7 +223,8 @@ export function receiveMatched(
   const probed = peer.mode === "probe" ? ((peer.next - 1) as LogIndex) : undefined;
   if (message.matched > last || !peer.acknowledged(message.matched, start)) return;
   if (probed !== undefined && peer.mode === "replicate") peer.entryToCompare = probed;
-  if (peer.matched > state.commitIndex) advanceCommitIndex(state, leading);
+  peer.isSpare = peer.matched <= state.commitIndex;
+  if (!peer.isSpare) advanceCommitIndex(state, leading);
   replicateTo(state, leading, peer);
   sendEntryToCompare(state, leading, peer);
   sendCommit(state, peer);

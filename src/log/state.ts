@@ -125,6 +125,8 @@ export class LeaderState {
   readonly peers: Map<AgentId, Progress>;
   /** When the next heartbeat is due. Heartbeats stay on a fixed grid that starts with the election. */
   heartbeatAt: Micros;
+  /** When the first deferred append is due; see `thrift.ts`. */
+  deferredUntil: Micros = never;
   /** Counts heartbeat intervals. Timeouts for answers of peers are counted in these. */
   beat = 0;
   /** The last heartbeat round sent: one for each beat and one for each batch of reads. Only rises. */
@@ -195,6 +197,9 @@ export class LogState extends MemberState<LogProtocol> {
   /** 0 to `limits.priorityMax`. At 0 it leads only if asked to. */
   readonly priority: number;
   readonly leaseReads: boolean;
+  /** See `ThriftOptions`. 0: no append is deferred. */
+  readonly deferralMax: Micros;
+  readonly steadyAfter: Micros;
   /** The group sleeps after so many idle heartbeats. Infinity: never. */
   readonly quietBeats: number;
   readonly renewalInterval: Micros;
@@ -293,6 +298,8 @@ export class LogState extends MemberState<LogProtocol> {
       "a priority is an integer up to the limit",
     );
     this.leaseReads = options.leaseReads ?? false;
+    this.deferralMax = microsFromMs(Math.min(options.thrift?.deferralMsMax ?? 0, options.heartbeatMs));
+    this.steadyAfter = microsFromMs(options.thrift?.steadyAfterMs ?? 0);
     const { quietBeats, renewalMs } = options.hibernation ?? { quietBeats: never, renewalMs: never };
     assert(quietBeats === never || Number.isSafeInteger(quietBeats), "quietBeats is an integer");
     assert(quietBeats > 0 && renewalMs > 0, "the options of hibernation are positive");

@@ -277,6 +277,9 @@ class Swarm {
       hibernation: prng.chance(0.8)
         ? { quietBeats: prng.pick([1, 1, 3]), renewalMs: prng.pick([300, 2000, 60_000]) }
         : undefined,
+      thrift: prng.chance(0.3)
+        ? { deferralMsMax: prng.pick([10, 50]), steadyAfterMs: prng.pick([0, 0, 20]) }
+        : undefined,
     };
   }
 }

@@ -5,6 +5,7 @@ import {
   logLimits,
   logTimings,
   type HibernationOptions,
+  type ThriftOptions,
   type LogLimits,
   type LogMechanism,
 } from "../log/options.ts";
@@ -111,6 +112,7 @@ export interface LogParameters {
   readonly limits: LogLimits;
   /** Undefined: an idle group stays awake. */
   readonly hibernation?: HibernationOptions | undefined;
+  readonly thrift?: ThriftOptions | undefined;
 }
 
 export interface SnapshotOptions {

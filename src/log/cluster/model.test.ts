@@ -376,6 +376,18 @@ const groups: readonly Group[] = [
     isBusy: true,
     isChanging: true,
   },
+  {
+    name: "thrifty members that come and go under load",
+    options: {
+      voters: 3,
+      learners: 1,
+      limits: small,
+      hibernation,
+      thrift: { deferralMsMax: 50, steadyAfterMs: 0 },
+    },
+    isBusy: true,
+    isChanging: true,
+  },
   // Whatever their sizes, every election quorum intersects every write quorum.
   {
     name: "five voters, two of whom decide and four elect",

@@ -30,7 +30,7 @@ import {
 } from "../../core/index.ts";
 import { encodeMembers } from "../fields.ts";
 import type { Append, LogProtocol, LogRecord } from "../messages.ts";
-import type { HibernationOptions, LogLimits, Remembered } from "../options.ts";
+import type { HibernationOptions, LogLimits, Remembered, ThriftOptions } from "../options.ts";
 import type { ReplicatedLog } from "../replicated-log.ts";
 import { createCore } from "./test-mechanism.ts";
 import { digestOf, entriesOf, TestAgent, type Entry, type Envelope, type Word } from "./test-agent.ts";
@@ -48,6 +48,7 @@ export interface ClusterOptions {
   readonly priorities?: readonly number[];
   /** The agents that read by lease and pledge. Default: none. */
   readonly leases?: readonly boolean[] | "all";
+  readonly thrift?: ThriftOptions | undefined;
   /** Undefined: majorities. */
   readonly quorums?: QuorumSizes;
 }
@@ -151,6 +152,7 @@ export class TestCluster {
       prng: this.prng.fork(),
       priority: priorities[position],
       leaseReads,
+      thrift: this.options.thrift,
     };
     return createCore({ ...own, ...timings, limits }, { records, next: next as RecordNumber });
   }
