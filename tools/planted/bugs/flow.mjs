@@ -166,4 +166,23 @@ export const flowBugs = [
     title:
       "pitfall 70: a watch right after a write starts after it, and after everything read before, even if the write was a repeat",
   },
+  {
+    pitfall: 22,
+    bug: "a leader does not wake for a deferred append",
+    file: "src/log/thrift.ts",
+    text: "Math.min(leading.deferredUntil, dueAt)",
+    becomes: "leading.deferredUntil",
+    test: "src/log/cluster/thrift.test.ts",
+    title: "has all entries 10 ms after the last write",
+  },
+  {
+    pitfall: 22,
+    bug: "a spare follower stays spare when the quorum needs it",
+    file: "src/log/thrift.ts",
+    text: "!peer.isSpare || ",
+    becomes: "",
+    unseen: "it costs time, and nothing else",
+    test: "src/log/cluster/thrift.test.ts",
+    title: "takes the place of a follower that stalls",
+  },
 ];
