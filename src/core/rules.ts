@@ -54,6 +54,8 @@ export interface RulesView {
   readonly all: readonly KindOfState[];
   /** The name of the kind of state that a command is for, even if this agent lacks it. Undefined if it names none. */
   kindOf(command: Uint8Array): string | undefined;
+  /** Whether the command is for a kind of state that this agent does not have under the rules in force. Creates no string. */
+  lacksKindOf(command: Uint8Array): boolean;
   /** The same command, addressed to a kind of state that no agent has: it has no effect, and the same answer everywhere. */
   withoutEffect(command: Uint8Array): Uint8Array;
 }

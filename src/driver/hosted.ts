@@ -150,6 +150,8 @@ export interface HostOptions<P extends LogProtocol> {
   readonly namesKinds?: boolean | undefined;
   /** Members that an operator has declared lost: a change of rules does not wait for them. */
   readonly lost?: readonly AgentId[] | undefined;
+  /** Why every attempt to take a snapshot must fail (D58). */
+  readonly snapshotObjection?: string | undefined;
   /** Take a snapshot after this many applied bytes. Default `limits.snapshotLogBytes`. */
   readonly snapshotLogBytes?: number | undefined;
   /** Byzantine groups only: hashes snapshots, to distinguish different ones with the same digest. */

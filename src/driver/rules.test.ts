@@ -108,6 +108,7 @@ class Member {
           return all();
         },
         kindOf: kindIn,
+        lacksKindOf: (command) => !all().some(({ name }) => name === kindIn(command)),
         withoutEffect: () => nothing,
       },
       lost,

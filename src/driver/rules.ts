@@ -70,7 +70,7 @@ export class GroupRules {
   #repeatAt: Micros = never;
   /** The rules entry that we logged should be applied by then. */
   #changingUntil = 0 as Micros;
-  /** All commands may enter the log without a check. Only this class changes it. */
+  /** All commands for this agent's kinds may enter the log. Only this class changes it. */
   isOpen = false;
   #lastInForce: Rules;
 
@@ -98,7 +98,8 @@ export class GroupRules {
     commands: readonly Uint8Array[],
     refuse: (command: Uint8Array, refusal: Refusal) => void,
   ): readonly Uint8Array[] {
-    if (this.isOpen) return commands;
+    const { rules } = this.#host;
+    if (this.isOpen && !commands.some((command) => rules.lacksKindOf(command))) return commands;
     if (!this.#hasExchanged) this.#ask();
     return commands.flatMap((command) => {
       const admitted = this.#admit(command);
@@ -110,7 +111,8 @@ export class GroupRules {
 
   /**
    * Returns the command to log, or a refusal. A refusal without agents means that the leader has not reported yet which
-   * members have that kind of state. A command for a kind that this agent lacks must have no effect anywhere.
+   * members have that kind of state. A command for a kind that this agent lacks must have no effect anywhere, also
+   * not when a program that has the kind replays it.
    */
   #admit(command: Uint8Array): Uint8Array | Refusal {
     const { rules } = this.#host;

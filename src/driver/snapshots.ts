@@ -210,6 +210,7 @@ export class GroupSnapshots {
       this.#group.touch();
     };
     try {
+      if (options.snapshotObjection !== undefined) throw new Error(options.snapshotObjection);
       const pieces = hash === undefined ? state.snapshot() : hashed(state.snapshot(), hash);
       const snapshot = { group: name, index, digest: state.digest(), anchor };
       taking.writer = host.snapshots.take(snapshot, pieces, done);

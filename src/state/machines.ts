@@ -131,14 +131,23 @@ export class Machines implements RulesView {
 
   kindOf(command: Uint8Array): string | undefined {
     const cursor = this.#cursor;
-    const isWhole =
-      entryKind(command, 0) === "command" && cursor.read(command, entryHeaderBytes, command.length);
-    if (!isWhole || cursor.machine === cursor.machineEnd) return undefined;
+    if (!this.#readEnvelope(command) || cursor.machine === cursor.machineEnd) return undefined;
     try {
       return decodeText(command, cursor.machine, cursor.machineEnd);
     } catch {
       return undefined;
     }
+  }
+
+  lacksKindOf(command: Uint8Array): boolean {
+    const cursor = this.#cursor;
+    return this.#readEnvelope(command) && this.find(command, cursor.machine, cursor.machineEnd) === undefined;
+  }
+
+  #readEnvelope(command: Uint8Array): boolean {
+    return (
+      entryKind(command, 0) === "command" && this.#cursor.read(command, entryHeaderBytes, command.length)
+    );
   }
 
   withoutEffect(command: Uint8Array): Uint8Array {

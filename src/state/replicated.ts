@@ -84,6 +84,8 @@ const repliesBytes = 16 * 1024;
 export class ReplicatedState {
   /** What each client may do, as of the last applied entry. */
   readonly access: Access;
+  /** Called when the first command for a machine has taken effect. Must not throw. */
+  onFirstUse: ((name: string) => void) | undefined;
   readonly #machines: Machines;
   readonly #needs: "all" | "used";
   #applied = 0;
@@ -446,6 +448,7 @@ export class ReplicatedState {
           ? commands.decode(bytes.subarray(from, to))
           : commands.decodeAt(bytes, from, to);
       const answer: unknown = machine.apply(command, this.#context);
+      if (!named.isUsed) this.onFirstUse?.(named.name);
       named.isUsed = true;
       if (named.name === accessMachine) this.access.changed();
       const writer = this.#answers.begin("answered", index);
