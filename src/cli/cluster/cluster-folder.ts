@@ -34,6 +34,7 @@ import { membersAfterChanges } from "../../files/peer-keys.ts";
 import { recoveriesOf } from "../../files/recoveries.ts";
 import { type CommandFailure, isDataLoss, refusal } from "../failure.ts";
 import { portsFrom } from "./free-ports.ts";
+import { compareNames } from "../name-order.ts";
 
 const clusterFileName = "cluster.json";
 const logFileSuffix = ".log";
@@ -101,7 +102,7 @@ export function agentFoldersIn(folder: string): string[] {
   return allowed(folder, () => readdirSync(folder, { withFileTypes: true }))
     .filter((entry) => entry.isDirectory() && isAgentFolder(join(folder, entry.name)))
     .map((entry) => join(folder, entry.name))
-    .toSorted((a, b) => a.localeCompare(b, "en", { numeric: true }));
+    .toSorted(compareNames);
 }
 
 /** The agents' data folders in a folder of `up`, or the folder itself if it is one agent's. */
@@ -142,7 +143,7 @@ export function readClusterFolder(folder: string): AgentFolder[] | undefined {
     .filter(({ id }) => known.every(({ file }) => addressIn(file, id) !== ""))
     .filter(({ address }) => isLoopback(parseAddress(address).host))
     .map(({ id, address }) => missingAgent(placeOf(join(folder, id), id, address)));
-  return [...here, ...missing].toSorted((a, b) => a.id.localeCompare(b.id, "en", { numeric: true }));
+  return [...here, ...missing].toSorted((a, b) => compareNames(a.id, b.id));
 }
 
 /** The agent with this data folder, even if a file that identifies it is missing or damaged. */

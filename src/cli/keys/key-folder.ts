@@ -7,6 +7,7 @@ import { makeFolderDurably, writeFileDurably } from "../../files/durable-file.ts
 import { Authority } from "../../net/tls/authority.ts";
 import { authoritiesIn, Credentials, credentialsFileName, type Party } from "../../net/tls/credentials.ts";
 import { refusal, usageFailure } from "../failure.ts";
+import { compareNames } from "../name-order.ts";
 
 export interface KeyFile extends Party {
   readonly file: string;
@@ -143,7 +144,7 @@ function namesIn(folder: string): string[] {
     .filter((file) => file.endsWith(".pem"))
     .map((file) => file.slice(0, -".pem".length))
     .filter((name) => name !== authorityName)
-    .toSorted((a, b) => a.localeCompare(b, "en", { numeric: true }));
+    .toSorted(compareNames);
 }
 
 function pathOf(folder: string, name: string): string {
