@@ -62,12 +62,12 @@ import { askOtherVoters, read, receiveReadAnswer, receiveReadRequest, releaseCon
 import { foundGroup, recover, startAfter, trimTail } from "./records.ts";
 import {
   advanceCommitIndex,
-  noteCallersAt,
   peerLinkChanged,
   receiveMatched,
   receiveRejected,
   sendDeferred,
   snapshotDelivered,
+  stopDeferring,
 } from "./replication.ts";
 import { anchorNow, baseMayBeDurable, snapshotArrived, snapshotTaken } from "./snapshots.ts";
 import { LogState, type LeaderState } from "./state.ts";
@@ -112,7 +112,7 @@ function fromPastLeader<M>(receive: Handler<M>): Handler<M> {
 function forCallers<M>(receive: Handler<M>): Handler<M> {
   return (state, from, message) => {
     receive(state, from, message);
-    noteCallersAt(state, from);
+    stopDeferring(state, from);
   };
 }
 
@@ -400,6 +400,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
   ): { kind: "accepted" } | Refusal {
     const state = this.#state.begin(now, out);
     wakeUp(state, "other");
+    if (to !== undefined) stopDeferring(state, to);
     return transferLeadership(state, to);
   }
 

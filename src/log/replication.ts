@@ -37,8 +37,8 @@ export function sendDeferred(state: LogState, leading: LeaderState): void {
   replicate(state, leading);
 }
 
-/** Callers at that member wait for its state, so its appends must not be deferred. */
-export function noteCallersAt(state: LogState, id: AgentId): void {
+/** Callers or a leadership transfer wait for that member, so its appends must not be deferred. */
+export function stopDeferring(state: LogState, id: AgentId): void {
   const { role } = state;
   if (role.kind !== "leader" || state.deferralMax === 0) return;
   const peer = role.peers.get(id);

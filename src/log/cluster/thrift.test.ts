@@ -77,10 +77,10 @@ describe("R29: a spare follower", () => {
     expect(texts(cluster.agent(3).committed).at(-1)).toBe("own");
   });
 
-  test("can be given the leadership", () => {
+  test("can be given the leadership at once", () => {
     const cluster = busy();
     cluster.transfer(cluster.agent(1), 3);
-    cluster.run(10);
+    cluster.settle();
     expect(cluster.leader?.id).toBe("a3");
   });
 });
