@@ -22,7 +22,6 @@ import { unusable } from "../files/access.ts";
 import { DataFolder, rejectOlderPrograms } from "../files/data-folder.ts";
 import { hasFrame } from "../net/frame.ts";
 import type { GroupHub } from "./group-hub.ts";
-import { UsedKinds } from "../files/used-kinds.ts";
 import { GroupMemory } from "../files/group-memory.ts";
 import { checkTuning, type GroupOptions, type GroupTuning } from "../driver/group-options.ts";
 import type { MemberIdentity } from "./hosted-cores.ts";
@@ -477,7 +476,6 @@ export class AgentRuntime {
         }
       },
       accessChanged: (hub) => this.doorkeeper.review(hub),
-      usedKinds: new UsedKinds(folder.path),
       memory: new GroupMemory(folder.path),
       lied: (group, found) => keepEvidence(folder.path, group, found),
       members: (addresses) => {

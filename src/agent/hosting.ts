@@ -37,7 +37,6 @@ import {
   describeDivergence,
 } from "../net/contradiction.ts";
 import { DiskWatch } from "./disk-watch.ts";
-import type { UsedKinds } from "../files/used-kinds.ts";
 import type { GroupMemory } from "../files/group-memory.ts";
 import { handOver } from "./hand-over.ts";
 import { describeError, silentLogger, type Logger } from "../platform/logger.ts";
@@ -98,7 +97,6 @@ export interface HostingOptions extends OrderOptions {
   readonly repair?: (group: GroupName, out: ((removedAt: LogEnd) => void) | undefined) => boolean;
   /** What the agent remembers of its groups besides journals and snapshots. Absent: nothing. */
   readonly memory?: GroupMemory;
-  readonly usedKinds?: UsedKinds;
   /** The number of the rules that its groups began with (`core/rules.ts`). Default: today's. */
   readonly firstRules?: number;
   /** Agents that an operator says are lost: newer rules need not wait for them. */
@@ -333,30 +331,12 @@ export class Hosting {
         lost: this.#options.lost,
         namesKinds: hasStandbys,
         anew: removedAt !== undefined,
-        snapshotObjection: this.#watchKinds(group, state),
         snapshotLogBytes: group.snapshotLogBytes,
         // A sole founder need not wait for others, and a shorter log is quicker to replay.
         snapshotPatience: () => (group.members.voters.length === 1 ? 1 : 1 + Math.random() / 2),
       },
     );
     hub.attach(hosted, state.access);
-  }
-
-  /** Notes the kinds of state that the group uses. Returns an objection to snapshots if this program lacks one. */
-  #watchKinds({ name, mechanism }: CheckedGroup, state: ReplicatedState): string | undefined {
-    const { usedKinds } = this.#options;
-    // PBFT can't go on without its snapshots.
-    if (usedKinds === undefined || mechanism === "pbft") return undefined;
-    state.onFirstUse = (kind) => {
-      try {
-        usedKinds.add(name, kind);
-      } catch (error) {
-        this.#log.warn(`${name}: the use of ${kind} can't be noted: ${describeError(error)}`);
-      }
-    };
-    const objection = usedKinds.objection(name, state.rules.known.kinds.keys());
-    if (objection !== undefined) this.#log.error(`${name}: takes no snapshots, because ${objection}`);
-    return objection;
   }
 
   #notePart(group: GroupName, event: PartedEvent): void {

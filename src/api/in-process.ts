@@ -21,7 +21,6 @@ import type { Order } from "../driver/orders.ts";
 import type { OrderOutcome } from "../net/gateway.ts";
 import type { GroupTimings, HostedMechanism, QuorumOptions } from "../driver/group-options.ts";
 import { GroupHub } from "../agent/group-hub.ts";
-import { UsedKinds } from "../files/used-kinds.ts";
 import { Hosting, type HostingOptions } from "../agent/hosting.ts";
 import { LocalGateway } from "../agent/local-gateway.ts";
 import { withoutErrors, type Logger } from "../platform/logger.ts";
@@ -116,15 +115,7 @@ interface RunningMember {
 interface MemberStorage {
   readonly hosting: Pick<
     HostingOptions,
-    | "disk"
-    | "firstRules"
-    | "identity"
-    | "journal"
-    | "journalId"
-    | "rulesComing"
-    | "snapshots"
-    | "syncTimes"
-    | "usedKinds"
+    "disk" | "firstRules" | "identity" | "journal" | "journalId" | "rulesComing" | "snapshots" | "syncTimes"
   >;
   readonly snapshotLogBytes?: number;
   readonly close: () => void;
@@ -438,7 +429,6 @@ async function folderStorage(dataDir: string, id: AgentId): Promise<MemberStorag
       // An earlier version may have created the folder.
       firstRules: firstRulesOf(identity.cluster),
       rulesComing: () => rejectOlderPrograms(folder.path),
-      usedKinds: new UsedKinds(folder.path),
       identity: identityOf(folder),
     },
     close: () => folder.close(),

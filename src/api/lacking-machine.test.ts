@@ -20,20 +20,20 @@ function newFolder(): string {
 
 /** An agent with maps of these names, and a client that expects `map` and `extra`. */
 async function run(dataDir: string, ...kinds: string[]) {
-  const errors: string[] = [];
+  const warnings: string[] = [];
   const machines = Object.fromEntries(kinds.map((name) => [name, mapMachine()]));
   const agent = await AgentRuntime.start({
     id: "a",
     dataDir,
     listen: "127.0.0.1:0",
     gossip: false,
-    logger: { ...silentLogger, error: (line) => void errors.push(line) },
+    logger: { ...silentLogger, warn: (line) => void warnings.push(line) },
     groups: [{ name: "main", mechanism: "raft", members: ["a"], machines }],
   });
   const client = await connect({ agents: [agent.address] });
   return {
     ...client.group("main", { mechanism: "raft", state: { map: map(), extra: map() } }).state,
-    errors,
+    warnings,
     snapshot: async () => new Promise((resolve) => void agent.hub("main")!.backUp("local", resolve)),
     [Symbol.asyncDispose]: async () => {
       await client.close();
@@ -53,6 +53,13 @@ test("D56: a command that was refused for lack of its machine has no effect once
   expect(await after.extra.get("k")).toBeUndefined();
 });
 
+test("D58: a refused command does not stop snapshots", async () => {
+  await using agent = await run(newFolder(), "map");
+  await agent.map.put("k", 1);
+  await expect(agent.extra.put("k", 1)).rejects.toMatchObject({ code: "BAD_OPTION" });
+  expect(await agent.snapshot()).toMatchObject({ kind: "opened" });
+});
+
 test("D58: an agent that lacks a used machine says so, and keeps its commands", async () => {
   const folder = newFolder();
   {
@@ -63,13 +70,13 @@ test("D58: an agent that lacks a used machine says so, and keeps its commands", 
   const without = async (): Promise<void> => {
     await using lacking = await run(folder, "map");
     await lacking.map.put("k", 1);
-    seen.push([await lacking.snapshot(), ...lacking.errors]);
+    seen.push([await lacking.snapshot(), ...lacking.warnings]);
   };
   await without();
   await without();
   await using last = await run(folder, "map", "extra");
   expect((await last.extra.get("k"))?.value).toBe("kept");
-  const refused = [{ kind: "failed" }, expect.stringContaining('lacks: "extra".')];
+  const refused = [{ kind: "failed" }, expect.stringContaining('"extra", which this program lacks')];
   expect(seen).toMatchObject([refused, refused]);
-  expect([await last.snapshot(), ...last.errors]).toMatchObject([{ kind: "opened" }]);
+  expect([await last.snapshot(), ...last.warnings]).toMatchObject([{ kind: "opened" }]);
 });

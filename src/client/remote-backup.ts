@@ -207,7 +207,7 @@ function notOpened(group: GroupName, answer: Exclude<BackupAnswer, { kind: "open
       return notDone(
         "DISK_FULL",
         `The agent could not write the snapshot down: ${answer.why}.`,
-        "Free some space there, or ask another agent with --agent.",
+        "If its disk is full, free some space there, or ask another agent with --agent.",
       );
     case "refused":
       return ofRefusal(group, answer.refusal);

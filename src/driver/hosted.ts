@@ -61,6 +61,8 @@ export interface LogProtocol extends Protocol {
 
 /** What committed entries are applied to. The implementation is `ReplicatedState` in `state/`. */
 export interface AppliedState {
+  /** A kind of state whose commands were skipped because this program lacks it (D58). */
+  readonly lackedKind?: string | undefined;
   /** Absent if it knows only one set of rules, whatever the log says. */
   readonly rules?: RulesView | undefined;
   /**
@@ -150,8 +152,6 @@ export interface HostOptions<P extends LogProtocol> {
   readonly namesKinds?: boolean | undefined;
   /** Members that an operator has declared lost: a change of rules does not wait for them. */
   readonly lost?: readonly AgentId[] | undefined;
-  /** Why every attempt to take a snapshot must fail (D58). */
-  readonly snapshotObjection?: string | undefined;
   /** Take a snapshot after this many applied bytes. Default `limits.snapshotLogBytes`. */
   readonly snapshotLogBytes?: number | undefined;
   /** Byzantine groups only: hashes snapshots, to distinguish different ones with the same digest. */

@@ -210,7 +210,8 @@ export class GroupSnapshots {
       this.#group.touch();
     };
     try {
-      if (options.snapshotObjection !== undefined) throw new Error(options.snapshotObjection);
+      // In a Byzantine group, one liar could stop all snapshots with such a command.
+      if (state.lackedKind !== undefined && hash === undefined) throw lacking(state.lackedKind);
       const pieces = hash === undefined ? state.snapshot() : hashed(state.snapshot(), hash);
       const snapshot = { group: name, index, digest: state.digest(), anchor };
       taking.writer = host.snapshots.take(snapshot, pieces, done);
@@ -378,6 +379,12 @@ export class GroupSnapshots {
     this.#group.options.observer.snapshotNews({ kind: "damaged", index });
     this.#group.touch();
   }
+}
+
+function lacking(kind: string): Error {
+  return new Error(
+    `it would drop the state ${JSON.stringify(kind)}, which this program lacks: start the program that has it`,
+  );
 }
 
 /** Yields the same parts, and hashes each one as it is taken. */

@@ -84,8 +84,11 @@ const repliesBytes = 16 * 1024;
 export class ReplicatedState {
   /** What each client may do, as of the last applied entry. */
   readonly access: Access;
-  /** Called when the first command for a machine has taken effect. Must not throw. */
-  onFirstUse: ((name: string) => void) | undefined;
+  /**
+   * A kind of state that this program lacks, although the agent that logged a command for it had it: otherwise that agent would have logged
+   * the command without effect (D56). A snapshot would drop the command for good.
+   */
+  lackedKind: string | undefined;
   readonly #machines: Machines;
   readonly #needs: "all" | "used";
   #applied = 0;
@@ -263,6 +266,7 @@ export class ReplicatedState {
     this.#sessions = sessions;
     this.#requestIds = requestIds;
     this.#skipped = new SkippedEntries();
+    this.lackedKind = undefined;
     this.access.changed();
   }
 
@@ -339,6 +343,14 @@ export class ReplicatedState {
     if (unknown !== undefined) throw unknown;
   }
 
+  #noteUnknown(kind: string | undefined, index: number): void {
+    const { inForce, known } = this.rules;
+    this.#requireRules(inForce, index, kind);
+    // The first release also logged commands for kinds that nobody had. Rules that name the kinds give all others no effect.
+    if (inForce.number === 1 || inForce.kinds !== undefined) return;
+    if (kind !== undefined && !known.kinds.has(kind)) this.lackedKind = kind;
+  }
+
   // ── entries ──
 
   /** `payload`: who the client is. The first release ignores it. */
@@ -390,7 +402,7 @@ export class ReplicatedState {
     }
     const named = this.#machines.find(bytes, cursor.machine, cursor.machineEnd);
     if (named === undefined) {
-      this.#requireRules(this.rules.inForce, index, this.#machines.kindOf(bytes.subarray(offset, end)));
+      this.#noteUnknown(this.#machines.kindOf(bytes.subarray(offset, end)), index);
       return this.#skip(index, encodeAnswer("unknownMachine", index));
     }
     this.#context.setEntry(bytes, offset, index, cursor.proposer, cursor.proposerEnd);
@@ -448,7 +460,6 @@ export class ReplicatedState {
           ? commands.decode(bytes.subarray(from, to))
           : commands.decodeAt(bytes, from, to);
       const answer: unknown = machine.apply(command, this.#context);
-      if (!named.isUsed) this.onFirstUse?.(named.name);
       named.isUsed = true;
       if (named.name === accessMachine) this.access.changed();
       const writer = this.#answers.begin("answered", index);
@@ -476,9 +487,11 @@ export class ReplicatedState {
       for (let count = 0; count < head.machines; count++) {
         const recorded = decode(machineHead, reader.frame());
         const named = this.#machines.named(recorded.name);
-        if (named === undefined || !missing.delete(named)) {
-          throw new MalformedError("a snapshot holds a machine that this group does not have, or has once");
-        }
+        if (named === undefined)
+          throw new MalformedError(
+            `a snapshot holds a machine that this group does not have: ${recorded.name}`,
+          );
+        if (!missing.delete(named)) throw new MalformedError("a snapshot holds a machine twice");
         found.push(recorded);
         const pieces = machinePieces(reader);
         const state = yield* named.machine.restoring(pieces);

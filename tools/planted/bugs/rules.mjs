@@ -60,7 +60,7 @@ export const rulesBugs = [
     pitfall: 72,
     bug: "a snapshot drops the commands of a missing machine",
     file: "src/driver/snapshots.ts",
-    text: "options.snapshotObjection !== undefined",
+    text: "state.lackedKind !== undefined",
     becomes: "false",
     unseen: "simulated agents all have the same machines",
     test: "src/api/lacking-machine.test.ts",
