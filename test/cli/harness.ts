@@ -233,12 +233,13 @@ export class Workplace implements AsyncDisposable {
 export function isAlive(pid: number): boolean {
   try {
     process.kill(pid, 0);
+    // An ended process is a zombie until its parent has read its exit code; in a container, that may take a while for background agents.
+    // While another thread still syncs a file, a zombie's sockets go on listening.
+    const ended = /^State:\s+Z.*^Threads:\s+1$/ms;
+    return !existsSync("/proc/self") || !ended.test(readFileSync(`/proc/${pid}/status`, "utf8"));
   } catch {
     return false;
   }
-  // An ended process keeps its id until its parent has read its exit code; in a container, that may take a while for background agents.
-  const about = `/proc/${pid}/stat`;
-  return !existsSync(about) || !readFileSync(about, "utf8").includes(") Z ");
 }
 
 /** Resolves once all of these processes have ended. Rejects after a time-out. */
