@@ -75,6 +75,14 @@ function total(state: ReplicatedState): unknown {
 }
 
 describe("a command", () => {
+  it("D58: shows that a kind is lacked, except under the first rules, and under rules that leave the kind out", () => {
+    const logs = [new StateLog({}), new StateLog({}, { rules: 1 }), new StateLog({})];
+    for (const each of logs) each.open(1);
+    follow(logs[2]!, { number: 2, kinds: new Map([["", 1]]) });
+    for (const each of logs) expect(add(each, 1)).toBe("unknownMachine");
+    expect(logs.map(({ state }) => state.lackedKind)).toEqual(["counter", undefined, undefined]);
+  });
+
   it("pitfall 72: S29: is applied by the rules of its index: at once, when the log is read again, and behind a snapshot", () => {
     const one = log({ rules: 1 });
     one.open(1);
