@@ -2,8 +2,9 @@
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import type { WireVersion } from "../../src/core/wire-version.ts";
+import { agentId } from "../../src/core/ids.ts";
 import { ClientPool } from "../../src/client/client-pool.ts";
-import type { GroupStatus } from "../../src/net/gateway.ts";
+import type { Gateway, GroupStatus, StatusResult } from "../../src/net/gateway.ts";
 import { newClusterId } from "../../src/files/cluster-id.ts";
 import { createDataFolder, readIdentity } from "../../src/files/data-folder.ts";
 import { Child } from "./child.ts";
@@ -94,7 +95,23 @@ export class ProcessCluster {
           resolve(isLeading);
         };
       });
-    await until(leads, `${member.id} leads`);
+    await until(async () => {
+      if (await leads()) return true;
+      await this.#transferTo(member, gateway);
+      return false;
+    }, `${member.id} leads`);
+    pool.close();
+  }
+
+  /** On a busy machine another agent may have won first, and no campaign deposes a healthy leader. */
+  async #transferTo({ id }: Member, gateway: Gateway): Promise<void> {
+    const found = await new Promise<StatusResult>((resolve) => void gateway.refreshStatus(resolve));
+    const leader = found.kind === "status" ? found.status.leader : undefined;
+    if (leader === undefined || leader === id) return;
+    const { pool } = await ClientPool.connect({ agents: [this.member(leader).address], pin: true });
+    await new Promise(
+      (resolve) => void pool.gateway("main").order({ kind: "transfer", to: agentId(id) }, resolve),
+    );
     pool.close();
   }
 
