@@ -2,9 +2,10 @@
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import type { WireVersion } from "../../src/core/wire-version.ts";
-import { agentId } from "../../src/core/ids.ts";
+import { orderAt } from "../../src/client/order-at.ts";
+import { agentId, groupName } from "../../src/core/ids.ts";
 import { ClientPool } from "../../src/client/client-pool.ts";
-import type { Gateway, GroupStatus, StatusResult } from "../../src/net/gateway.ts";
+import type { GroupStatus } from "../../src/net/gateway.ts";
 import { newClusterId } from "../../src/files/cluster-id.ts";
 import { createDataFolder, readIdentity } from "../../src/files/data-folder.ts";
 import { Child } from "./child.ts";
@@ -97,22 +98,20 @@ export class ProcessCluster {
       });
     await until(async () => {
       if (await leads()) return true;
-      await this.#transferTo(member, gateway);
+      await this.#transferTo(member);
       return false;
     }, `${member.id} leads`);
     pool.close();
   }
 
   /** On a busy machine another agent may have won first, and no campaign deposes a healthy leader. */
-  async #transferTo({ id }: Member, gateway: Gateway): Promise<void> {
-    const found = await new Promise<StatusResult>((resolve) => void gateway.refreshStatus(resolve));
-    const leader = found.kind === "status" ? found.status.leader : undefined;
-    if (leader === undefined || leader === id) return;
-    const { pool } = await ClientPool.connect({ agents: [this.member(leader).address], pin: true });
-    await new Promise(
-      (resolve) => void pool.gateway("main").order({ kind: "transfer", to: agentId(id) }, resolve),
+  async #transferTo(member: Member): Promise<void> {
+    const { leader } = await statusOf(member);
+    if (leader === undefined || leader === member.id) return;
+    const there = new ClientPool({ agents: [this.member(leader).address], pin: true });
+    await new Promise((resolve) =>
+      orderAt(there, groupName("main"), { kind: "transfer", to: agentId(member.id) }, resolve),
     );
-    pool.close();
   }
 
   /** `at`: connects to this agent only, otherwise to the leader. */
