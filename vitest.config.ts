@@ -19,7 +19,7 @@ const sources = {
 };
 
 /**
- * Each file makes other code hot for a moment. By default, V8 spends a third of the time on compiling it, collecting it, and compiling it
+ * Each file makes other code hot for a moment. By default, V8 spends much time on compiling it, collecting it, and compiling it
  * again. These flags are for Node 20 only: later versions refuse some of them.
  */
 const engineFlags = process.versions.node.startsWith("20.")
