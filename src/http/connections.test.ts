@@ -122,17 +122,20 @@ test("at the connection limit, idle ones are closed; if all are busy, a new clie
   const agent = await runningAgent();
   const openMax = limits.clientConnectionsMax;
   const isOpen = ({ socket }: Client): boolean => !socket.closed;
-  const idle: Client[] = [];
-  for (let count = 0; count < openMax + 100; count++) {
-    idle.push(new Client(agent, health));
-    if (count % 100 === 0) await idle.at(-1)?.reads('"agent":"a"');
-  }
+  // We wait for each answer: a request that is still under way would take the place of a later client.
+  const answered = async (count: number, request: string): Promise<Client[]> => {
+    const clients: Client[] = [];
+    while (clients.length < count) {
+      const length = Math.min(100, count - clients.length);
+      const next = Array.from({ length }, () => new Client(agent, request));
+      for (const client of next) await client.reads("200 OK");
+      clients.push(...next);
+    }
+    return clients;
+  };
+  const idle = await answered(openMax + 100, health);
   await until(() => idle.filter(isOpen).length < openMax, "idle connections are closed");
-  const busy: Client[] = [];
-  for (let count = 0; count < openMax; count++) {
-    busy.push(new Client(agent, longPoll));
-    if (count % 100 === 0) await once(busy[count]?.socket as Socket, "connect");
-  }
+  const busy = await answered(openMax, stream);
   // `fetch` may reuse a connection that the agent is just closing.
   const healthStatus = async (): Promise<number> =>
     agent.ask("GET", "/healthz").then(
