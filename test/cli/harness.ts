@@ -26,7 +26,7 @@ import { agentFoldersIn } from "../../src/cli/cluster/cluster-folder.ts";
 import { run } from "../../src/cli/program.ts";
 import { limits } from "../../src/core/limits.ts";
 import { LockHolder } from "../../src/files/folder-lock.ts";
-import { freePort } from "../support/runtime.ts";
+import { freePort, removeInUse } from "../support/runtime.ts";
 
 export const root: string = fileURLToPath(new URL("../..", import.meta.url));
 const todaysProgram = join(root, "dist/cli/quorate.cjs");
@@ -226,7 +226,7 @@ export class Workplace implements AsyncDisposable {
       await holder?.endsWithin(stopMsMax, new AbortController().signal);
     }
     process.chdir(root);
-    rmSync(this.folder, { recursive: true, force: true });
+    await removeInUse(this.folder);
   }
 }
 

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, readdirSync, rmSync, writeFileSync } from "no
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
-import { freePort, until } from "../support/runtime.ts";
+import { freePort, removeInUse, until } from "../support/runtime.ts";
 import { Workplace, allGone, canMount, isAlive, leftBehind, takePort } from "./harness.ts";
 
 interface StatusJson {
@@ -235,7 +235,7 @@ describe("a folder that is removed while its agents run", { timeout: 60_000 }, (
     const { up, pids } = await place.up("--agents", "2");
     const byHand = place.start(["agent", "--data", join(await otherAgent(place), "agent_1")]);
     await byHand.shows(/leads in term/);
-    for (const folder of [".quorate", "other"]) rmSync(join(place.folder, folder), { recursive: true });
+    for (const folder of [".quorate", "other"]) await removeInUse(join(place.folder, folder));
     expect(await up.exited).toBe(1);
     await allGone(pids);
     expect(await byHand.exited).toBe(1);

@@ -3,7 +3,7 @@
  * `+123` and `-123` on its standard input tell which processes exist. When the input ends, it ends the remaining ones. It has its own session,
  * so Ctrl-C does not reach it.
  */
-import { rmSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { createInterface } from "node:readline";
 
 const folders = process.argv.slice(2);
@@ -25,6 +25,6 @@ createInterface(process.stdin)
     }
     // The processes need a moment to end, and may still create files.
     setTimeout(() => {
-      for (const folder of folders) rmSync(folder, { recursive: true, force: true, maxRetries: 10 });
+      for (const folder of folders) void rm(folder, { recursive: true, force: true, maxRetries: 10 });
     }, 100);
   });

@@ -1,5 +1,6 @@
 /** Helpers for tests with real files and sockets. */
 import { mkdtempSync, rmSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,6 +13,11 @@ export function temporaryFolder(): string {
   const path = mkdtempSync(join(tmpdir(), "q-test-"));
   onTestFinished(() => rmSync(path, { recursive: true, force: true }));
   return path;
+}
+
+/** Removes a folder in which agents may still create files. Node 20's `rmSync` does not look for new files when it retries. */
+export async function removeInUse(folder: string): Promise<void> {
+  await rm(folder, { recursive: true, force: true, maxRetries: 10, retryDelay: 1 });
 }
 
 /** Resolves once `condition` holds. Rejects with `what` after a timeout. */
