@@ -43,16 +43,18 @@ export interface AgentOptions extends Pick<RuntimeOptions, PassedOn> {
   readonly logLevel: string;
 }
 
-/**
- * Garbage collection flags. Most of an agent's memory is outside the heap, so the heap is small: by default V8 would scan all of it several
- * times a second under load, since it does so whenever the heap has grown by a third. Waking helper threads for young objects or dead arrays costs more
- * than it saves. Once a few requests outlive a collection, pretenuring allocates parts of all later ones in the old generation. These keep the
- * rest of each request alive until a full collection, which costs a quarter of the time under HTTP load.
- */
+/** Garbage collection flags. */
 const engineFlags = {
+  // Most of an agent's memory is outside the heap, so the heap is small. V8 would scan all of it whenever it has grown by a third, which
+  // is several times a second under load.
   "--heap-growing-percent": "=100",
+  // Waking helper threads for young objects or dead arrays costs more than it saves.
   "--no-parallel-scavenge": "",
   "--no-concurrent-array-buffer-sweeping": "",
+  // Collect the young generation when it is full, not at four fifths.
+  "--no-minor-gc-task": "",
+  // Once a few requests outlive a collection, pretenuring allocates parts of all later ones in the old generation. These keep the rest of
+  // each request alive until a full collection, which costs a quarter of the time under HTTP load.
   "--no-allocation-site-pretenuring": "",
 } as const;
 

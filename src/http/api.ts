@@ -319,12 +319,16 @@ export function refuseUnreadable(error: Error, socket: Duplex): void {
 function send(response: ServerResponse, status: number, type: string, value: unknown): void {
   // Node sends a string body in the same write as the headers.
   const body = typeof value === "string" ? value : `${JSON.stringify(value)}\n`;
-  response.writeHead(status, {
-    "content-type": type,
-    "content-length": Buffer.byteLength(body),
-    "cache-control": "no-store",
-  });
-  response.end(body);
+  const length = String(Buffer.byteLength(body));
+  response.writeHead(status, ["content-type", type, "content-length", length, "cache-control", "no-store"]);
+  // Node holds a `write` back until the next tick, so the answers of a batch leave together. `end(body)` would send each at once, and
+  // more slowly, as two chunks.
+  response.write(body);
+  process.nextTick(end, response);
+}
+
+function end(response: ServerResponse): void {
+  response.end();
   // Disconnect a client that stops reading.
   if (response.writableLength > 0) response.setTimeout(limits.clientUnreadMsMax);
 }
