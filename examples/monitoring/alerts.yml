@@ -38,6 +38,11 @@ groups:
         expr: max by (job, instance) (quorate_disk_full) == 1
         annotations:
           summary: "The disk of {{ $labels.instance }} is full."
+      - alert: QuorateSnapshotsFail
+        expr: quorate_snapshot_failing == 1
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} can't compact the log of {{ $labels.group }}. quorate doctor says why."
       - alert: QuorateTasksWait
         expr: max by (job, group, queue) (quorate_queue_wait_seconds) > 600
         for: 1m

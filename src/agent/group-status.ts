@@ -28,6 +28,7 @@ export function statusOf(hosted: HostedGroup): GroupStatus {
     lagMs: Math.round(status.lagMs),
     digest: Buffer.from(hosted.digest()).toString("hex"),
     diskFull: status.diskFull,
+    ...(status.snapshotFailure !== undefined && { snapshotFailure: oneLine(status.snapshotFailure) }),
     ...(status.contradiction !== undefined && { contradiction: status.contradiction }),
     peers: status.peers.map(({ id, matched, mode, objectsAt }) => ({
       id,
@@ -39,6 +40,11 @@ export function statusOf(hosted: HostedGroup): GroupStatus {
     ...(status.rules !== undefined && { rules: rulesReport(status.rules) }),
     ...(status.divergedAt !== undefined && { divergedAt: status.divergedAt }),
   };
+}
+
+/** A user's state machine may throw any text, and a status must stay small. */
+function oneLine(text: string): string {
+  return text.slice(0, 300).replaceAll(/\p{Cc}+/gu, " ");
 }
 
 function rulesReport({ number, kinds, waitsFor }: NonNullable<HostedStatus["rules"]>): RulesReport {

@@ -34,6 +34,7 @@ async function run(dataDir: string, ...kinds: string[]) {
   return {
     ...client.group("main", { mechanism: "raft", state: { map: map(), extra: map() } }).state,
     warnings,
+    status: () => agent.hub("main")!.status(),
     snapshot: async () => new Promise((resolve) => void agent.hub("main")!.backUp("local", resolve)),
     [Symbol.asyncDispose]: async () => {
       await client.close();
@@ -70,6 +71,7 @@ test("D58: an agent that lacks a used machine says so, and keeps its commands", 
   const without = async (): Promise<void> => {
     await using lacking = await run(folder, "map");
     await lacking.map.put("k", 1);
+    expect(lacking.status()?.snapshotFailure).toContain('"extra", which this program lacks');
     seen.push([await lacking.snapshot(), ...lacking.warnings]);
   };
   await without();

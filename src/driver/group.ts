@@ -143,6 +143,7 @@ export class GroupRunner implements HostedGroup, Timed {
       lagMs: status.role === "leader" || status.hibernating ? 0 : Math.max(0, silentMicros / 1000),
       holdsLease: this.core.holdsLease(this.host.now),
       diskFull: this.host.journal.diskFull,
+      snapshotFailure: this.#snapshots.failure,
       baseBytes: this.core.base?.byteLength ?? 0,
       ...(this.#rules !== undefined && { rules: this.#rules.status }),
       ...(this.#divergedAt !== undefined && { divergedAt: this.#divergedAt }),

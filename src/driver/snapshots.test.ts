@@ -180,11 +180,13 @@ describe("a snapshot that can't be taken", () => {
     world.group.takeSnapshot((result) => taken.push(result));
     world.settle();
     expect(taken.map(({ kind }) => kind)).toEqual(["failed"]);
+    expect(world.group.status().snapshotFailure).toBe("no room");
     disk.isFull = false;
     world.advance(limits.snapshotPausedMsMax * 1000 - 1000);
     expect(world.core.base).toBeUndefined();
     world.advance(limits.snapshotPausedMsMax * 1000);
     expect(world.core.base?.index).toBe(30);
+    expect(world.group.status().snapshotFailure).toBeUndefined();
     expect(world.failures).toEqual([]);
   });
 

@@ -60,6 +60,8 @@ export class GroupSnapshots {
   #appliedBytes = 0;
   /** No automatic attempt before this time. */
   #pausedUntil = 0;
+  /** Why the last attempt failed. A new base clears it. */
+  #lastFailure: string | undefined;
   /** The base can't be read, so another snapshot is due at once. */
   #damaged = false;
   /** A snapshot was taken or received since we last deleted files. */
@@ -83,6 +85,11 @@ export class GroupSnapshots {
   get deadline(): Micros {
     const paused = this.#pausedUntil > this.#group.host.now.monotonic ? this.#pausedUntil : never;
     return Math.min(this.sending.deadline, this.receiving.deadline, paused) as Micros;
+  }
+
+  /** Why the log is not compacted; undefined if it is. */
+  get failure(): string | undefined {
+    return this.#loss() ?? this.#lastFailure;
   }
 
   // ── inputs ──
@@ -197,6 +204,14 @@ export class GroupSnapshots {
     return true;
   }
 
+  /** What a snapshot would lose (D58). */
+  #loss(): string | undefined {
+    const { state, hashSnapshot } = this.#group.options;
+    // In a Byzantine group, one liar could stop all snapshots with a command of an unknown kind.
+    if (state.lackedKind === undefined || hashSnapshot !== undefined) return undefined;
+    return `it would drop the state ${JSON.stringify(state.lackedKind)}, which this program lacks: start the program that has it`;
+  }
+
   #take(anchor: Uint8Array): void {
     const { name, host, options, applying } = this.#group;
     const { state, hashSnapshot } = options;
@@ -210,8 +225,8 @@ export class GroupSnapshots {
       this.#group.touch();
     };
     try {
-      // In a Byzantine group, one liar could stop all snapshots with such a command.
-      if (state.lackedKind !== undefined && hash === undefined) throw lacking(state.lackedKind);
+      const loss = this.#loss();
+      if (loss !== undefined) throw new Error(loss);
       const pieces = hash === undefined ? state.snapshot() : hashed(state.snapshot(), hash);
       const snapshot = { group: name, index, digest: state.digest(), anchor };
       taking.writer = host.snapshots.take(snapshot, pieces, done);
@@ -251,6 +266,7 @@ export class GroupSnapshots {
   /** Reports the failure, and pauses automatic attempts. */
   #takingFailed(index: LogIndex, error: Error): void {
     this.#pausedUntil = this.#group.host.now.monotonic + pausedMicros;
+    this.#lastFailure = error.message;
     this.#group.options.observer.snapshotNews({ kind: "notTaken", index, error });
     for (const { done } of this.#requests.splice(0)) done({ kind: "failed", error });
   }
@@ -320,6 +336,7 @@ export class GroupSnapshots {
     const before = this.#base;
     this.#group.feed(input);
     this.#base = this.#group.core.base?.index ?? before;
+    if (this.#base !== before) this.#lastFailure = undefined;
     if (this.#base !== before && before > 0) {
       this.#previousBases.push({ index: before, until: this.#group.pushed });
     }
@@ -379,12 +396,6 @@ export class GroupSnapshots {
     this.#group.options.observer.snapshotNews({ kind: "damaged", index });
     this.#group.touch();
   }
-}
-
-function lacking(kind: string): Error {
-  return new Error(
-    `it would drop the state ${JSON.stringify(kind)}, which this program lacks: start the program that has it`,
-  );
 }
 
 /** Yields the same parts, and hashes each one as it is taken. */

@@ -14,6 +14,7 @@ export const metrics = {
     "For how long the oldest sync in progress has taken: the disk hangs if this grows.",
   ],
   quorate_disk_full: ["gauge", "1 if the disk has no room, so that this agent decides nothing."],
+  quorate_snapshot_failing: ["gauge", "1 if this agent can't take a snapshot, so that its log grows."],
   quorate_is_leader: ["gauge", "1 if this agent leads the group."],
   quorate_has_leader: ["gauge", "1 if this member knows who leads the group."],
   quorate_leader_changes_total: [

@@ -38,6 +38,7 @@ function addGroup(to: Exposition, hub: GroupHub, status: GroupStatus): void {
   const { name: group } = hub;
   const { members, learners, leader, self } = status;
   to.add("quorate_disk_full", status.diskFull, { group });
+  to.add("quorate_snapshot_failing", status.snapshotFailure !== undefined, { group });
   to.add("quorate_is_leader", leader === self, { group });
   if (takesPart(status)) to.add("quorate_has_leader", leader !== undefined, { group });
   to.add("quorate_leader_changes_total", hub.leaderChanges, { group });

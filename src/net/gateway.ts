@@ -56,6 +56,8 @@ export interface GroupStatus {
   readonly digest: string;
   /** The disk has no room, so nothing more is decided there. Absent where the agent's program does not say it. */
   readonly diskFull?: boolean;
+  /** Why it takes no snapshot, so that its log grows. Absent again once it has a new one. */
+  readonly snapshotFailure?: string;
   /** Set if it has stopped because others have lost entries that it knows to be decided. */
   readonly contradiction?: Contradiction;
   /** At the leader: each peer's progress. `objectsAt`: the peer has stopped, with other entries decided up to that index. */

@@ -121,6 +121,7 @@ describe.skipIf(missing !== undefined)("with Prometheus", { timeout: 60_000 }, (
       [`quorate_disk_sync_seconds_bucket{${labels},le="+Inf"}`, "0+99x120", "0+99x120"],
       [`quorate_disk_syncing_seconds{${labels}}`, "0x120", "0+60x120"],
       [`quorate_disk_full{${ofGroup}}`, "0x120", "1x120"],
+      [`quorate_snapshot_failing{${ofGroup}}`, "0x120", "1x120"],
       [`quorate_queue_wait_seconds{${ofGroup},queue="mail"}`, "5x120", "0+60x120"],
       [`quorate_gates_in_doubt{${ofGroup}}`, "0x120", "1x120"],
       // Time begins at 0 here.

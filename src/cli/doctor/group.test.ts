@@ -168,6 +168,11 @@ describe("problems:", () => {
       ],
     ],
     [
+      "snapshots fail",
+      [running("a"), running("b", { status: { snapshotFailure: "no room" } }), running("c")],
+      ["warning: a snapshot fails at b: no room"],
+    ],
+    [
       "a disk is full",
       [running("a"), running("b", { status: { diskFull: true } }), running("c")],
       ["problem: the disk of b is full"],

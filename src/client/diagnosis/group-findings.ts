@@ -89,6 +89,11 @@ function compareMembers(found: Findings, group: string, views: readonly AgentVie
     const what = `the disk of ${names(full)} is full`;
     found.problem(what, "Free some space there; the agent then continues by itself.");
   }
+  for (const [why, those] of grouped(statuses, ({ status }) => status.snapshotFailure)) {
+    if (why === undefined) continue;
+    const what = `a snapshot fails at ${names(those)}: ${why}`;
+    found.warning(what, "Remove the cause, because the log grows until a snapshot succeeds.");
+  }
   compareDigests(found, statuses);
 }
 

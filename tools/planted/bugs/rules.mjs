@@ -60,7 +60,7 @@ export const rulesBugs = [
     pitfall: 72,
     bug: "a snapshot drops the commands of a missing machine",
     file: "src/driver/snapshots.ts",
-    text: "state.lackedKind !== undefined",
+    text: "loss !== undefined",
     becomes: "false",
     unseen: "simulated agents all have the same machines",
     test: "src/api/lacking-machine.test.ts",
