@@ -87,7 +87,7 @@ export class GroupSnapshots {
     return Math.min(this.sending.deadline, this.receiving.deadline, paused) as Micros;
   }
 
-  /** Why the log is not compacted; undefined if it is. */
+  /** Why the last snapshot failed, or the next one will. */
   get failure(): string | undefined {
     return this.#loss() ?? this.#lastFailure;
   }
