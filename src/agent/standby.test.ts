@@ -160,6 +160,8 @@ test.each([
   const base = (): number => stage.agent.hub("main")!.status()!.base?.index ?? 0;
   for (let round = 0; base() < 30; round++) {
     await stage.write("main", 1);
+    // A repeated command could take the standby past a snapshot's index before its file is stored. Then it has no digest to compare.
+    if (round === 0) vi.spyOn(TestSession.prototype, "repeat").mockReturnValue();
     // The active replica has applied this command already, so only the standby leaves it out.
     if (differs && round === 8)
       vi.spyOn(MapMachine.prototype, "apply").mockReturnValueOnce({ kind: "absent" });
