@@ -135,7 +135,8 @@ test("at the connection limit, idle ones are closed; if all are busy, a new clie
   };
   const idle = await answered(openMax + 100, health);
   await until(() => idle.filter(isOpen).length < openMax, "idle connections are closed");
-  const busy = await answered(openMax, stream);
+  // The first answer shows that the agent has the long poll, too.
+  const busy = await answered(openMax, health + longPoll);
   // `fetch` may reuse a connection that the agent is just closing.
   const healthStatus = async (): Promise<number> =>
     agent.ask("GET", "/healthz").then(
