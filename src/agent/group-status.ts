@@ -1,10 +1,11 @@
 /** Converts the driver's status of a group into the one that clients see. */
 import type { HostedGroup, HostedStatus } from "../driver/hosted.ts";
 import type { GroupStatus, RulesReport } from "../net/gateway.ts";
+import { oneLine } from "../platform/one-line.ts";
 
 export function statusOf(hosted: HostedGroup): GroupStatus {
   const status = hosted.status();
-  const { members } = status;
+  const { members, snapshotFailure } = status;
   return {
     mechanism: status.mechanism,
     group: hosted.name,
@@ -28,7 +29,8 @@ export function statusOf(hosted: HostedGroup): GroupStatus {
     lagMs: Math.round(status.lagMs),
     digest: Buffer.from(hosted.digest()).toString("hex"),
     diskFull: status.diskFull,
-    ...(status.snapshotFailure !== undefined && { snapshotFailure: oneLine(status.snapshotFailure) }),
+    // A user's state machine may throw any text, and a status must stay small.
+    ...(snapshotFailure !== undefined && { snapshotFailure: oneLine(snapshotFailure.slice(0, 300)) }),
     ...(status.contradiction !== undefined && { contradiction: status.contradiction }),
     peers: status.peers.map(({ id, matched, mode, objectsAt }) => ({
       id,
@@ -40,11 +42,6 @@ export function statusOf(hosted: HostedGroup): GroupStatus {
     ...(status.rules !== undefined && { rules: rulesReport(status.rules) }),
     ...(status.divergedAt !== undefined && { divergedAt: status.divergedAt }),
   };
-}
-
-/** A user's state machine may throw any text, and a status must stay small. */
-function oneLine(text: string): string {
-  return text.slice(0, 300).replaceAll(/\p{Cc}+/gu, " ");
 }
 
 function rulesReport({ number, kinds, waitsFor }: NonNullable<HostedStatus["rules"]>): RulesReport {

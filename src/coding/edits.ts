@@ -1,6 +1,7 @@
 /** Areas that are taken by an edit, without a call of `take_area`. */
 import { type AreaFace, checkAreas } from "../faces/area-face.ts";
-import { activityIn, holderLine, oneLine } from "../faces/who.ts";
+import { activityIn, holderLine } from "../faces/who.ts";
+import { oneLine } from "../platform/one-line.ts";
 import { anyOverlap, overlap } from "../state/area-names.ts";
 import type { AreaHolder } from "../state/areas.ts";
 import { inAnyWorktree, type Worktree } from "./worktree.ts";

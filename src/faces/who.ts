@@ -69,8 +69,3 @@ function span(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1000));
   return seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
 }
-
-/** Replaces line breaks and control characters in text from other clients. */
-export function oneLine(written: string): string {
-  return written.replaceAll(/[\p{Cc}\u2028\u2029]+/gu, " ");
-}

@@ -10,7 +10,7 @@ import { typedBallot } from "../faces/typed-ballot.ts";
 import type { Json } from "../state/index.ts";
 import { type OpenGate, type Session, ttlMs } from "./session.ts";
 import { text, tool, type Tool, type ToolContext } from "./tool.ts";
-import { oneLine } from "../faces/who.ts";
+import { oneLine } from "../platform/one-line.ts";
 
 /** Resolves to the gate once the model may act, or to the reason why it may not. The action lasts until `end`. */
 function begin(
