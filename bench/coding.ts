@@ -10,7 +10,7 @@ import { connect } from "../dist/index.js";
 import { median } from "./report.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-const program = join(root, "dist/cli/main.js");
+const program = join(root, "dist/cli/quorate.cjs");
 const idleServer = `import { McpServer } from "@modelcontextprotocol/server";
   import { serveStdio } from "@modelcontextprotocol/server/stdio";
   serveStdio(() => new McpServer({ name: "idle", version: "1" }));`;

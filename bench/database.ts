@@ -21,7 +21,7 @@ type Calls = Partial<
   Record<"writes" | "locks" | "tasks", (caller: number, number: number) => Promise<unknown>>
 >;
 
-const program = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
+const program = fileURLToPath(new URL("../dist/cli/quorate.cjs", import.meta.url));
 const text = "x".repeat(254);
 const call = { timeoutMs: 60_000 };
 

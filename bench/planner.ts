@@ -31,7 +31,7 @@ interface Twins {
   readonly counted: CountedAgents;
 }
 
-const program = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
+const program = fileURLToPath(new URL("../dist/cli/quorate.cjs", import.meta.url));
 
 export function benchPlannerSimulated(progress: (line: string) => void): Row[] {
   const trials = {

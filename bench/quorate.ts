@@ -12,7 +12,7 @@ import type { HostedMechanism } from "../src/runtime/index.ts";
 import { agentCredentials } from "../src/net/tls/credentials.ts";
 import { endProcess } from "./processes.ts";
 
-const command = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
+const command = fileURLToPath(new URL("../dist/cli/quorate.cjs", import.meta.url));
 
 export interface QuorateCluster {
   readonly ids: readonly string[];

@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { promisify } from "node:util";
 
-const program = new URL("../dist/cli/main.js", import.meta.url).pathname;
+const program = new URL("../dist/cli/quorate.cjs", import.meta.url).pathname;
 
 /** `light`: no faults, ten commands a second. `swarm`: what a hunt plays. */
 export const simulatedLoads = {

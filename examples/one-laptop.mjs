@@ -38,7 +38,7 @@ if (process.argv[2] === "worker") {
 } else {
   const folder = mkdtempSync(join(tmpdir(), "quorate-laptop-"));
   process.chdir(folder);
-  const program = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
+  const program = fileURLToPath(new URL("../dist/cli/quorate.cjs", import.meta.url));
   /** @param {string[]} words */
   const quorate = async (...words) => {
     console.log(`$ quorate ${words.join(" ")}`);

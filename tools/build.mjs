@@ -1,6 +1,6 @@
 /**
  * Builds `dist` from `src`. The compiler checks the types and writes the declarations; Rolldown bundles each entry point with shared chunks, and the
- * commands of clients into one CommonJS file, which Node loads soonest. Does nothing if no source has changed. `--clean` removes `dist` first. `--lenient` is for `prepare`: type errors are shown, but
+ * start of `quorate` as CommonJS. Does nothing if no source has changed. `--clean` removes `dist` first. `--lenient` is for `prepare`: type errors are shown, but
  * don't stop `npm ci`.
  */
 import { spawnSync } from "node:child_process";
@@ -16,7 +16,7 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const startedAt = new Date();
@@ -56,10 +56,11 @@ const published = Object.values(manifest.exports).flatMap((target) =>
 const nameOf = (/** @type {string} */ path) => path.slice("./dist/".length, -".js".length);
 const entryPoints = [...published.map(nameOf), "cli/main", "simulator/stories/index"];
 
-/** These are built into files of their own: the commands that are not those of clients, and the SDK of MCP. */
+/** These are built into files of their own: the commands, the SDK of MCP, and commander, which would add a fifth to the time of each command if Node loaded it. */
 const builtApart = new Map([
   ["./main.ts", "./main.js"],
   ["./sdk.ts", "../mcp/sdk.js"],
+  ["commander", "../cli/commander.js"],
 ]);
 
 /** @type {import("rolldown").Plugin} */
@@ -70,28 +71,6 @@ const ownCodeOnly = {
       ? { id: builtApart.get(id) ?? id, external: "absolute" }
       : null;
   },
-};
-
-/**
- * In one file, Rolldown loads all packages at the start, also those of commands that don't run: `pg` alone takes 75 ms. So each gets a
- * module around it, which is loaded with the first that imports it.
- * @type {import("rolldown").Plugin}
- */
-const packagesOnDemand = {
-  name: "packages-on-demand",
-  resolveId: (id, importer) =>
-    isPackage(id, importer) && !importer?.startsWith("\0") ? `\0package:${id}.cjs` : null,
-  load: (id) =>
-    id.startsWith("\0package:")
-      ? `module.exports = require("${id.slice("\0package:".length, -".cjs".length)}");`
-      : null,
-};
-
-/** `cli/quorate.ts` leaves commands with a database to `main.js`. @type {import("rolldown").Plugin} */
-const noDatabases = {
-  name: "no-databases",
-  load: (id) =>
-    /src.database.finder\.ts$/.test(id) ? `throw new Error("tools/build.mjs leaves databases out");` : null,
 };
 
 /** The SDK's validator of JSON Schema is a third of it. It checks only the forms of elicitation, which we don't use. @type {import("rolldown").Plugin} */
@@ -115,7 +94,8 @@ const commonUses = [
   ["raft/index"],
   ["browser/index"],
   ["cli/main"],
-  ["cli/command", "cli/all-commands"],
+  ["cli/command"],
+  ["cli/map"],
   ["cli/agent"],
   ["cli/up"],
   ["cli/gates"],
@@ -125,6 +105,8 @@ const commonUses = [
 const keepingNames = {
   compress: { keepNames: { function: true, class: true } },
   mangle: { toplevel: true, keepNames: true },
+  // One other character makes V8 keep a whole file with two bytes a character.
+  codegen: { asciiOnly: true },
 };
 
 const outputFiles = [
@@ -136,24 +118,22 @@ const outputFiles = [
     },
     minify: keepingNames,
   })),
-  ...(await bundled(["cli/quorate"], [packagesOnDemand, noDatabases, ownCodeOnly], {
+  ...(await bundled(["cli/quorate"], ownCodeOnly, {
     format: "cjs",
     entryFileNames: "[name].cjs",
     codeSplitting: false,
     strict: true,
   })),
   ...(await bundled(["mcp/sdk"], noValidator, {})),
+  ...(await bundled(["cli/commander"], [], {
+    minify: keepingNames,
+  })),
   ...(await bundledDeclarations(published.map(nameOf))),
 ];
-const licences = `/* This file holds code of others.
-${["@modelcontextprotocol/server", "zod"]
-  .map(
-    (name) => `
-${name}:
-${readFileSync(`node_modules/${name}/LICENSE`, "utf8")}`,
-  )
-  .join("")}*/
-`;
+const licences = new Map([
+  ["sdk.js", licencesOf("@modelcontextprotocol/server", "zod")],
+  ["commander.js", licencesOf("commander")],
+]);
 const made = new Set(outputFiles.map(({ path }) => path));
 // The page runs as it is written. We only take out comments and white space, for the package's size.
 for (const name of readdirSync("src/page").filter((each) => !each.endsWith(".ts"))) {
@@ -167,11 +147,12 @@ for (const name of readdirSync("src/page").filter((each) => !each.endsWith(".ts"
 }
 // Programs may start during the build. So we replace each file in one step, and remove unused files last.
 for (const { path, text } of outputFiles)
-  replace(path, Buffer.from(path.endsWith("sdk.js") ? text + licences : text));
+  replace(path, Buffer.from(text + (licences.get(basename(path)) ?? "")));
 for (const name of readdirSync("dist", { recursive: true, encoding: "utf8" })) {
   const path = join("dist", name);
   if (/\.(c?js|map|d\.ts|npmignore)$/.test(name) && !made.has(path)) rmSync(path, { force: true });
 }
+rmSync("dist/cli/cache", { recursive: true, force: true });
 for (const program of ["main.js", "quorate.cjs"]) chmodSync(join("dist/cli", program), 0o755);
 
 if (status === 0) {
@@ -182,6 +163,12 @@ if (status === 0) {
 /** @param {string} id @param {string | undefined} importer */
 function isPackage(id, importer) {
   return importer !== undefined && /^[\w@]/.test(id) && !id.startsWith("@oxc-project/runtime");
+}
+
+/** @param {...string} packages */
+function licencesOf(...packages) {
+  const texts = packages.map((name) => `\n${name}:\n${readFileSync(`node_modules/${name}/LICENSE`, "utf8")}`);
+  return `/* This file holds code of others.\n${texts.join("")}*/\n`;
 }
 
 /** Folders count, too: their time changes when a file is removed or renamed. */
@@ -210,13 +197,17 @@ function replace(path, contents) {
  */
 async function bundled(names, plugin, options) {
   const { output } = await build({
-    input: Object.fromEntries(names.map((name) => [name, `./src/${name}.ts`])),
+    input: Object.fromEntries(
+      names.map((name) => [name, name === "cli/commander" ? "commander" : `./src/${name}.ts`]),
+    ),
     // For Node, Rolldown imports `node:module` in every entry point, also in those for browsers.
     platform: names.includes("browser/index") ? "neutral" : "node",
     transform: { target: "node20.19" },
     plugins: [plugin],
     // `chunkByUses` needs it.
     preserveEntrySignatures: "allow-extension",
+    // Or else entry points export what only our other files need.
+    experimental: { chunkOptimization: false },
     write: false,
     // V8 checks at each use whether a top-level `const` or `class` is initialized.
     output: { minify: true, comments: false, topLevelVar: true, ...options },
@@ -271,6 +262,6 @@ function chunkByUses() {
       return found;
     });
     const uses = loaded.map((modules) => Number(modules.has(id))).join("");
-    return uses.includes("1") ? uses : null;
+    return uses.includes("1") && id !== join(root, "src/cli/main.ts") ? uses : null;
   };
 }

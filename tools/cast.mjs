@@ -57,7 +57,7 @@ class Screen {
 async function runTour() {
   const folder = mkdtempSync(join(tmpdir(), "quorate-cast-"));
   const screen = new Screen();
-  const command = `"${process.execPath}" "${join(root, "dist/cli/main.js")}" tour`;
+  const command = `"${process.execPath}" "${join(root, "dist/cli/quorate.cjs")}" tour`;
   const { NO_COLOR: _, ...environment } = process.env;
   const child = spawn(
     "script",

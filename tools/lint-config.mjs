@@ -25,6 +25,7 @@ const rules = {
   "typescript/ban-ts-comment": "error",
   "typescript/consistent-type-imports": "error",
   "import/no-cycle": "error",
+  "import/no-mutable-exports": "error",
   "import/no-duplicates": "error",
   "import/no-default-export": "error",
   // We create fixed-size rings by length.

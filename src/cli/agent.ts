@@ -1,5 +1,3 @@
-import { setFlagsFromString } from "node:v8";
-
 import { type Command, Option } from "commander";
 
 import { groupDefault } from "../core/ids.ts";
@@ -22,6 +20,7 @@ import { refuseWithPbft } from "./not-with-pbft.ts";
 import { addressFrom, collected, newCommand, timeUpTo, wholeNumber } from "./options.ts";
 import type { Logger } from "../platform/logger.ts";
 import { withDatabaseDefault } from "./in-database.ts";
+import { setAgentFlags } from "./start/engine-flags.ts";
 
 type PassedOn =
   | "keys"
@@ -42,21 +41,6 @@ export interface AgentOptions extends Pick<RuntimeOptions, PassedOn> {
   readonly electionTimeout?: number;
   readonly logLevel: string;
 }
-
-/** Garbage collection flags. */
-const engineFlags = {
-  // Most of an agent's memory is outside the heap, so the heap is small. V8 would scan all of it whenever it has grown by a third, which
-  // is several times a second under load.
-  "--heap-growing-percent": "=100",
-  // Waking helper threads for young objects or dead arrays costs more than it saves.
-  "--no-parallel-scavenge": "",
-  "--no-concurrent-array-buffer-sweeping": "",
-  // Collect the young generation when it is full, not at four fifths.
-  "--no-minor-gc-task": "",
-  // Once a few requests outlive a collection, pretenuring allocates parts of all later ones in the old generation. These keep the rest of
-  // each request alive until a full collection, which costs a quarter of the time under HTTP load.
-  "--no-allocation-site-pretenuring": "",
-} as const;
 
 export function agentCommand(context: CommandContext): Command {
   const command = newCommand("agent", "run one agent in the foreground; its log goes to stderr", [
@@ -142,10 +126,7 @@ export async function runAgent(options: AgentOptions, context: CommandContext): 
 }
 
 async function runFor(parent: Parent, options: AgentOptions, context: CommandContext): Promise<ExitCode> {
-  for (const [flag, value] of Object.entries(engineFlags)) {
-    const isChosen = process.execArgv.some((chosen) => chosen.startsWith(flag));
-    if (!isChosen) setFlagsFromString(`${flag}${value}`);
-  }
+  setAgentFlags();
   const { gossip, electionTimeout, ...given } = options;
   const tuned = {
     ...given,

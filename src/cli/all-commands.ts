@@ -1,8 +1,12 @@
 /** Every command of `quorate`. */
-import { clientCommands } from "./client-commands.ts";
-import type { CommandsByTitle } from "./program.ts";
+import type { Command } from "commander";
+import type { CommandContext } from "./context.ts";
 
-export const allCommands: CommandsByTitle = {
+/** By name. A command's module is loaded only when it is called, or for the help. */
+type Commands = Readonly<Record<string, () => Promise<(context: CommandContext) => Command>>>;
+
+/** Below their headings in the help. */
+export const allCommands: Readonly<Record<string, Commands>> = {
   "Run agents:": {
     plan: async () => (await import("./plan.ts")).planCommand,
     up: async () => (await import("./up.ts")).upCommand,
@@ -16,7 +20,21 @@ export const allCommands: CommandsByTitle = {
     restore: async () => (await import("./restore.ts")).restoreCommand,
   },
   "Use a group:": {
-    ...clientCommands,
+    status: async () => (await import("./status.ts")).statusCommand,
+    put: async () => (await import("./map.ts")).putCommand,
+    get: async () => (await import("./map.ts")).getCommand,
+    list: async () => (await import("./map.ts")).listCommand,
+    delete: async () => (await import("./map.ts")).deleteCommand,
+    cas: async () => (await import("./map.ts")).casCommand,
+    transact: async () => (await import("./map.ts")).transactCommand,
+    watch: async () => (await import("./map.ts")).watchCommand,
+    who: async () => (await import("./who.ts")).whoCommand,
+    lock: async () => (await import("./lock.ts")).lockCommand,
+    leases: async () => (await import("./lock.ts")).leasesCommand,
+    once: async () => (await import("./once.ts")).onceCommand,
+    queue: async () => (await import("./queue.ts")).queueCommand,
+    propose: async () => (await import("./propose.ts")).proposeCommand,
+    gossip: async () => (await import("./gossip.ts")).gossipCommand,
     gates: async () => (await import("./gates.ts")).gatesCommand,
     mcp: async () => (await import("./mcp.ts")).mcpCommand,
     log: async () => (await import("./log.ts")).logCommand,

@@ -2,15 +2,15 @@
 import { failureFrom, showFailure, showStack, exitCodes } from "./failure.ts";
 import { dieOfCtrlCUnderShell, interruptSignal, killers } from "./interrupts.ts";
 import { wantsJson } from "./options.ts";
-import { type CommandsByTitle, run } from "./program.ts";
+import { run } from "./program.ts";
 import { type CommandIo, printersFor } from "./terminal/printer.ts";
 
 const showCursor = "\u001B[?25h";
 /** After its program was killed, a command has this long to give back its task or lease. */
 const giveBackMsMax = 3000;
 
-/** `commands`: the available ones. Exits the process at the end. */
-export function runInProcess(commands: CommandsByTitle): void {
+/** Exits the process at the end. */
+export function runInProcess(): void {
   // The reader of our output is gone (`quorate watch k | head -1`), so we stop. If another program's output goes through stdout, that
   // program's own listener decides.
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
@@ -48,7 +48,7 @@ export function runInProcess(commands: CommandsByTitle): void {
     process.exit(failure.exitCode);
   });
 
-  void run(process.argv.slice(2), commands, io, interrupts).then((own) => {
+  void run(process.argv.slice(2), io, interrupts).then((own) => {
     const code = isCutShort ? exitCodes.interrupted : own;
     process.exitCode = code;
     // Exit explicitly, since open handles of a failed command could keep the process alive; but first flush stdout, which may be a pipe.

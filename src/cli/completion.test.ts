@@ -1,18 +1,12 @@
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
 
-import { allCommands } from "./all-commands.ts";
 import { run } from "./program.ts";
 
 test("bash completes commands, aliases and options, and leaves everything else to its own completion", async () => {
   let script = "";
   const out = { write: (text: string) => (script += text) };
-  await run(
-    ["completion", "bash"],
-    allCommands,
-    { out, err: out, environment: {} },
-    new AbortController().signal,
-  );
+  await run(["completion", "bash"], { out, err: out, environment: {} }, new AbortController().signal);
   const completed = (...words: readonly string[]): string => {
     const ask = `COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _quorate; echo "\${COMPREPLY[*]}"`;
     return execFileSync("bash", ["-c", `${script}${ask}`, "bash", ...words], { encoding: "utf8" }).trim();

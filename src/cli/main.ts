@@ -7,9 +7,5 @@ if (complaint !== undefined) {
   process.stderr.write(`${complaint}\n`);
   process.exitCode = 1;
 } else {
-  const [{ runInProcess }, { allCommands }] = await Promise.all([
-    import("./command.ts"),
-    import("./all-commands.ts"),
-  ]);
-  runInProcess(allCommands);
+  void import("./command.ts").then(({ runInProcess }) => runInProcess());
 }

@@ -12,7 +12,7 @@ export const packageRoot: string = rootAbove(thisFile);
 /** The program's main file: compiled, or TypeScript if a loader runs it directly. */
 export const mainFile: string = join(
   packageRoot,
-  thisFile.endsWith(".ts") ? "src/cli/main.ts" : "dist/cli/main.js",
+  thisFile.endsWith(".ts") ? "src/cli/main.ts" : "dist/cli/quorate.cjs",
 );
 
 function rootAbove(file: string): string {

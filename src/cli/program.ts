@@ -2,19 +2,12 @@
 import { Command, CommanderError } from "commander";
 
 import { programVersion } from "../platform/program-version.ts";
+import { allCommands } from "./all-commands.ts";
 import { CommandContext } from "./context.ts";
 import { corrected } from "./corrections.ts";
 import { type Failure, failureFrom, showFailure, showStack, exitCodes } from "./failure.ts";
 import { wantsJson } from "./options.ts";
 import type { CommandIo } from "./terminal/printer.ts";
-
-type Create = (context: CommandContext) => Command;
-
-/** By name. A command's module is loaded only when it is called, or for the help. */
-export type Commands = Readonly<Record<string, () => Promise<Create>>>;
-
-/** Commands below their headings in the help. */
-export type CommandsByTitle = Readonly<Record<string, Commands>>;
 
 const footer = `
 Every command takes --json and --help.
@@ -32,11 +25,7 @@ QUORATE_DEBUG=1 shows where an error comes from. NO_COLOR=1 switches colours off
 Guide: docs/cli.md`;
 
 /** Loads only the command that `argv` names, if any. An alias and `completion` need all. */
-export async function createProgram(
-  context: CommandContext,
-  argv: readonly string[],
-  commandsByTitle: CommandsByTitle,
-): Promise<Command> {
+export async function createProgram(context: CommandContext, argv: readonly string[]): Promise<Command> {
   const program = new Command("quorate")
     .description("Consensus for agents: run a few for locks, one-time actions, queues and shared data.")
     .version(programVersion, "-v, --version")
@@ -46,9 +35,8 @@ export async function createProgram(
   configure(program, context);
   const named = argv.find((word) => !word.startsWith("-")) ?? "";
   const isKnown =
-    named !== "completion" &&
-    Object.values(commandsByTitle).some((commands) => Object.hasOwn(commands, named));
-  for (const [title, commands] of Object.entries(commandsByTitle)) {
+    named !== "completion" && Object.values(allCommands).some((commands) => Object.hasOwn(commands, named));
+  for (const [title, commands] of Object.entries(allCommands)) {
     for (const [name, load] of Object.entries(commands)) {
       if (isKnown && name !== named) continue;
       const create = await load();
@@ -59,14 +47,9 @@ export async function createProgram(
 }
 
 /** Runs one command line, given without the program's name. Never throws. */
-export async function run(
-  argv: readonly string[],
-  commands: CommandsByTitle,
-  io: CommandIo,
-  interrupts: AbortSignal,
-): Promise<number> {
+export async function run(argv: readonly string[], io: CommandIo, interrupts: AbortSignal): Promise<number> {
   const context = new CommandContext(io, interrupts);
-  const program = await createProgram(context, argv, commands);
+  const program = await createProgram(context, argv);
   try {
     await program.parseAsync(argv, { from: "user" });
     return context.exitCode;

@@ -1,20 +1,36 @@
 #!/usr/bin/env node
-/**
- * The entry point of `quorate`. It is bundled with the most used commands into one CommonJS file, which loads 50 ms faster than
- * `main.ts`. All other commands go through `main.ts`, as do those with a database.
- */
-import { isDatabaseUrl } from "../database/url.ts";
+/** The entry point of `quorate`, built as CommonJS. Runs `main.js` with a cache of its compiled code: see decision 11. */
+import { join } from "node:path";
 import { programVersion } from "../platform/program-version.ts";
 import { unsupportedNodeMessage } from "../platform/supported-node.ts";
-import { clientCommands } from "./client-commands.ts";
+import { CodeCache } from "./start/code-cache.ts";
+import { setAgentFlags } from "./start/engine-flags.ts";
+import { loaderWith } from "./start/loader.ts";
 
-const [first = ""] = process.argv.slice(2);
-const words = [...process.argv.map((word) => word.replace(/^--data=/, "")), process.env["QUORATE_DATA"]];
-const isBundled = Object.hasOwn(clientCommands, first) && !words.some(isDatabaseUrl);
-if (first === "-v" || first === "--version") {
+const words = process.argv.slice(2);
+if (words[0] === "-v" || words[0] === "--version") {
   process.stdout.write(`${programVersion}\n`);
-} else if (isBundled && unsupportedNodeMessage() === undefined) {
-  void import("./command.ts").then(({ runInProcess }) => runInProcess({ "Use a group:": clientCommands }));
-} else {
+} else if (!mayCache()) {
   void import("./main.ts");
+} else {
+  const command = commandName();
+  // Before we compile, because cached code is valid for one set of flags.
+  if (command === "agent") setAgentFlags();
+  // Inside the package: a user who can change the cache there can change the program anyway.
+  const cache = new CodeCache(join(import.meta.dirname, "cache"), command);
+  // A command that fails early has compiled little of what it usually needs.
+  process.once("exit", (code) => code === 0 && cache.save());
+  loaderWith(cache, require)(join(import.meta.dirname, "main.js"));
+}
+
+function mayCache(): boolean {
+  if (process.env["NODE_DISABLE_COMPILE_CACHE"] || unsupportedNodeMessage() !== undefined) return false;
+  // Our loader uses `require` for packages, and some are ES modules. That fails in Node 22 before 22.12.
+  return process.features.require_module;
+}
+
+/** Names the cache's file. A wrong guess only costs time. */
+function commandName(): string {
+  const name = words.find((word) => !word.startsWith("-")) ?? "";
+  return /^[a-z]+$/.test(name) && !words.includes("--help") && !words.includes("-h") ? name : "help";
 }

@@ -10,7 +10,6 @@ import { expect, test } from "vitest";
 
 import { temporaryFolder } from "../../test/support/runtime.ts";
 import { agentId } from "../core/ids.ts";
-import { allCommands } from "./all-commands.ts";
 import { createClusterFolder } from "./cluster/cluster-folder.ts";
 import { run } from "./program.ts";
 import { launchdPlist, type Service, systemdUnit } from "./service.ts";
@@ -41,7 +40,7 @@ test.skipIf(process.platform === "win32").each(["--keys k.pem", "--keys=k.pem"])
     const out = { write: (text: string) => (unit += text) };
     const io = { out, err: { write: () => {} }, environment: {} };
     const argv = ["service", "--data", folder, "--", ...options.split(" ")];
-    await run(argv, allCommands, io, new AbortController().signal);
+    await run(argv, io, new AbortController().signal);
     expect(unit).toContain(resolve("k.pem"));
   },
 );

@@ -21,7 +21,6 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
-import { allCommands } from "../../src/cli/all-commands.ts";
 import { agentFoldersIn } from "../../src/cli/cluster/cluster-folder.ts";
 import { run } from "../../src/cli/program.ts";
 import { limits } from "../../src/core/limits.ts";
@@ -160,7 +159,7 @@ export class Workplace implements AsyncDisposable {
       err: { write: (text: string) => (stderr += text) },
       environment: plainEnvironment(),
     };
-    const code = await run(args, allCommands, world, signal);
+    const code = await run(args, world, signal);
     return { code, stdout, stderr };
   }
 

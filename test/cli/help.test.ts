@@ -6,7 +6,6 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
-import { allCommands } from "../../src/cli/all-commands.ts";
 import { CommandContext } from "../../src/cli/context.ts";
 import { createProgram, run } from "../../src/cli/program.ts";
 import { root } from "./harness.ts";
@@ -19,7 +18,7 @@ async function quorate(...argv: readonly string[]): Promise<{ code: number; out:
     err: { write: (text: string) => (err += text) },
     environment: {},
   };
-  const code = await run(argv, allCommands, world, new AbortController().signal);
+  const code = await run(argv, world, new AbortController().signal);
   return { code, out, err };
 }
 
@@ -27,11 +26,7 @@ async function quorate(...argv: readonly string[]): Promise<{ code: number; out:
 async function commandLines(): Promise<string[][]> {
   const silent = { write: () => true };
   const world = { out: silent, err: silent, environment: {} };
-  const program = await createProgram(
-    new CommandContext(world, new AbortController().signal),
-    [],
-    allCommands,
-  );
+  const program = await createProgram(new CommandContext(world, new AbortController().signal), []);
   return program.commands.flatMap((command) => [
     [command.name()],
     ...command.commands.map((inner) => [command.name(), inner.name()]),
@@ -150,7 +145,7 @@ describe("help", () => {
     const context = new CommandContext(world, new AbortController().signal);
     for (const name of new Set(everyLine.map(([word = ""]) => word))) {
       // oxlint-disable-next-line no-await-in-loop -- each loads what the next one needs, too
-      const { commands } = await createProgram(context, ["--json", name, "status"], allCommands);
+      const { commands } = await createProgram(context, ["--json", name, "status"]);
       const names = commands.map((command) => command.name());
       // `completion` needs all commands.
       expect(names.length === 1).toBe(name !== "completion");

@@ -30,13 +30,14 @@ describe("the map in a shell", { timeout: 60_000 }, () => {
     expect(await place.run(["list"])).toEqual({ code: 0, stdout: "", stderr: "There are no such keys.\n" });
   });
 
-  test("get loads no package but commander, because each one slows down every call", async () => {
+  test("get loads no package, because each one slows down every call", async () => {
     await using place = new Workplace();
     await place.up("--agents", "1");
     await place.json(["put", "k", "v"]);
     const { stdout, stderr } = await place.runProcess(["get", "k"], "", { NODE_DEBUG: "module" });
     const packages = [...stderr.matchAll(/load "[^"]*node_modules.([^/]+)/g)].map(([, name]) => name);
-    expect([stdout, ...new Set(packages)]).toEqual(["v\n", "commander"]);
+    expect([stdout, ...new Set(packages)]).toEqual(["v\n"]);
+    expect(stderr).toMatch(/load "[^"]*quorate\.cjs/);
   });
 
   test("a list longer than a page is complete, and ends cleanly when its reader closes the pipe", async () => {

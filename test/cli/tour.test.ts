@@ -58,7 +58,7 @@ describe("the tour", { timeout: 90_000 }, () => {
     const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
       scripts: { start: string };
     };
-    expect(scripts.start).toContain("node dist/cli/main.js tour");
+    expect(scripts.start).toContain("node dist/cli/quorate.cjs tour");
   });
 
   test("a second run in the same folder continues with new decisions, and Ctrl-C ends it at once", async () => {

@@ -530,7 +530,7 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     async (_name, database) => {
       const seed = Date.now();
       const { findings, epochs, answers } = await soakReplicas(
-        join(root, "dist/cli/main.js"),
+        join(root, "dist/cli/quorate.cjs"),
         database(),
         seed,
       );

@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { drawOptions, Simulation } from "../../simulator/index.ts";
-import { allCommands } from "../all-commands.ts";
 import { exitCodes } from "../failure.ts";
 import { run } from "../program.ts";
 import { planText } from "./plan-file.ts";
@@ -17,7 +16,6 @@ async function sim(
   let err = "";
   const code = await run(
     ["sim", ...args],
-    allCommands,
     { out: { write: (text) => (out += text) }, err: { write: (text) => (err += text) }, environment: {} },
     interrupts,
   );

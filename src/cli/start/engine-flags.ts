@@ -1,0 +1,24 @@
+/** How V8 collects garbage in an agent's process. */
+import { setFlagsFromString } from "node:v8";
+
+const engineFlags = {
+  // Most of an agent's memory is outside the heap, so the heap is small. V8 would scan all of it whenever it has grown by a third, which
+  // is several times a second under load.
+  "--heap-growing-percent": "=100",
+  // Waking helper threads for young objects or dead arrays costs more than it saves.
+  "--no-parallel-scavenge": "",
+  "--no-concurrent-array-buffer-sweeping": "",
+  // Collect the young generation when it is full, not at four fifths.
+  "--no-minor-gc-task": "",
+  // Once a few requests outlive a collection, pretenuring allocates parts of all later ones in the old generation. These keep the rest of
+  // each request alive until a full collection, which costs a quarter of the time under HTTP load.
+  "--no-allocation-site-pretenuring": "",
+} as const;
+
+/** Flags on Node's command line win. A second call changes nothing. */
+export function setAgentFlags(): void {
+  for (const [flag, value] of Object.entries(engineFlags)) {
+    const isChosen = process.execArgv.some((chosen) => chosen.startsWith(flag));
+    if (!isChosen) setFlagsFromString(`${flag}${value}`);
+  }
+}

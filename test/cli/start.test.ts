@@ -1,0 +1,92 @@
+/** `quorate` loads the build's ES modules as scripts, to cache their code. We compare that with Node's own loader, and use a parser for what it assumes. */
+import { execFileSync } from "node:child_process";
+import { cpSync, existsSync, readdirSync, readFileSync, statSync, symlinkSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { parseSync, Visitor } from "rolldown/utils";
+import { describe, expect, test } from "vitest";
+import { asScript } from "../../src/cli/start/as-script.ts";
+import { CodeCache } from "../../src/cli/start/code-cache.ts";
+import { loaderWith } from "../../src/cli/start/loader.ts";
+import { temporaryFolder } from "../support/runtime.ts";
+import { ensureBuilt, root, Workplace } from "./harness.ts";
+
+ensureBuilt();
+const files = readdirSync(join(root, "dist"), { recursive: true, encoding: "utf8" })
+  .filter((name) => name.endsWith(".js") && !/^page|main\.js/.test(name))
+  .map((name) => join(root, "dist", name));
+
+/** The strings and patterns in the code, except for paths of modules. */
+function textsIn(code: string): string[] {
+  const texts: string[] = [];
+  new Visitor({
+    Literal: ({ raw }) => void texts.push(raw ?? ""),
+    TemplateElement: ({ value }) => void texts.push(value.raw),
+  }).visit(parseSync("file.js", code).program);
+  return texts.filter((text) => !/^("\..*\.js"|"use strict"|node:url)$/.test(text));
+}
+
+/** A copy of the package that no other test starts. */
+function installed(): { program: string; cache: string } {
+  const folder = temporaryFolder();
+  const filter = (path: string): boolean => !/(cache|\.test-build)$/.test(path);
+  for (const name of ["dist", "package.json"])
+    cpSync(join(root, name), join(folder, name), { recursive: true, filter });
+  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+  return { program: join(folder, "dist/cli/quorate.cjs"), cache: join(folder, "dist/cli/cache") };
+}
+
+describe.runIf(process.features.require_module)("the code cache", () => {
+  test("each module exports as a script what it exports for Node", () => {
+    const require = createRequire(import.meta.url);
+    const load = loaderWith(new CodeCache(join(root, "no/such/folder"), "all"), require);
+    const kindsIn = (exports: object): object =>
+      Object.fromEntries(Object.entries(exports).map(([name, value]) => [name, typeof value]));
+    expect(files.length).toBeGreaterThan(50);
+    for (const file of files)
+      expect([file, kindsIn(load(file))]).toEqual([file, kindsIn(require(file) as object)]);
+  });
+
+  test("no string changes, and no import is left", () => {
+    for (const file of files) {
+      const module = readFileSync(file, "utf8");
+      expect([file, textsIn(asScript(module))]).toEqual([file, textsIn(module)]);
+      expect([file, parseSync(file, asScript(module)).module.dynamicImports]).toEqual([file, []]);
+    }
+  });
+
+  test("commands and agents write it once, and then accept it", async () => {
+    const { program, cache } = installed();
+    await using place = new Workplace(program);
+    const round = async (): Promise<Record<string, number>> => {
+      const { up } = await place.up("--agents", "1");
+      await place.json(["put", "k", "v"]);
+      await up.end();
+      // `up` loads more for a folder that exists.
+      const names = readdirSync(cache).filter((name) => !name.startsWith("up-"));
+      return Object.fromEntries(names.map((name) => [name, statSync(join(cache, name)).mtimeMs]));
+    };
+    const first = await round();
+    expect(Object.keys(first).map((name) => name.split("-")[0])).toEqual(["agent", "put"]);
+    expect(await round()).toEqual(first);
+  });
+
+  test("NODE_DISABLE_COMPILE_CACHE leaves loading to Node, as does main.js", () => {
+    const { program, cache } = installed();
+    const help = (file: string, env = {}): string =>
+      execFileSync(process.execPath, [file, "get", "--help"], { env, encoding: "utf8" });
+    const without = [help(program, { NODE_DISABLE_COMPILE_CACHE: "1" }), help(join(program, "../main.js"))];
+    expect(existsSync(cache)).toBe(false);
+    expect([help(program), help(program)]).toEqual(without);
+    expect(readdirSync(cache)).toEqual([expect.stringMatching(/^help-/)]);
+  });
+});
+
+test("each entry point exports only what its source exports", async () => {
+  for (const file of files.filter((each) => each.endsWith("index.js"))) {
+    const source = join(root, "src", file.slice(join(root, "dist").length).replace(/js$/, "ts"));
+    const { staticExports } = parseSync(file, readFileSync(file, "utf8")).module;
+    const names = staticExports.flatMap(({ entries }) => entries.map(({ exportName }) => exportName.name));
+    expect(new Set(names)).toEqual(new Set(Object.keys((await import(source)) as object)));
+  }
+});
