@@ -11,7 +11,7 @@
  */
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
-import { isIPv6 } from "node:net";
+import { isIP } from "node:net";
 import { readUint32, writeUint32, writeUint53 } from "../../core/bytes.ts";
 import { MalformedError } from "../../core/errors.ts";
 import type { Address } from "../../core/ids.ts";
@@ -47,7 +47,8 @@ export class Datagrams {
 
   /** False if another program uses the port. Then everything goes over streams. */
   async listen({ host, port }: HostPort): Promise<boolean> {
-    this.#isIPv6 = isIPv6(host);
+    // Not `isIPv6`, which takes 7 ms to compile its pattern.
+    this.#isIPv6 = isIP(host) === 6;
     const socket = createSocket(this.#isIPv6 ? "udp6" : "udp4");
     const { logger, received } = this.#options;
     try {
@@ -72,7 +73,7 @@ export class Datagrams {
     // Peers may claim any address, and datagrams are not encrypted.
     if (socket === undefined || !isReachable(to, undefined)) return false;
     const target = parseAddress(to);
-    if (isIPv6(target.host) !== this.#isIPv6) return false;
+    if ((isIP(target.host) === 6) !== this.#isIPv6) return false;
     const encoded = encodeGossip(message);
     const length = at.message + encoded.length;
     if (length > limits.datagramBytesMax) return false;
