@@ -36,13 +36,19 @@ export async function benchRestart(
       await map.get(`key/${keys - 1}`, patient);
       cpu.push(1000 * (readProcessCost(cluster.pids[0]!)?.cpuSeconds ?? Number.NaN));
     }
+    const get = [command, "get", "key/1", "--agent", cluster.addresses[0]!];
     const turns = Array.from({ length: 21 }, () => ({
       node: msOf(["-e", ""]),
-      get: msOf([command, "get", "key/1", "--agent", cluster.addresses[0]!]),
+      get: msOf(get),
+      uncached: msOf(get, { NODE_DISABLE_COMPILE_CACHE: "1" }),
     }));
     return [
       { what: "Node's own start", ms: Math.round(median(turns.map(({ node }) => node))) },
-      { what: "quorate get", ms: Math.round(median(turns.map(({ get }) => get))) },
+      { what: "quorate get", ms: Math.round(median(turns.map((turn) => turn.get))) },
+      {
+        what: "quorate get without its code cache",
+        ms: Math.round(median(turns.map(({ uncached }) => uncached))),
+      },
       { what: "CPU until an agent with a million keys answers", ms: Math.round(median(cpu)) },
     ];
   } finally {
@@ -50,8 +56,9 @@ export async function benchRestart(
   }
 }
 
-function msOf(args: readonly string[]): number {
+/** Without our own environment, because `NODE_EXTRA_CA_CERTS` there would triple each start. */
+function msOf(args: readonly string[], env = {}): number {
   const startedMs = performance.now();
-  execFileSync(process.execPath, args);
+  execFileSync(process.execPath, args, { env });
   return performance.now() - startedMs;
 }
