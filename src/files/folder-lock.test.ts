@@ -1,3 +1,4 @@
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
   cpSync,
@@ -318,3 +319,30 @@ describe("a socket's path", () => {
     expect(existsSync(precious)).toBe(true);
   });
 });
+
+const hasPython = spawnSync("python3", ["-c", "import ctypes"]).status === 0;
+
+test.runIf(isLinux && hasPython)(
+  "a new owner waits for the last thread of a killed one, which keeps its ports",
+  async () => {
+    // The main thread ends. The other one waits for its input, as if for a slow sync.
+    const script = `import ctypes, os, threading
+threading.Thread(target=os.read, args=(0, 1)).start()
+ctypes.CDLL(None).pthread_exit(None)`;
+    const { pid, stdin } = spawn("python3", ["-c", script], { stdio: ["pipe", "ignore", "inherit"] });
+    onTestFinished(() => void stdin.destroy());
+    const stat = (): string[] => readFileSync(`/proc/${pid}/stat`, "utf8").split(" ");
+    await until(() => stat()[2] === "Z", "its main thread has ended");
+    const path = temporaryFolder();
+    (await FolderLock.acquire(path)).release();
+    changeOwner(path, { pid, startedAt: stat()[21], released: false });
+
+    const acquiring = FolderLock.acquire(path);
+    // Without a wait, the first call would be through before this one.
+    (await FolderLock.acquire(temporaryFolder())).release();
+    expect(leftIn(path)).toEqual(["owner.1"]);
+    stdin.end();
+    (await acquiring).release();
+    expect(leftIn(path)).toEqual(["owner.2"]);
+  },
+);

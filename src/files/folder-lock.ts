@@ -42,6 +42,7 @@ import {
   describeSelf,
   hasOpen,
   hasLocalPid,
+  isEnding,
   isSameKernel,
   isRunning,
   isSilent,
@@ -65,6 +66,8 @@ const quickCheckMs = 2500;
 const staleMs = silentMsMax / 2;
 /** How often we check whether a process has ended. */
 const pollMs = 20;
+/** We wait this long for the last sync of a killed owner. */
+const endingMsMax = 10_000;
 
 /** Called after each check. If the lock is lost, it gets the reason, and this is the last call. */
 export type OnLockChecked = (loss: QuorateError | undefined) => void;
@@ -257,10 +260,18 @@ async function findFree(folder: string): Promise<number> {
     const owner = readOwner(folder, number);
     if (owner === undefined) await refuseIfSocketAccepts(folder);
     else if (await isHeldBy(folder, number, owner, silentMsMax)) throw locked(folder, number, owner);
+    else await untilEnded(owner);
     return number;
   } catch (error) {
     throw isDenial(error) ? hidden(folder, error) : error;
   }
+}
+
+/** So that an agent that restarts right after `kill -9` gets its port. */
+async function untilEnded(owner: Owner): Promise<void> {
+  const endsAtMs = performance.now() + endingMsMax;
+  // oxlint-disable-next-line no-await-in-loop -- polls
+  while (isEnding(owner) && performance.now() < endsAtMs) await setTimeout(pollMs);
 }
 
 /** `waitMs`: how long to wait for a rewrite if there is no other evidence. */

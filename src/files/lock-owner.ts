@@ -99,6 +99,12 @@ export function isRunning({ pid, startedAt }: Owner): boolean {
   return false;
 }
 
+/** Whether the owner was killed, but a thread still waits for the disk. It writes no more, but its ports stay in use. */
+export function isEnding(owner: Owner): boolean {
+  const found = hasLocalPid(owner) ? statOf(owner.pid) : undefined;
+  return found?.isZombie === true && found.threads > 1 && found.startedAt === owner.startedAt;
+}
+
 /**
  * For an owner whose pid is valid here: whether it runs and has this folder open, under any path. False for the owner of the
  * folder that this one was copied from.
@@ -190,13 +196,25 @@ function bootId(): string {
   return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
 }
 
-/** Start time of the process in ticks since boot. Undefined if it does not run, or is a zombie. */
+/** Undefined if the process does not run, or is a zombie. */
 function startOf(pid: number | "self"): string | undefined {
+  const found = statOf(pid);
+  return found?.isZombie === false ? found.startedAt : undefined;
+}
+
+/** `startedAt` is in ticks since boot. A process is a zombie as soon as its main thread has ended. */
+function statOf(
+  pid: number | "self",
+): { isZombie: boolean; threads: number; startedAt: string | undefined } | undefined {
   try {
     const text = readFileSync(`/proc/${pid}/stat`, "utf8");
     // The second field is the program's name in brackets and may contain anything. The state is the third field.
     const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
-    return fields[0] === "Z" || fields[0] === "X" ? undefined : fields[19];
+    return {
+      isZombie: fields[0] === "Z" || fields[0] === "X",
+      threads: Number(fields[17]),
+      startedAt: fields[19],
+    };
   } catch {
     return undefined;
   }
