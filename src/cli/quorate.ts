@@ -1,5 +1,7 @@
 #!/usr/bin/env node
 /** The entry point of `quorate`, built as CommonJS. Runs `main.js` with a cache of its compiled code: see decision 11. */
+import { realpathSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join } from "node:path";
 import { programVersion } from "../platform/program-version.ts";
 import { unsupportedNodeMessage } from "../platform/supported-node.ts";
@@ -16,21 +18,24 @@ if (words[0] === "-v" || words[0] === "--version") {
   const command = commandName();
   // Before we compile, because cached code is valid for one set of flags.
   if (command === "agent") setAgentFlags();
+  const self = realpathSync(import.meta.filename);
   // Inside the package: a user who can change the cache there can change the program anyway.
-  const cache = new CodeCache(join(import.meta.dirname, "cache"), command);
+  const cache = new CodeCache(join(self, "../cache"), command);
   // A command that fails early has compiled little of what it usually needs.
   process.once("exit", (code) => code === 0 && cache.save());
-  loaderWith(cache, require)(join(import.meta.dirname, "main.js"));
+  // Our own `require` can't load all ES modules if Node's module loader has started this file.
+  loaderWith(cache, createRequire(self))(join(self, "../main.js"));
 }
 
 function mayCache(): boolean {
   if (process.env["NODE_DISABLE_COMPILE_CACHE"] || unsupportedNodeMessage() !== undefined) return false;
-  // Our loader uses `require` for packages, and some are ES modules. That fails in Node 22 before 22.12.
-  return process.features.require_module;
+  // Our loader uses `require` for packages, and some are ES modules. That fails in Node 22 before 22.12, and with Yarn's Plug'n'Play.
+  return process.features.require_module && process.versions["pnp"] === undefined;
 }
 
 /** Names the cache's file. A wrong guess only costs time. */
 function commandName(): string {
   const name = words.find((word) => !word.startsWith("-")) ?? "";
-  return /^[a-z]+$/.test(name) && !words.includes("--help") && !words.includes("-h") ? name : "help";
+  const isHelp = !words.includes("--") && (words.includes("--help") || words.includes("-h"));
+  return /^[a-z]+$/.test(name) && !isHelp ? name : "help";
 }

@@ -71,13 +71,29 @@ describe.runIf(process.features.require_module)("the code cache", () => {
     expect(await round()).toEqual(first);
   });
 
-  test("NODE_DISABLE_COMPILE_CACHE leaves loading to Node, as does main.js", () => {
+  const flags = ["--preserve-symlinks-main", "--experimental-default-type=module"];
+  test.each(flags.filter((flag) => process.allowedNodeEnvironmentFlags.has(flag)))(
+    "packages load with %s",
+    (flag) => {
+      const cwd = temporaryFolder();
+      symlinkSync(join(root, "dist/cli/quorate.cjs"), join(cwd, "link.cjs"));
+      expect(
+        execFileSync(process.execPath, [flag, "link.cjs", "keys", "ann"], { cwd, encoding: "utf8" }),
+      ).toContain("ann.pem");
+    },
+  );
+
+  test("NODE_DISABLE_COMPILE_CACHE and Plug'n'Play leave loading to Node, as does main.js", () => {
     const { program, cache } = installed();
     const help = (file: string, env = {}): string =>
       execFileSync(process.execPath, [file, "get", "--help"], { env, encoding: "utf8" });
-    const without = [help(program, { NODE_DISABLE_COMPILE_CACHE: "1" }), help(join(program, "../main.js"))];
+    const without = [
+      help(program, { NODE_DISABLE_COMPILE_CACHE: "1" }),
+      help(program, { NODE_OPTIONS: "--import=data:text/javascript,process.versions.pnp=3" }),
+      help(join(program, "../main.js")),
+    ];
     expect(existsSync(cache)).toBe(false);
-    expect([help(program), help(program)]).toEqual(without);
+    expect([help(program), help(program), help(program)]).toEqual(without);
     expect(readdirSync(cache)).toEqual([expect.stringMatching(/^help-/)]);
   });
 });
