@@ -1,7 +1,7 @@
 /** Goal: no client keeps others out, and an agent that closes waits for none. Method: a running agent, and bare sockets that do what libraries don't. */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 
 import { limits } from "../core/limits.ts";
 import { until } from "../../test/support/runtime.ts";
@@ -189,9 +189,13 @@ test("an agent closes at once, although clients wait for answers, and leaves no 
   );
   await clients[3]?.reads('"agent":"a"');
   await clients[6]?.reads("text/event-stream");
-  const startedAtMs = performance.now();
+  // Timers that are set from now on never fire, so `close` can't wait for a grace period.
+  vi.useFakeTimers({ toFake: ["setTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
   await agent.close();
-  expect(performance.now() - startedAtMs).toBeLessThan(1000);
+  vi.useRealTimers();
+  // Nor has it waited for the unfinished request to time out.
+  expect(clients[2]?.text).toBe("");
   await until(() => clients.every(({ socket }) => socket.closed), "all connections are closed");
   await until(() => timersAndSockets().length <= before, "nothing is left");
 });
