@@ -1,6 +1,6 @@
 /** Handles one request: finds its route, validates it, runs it, and writes the response. */
 import { isUtf8 } from "node:buffer";
-import { STATUS_CODES, type IncomingMessage, type ServerResponse } from "node:http";
+import { type IncomingMessage, type ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import * as v from "valibot";
 
@@ -13,6 +13,7 @@ import { checkRequestId, ordinaryCall } from "../faces/options.ts";
 import { type CallerGroup, type Callers, checkMember } from "./callers.ts";
 import { sendEvents } from "./event-stream.ts";
 import { HttpError, problemOf } from "./problem.ts";
+import { turnAway } from "./turn-away.ts";
 import { common } from "./query.ts";
 import type { Request, Route } from "./route.ts";
 import { routes } from "./routes.ts";
@@ -304,16 +305,7 @@ export function refuse(response: ServerResponse, error: unknown): void {
 export function refuseUnreadable(error: Error, socket: Duplex): void {
   const hint = "Send HTTP/1.1, with a percent-encoded path and headers of at most 16 KiB.";
   const isLate = (error as NodeJS.ErrnoException).code === "ERR_HTTP_REQUEST_TIMEOUT";
-  const problem = problemOf(new HttpError(isLate ? "TOO_SLOW" : "BAD_REQUEST", `${error.message}.`, hint));
-  const body = `${JSON.stringify(problem)}\n`;
-  const head = [
-    `HTTP/1.1 ${problem.status} ${STATUS_CODES[problem.status]}`,
-    "Connection: close",
-    "Content-Type: application/problem+json",
-    `Content-Length: ${Buffer.byteLength(body)}`,
-  ];
-  if (socket.writable) socket.end(`${head.join("\r\n")}\r\n\r\n${body}`, () => socket.destroy());
-  else socket.destroy();
+  turnAway(socket, problemOf(new HttpError(isLate ? "TOO_SLOW" : "BAD_REQUEST", `${error.message}.`, hint)));
 }
 
 function send(response: ServerResponse, status: number, type: string, value: unknown): void {

@@ -1,6 +1,9 @@
 /** Serves HTTP on an agent's own port and socket. */
 import type { AgentRuntime, HttpEntry } from "../agent/agent.ts";
+import { errorCodes } from "../core/errors.ts";
+import type { Problem } from "./problem.ts";
 import type { httpServer } from "./server.ts";
+import { turnAway } from "./turn-away.ts";
 
 /** Loads the server with the first connection: an agent without HTTP traffic pays nothing. */
 export function serveHttp(): HttpEntry {
@@ -11,7 +14,23 @@ export function serveHttp(): HttpEntry {
     servers.set(agent, server);
     server.then(
       (take) => take(socket, visitor),
-      () => socket.destroy(),
+      (error: NodeJS.ErrnoException) => {
+        servers.delete(agent);
+        turnAway(socket, notLoaded(error));
+      },
     );
+  };
+}
+
+/** Without the error's message, because that has paths, and the client has shown no token yet. */
+function notLoaded({ code, name }: NodeJS.ErrnoException): Problem {
+  return {
+    status: 503,
+    title: errorCodes.NOT_READY,
+    code: "NOT_READY",
+    detail: `The agent can't load its HTTP server (${code ?? name}).`,
+    outcome: "notDone",
+    hint: "Restart the agent. Its package was probably upgraded or removed while it ran.",
+    retryAfterMs: 1000,
   };
 }

@@ -15,6 +15,7 @@ import type { Cancel } from "../net/gateway.ts";
 import { tokenBytes } from "../net/token.ts";
 import { type ClientId, clientIds, deniedStart } from "../state/access.ts";
 import { isForPage, sendPage } from "./page-files.ts";
+import { turnAway } from "./turn-away.ts";
 
 /** The limit on pipelined requests per connection. Hardly any client pipelines. */
 const waitingMax = 8;
@@ -91,7 +92,7 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
     if (guests.size >= limits.clientConnectionsMax) {
       server.closeIdleConnections();
       const open = [...guests.keys()].filter(({ destroyed }) => !destroyed);
-      if (open.length >= limits.clientConnectionsMax) return turnAway(socket);
+      if (open.length >= limits.clientConnectionsMax) return turnAway(socket, problemOf(tooManyClients()));
     }
     // Node enforces request timeouts only after `listening`.
     if (guests.size === 0) server.emit("listening");
@@ -102,19 +103,12 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
   };
 }
 
-/** Responds without waiting for the request, which would take memory too. */
-function turnAway(socket: Socket): void {
-  const problem = problemOf(
-    notDone(
-      "OVERLOADED",
-      `${limits.clientConnectionsMax} clients are connected by HTTP already.`,
-      "Use another agent, or try again later.",
-    ),
+function tooManyClients(): QuorateError {
+  return notDone(
+    "OVERLOADED",
+    `${limits.clientConnectionsMax} clients are connected by HTTP already.`,
+    "Use another agent, or try again later.",
   );
-  const body = JSON.stringify(problem);
-  const head = `HTTP/1.1 ${problem.status} Too Many Requests\r\nretry-after: 1\r\nconnection: close`;
-  const type = `content-type: application/problem+json\r\ncontent-length: ${Buffer.byteLength(body)}`;
-  socket.end(`${head}\r\n${type}\r\n\r\n${body}`, () => socket.destroy());
 }
 
 /** Who sends a request, or why it is refused. */

@@ -1,6 +1,6 @@
 /** `quorate` loads the build's ES modules as scripts, to cache their code. We compare that with Node's own loader, and use a parser for what it assumes. */
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, readdirSync, readFileSync, statSync, symlinkSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync, renameSync, statSync, symlinkSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { parseSync, Visitor } from "rolldown/utils";
@@ -36,7 +36,7 @@ function installed(): { program: string; cache: string } {
   return { program: join(folder, "dist/cli/quorate.cjs"), cache: join(folder, "dist/cli/cache") };
 }
 
-describe.runIf(process.features.require_module)("the code cache", () => {
+describe.runIf(process.features.require_module)("the loader and its cache", { timeout: 100_000 }, () => {
   test("each module exports as a script what it exports for Node", () => {
     const require = createRequire(import.meta.url);
     const load = loaderWith(new CodeCache(join(root, "no/such/folder"), "all"), require);
@@ -69,6 +69,22 @@ describe.runIf(process.features.require_module)("the code cache", () => {
     const first = await round();
     expect(Object.keys(first).map((name) => name.split("-")[0])).toEqual(["agent", "put"]);
     expect(await round()).toEqual(first);
+  });
+
+  test("an agent whose package was replaced tells HTTP clients so", async () => {
+    const { program } = installed();
+    await using place = new Workplace(program);
+    await place.up("--agents", "1");
+    const health = `${(await place.run(["status", "--url"])).stdout.trim()}/healthz`;
+    const chunks = join(program, "../../chunks");
+    renameSync(chunks, `${chunks}.old`);
+    const refused = await fetch(health);
+    expect([refused.status, await refused.text()]).toEqual([
+      503,
+      expect.stringContaining("Restart the agent"),
+    ]);
+    renameSync(`${chunks}.old`, chunks);
+    expect((await fetch(health)).status).toBe(200);
   });
 
   const flags = ["--preserve-symlinks-main", "--experimental-default-type=module"];
