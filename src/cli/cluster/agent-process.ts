@@ -46,10 +46,10 @@ export function requestIn(message: unknown): ParentRequest | undefined {
 }
 
 /**
- * V8 lets young objects grow to 48 MB before it collects most of them. An eighth of that is as fast for an agent, whose objects are
- * short-lived, and saves 30 MB under load.
+ * V8 lets young objects grow to 48 MB before it collects most of them. A quarter of that is as fast for an agent, whose objects are
+ * short-lived, and saves over 20 MB under load. With less, HTTP gets slower: each request allocates 14 KB.
  */
-export const agentNodeFlags: readonly string[] = ["--max-semi-space-size=2"];
+export const agentNodeFlags: readonly string[] = ["--max-semi-space-size=4"];
 /** After this time, an agent that was asked to stop is killed. */
 const stopMsMax = 5000;
 /** An agent that does not report within this time is killed. Node starts in a fraction of it, even on a busy machine. */
