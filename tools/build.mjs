@@ -56,7 +56,7 @@ const published = Object.values(manifest.exports).flatMap((target) =>
 const nameOf = (/** @type {string} */ path) => path.slice("./dist/".length, -".js".length);
 const entryPoints = [...published.map(nameOf), "cli/main", "simulator/stories/index"];
 
-/** These are built into files of their own: the commands, the SDK of MCP, and commander, which would add a fifth to the time of each command if Node loaded it. */
+/** These are built into files of their own: the commands, the SDK of MCP, and commander, so that the code cache covers it. */
 const builtApart = new Map([
   ["./main.ts", "./main.js"],
   ["./sdk.ts", "../mcp/sdk.js"],
@@ -105,7 +105,7 @@ const commonUses = [
 const keepingNames = {
   compress: { keepNames: { function: true, class: true } },
   mangle: { toplevel: true, keepNames: true },
-  // One other character makes V8 keep a whole file with two bytes a character.
+  // One character beyond Latin-1 makes V8 keep a whole file with two bytes a character.
   codegen: { asciiOnly: true },
 };
 
@@ -125,9 +125,7 @@ const outputFiles = [
     strict: true,
   })),
   ...(await bundled(["mcp/sdk"], noValidator, {})),
-  ...(await bundled(["cli/commander"], [], {
-    minify: keepingNames,
-  })),
+  ...(await bundled(["cli/commander"], [], { minify: keepingNames })),
   ...(await bundledDeclarations(published.map(nameOf))),
 ];
 const licences = new Map([
@@ -262,6 +260,7 @@ function chunkByUses() {
       return found;
     });
     const uses = loaded.map((modules) => Number(modules.has(id))).join("");
+    // `main.ts` runs a command when it is loaded, so it stays in its own file.
     return uses.includes("1") && id !== join(root, "src/cli/main.ts") ? uses : null;
   };
 }

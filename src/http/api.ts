@@ -1,6 +1,6 @@
 /** Handles one request: finds its route, validates it, runs it, and writes the response. */
 import { isUtf8 } from "node:buffer";
-import { type IncomingMessage, type ServerResponse } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import * as v from "valibot";
 

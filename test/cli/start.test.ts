@@ -12,7 +12,15 @@ import { temporaryFolder } from "../support/runtime.ts";
 import { ensureBuilt, root, Workplace } from "./harness.ts";
 
 ensureBuilt();
-const files = readdirSync(join(root, "dist"), { recursive: true, encoding: "utf8" })
+// We stay out of `.test-build`, which other tests make and remove.
+const files = readdirSync(join(root, "dist"))
+  .flatMap((name) =>
+    name.includes(".")
+      ? [name]
+      : readdirSync(join(root, "dist", name), { recursive: true, encoding: "utf8" }).map((inner) =>
+          join(name, inner),
+        ),
+  )
   .filter((name) => name.endsWith(".js") && !/^page|main\.js/.test(name))
   .map((name) => join(root, "dist", name));
 
