@@ -100,7 +100,7 @@ export abstract class GroupHost implements Host {
     const isChosen = spec !== undefined;
     const group = groupName(isChosen ? name : (name ?? groupDefault));
     const checked = checkSpec(isChosen ? spec : { mechanism: "raft", state: standardState });
-    if (this.#isClosed) throw closedError("notDone");
+    if (this.#isClosed) throw closedError();
     if (checked.mechanism === "gossip") return this.#fleetHandle(group, checked);
     const { gateway, proposer, signer, ...access } = this.openLog(group, checked, isChosen);
     const { mechanism, kinds } = checked;

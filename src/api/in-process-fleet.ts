@@ -84,7 +84,7 @@ class InProcessFleet {
   }
 
   handle(id: AgentId): GossipHandle {
-    if (this.#isGone) throw closedError("notDone");
+    if (this.#isGone) throw closedError();
     const member = this.#members.get(id) ?? this.#bringBack(id);
     if (member.isLeaving) {
       throw new QuorateError("BUSY", `The agent ${id} is just leaving.`, {

@@ -194,7 +194,7 @@ class InProcessGroup {
 
   /** The member's handle. A stopped member starts again from its own journal. */
   handle(id: AgentId): LogHandle<StateKinds> {
-    if (this.#isGone) throw closedError("notDone");
+    if (this.#isGone) throw closedError();
     const member = this.#members.get(id);
     if (member === undefined) {
       throw badOption(

@@ -80,3 +80,13 @@ export function notDone(code: Code, message: string, hint: string, cause?: unkno
 export class MalformedError extends Error {
   override readonly name = "MalformedError";
 }
+
+/** Undefined if `read` throws `MalformedError`. */
+export function unlessMalformed<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof MalformedError) return undefined;
+    throw error;
+  }
+}

@@ -1,7 +1,7 @@
 /** Request ids, and the errors that calls reject with. */
 import { badOption, shown } from "../core/arguments.ts";
 import type { Refusal } from "../core/boundary.ts";
-import { QuorateError, type ErrorOutcome } from "../core/errors.ts";
+import { notDone, QuorateError, type ErrorOutcome } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { deniedError, type Gateway } from "../net/gateway.ts";
 import { deniedStart } from "../state/access.ts";
@@ -34,12 +34,8 @@ export function tooLargeError(byteLength: number): QuorateError {
 
 const closedMessage = "The handle has been closed.";
 
-export function closedError(outcome: ErrorOutcome, requestId?: string): QuorateError {
-  return new QuorateError("CLOSED", closedMessage, {
-    outcome,
-    hint: "Make a new handle with createConsensus, group or connect.",
-    requestId,
-  });
+export function closedError(): QuorateError {
+  return notDone("CLOSED", closedMessage, "Make a new handle with createConsensus, group or connect.");
 }
 
 /** For calls that are not commands, and so have no request id. */

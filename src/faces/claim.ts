@@ -66,7 +66,7 @@ export class Claim {
 
   /** Sends a request for the claim. `askedAtMs` is when it was sent. Rejects with `TIMEOUT` after the deadline. */
   async ask<T>(command: string, details: Details): Promise<Answered<T> & { readonly askedAtMs: number }> {
-    if (this.#isClosing) throw closedError("notDone");
+    if (this.#isClosing) throw closedError();
     const askedAtMs = this.table.client.clock.passedMs();
     const timeoutMs = Number.isFinite(this.#deadlineMs) ? this.leftMs : this.answerTimeoutMs;
     if (timeoutMs <= 0) throw unansweredError("TIMEOUT", "notDone");
@@ -99,7 +99,7 @@ export class Claim {
     });
     try {
       const reply = await ask();
-      if (this.#isClosing) throw closedError("notDone");
+      if (this.#isClosing) throw closedError();
       return reply;
     } catch (error) {
       if (client.closedBecause === undefined) await client.waitBriefly(giveUp());

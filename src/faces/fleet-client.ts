@@ -78,7 +78,7 @@ export class FleetClient {
 
   /** Rejects all calls that wait. Idempotent. */
   close(): void {
-    this.#attempts.close(closedError("notDone"));
+    this.#attempts.close(closedError());
   }
 }
 

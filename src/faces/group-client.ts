@@ -138,7 +138,7 @@ export class GroupClient {
   /** Rejects all calls that wait. Idempotent. */
   close(): void {
     if (this.#closed !== undefined) return;
-    this.#end(closedError("notDone"));
+    this.#end(closedError());
     this.#stopListening();
     this.gateway.close();
     this.#onClose();
@@ -147,7 +147,7 @@ export class GroupClient {
   /** The gateway has closed. */
   closed(error?: QuorateError): void {
     if (this.#closed !== undefined) return;
-    this.#end(error ?? closedError("notDone"));
+    this.#end(error ?? closedError());
     this.#onClose();
   }
 

@@ -1,7 +1,7 @@
 /** Who changed what, and when: the commands in a group's log, without their values. */
 import { isRecord } from "../core/arguments.ts";
 import { entryIndex, entryKind, entryLength, entryPayload, entrySession, entryTime } from "../core/entry.ts";
-import { MalformedError } from "../core/errors.ts";
+import { unlessMalformed } from "../core/errors.ts";
 import { type ClientId, clientIn, proofOf } from "../state/access.ts";
 import { callCodec } from "../state/calls.ts";
 import { accessMachine } from "../state/grants.ts";
@@ -164,13 +164,4 @@ function commandIn(payload: Uint8Array): What | undefined {
     const granted = state === accessMachine && typeof role === "string" && { role };
     return { proposer, state, command, names: typeof name === "string" ? [name] : [], ...granted };
   });
-}
-
-function unlessMalformed<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined;
-    throw error;
-  }
 }

@@ -287,7 +287,7 @@ class TaskClaim<V extends Json> {
       return await waiting;
     } catch (error) {
       const isClosing = over.aborted && signal?.aborted !== true;
-      throw isClosing ? closedError("notDone") : error;
+      throw isClosing ? closedError() : error;
     } finally {
       stopListeningToAbort(signal, listener);
     }

@@ -203,7 +203,7 @@ export class SessionClient implements CommandOwner {
   }
 
   /** Rejects everything that waits, with `error` as the reason. Idempotent. */
-  close(error: QuorateError = closedError("notDone")): void {
+  close(error: QuorateError = closedError()): void {
     if (this.#closed !== undefined) return;
     this.#closed = error;
     this.#retransmitter.close();

@@ -1,7 +1,7 @@
 /** Reads the blocks of all segments. What invalid places mean is decided later (`order-blocks.ts`). */
 import { emptyBytes, equalBytes } from "../core/bytes.ts";
 import type { Checksum } from "../core/checksum.ts";
-import { MalformedError, QuorateError } from "../core/errors.ts";
+import { QuorateError, unlessMalformed } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { decodeBody, type BlockBody } from "./body.ts";
 import type { Disk, DiskFile } from "./disk.ts";
@@ -118,11 +118,7 @@ function examine(
   const found = examineBlock(bytes, offset, segment.number, segment.seed, checksum);
   if (found.kind !== "valid") return { kind: "invalid", offset, isBlank: found.kind === "blank" };
   const { header } = found;
-  try {
-    const body = decodeBody(bytes.subarray(offset, offset + header.length), header);
-    return { kind: "block", segment, offset, header, body };
-  } catch (error) {
-    if (!(error instanceof MalformedError)) throw error;
-    return { kind: "invalid", offset, isBlank: false };
-  }
+  const body = unlessMalformed(() => decodeBody(bytes.subarray(offset, offset + header.length), header));
+  if (body === undefined) return { kind: "invalid", offset, isBlank: false };
+  return { kind: "block", segment, offset, header, body };
 }

@@ -1,4 +1,5 @@
 /** Layouts that several messages and records share. */
+import { unlessMalformed } from "../core/errors.ts";
 import {
   agentId,
   type ByteReader,
@@ -148,13 +149,8 @@ export function encodeAnchor(anchor: Anchor): Uint8Array {
 
 /** Undefined: not a valid anchor. It may come from a peer's file. */
 export function decodeAnchor(bytes: Uint8Array): Anchor | undefined {
-  try {
-    const anchor = decode(anchorLayout, bytes);
-    return anchor.term > 0 ? anchor : undefined;
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined;
-    throw error;
-  }
+  const anchor = unlessMalformed(() => decode(anchorLayout, bytes));
+  return anchor !== undefined && anchor.term > 0 ? anchor : undefined;
 }
 
 // ── refusals ──

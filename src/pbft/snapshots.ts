@@ -2,7 +2,8 @@
  * Snapshots replace the older part of the log. All members take them at the same checkpoints and sign their hashes, so
  * that a lagging member can verify a snapshot that it receives.
  */
-import { assert, equalBytes, MalformedError, present, type Snapshot } from "../core/index.ts";
+import { unlessMalformed } from "../core/errors.ts";
+import { assert, equalBytes, present, type Snapshot } from "../core/index.ts";
 import { isSignedBy } from "./agreement.ts";
 import { isCheckpoint } from "./batches.ts";
 import {
@@ -15,7 +16,7 @@ import {
   voteOn,
 } from "./checkpoints.ts";
 import { decodeContent, encodeContent } from "./fields.ts";
-import type { CheckpointContent, Place, SnapshotName, SnapshotProof, StateVote } from "./messages.ts";
+import type { Place, SnapshotName, SnapshotProof, StateVote } from "./messages.ts";
 import { contentAfter, compact, isSnapshotDue, planRelease, persist } from "./records.ts";
 import type { OwnCheckpoint, Peer, PbftState } from "./state.ts";
 
@@ -124,22 +125,13 @@ function isProvenSnapshot(state: PbftState, { checkpoint, digest, signatures }: 
 
 /** The proof that a peer offered for this snapshot. Undefined if there is none, or this member has reached that checkpoint. */
 export function proofOf(state: PbftState, { index, digest, anchor }: Snapshot): SnapshotProof | undefined {
-  const content = contentOf(anchor);
+  const content = unlessMalformed(() => decodeContent(anchor));
   if (content === undefined || content.sequence <= state.executed || content.index !== index)
     return undefined;
   const vouched = checkpointDigest(state, anchor, digest);
   return state.peers
     .map(({ offered }) => (offered?.checkpoint.sequence === content.sequence ? offered : undefined))
     .find((proof) => proof !== undefined && equalBytes(proof.checkpoint.digest, vouched));
-}
-
-function contentOf(anchor: Uint8Array): CheckpointContent | undefined {
-  try {
-    return decodeContent(anchor);
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined;
-    throw error;
-  }
 }
 
 /** Installs a received snapshot if its hash matches the proof. */

@@ -4,6 +4,7 @@
  * The client's agent authenticates it, and writes its identity into the entry that opens the client's session. So the
  * state judges each command at its place in the log, and all agents refuse the same ones, however far behind one of them is.
  */
+import { unlessMalformed } from "../core/errors.ts";
 import { type ApplyContext, decodeText, equalBytes, limits, MalformedError } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
 import { callBytes, callCodec, noSuchCall } from "./calls.ts";
@@ -223,15 +224,9 @@ export class Access {
   }
 
   #ask<T>(name: string, argument: Json): T | undefined {
-    try {
-      return this.hasGrants
-        ? ((this.#grants.machine.query({ name, argument }) ?? undefined) as T)
-        : undefined;
-    } catch (thrown) {
-      // A certificate of another authority may have a name that no grant can have.
-      if (thrown instanceof MalformedError) return undefined;
-      throw thrown;
-    }
+    if (!this.hasGrants) return undefined;
+    // A certificate of another authority may have a name that no grant can have.
+    return unlessMalformed(() => this.#grants.machine.query({ name, argument }) as T | null) ?? undefined;
   }
 }
 

@@ -3,6 +3,7 @@
  * entries have the same state. Invalid entries get an answer, too: nothing that an entry contains makes this throw.
  * SPEC.md has the invariants.
  */
+import { unlessMalformed } from "../core/errors.ts";
 import {
   type AnyStateMachine,
   assert,
@@ -321,14 +322,8 @@ export class ReplicatedState {
 
   /** Ignores invalid rules, and rules older than those in force. */
   #applyRules(payload: Uint8Array, index: number): void {
-    let rules: Rules;
-    try {
-      rules = readRules(new ByteReader(payload));
-    } catch (thrown) {
-      if (thrown instanceof MalformedError) return;
-      throw thrown;
-    }
-    if (rules.kinds === undefined || rules.number < this.rules.inForce.number) return;
+    const rules = unlessMalformed(() => readRules(new ByteReader(payload)));
+    if (rules?.kinds === undefined || rules.number < this.rules.inForce.number) return;
     this.#requireRules(rules, index);
     this.#machines.follow(rules);
   }

@@ -13,7 +13,7 @@ import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { isIP } from "node:net";
 import { readUint32, writeUint32, writeUint53 } from "../../core/bytes.ts";
-import { MalformedError } from "../../core/errors.ts";
+import { unlessMalformed } from "../../core/errors.ts";
 import type { Address } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import { decodeGossip, encodeGossip, type GossipMessage } from "../../gossip/index.ts";
@@ -104,14 +104,8 @@ export class Datagrams {
     if (readUint32(bytes, at.tag) !== this.#tag || readUint32(bytes, at.checksum) !== checksumOf(bytes)) {
       return undefined;
     }
-    try {
-      return decodeGossip(
-        new Uint8Array(bytes.buffer, bytes.byteOffset + at.message, bytes.length - at.message),
-      );
-    } catch (error) {
-      if (error instanceof MalformedError) return undefined;
-      throw error;
-    }
+    const message = new Uint8Array(bytes.buffer, bytes.byteOffset + at.message, bytes.length - at.message);
+    return unlessMalformed(() => decodeGossip(message));
   }
 }
 

@@ -19,7 +19,7 @@ import { type Reach } from "../../client/diagnosis/agent-place.ts";
 import { count } from "../../platform/numbers.ts";
 import { membersFileNear, membersFor, invalidProof, withMembers, type MembersOptions } from "./members.ts";
 import { unreachable } from "../../core/assert.ts";
-import { MalformedError } from "../../core/errors.ts";
+import { unlessMalformed } from "../../core/errors.ts";
 import { decodeText } from "../../core/text.ts";
 import {
   decodeJson,
@@ -180,13 +180,9 @@ function verdictLines({ group, value, requestId, signers, sequence }: Valid): st
 function commandText(value: Json): string {
   const { machine, command } = Object(value) as { readonly machine?: Json; readonly command?: Json };
   if (machine !== "map" || typeof command !== "string") return shownText(value);
-  try {
-    return mapCommandText(mapCommandCodec.decode(Buffer.from(command, "base64url")));
-  } catch (error) {
-    // Another group may use the name "map" for a machine of its own.
-    if (error instanceof MalformedError) return shownText(value);
-    throw error;
-  }
+  // Another group may use the name "map" for a machine of its own.
+  const bytes = Buffer.from(command, "base64url");
+  return unlessMalformed(() => mapCommandText(mapCommandCodec.decode(bytes))) ?? shownText(value);
 }
 
 function mapCommandText(command: MapCommand): string {
