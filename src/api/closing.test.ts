@@ -7,12 +7,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import type { Gossip, Log } from "../faces/types.ts";
-import { leases, map, motions, queues } from "../faces/state-kinds.ts";
+import { gates, leases, map, motions, queues } from "../faces/state-kinds.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
 import { Agent, connect } from "./agent-face.ts";
 import { createConsensus } from "./create-consensus.ts";
 
-const state = { map: map(), leases: leases(), queues: queues(), motions: motions() };
+const state = { map: map(), leases: leases(), queues: queues(), motions: motions(), gates: gates() };
 
 interface Handles {
   readonly log: Log<typeof state>;
@@ -61,6 +61,8 @@ function loopsOf({ log, fleet }: Handles): readonly AsyncIterable<unknown>[] {
   return [
     log.entries(),
     log.watch(),
+    log.history({ follow: true }),
+    log.state.gates.watch(),
     values.watch(""),
     locks.watch("report"),
     votes.watch(),

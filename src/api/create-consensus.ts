@@ -102,10 +102,12 @@ export function createConsensus(
   peers: readonly string[],
   options: ConsensusOptions = {},
 ): Group {
-  if (mechanism === "voting")
-    return createConsensus("raft", self, peers, { ...options, state: { motions: motions() } });
-  if (mechanism === "attestation")
-    return createConsensus("raft", self, peers, { ...options, state: { statements: statements() } });
+  if (mechanism === "voting" || mechanism === "attestation") {
+    if (checkOptions(options).state !== undefined)
+      throw otherOption("state", mechanism, "the other mechanisms");
+    const state = mechanism === "voting" ? { motions: motions() } : { statements: statements() };
+    return createConsensus("raft", self, peers, { ...options, state });
+  }
   const known = checkMechanism(mechanism);
   const members = checkNames(known, self, peers);
   const { state, network, logger, gossipIntervalMs, ...others } = checkOptions(options);
@@ -130,7 +132,7 @@ export function createConsensus(
   return group.handle(agentId(self));
 }
 
-function otherOption(option: string, mechanism: Mechanism, whose: string): QuorateError {
+function otherOption(option: string, mechanism: string, whose: string): QuorateError {
   return badOption(`The option ${option} is not for ${mechanism}.`, `It is for ${whose}: leave it out.`);
 }
 

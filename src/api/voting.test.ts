@@ -21,3 +21,7 @@ test("voting is a group whose members decide by motions", async () => {
   expect(await group.state.motions.outcome("model:v43")).toMatchObject({ choice: "load", missing: ["c"] });
   await b!.close();
 });
+
+test.each(["voting", "attestation"])("%s refuses a state, because it has its own", (mechanism) => {
+  expect(() => createConsensus(mechanism, "a", [], { state: {} })).toThrow(`state is not for ${mechanism}`);
+});

@@ -350,6 +350,7 @@ async function* requests(
   table: TableClient<GateState>,
   { from, signal }: WatchOptions,
 ): AsyncIterable<GateRequest> {
+  table.client.questions.requireOpen();
   // A long timeout, so that the watch survives an election.
   const read = checkRead({ signal, timeoutMs: silenceMsMax });
   let next = from ?? 0;

@@ -71,6 +71,7 @@ export function history(
     );
   return {
     async *[Symbol.asyncIterator]() {
+      client.questions.requireOpen();
       const reader = new History(client);
       const last = follow ? Number.POSITIVE_INFINITY : await unlessEnded(client.questions.attempt(now, wait));
       for (let next = from; last !== undefined && (next ?? 1) <= last;) {

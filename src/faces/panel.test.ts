@@ -177,6 +177,7 @@ describe("a panel", () => {
     [{ choices: ["merge"] }, "a vote needs at least two choices"],
     [{ voters: { a: "merge" } }, 'The voter a is "merge"'],
     [{ weights: { b: 3 } }, 'There is a weight for "b", which is no voter'],
+    [{ voterTimeoutMs: -1 }, "voterTimeoutMs is -1"],
     [{ chioces: [] }, "There is no option"],
   ])("is refused with %j", (changes, message) => {
     const options = { choices, voters: { a: says("merge") }, ...changes } as unknown as PanelOptions;

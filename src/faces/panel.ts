@@ -71,7 +71,7 @@ const checkPanel = checker("a panel", like, {
   weights: (weights = {}) => new Map(readEntries("The weights", weights, "{ ann: 2 }")),
   rule: (rule = "majority") => rule as Rule,
   quorum: asGiven,
-  voterTimeoutMs: (timeoutMs) => checkTimeoutMs(timeoutMs ?? voterTimeoutMsDefault),
+  voterTimeoutMs: (ms, name) => checkTimeoutMs(ms ?? voterTimeoutMsDefault, name),
   otherwise: asGiven,
 } satisfies Checks<PanelOptions>);
 

@@ -50,6 +50,9 @@ describe("quorate sim", () => {
     const lines = readFileSync(file, "utf8").trimEnd().split("\n");
     expect(JSON.parse(lines[0] ?? "")).toMatchObject({ name: "begin", seed: 3 });
     expect(JSON.parse(lines.at(-1) ?? "")).toMatchObject({ name: "end" });
+    // A refused command keeps the file.
+    await sim(["--seed", "3", "--scenario", "no-such", "--trace", file]);
+    expect(readFileSync(file, "utf8").trimEnd().split("\n")).toEqual(lines);
   });
 
   it("keeps standard output free for a trace that goes there", async () => {

@@ -1,5 +1,5 @@
 /** Runs `quorate sim`, according to its options. */
-import { closeSync, openSync, writeSync } from "node:fs";
+import { closeSync, openSync, writeFileSync } from "node:fs";
 
 import { traceInWords, type TraceLine, type TraceSink } from "../../simulator/index.ts";
 import type { CommandContext } from "../context.ts";
@@ -39,8 +39,10 @@ function listScenarios(context: CommandContext): ExitCode {
 
 /** One run with all details. */
 async function runOne(context: CommandContext, options: SimOptions, seed: number): Promise<ExitCode> {
+  // The runner checks the options. It comes first, because opening the trace empties its file.
+  const isTraced = (options.trace ?? options.log) !== undefined;
+  const runner = runnerFor(options, isTraced ? (line) => trace?.sink(line) : undefined);
   const trace = traceOf(options, context);
-  const runner = runnerFor(options, trace?.sink);
   const startedAt = performance.now();
   const result = await runner.runSeed(seed, context.interrupts);
   trace?.close();
@@ -87,7 +89,7 @@ function toFile(file: string): TraceOutput {
   const handle = openSync(file, "w");
   let waiting = "";
   const flush = (): void => {
-    writeSync(handle, waiting);
+    writeFileSync(handle, waiting);
     waiting = "";
   };
   return {
