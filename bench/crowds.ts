@@ -34,7 +34,7 @@ export async function benchCrowds(
     ],
     "Calls of group(), each with one write and without close()": [[1000, 10_000], handles],
     "Values of 900 KB": [[100, 1000], largeValues],
-    "Watches that are aborted together": [[1000, 10_000], watches],
+    "Watches of keys that nobody writes": [[1000, 10_000], async (host, size) => watches(host, size, writes)],
   };
   const tables: Record<string, Figures[]> = {};
   try {
@@ -127,18 +127,33 @@ async function largeValues(host: Host, size: number): Promise<Figures> {
   return { "one after the other/s": size / inOrder, "at once/s": size / atOnce, ratio: inOrder / atOnce };
 }
 
-async function watches(host: Host, size: number): Promise<Figures> {
+/** They begin 30,000 changes back, as after a failover, and are aborted together. */
+async function watches(host: Host, size: number, writes: () => Promise<number>): Promise<Figures> {
   const { map } = host.group().state;
+  const without = await writes();
+  const from = await map.put("other", 0);
+  for (let round = 0; round < 30; round++)
+    await Promise.all(Array.from({ length: 1000 }, async (_, at) => map.put(`other/${at}`, round)));
   const over = new AbortController();
   const ends = Array.from({ length: size }, async (_, at) => {
-    for await (const { key } of map.watch(`quiet/${at}/`, { signal: over.signal }))
+    for await (const { key } of map.watch(`quiet/${at}/`, { from, signal: over.signal }))
       throw new Error(`nobody writes ${key}`);
   });
-  await sleep(1000);
+  // The agent serves watches in their order.
+  const caughtUp = await secondsOf(async () => {
+    for await (const _ of map.watch("other", { from })) break;
+  });
+  const meanwhile = await writes();
   const seconds = await secondsOf(async () => {
     over.abort();
     await Promise.all(ends);
   });
   const next = await secondsOf(async () => map.put("next", 1));
-  return { "ms until all end": seconds * 1000, "ends/s": size / seconds, "next write ms": next * 1000 };
+  return {
+    "ms to catch up": caughtUp * 1000,
+    "others' writes, of those without": meanwhile / without,
+    "ms until all end": seconds * 1000,
+    "ends/s": size / seconds,
+    "next write ms": next * 1000,
+  };
 }

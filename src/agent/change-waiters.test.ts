@@ -1,5 +1,5 @@
 /** Goal: each waiter gets exactly the changes of its keys. Method: random changes, compared with a separate search per waiter. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import type { Changes } from "../core/machine.ts";
 import { Prng } from "../core/prng.ts";
 import { ChangeHistory } from "../state/change-history.ts";
@@ -76,5 +76,51 @@ describe("calls that wait for changes", () => {
       expect(missed).toEqual([]);
     }
     expect(heard).toBeGreaterThan(100);
+  });
+});
+
+describe("three thousand calls that wait for one key", () => {
+  function crowd() {
+    const state = new State();
+    const waiters = new ChangeWaiters();
+    const filter = encodeQuestion("map", encodeMapFilter("a"));
+    const heard: Changes[] = [];
+    const passed = vi.fn<(through: number) => void>();
+    const cancels = Array.from({ length: 3000 }, () =>
+      waiters.add({ filter, from: 1, dueAt: 1, done: (found) => void heard.push(found), passed }),
+    );
+    do state.write("map", "b");
+    while (waiters.look(state, 0));
+    return { state, waiters, heard, passed, cancels };
+  }
+
+  test("cost one search when another key changes", () => {
+    const { state, waiters } = crowd();
+    const changes = vi.spyOn(state, "changes");
+    state.write("map", "b");
+    waiters.look(state, 0);
+    expect(changes).toHaveBeenCalledOnce();
+  });
+
+  test("are answered in several turns, and none passes over the change meanwhile", () => {
+    const { state, waiters, heard, passed, cancels } = crowd();
+    state.write("map", "a");
+    const index = state.applied;
+    expect(waiters.look(state, 1)).toBe(true);
+    expect(heard).toHaveLength(1024);
+    cancels.at(-1)!();
+    expect(passed).toHaveBeenCalledExactlyOnceWith(index - 1);
+    do state.write("map", "a");
+    while (waiters.look(state, 1));
+    expect(
+      heard.filter((found) => found.kind === "changes" && found.changes[0]?.index === index),
+    ).toHaveLength(2999);
+  });
+
+  test("learn in several turns how far the log has come, once they are due", () => {
+    const { state, waiters, heard } = crowd();
+    expect([1, 2, 3].map((now) => waiters.look(state, now))).toEqual([true, true, false]);
+    expect(heard).toHaveLength(3000);
+    expect(heard.at(-1)).toEqual({ kind: "changes", changes: [], through: state.applied });
   });
 });

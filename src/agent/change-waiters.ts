@@ -26,13 +26,13 @@ export interface ChangesWanted {
 
 /** Up to this many prefixes are searched one by one, which avoids copying unrelated changes. */
 const fewStarts = 8;
+/** We check or answer this many waiters in one turn, so that heartbeats and other clients get theirs. */
+const waitersPerTurnMax = 1024;
 
 interface Waiter extends ChangesWanted {
   readonly machine: Machine;
   /** The filter as a string of one character per byte, for use as a map key. */
   readonly start: string;
-  /** The last check found no change at or after `from`, so only later changes matter. */
-  isCurrent: boolean;
 }
 
 /** The waiting calls for one state machine. */
@@ -41,10 +41,8 @@ class Machine {
   readonly byStart = new Map<string, Set<Waiter>>();
   /** The number of distinct prefixes of each length. */
   readonly lengths = new Map<number, number>();
-  /** Current waiters have no change up to this index. Undefined before the first check. */
+  /** Waiters that are not pending have no change up to this index. Undefined before the first check. */
   through: number | undefined;
-  /** The value of `through` before the current check. */
-  before = 0;
 
   constructor(name: string) {
     this.name = name;
@@ -55,7 +53,8 @@ export class ChangeWaiters {
   readonly #machines = new Map<string, Machine>();
   /** Oldest first. */
   readonly #waiters = new Set<Waiter>();
-  readonly #newcomers = new Set<Waiter>();
+  /** The waiters that are new or may have a change, each with the index to read from. */
+  readonly #pending = new Map<Waiter, number>();
 
   get count(): number {
     return this.#waiters.size;
@@ -67,58 +66,69 @@ export class ChangeWaiters {
     const machine = this.#machines.get(name) ?? new Machine(name);
     this.#machines.set(name, machine);
     // No spread: V8 would give each of these objects a hidden class of its own.
-    const waiter: Waiter = { filter, from, dueAt, done, passed, machine, start, isCurrent: false };
+    const waiter: Waiter = { filter, from, dueAt, done, passed, machine, start };
     const same = machine.byStart.get(start);
     if (same === undefined) {
       machine.byStart.set(start, new Set([waiter]));
       machine.lengths.set(start.length, (machine.lengths.get(start.length) ?? 0) + 1);
     } else same.add(waiter);
     this.#waiters.add(waiter);
-    this.#newcomers.add(waiter);
+    this.#pending.set(waiter, from);
     return () => {
       if (!this.#waiters.has(waiter)) return;
+      const next = this.#nextOf(waiter);
       this.#delete(waiter);
-      if (waiter.isCurrent) waiter.passed?.(Math.max(waiter.from - 1, machine.through ?? 0));
+      if (next > from) passed?.(next - 1);
     };
   }
 
   clear(): void {
     this.#machines.clear();
     this.#waiters.clear();
-    this.#newcomers.clear();
+    this.#pending.clear();
   }
 
-  /** Answers the waiters that have a change or are due. `now`: in the unit of `dueAt`. */
-  look(state: Watched, now: number): void {
-    const awake = new Set(this.#newcomers);
-    this.#newcomers.clear();
+  /** Answers the waiters that have a change or are due. `now`: in the unit of `dueAt`. True: some are left for the next turn. */
+  look(state: Watched, now: number): boolean {
+    const { applied } = state;
     for (const machine of this.#machines.values()) {
-      machine.before = machine.through ?? state.applied;
-      wake(machine, state, awake);
-      machine.through = state.applied;
+      for (const waiters of concerned(machine, state))
+        for (const waiter of waiters) this.#pending.set(waiter, this.#nextOf(waiter));
+      machine.through = applied;
+    }
+    let count = 0;
+    for (const [waiter, next] of this.#pending) {
+      if (++count > waitersPerTurnMax) return true;
+      this.#pending.delete(waiter);
+      // An answer in this loop may have added the waiter, and its machine.
+      waiter.machine.through = applied;
+      if (applied < next) continue;
+      const found = state.changes(waiter.filter, next, limits.watchAnswerChangesMax);
+      if (isNews(found)) this.#answer(waiter, found);
     }
     for (const waiter of this.#waiters) {
       if (waiter.dueAt > now) break;
-      awake.add(waiter);
+      if (applied < waiter.from || this.#pending.has(waiter)) continue;
+      if (++count > waitersPerTurnMax) return true;
+      this.#answer(waiter, { kind: "changes", changes: [], through: applied });
     }
-    for (const waiter of awake) {
-      const { from, filter, isCurrent, machine } = waiter;
-      waiter.isCurrent = true;
-      if (state.applied < from || !this.#waiters.has(waiter)) continue;
-      const first = isCurrent ? Math.max(from, machine.before + 1) : from;
-      const found = state.changes(filter, first, limits.watchAnswerChangesMax);
-      const isNews = found.kind === "compacted" || found.changes.length > 0;
-      if (isNews || (waiter.dueAt <= now && found.through >= from)) {
-        this.#delete(waiter);
-        waiter.done(found);
-      }
-    }
+    return false;
+  }
+
+  /** The first index at which the waiter may have a change. */
+  #nextOf(waiter: Waiter): number {
+    return this.#pending.get(waiter) ?? Math.max(waiter.from, (waiter.machine.through ?? 0) + 1);
+  }
+
+  #answer(waiter: Waiter, changes: Changes): void {
+    this.#delete(waiter);
+    waiter.done(changes);
   }
 
   #delete(waiter: Waiter): void {
     const { machine, start } = waiter;
     this.#waiters.delete(waiter);
-    this.#newcomers.delete(waiter);
+    this.#pending.delete(waiter);
     const same = machine.byStart.get(start);
     same?.delete(waiter);
     if (same?.size !== 0) return;
@@ -130,21 +140,29 @@ export class ChangeWaiters {
   }
 }
 
-/** Adds to `awake` the waiters that the changes since the last check may concern. */
-function wake({ name, byStart, lengths, through }: Machine, state: Watched, awake: Set<Waiter>): void {
-  if (through === undefined || through >= state.applied) return;
-  for (let from = through + 1; byStart.size > fewStarts;) {
+/** The waiters, grouped by prefix, that the changes since the last check may concern. */
+function concerned({ name, byStart, lengths, through }: Machine, state: Watched): Iterable<Set<Waiter>> {
+  if (through === undefined || through >= state.applied) return [];
+  if (byStart.size <= fewStarts)
+    return [...byStart.values()].filter(([first]) => isNews(state.changes(first!.filter, through + 1, 1)));
+  const groups = new Set<Set<Waiter>>();
+  for (let from = through + 1; ;) {
     const found = state.changes(bytesOf(name), from, limits.watchAnswerChangesMax);
-    if (found.kind === "compacted") break;
-    if (found.changes.length === 0) return;
+    if (found.kind === "compacted") return byStart.values();
+    if (found.changes.length === 0) return groups;
     for (const { bytes } of found.changes) {
       const key = name + textOf(changedKey(bytes));
-      for (const length of lengths.keys())
-        for (const waiter of byStart.get(key.slice(0, length)) ?? []) awake.add(waiter);
+      for (const length of lengths.keys()) {
+        const waiters = byStart.get(key.slice(0, length));
+        if (waiters !== undefined) groups.add(waiters);
+      }
     }
     from = found.through + 1;
   }
-  for (const waiters of byStart.values()) for (const waiter of waiters) awake.add(waiter);
+}
+
+function isNews(found: Changes): boolean {
+  return found.kind === "compacted" || found.changes.length > 0;
 }
 
 function textOf(bytes: Uint8Array): string {

@@ -550,7 +550,7 @@ export class GroupHub implements GroupObserver {
   #checkPolls(): void {
     if (this.#closed) return;
     const state = this.#watchers.count === 0 ? undefined : this.#readable;
-    if (state !== undefined) this.#watchers.look(state, this.#clock.monotonic());
+    if (state !== undefined && this.#watchers.look(state, this.#clock.monotonic())) this.#schedulePolls();
     for (const poll of this.#polls) if (poll.check()) this.#polls.delete(poll);
   }
 }

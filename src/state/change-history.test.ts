@@ -1,7 +1,7 @@
 /** Compares the ring of changes with a plain list. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { encodeText } from "../core/index.ts";
+import { encodeText, Prng } from "../core/index.ts";
 import { ChangeHistory } from "./change-history.ts";
 import { decodeMapChange } from "./map-record.ts";
 import { recordOf } from "./test-map.ts";
@@ -96,5 +96,48 @@ describe("a history of changes", () => {
     expect(read(history, "", 10)).toEqual([]);
     history.push("deleted", 12, recordOf("k", new Uint8Array(0)));
     expect(read(history, "", 10)).toEqual([{ version: 12, key: "k", value: undefined }]);
+  });
+});
+
+describe("a history that many watchers read", () => {
+  it("skips no change of theirs, while it wraps around and is reset", () => {
+    const prng = new Prng(1);
+    const letters = ["a", "b", "ä", "\0", "\uE000", "😀"];
+    const text = (): string =>
+      Array.from({ length: prng.between(3, 5) }, () => letters[prng.between(0, 5)]).join("");
+    const history = new ChangeHistory(1700);
+    let all: Known[] = [];
+    for (let version = 1; version <= 8000; version++) {
+      // The value looks like more of the key.
+      const change = { version, key: text(), value: encodeText("aa") };
+      history.push("written", version, recordOf(change.key, change.value));
+      all.push(change);
+      for (let count = 0; count < 100 && version % 400 === 0; count++) {
+        const wanted = all.slice(-prng.between(1000, 1700));
+        const prefix = text();
+        expect(read(history, prefix, wanted[0]!.version)).toEqual(
+          wanted.filter(({ key }) => key.startsWith(prefix)),
+        );
+      }
+      if (version !== 4000) continue;
+      history.reset(version + 1);
+      all = [];
+    }
+  });
+
+  it("compares each prefix with few of the keys", () => {
+    const history = new ChangeHistory();
+    for (let version = 1; version <= 10_300; version++)
+      history.push("written", version, recordOf(`${version}`, value(1, 1)));
+    for (let count = 0; count < 20; count++) read(history, "other", 1);
+    let comparisons = 0;
+    const prefix = new Proxy(encodeText("5/"), {
+      get: (bytes, name): unknown => {
+        if (name === "0") comparisons += 1;
+        return Reflect.get(bytes, name);
+      },
+    });
+    expect(history.read(prefix, 1, 1000)).toEqual({ kind: "changes", changes: [], through: 10_300 });
+    expect(comparisons).toBeLessThan(400);
   });
 });

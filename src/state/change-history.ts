@@ -2,26 +2,37 @@
  * The latest changes of a map, for watchers. Stored as bytes in a ring buffer, because an object for each change would
  * burden the garbage collector for as long as it is kept. The ring grows to its limit, then overwrites the oldest
  * changes. Not part of the replicated state: an agent that restored a snapshot has fewer.
+ *
+ * After a failover, thousands of watchers search the same changes for different prefixes. So we sort the keys of a block of
+ * changes once it is read often, and skip the block if none has the prefix.
  */
 import {
   assert,
   type Changes,
-  hasAt,
   limits,
   type MachineChange,
   Queue,
-  readUint16,
   readUint32,
   readUint53,
   writeUint32,
   writeUint53,
 } from "../core/index.ts";
 import { firstPosition } from "../core/search.ts";
-import { keyStart } from "./map-record.ts";
+import { compareKeys } from "./key-order.ts";
+import { keyEnd, keyStart } from "./map-record.ts";
 
 const ringBytesAtFirst = 1024;
 /** Each change is preceded by its version and length. */
 const headBytes = 12;
+const changesPerBlock = 512;
+/** Sorting a block costs about as much as this many scans. */
+const scansBeforeSorting = 16;
+
+interface Block {
+  scans: number;
+  /** The positions of its changes within the block, ordered by key. */
+  byKey?: Uint16Array;
+}
 
 export class ChangeHistory {
   readonly #changesMax: number;
@@ -32,6 +43,10 @@ export class ChangeHistory {
   #end = 0;
   /** The history is complete from this index on. */
   #earliest = 1;
+  /** The number of changes before the oldest. Blocks count from the first change ever. */
+  #dropped = 0;
+  /** The blocks that were read and still have all their changes, by number. */
+  readonly #blocks = new Map<number, Block>();
 
   constructor(changesMax: number = limits.watchHistoryMax, bytesMax: number = limits.watchHistoryBytesMax) {
     this.#changesMax = changesMax;
@@ -57,6 +72,7 @@ export class ChangeHistory {
     this.#starts = new Queue();
     this.#end = 0;
     this.#earliest = earliest;
+    this.#blocks.clear();
   }
 
   /**
@@ -69,24 +85,60 @@ export class ChangeHistory {
       if (from !== 0 || this.#earliest !== 1) return { kind: "compacted", earliest: this.#earliest };
     }
     const changes: MachineChange[] = [];
-    let through = Math.max(from - 1, 0);
     let byteLength = 0;
     const { count } = this.#starts;
     const first = firstPosition(0, count, (place) => this.#versionAt(place) >= from);
-    for (let place = first; place < count; place++) {
+    for (let place = this.#find(prefix, first); place < count; place = this.#find(prefix, place + 1)) {
       const bytes = this.#at(place);
       const index = this.#versionAt(place);
-      if (readUint16(bytes, 1) >= prefix.length && hasAt(bytes, 1 + keyStart, prefix)) {
-        byteLength += bytes.length;
-        const isFull =
-          changes.length >= changesMax || (changes.length > 0 && byteLength > limits.mapRangeBytesMax);
-        if (isFull && changes.at(-1)?.index !== index)
-          return { kind: "changes", changes, through: index - 1 };
-        changes.push({ index, bytes: bytes.slice() });
-      }
-      through = index;
+      byteLength += bytes.length;
+      const isFull =
+        changes.length >= changesMax || (changes.length > 0 && byteLength > limits.mapRangeBytesMax);
+      if (isFull && changes.at(-1)?.index !== index) return { kind: "changes", changes, through: index - 1 };
+      changes.push({ index, bytes: bytes.slice() });
     }
+    const through = first < count ? this.#versionAt(count - 1) : Math.max(from - 1, 0);
     return { kind: "changes", changes, through };
+  }
+
+  /** The first place from `first` on whose key has the prefix, or the end. */
+  #find(prefix: Uint8Array, first: number): number {
+    let place = first;
+    while (place < this.#starts.count && this.#compare(place, prefix, 0, prefix.length, prefix.length) !== 0)
+      place += this.#maySkipBlock(place, prefix) ? changesPerBlock : 1;
+    return place;
+  }
+
+  /** Whether a whole block begins at this place, and we know that none of its keys has the prefix. */
+  #maySkipBlock(place: number, prefix: Uint8Array): boolean {
+    const position = this.#dropped + place;
+    if (position % changesPerBlock !== 0 || place + changesPerBlock > this.#starts.count) return false;
+    const block = this.#blocks.get(position / changesPerBlock) ?? { scans: 0 };
+    this.#blocks.set(position / changesPerBlock, block);
+    if (++block.scans <= scansBeforeSorting) return false;
+    const byKey = (block.byKey ??= this.#sortBlock(place));
+    const compare = (at: number): number =>
+      this.#compare(place + byKey[at]!, prefix, 0, prefix.length, prefix.length);
+    const found = firstPosition(0, changesPerBlock, (at) => compare(at) >= 0);
+    return found === changesPerBlock || compare(found) !== 0;
+  }
+
+  #sortBlock(place: number): Uint16Array {
+    return Uint16Array.from({ length: changesPerBlock }, (_, at) => at).sort((one, other) => {
+      const record = this.#recordAt(place + other);
+      return this.#compare(place + one, this.#ring, record + keyStart, keyEnd(this.#ring, record));
+    });
+  }
+
+  /** Compares the key at this place, or its first `bytesMax`, with `bytes[from … to)`. */
+  #compare(place: number, bytes: Uint8Array, from: number, to: number, bytesMax = 0xffff): number {
+    const record = this.#recordAt(place);
+    const end = Math.min(keyEnd(this.#ring, record), record + keyStart + bytesMax);
+    return compareKeys(this.#ring, record + keyStart, end, bytes, from, to);
+  }
+
+  #recordAt(place: number): number {
+    return this.#starts.at(place) + headBytes + 1;
   }
 
   #versionAt(place: number): number {
@@ -102,6 +154,8 @@ export class ChangeHistory {
   #forgetOldest(): void {
     this.#earliest = this.#versionAt(0) + 1;
     this.#starts.take();
+    if (this.#dropped % changesPerBlock === 0) this.#blocks.delete(this.#dropped / changesPerBlock);
+    this.#dropped += 1;
   }
 
   /** Finds space: the ring grows up to its limit, then the oldest changes are dropped. */
