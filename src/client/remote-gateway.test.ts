@@ -1,5 +1,5 @@
 import { connect, createServer } from "node:net";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { FakeAgent, fakeCluster } from "../../test/support/fake-agent.ts";
 import type { FakeGroup } from "../../test/support/fake-group.ts";
 import { failure, freePort, pause, until } from "../../test/support/runtime.ts";
@@ -285,17 +285,26 @@ describe("questions", () => {
     expect(log.filter((line) => line === "interrupted")).toHaveLength(2);
   });
 
-  test("beyond the limit of a connection are refused, not kept", async () => {
+  test("beyond the limit of a connection are refused, not kept; watches leave room for reads", async () => {
+    using warn = vi.spyOn(process, "emitWarning").mockReturnValue();
     const { agents } = await fakeCluster(1);
     const { gateway, log } = client({ agents: [agents[0]!.address] });
     await until(() => log.includes("interrupted"), "an agent is found");
     for (let count = 0; count < limits.clientRequestsMax; count++)
       gateway.entries(1, () => log.push("never"));
     const got: unknown[] = [];
-    gateway.query(question, "local", (result) => got.push(result));
     gateway.entries(1, (result) => got.push(result));
+    for (let count = 0; count <= limits.clientRequestsReserved; count++)
+      gateway.query(question, "local", (result) => got.push({ count, ...result }));
     await until(() => got.length === 2, "they are refused");
-    expect(got).toMatchObject([{ kind: "refused", refusal: { kind: "overloaded" } }, { kind: "lost" }]);
+    expect(got).toMatchObject([
+      { kind: "lost" },
+      { count: limits.clientRequestsReserved, kind: "refused", refusal: { kind: "overloaded" } },
+    ]);
+    expect(warn).toHaveBeenCalledExactlyOnceWith(
+      expect.stringContaining("16384 open watches"),
+      "QuorateWarning",
+    );
   });
 });
 

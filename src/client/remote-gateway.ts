@@ -82,6 +82,7 @@ export class RemoteGateway extends AskingGateway {
   #status: GroupStatus | undefined;
   #problem: QuorateError | undefined;
   #closed = false;
+  #hasWarned = false;
 
   /** Made by `ClientPool.gateway`. */
   constructor(pool: ClientPool, group: GroupName, onClose: () => void) {
@@ -220,6 +221,7 @@ export class RemoteGateway extends AskingGateway {
   #ask(call: Call, link: ClientLink): void {
     call.takeBack = link.ask(call.kind, this.group, call.question, (answer, failure) => {
       call.takeBack = undefined;
+      if (failure === "overloaded" && call.kind !== "query") this.#warnOfOverload();
       const isOver =
         answer !== undefined ||
         typeof failure === "object" ||
@@ -232,6 +234,14 @@ export class RemoteGateway extends AskingGateway {
       // Otherwise keep the call, and retry it at the next agent.
       else if (failure !== undefined) this.#groupFailed(this.#current, failure);
     });
+  }
+
+  /** A watch has no deadline, so its caller would never learn why it hears nothing. */
+  #warnOfOverload(): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    const what = `A connection has ${limits.clientRequestsMax} open watches and reads, so further ones wait.`;
+    process.emitWarning(`${what} Watch a common prefix, or call connect() once more.`, "QuorateWarning");
   }
 
   // ── finding an agent ──
@@ -454,8 +464,8 @@ function leadership(status: GroupStatus | undefined): string {
 
 const tooManyRequests: Refusal = {
   kind: "overloaded",
-  inFlight: limits.clientRequestsMax,
-  inFlightMax: limits.clientRequestsMax,
+  inFlight: limits.clientRequestsMax + limits.clientRequestsReserved,
+  inFlightMax: limits.clientRequestsMax + limits.clientRequestsReserved,
 };
 
 function overloaded(link: ClientLink): Refusal {

@@ -273,8 +273,10 @@ const declared = {
   socketBufferBytesMax: 262_144, // 256 KiB
   /** agent: Bytes queued for one peer that is slow or disconnected. More: the oldest `stream` messages are dropped, and the protocol sends them again. A client that sends faster than its agent reads is refused as overloaded. */
   linkQueueBytesMax: 16_777_216, // 16 MiB
-  /** agent: Unanswered requests of one client connection. Further commands are read once some are answered. Other requests are refused as overloaded. */
+  /** agent: Unanswered requests of one client connection. Further commands are read once some are answered. Each open watch is a request: further ones retry until there is room, and the client warns. */
   clientRequestsMax: 16_384,
+  /** agent: Reads and orders that a connection may have beyond `clientRequestsMax`, so that its watches can't block them. More are refused as overloaded. */
+  clientRequestsReserved: 1024,
   /** agent: Clients of one agent. It turns a further one away with `OVERLOADED`, and the client tries the next agent. */
   clientConnectionsMax: 1024,
   /** Connections that have not completed the handshake. One more closes the oldest. A pool may open all its connections before it uses one. */

@@ -287,7 +287,11 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     begin: (settle: Settle) => Cancel | undefined,
   ): void {
     if (this.#requests.has(number)) throw new MalformedError(`the request number ${number} is in use`);
-    if (this.#requests.isFull) {
+    const mayBeLongPoll = mayWait && kind !== "queryAnswer";
+    if (
+      this.#requests.count >=
+      limits.clientRequestsMax + (mayBeLongPoll ? 0 : limits.clientRequestsReserved)
+    ) {
       this.#fail(group, number, "overloaded");
       return;
     }

@@ -2,7 +2,6 @@
  * One client's requests in flight. While the client does not read its answers, its read-only requests are deferred, since they
  * are smaller than their answers. They restart once there is room.
  */
-import { limits } from "../../core/limits.ts";
 import { NumberTable } from "../../core/number-table.ts";
 import type { Cancel } from "../../net/gateway.ts";
 
@@ -38,8 +37,8 @@ export class ClientRequests {
     this.#isBehind = isBehind;
   }
 
-  get isFull(): boolean {
-    return this.#requests.count >= limits.clientRequestsMax;
+  get count(): number {
+    return this.#requests.count;
   }
 
   has(number: number): boolean {
