@@ -15,6 +15,7 @@ import {
   type RetryAnswer,
   type TaskPlace,
 } from "../state/index.ts";
+import type { Cancel } from "../net/gateway.ts";
 import { closedError, tooOldError } from "./call.ts";
 import type { GroupClient } from "./group-client.ts";
 import { checkTaskTtlMs, HeldTask, type ClaimedTask, type Task } from "./held-task.ts";
@@ -35,7 +36,7 @@ import {
   type Checks,
   type ReadCall,
 } from "./options.ts";
-import { checkWork, doTasks, type WorkOptions } from "./queue-workers.ts";
+import { checkWork, type Claim, doTasks, type OnWait, type WorkOptions } from "./queue-workers.ts";
 import { stopListeningToAbort, listenToAbort } from "./signals.ts";
 import { clockTickMs } from "./keep-alive.ts";
 import { TableClient } from "./table-client.ts";
@@ -134,15 +135,13 @@ type Table = TableClient<QueueState>;
 
 export function queueFace<V extends Json>(client: GroupClient, machine: string): QueueFace<V> {
   const table: Table = new TableClient(client, machine, { of: "queue" });
-  const claim = async (queue: string, options?: ClaimOptions): Promise<HeldTask<V> | undefined> =>
-    new TaskClaim<V>(table, queue, options).wait();
   const get: QueueFace["get"] = async (queue, call) => {
     const read = checkRead(call);
     return noticed(table, (await table.get(queue, read)) as QueueState, read);
   };
   return {
     enqueue: async (queue, value, options) => enqueue(table, queue, value, options),
-    claim,
+    claim: async (queue, options) => new TaskClaim<V>(table, queue, options).wait(),
     work: async (queue, run, options) => {
       const name = table.named(queue);
       const work = checkWork(run, options);
@@ -150,8 +149,9 @@ export function queueFace<V extends Json>(client: GroupClient, machine: string):
       const closing = new AbortController();
       const cancelAbort = client.beforeClosing(async () => closing.abort());
       const signal = AbortSignal.any([closing.signal, ...(work.signal === undefined ? [] : [work.signal])]);
+      const claim: Claim<V> = (want, onWait) => new TaskClaim<V>(table, name, want).wait(onWait);
       try {
-        await doTasks({ ...work, signal }, async (want) => claim(name, want), client.clock);
+        await doTasks({ ...work, signal }, claim, client.clock);
       } finally {
         cancelAbort();
       }
@@ -227,11 +227,24 @@ async function enqueue(
 
 /**
  * Only commands make the queue notice expired claims and due tasks. So if something is due, run `look` and use its
- * answer.
+ * answer. A command handles only some of them, so we repeat it, for half the call's time at most.
  */
 async function noticed(table: Table, seen: QueueState, { at, ...wait }: CheckedRead): Promise<QueueState> {
-  if (at === "local" || seen.dueAtMs === undefined || seen.dueAtMs > Date.now()) return seen;
-  return (await table.commandToRead<QueueState>("look", { name: seen.name }, wait)).answer;
+  const { clock } = table.client;
+  const deadlineMs = clock.nowMs() + wait.timeoutMs;
+  let queue = seen;
+  for (
+    let timeoutMs = wait.timeoutMs;
+    timeoutMs > wait.timeoutMs / 2;
+    timeoutMs = deadlineMs - clock.nowMs()
+  ) {
+    if (at === "local" || queue.dueAtMs === undefined || queue.dueAtMs > Date.now()) break;
+    const { name, delayed, claimed } = queue;
+    queue = (await table.commandToRead<QueueState>("look", { name }, { ...wait, timeoutMs })).answer;
+    // Our clock may be ahead of the group's.
+    if (delayed + claimed - queue.delayed - queue.claimed < limits.tasksDuePerCommandMax) break;
+  }
+  return queue;
 }
 
 /** One call of `claim`, until it has a task or stops waiting. */
@@ -263,7 +276,8 @@ class TaskClaim<V extends Json> {
     this.#signal = signal;
   }
 
-  async wait(): Promise<HeldTask<V> | undefined> {
+  /** `onWait` works only together with a signal. */
+  async wait(onWait?: OnWait): Promise<HeldTask<V> | undefined> {
     const signal = this.#signal;
     const { client } = this.#table;
     // A new signal costs as much as the rest of a claim, so we make one only to combine the caller's signal with the client's.
@@ -272,7 +286,12 @@ class TaskClaim<V extends Json> {
     const listener = { aborted: (): void => both?.abort() };
     if (signal?.aborted === true) both?.abort();
     else listenToAbort(signal, listener);
-    const waiting = this.#wait(over);
+    let isStopped = false;
+    const stop = (): void => {
+      isStopped = true;
+      both?.abort();
+    };
+    const waiting = this.#wait(over, () => onWait?.(stop));
     // Unless the caller gets a task, leave the queue, so that no task is handed to a worker that is gone.
     const left = waiting.then(
       async (task) => task ?? this.#leave(),
@@ -286,6 +305,7 @@ class TaskClaim<V extends Json> {
     try {
       return await waiting;
     } catch (error) {
+      if (isStopped) return undefined;
       const isClosing = over.aborted && signal?.aborted !== true;
       throw isClosing ? closedError() : error;
     } finally {
@@ -294,7 +314,7 @@ class TaskClaim<V extends Json> {
   }
 
   /** Waits for a task or the deadline. Asks when notified, when a delayed task is due, and at least every `lookMs`. */
-  async #wait(signal: AbortSignal): Promise<HeldTask<V> | undefined> {
+  async #wait(signal: AbortSignal, waits: () => Cancel | undefined): Promise<HeldTask<V> | undefined> {
     const { clock } = this.#table.client;
     const { name, worker, ttlMs } = this.#argument;
     const deadlineMs = this.#deadlineMs;
@@ -316,7 +336,9 @@ class TaskClaim<V extends Json> {
       }
       const newsTimeoutMs = Math.min(pauseMs, answer.dueMs + 1, deadlineMs - clock.nowMs());
       if (newsTimeoutMs <= 0) return undefined;
-      await this.#table.waitForNews(queueTopic(name, worker), index, { timeoutMs: newsTimeoutMs, signal });
+      await this.#table
+        .waitForNews(queueTopic(name, worker), index, { timeoutMs: newsTimeoutMs, signal })
+        .finally(waits());
     }
   }
 

@@ -364,3 +364,66 @@ describe("many workers", () => {
     },
   );
 });
+
+describe("hundreds of workers in one call", () => {
+  const concurrency = 300;
+
+  /** Each task takes a second. */
+  async function crowd() {
+    const { small, join, during } = world();
+    const { queues } = join("ann");
+    const begun: string[] = [];
+    const over = new AbortController();
+    const run = async ({ value }: Task<string>): Promise<void> => {
+      begun.push(value);
+      return new Promise((resolve) => small.after(1000, resolve));
+    };
+    const work = queues.work("mail", run, { concurrency, signal: over.signal });
+    await small.pass(100);
+    const enqueue = async (count: number, apartMs = 0): Promise<number[]> =>
+      during(
+        100,
+        Promise.all(
+          Array.from({ length: count }, async (_, at) =>
+            queues.enqueue("mail", `${at}`, { delayMs: at * apartMs }),
+          ),
+        ),
+      );
+    return { small, queues, begun, enqueue, over, work };
+  }
+
+  it("all take part in each burst, and all end", async () => {
+    const { small, queues, begun, enqueue, over, work } = await crowd();
+    for (let burst = 0; burst < 2; burst++) {
+      await enqueue(concurrency + 1);
+      await small.pass(500);
+      expect(begun.splice(0)).toHaveLength(concurrency);
+      await small.pass(2000);
+      expect(begun.splice(0)).toHaveLength(1);
+      expect(await small.during(100, queues.get("mail"))).toMatchObject({ claimed: 0, waiting: 16 });
+    }
+    over.abort();
+    await small.during(100, work);
+    expect(await small.during(100, queues.list())).toEqual([]);
+  });
+
+  it("begin delayed tasks on time, and don't all ask for each", async () => {
+    const { small, begun, enqueue } = await crowd();
+    const [first] = await enqueue(40, 40);
+    await small.pass(1600);
+    expect(begun).toHaveLength(40);
+    const [last] = await enqueue(1);
+    // An id is a log index.
+    expect((last! - first!) / 40).toBeLessThan(30);
+  });
+});
+
+it("a queue counts all tasks whose delay is over as ready", async () => {
+  const { join, during } = world();
+  const { queues } = join("ann");
+  await during(
+    2000,
+    Promise.all(Array.from({ length: 250 }, async () => queues.enqueue("mail", "", { delayMs: 1000 }))),
+  );
+  expect(await during(500, queues.get("mail"))).toMatchObject({ ready: 250, delayed: 0 });
+});

@@ -5,6 +5,8 @@ import type { Json } from "../state/index.ts";
 import { asUnknownOutcome, isTemporary } from "./call.ts";
 import type { FaceClock } from "../platform/face-clock.ts";
 import { checkTaskTtlMs, type HeldTask, type Task } from "./held-task.ts";
+import { IdleWorkers, waitingWorkersMax } from "./idle-workers.ts";
+import type { Cancel } from "../net/gateway.ts";
 import { checker, checkSignal, checkWhole, type Checks } from "./options.ts";
 import { stopListeningToAbort, listenToAbort } from "./signals.ts";
 
@@ -95,13 +97,18 @@ export interface Want {
   readonly signal: AbortSignal | undefined;
 }
 
+/** Called whenever a claim begins to wait for a task, and cancelled when that wait ends. `stop` ends the claim without a task. */
+export type OnWait = (stop: () => void) => Cancel;
+
+export type Claim<V extends Json> = (want: Want, onWait: OnWait) => Promise<HeldTask<V> | undefined>;
+
 /**
  * Resolves once the signal has aborted and all tasks that had begun are finished. Rejects if no more tasks can be
  * claimed.
  */
 export async function doTasks<V extends Json>(
   work: Work<V>,
-  claim: (want: Want) => Promise<HeldTask<V> | undefined>,
+  claim: Claim<V>,
   clock: FaceClock,
 ): Promise<void> {
   let hasBegun = false;
@@ -109,8 +116,11 @@ export async function doTasks<V extends Json>(
     hasBegun = true;
     return work.run(task);
   };
-  const workers = Array.from({ length: work.concurrency }, async () => {
-    return doOneByOne({ ...work, run }, claim, clock);
+  const idle = new IdleWorkers();
+  const workers = Array.from({ length: work.concurrency }, async (_, number) => {
+    if (number >= waitingWorkersMax) await idle.park();
+    // A parked worker replaces one that has ended, or ends for the same reason.
+    return doOneByOne({ ...work, run }, claim, idle, clock).finally(() => idle.wakeOne());
   });
   const ends = await Promise.allSettled(workers);
   const hint = "Tasks have been done: those that were not acknowledged come back by themselves.";
@@ -121,17 +131,28 @@ export async function doTasks<V extends Json>(
 
 async function doOneByOne<V extends Json>(
   work: Work<V>,
-  claim: (want: Want) => Promise<HeldTask<V> | undefined>,
+  claim: Claim<V>,
+  idle: IdleWorkers,
   clock: FaceClock,
 ): Promise<void> {
   const { signal, ttlMs } = work;
+  let parked: Promise<void> | undefined;
+  const onWait: OnWait = (stop) =>
+    idle.waits(() => {
+      parked = idle.park();
+      stop();
+    });
   const isOver = (): boolean => signal?.aborted === true;
   while (!isOver()) {
     try {
-      const task = await claim({ ttlMs, signal, timeoutMs: limits.callTimeoutMsMax });
+      const task = await claim({ ttlMs, signal, timeoutMs: limits.callTimeoutMsMax }, onWait);
       // The signal may have aborted while the claim was answered.
       if (isOver()) await task?.decline();
-      else if (task !== undefined) await attempt(work, task);
+      else if (task === undefined) await parked;
+      else {
+        idle.gotTask();
+        await attempt(work, task);
+      }
     } catch (error) {
       if (isOver()) return;
       if (!isTemporary(error)) throw error;
