@@ -6,9 +6,9 @@ import { asUnknownOutcome, isTemporary } from "./call.ts";
 import type { FaceClock } from "../platform/face-clock.ts";
 import { checkTaskTtlMs, type HeldTask, type Task } from "./held-task.ts";
 import { IdleWorkers, waitingWorkersMax } from "./idle-workers.ts";
-import type { Cancel } from "../net/gateway.ts";
 import { checker, checkSignal, checkWhole, type Checks } from "./options.ts";
 import { stopListeningToAbort, listenToAbort } from "./signals.ts";
+import type { OnWait } from "./task-claim.ts";
 
 /** Options of `work`. */
 export interface WorkOptions {
@@ -96,9 +96,6 @@ export interface Want {
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
 }
-
-/** Called whenever a claim begins to wait for a task, and cancelled when that wait ends. `stop` ends the claim without a task. */
-export type OnWait = (stop: () => void) => Cancel;
 
 export type Claim<V extends Json> = (want: Want, onWait: OnWait) => Promise<HeldTask<V> | undefined>;
 
