@@ -427,3 +427,20 @@ it("a queue counts all tasks whose delay is over as ready", async () => {
   );
   expect(await during(500, queues.get("mail"))).toMatchObject({ ready: 250, delayed: 0 });
 });
+
+it.each(["takes another task", "leaves"])(
+  "S27: a delayed task begins on time if the worker that heard of it %s",
+  async (what) => {
+    const { small, join, during } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    let task: Task<string> | undefined;
+    void ann.queues.claim("mail", long).then((claimed) => (task = claimed));
+    await small.pass(100);
+    void bob.queues.claim("mail", { timeoutMs: 500 });
+    await small.pass(100);
+    await during(200, ann.queues.enqueue("mail", "later", { delayMs: 1000 }));
+    if (what !== "leaves") void ann.queues.enqueue("mail", "now");
+    await small.pass(1000);
+    expect(task?.value).toBe("later");
+  },
+);

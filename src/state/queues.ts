@@ -215,6 +215,7 @@ function claim(table: Table, fields: Fields, context: TableContext): Json {
     } satisfies ClaimAnswer;
   }
   queue.save();
+  queue.passOnDelay();
   const { id, key, attempts: attempt, token } = task;
   return { kind: "task", id, value: valueOf(table, name, id), key, attempt, token } satisfies ClaimAnswer;
 }
@@ -229,6 +230,7 @@ function leave(table: Table, fields: Fields, context: TableContext): Json {
   const queue = new TaskQueue(table, fields.name("name"), context);
   queue.leave(worker);
   queue.save();
+  queue.passOnDelay();
   return null;
 }
 

@@ -13,6 +13,9 @@ import { assert, limits } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
 import { sortableNumber, type Table, type TableClock, type TableContext } from "./table.ts";
 
+/** A waiting worker asks again this often, in case a notification was lost. */
+export const workerLookMs = 10_000;
+
 /** `blocked`: waits for other tasks, or for an earlier one of the same key. */
 export type TaskState = "ready" | "delayed" | "blocked" | "claimed" | "dead";
 
@@ -273,6 +276,17 @@ export class TaskQueue {
         counts: { ...this.#counts },
         waiting,
       } satisfies QueueRow);
+  }
+
+  /**
+   * For a worker that stops waiting: it may be the only one that knew when a delay ends, so another one must ask. That one keeps its
+   * place, because earlier releases must reach the same state.
+   */
+  passOnDelay(): void {
+    const next = this.#waiting.at(-1);
+    if (next === undefined || this.#counts.delayed === 0) return;
+    if ((nextDueMs(this.#table, this.#name, this.#context) ?? 0) <= workerLookMs)
+      this.#table.notify(queueTopic(this.#name, next.worker), {});
   }
 
   /** Returns false if it was not waiting. */
