@@ -102,7 +102,7 @@ describe("three thousand calls that wait for one key", () => {
     expect(changes).toHaveBeenCalledOnce();
   });
 
-  test("are answered in several turns, and none passes over the change meanwhile", () => {
+  test("pitfall 70: S14: are answered in several turns, and none passes over the change meanwhile", () => {
     const { state, waiters, heard, passed, cancels } = crowd();
     state.write("map", "a");
     const index = state.applied;

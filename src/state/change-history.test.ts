@@ -100,7 +100,7 @@ describe("a history of changes", () => {
 });
 
 describe("a history that many watchers read", () => {
-  it("skips no change of theirs, while it wraps around and is reset", () => {
+  it("pitfall 70: S14: skips no change of theirs, while it wraps around and is reset", () => {
     const prng = new Prng(1);
     const letters = ["a", "b", "ä", "\0", "\uE000", "😀"];
     const text = (): string =>
