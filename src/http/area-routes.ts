@@ -108,7 +108,13 @@ export const areaRoutes: readonly Route[] = [
         request.signal,
         ({ claim: own, token: known, ttlMs }, call) => {
           const table = request.group().areas;
-          return renewGrant(table, { claim: own, ttlMs }, known, (read) => table.list(read), call);
+          return renewGrant(
+            table,
+            { claim: own, ttlMs },
+            known,
+            (read) => table.ask("withToken", { token: known }, read),
+            call,
+          );
         },
       ),
   }),

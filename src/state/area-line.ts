@@ -40,10 +40,10 @@ export class AreaLine {
         if (other.token > 0 && conflict(request, other)) this.#add(request, other);
     }
     for (const [at, request] of waiting.entries()) {
+      const behind = this.#behind(request.holder);
       for (const earlier of waiting.slice(0, at)) {
         // Don't queue behind a request that waits for us: that would be a deadlock.
-        if (conflict(request, earlier) && this.#path(earlier.holder, request.holder) === undefined)
-          this.#add(request, earlier);
+        if (conflict(request, earlier) && !behind.has(earlier.holder)) this.#add(request, earlier);
       }
     }
   }
@@ -54,8 +54,9 @@ export class AreaLine {
 
   /** A cycle in the wait-for graph, from this request's holder back to it. Only held areas can cause one. */
   circleOf(request: AreaRequest): readonly string[] | undefined {
+    const behind = this.#behind(request.holder);
     for (const { holder } of this.blockersOf(request)) {
-      const path = this.#path(holder, request.holder);
+      const path = behind.has(holder) ? this.#path(holder, request.holder) : undefined;
       if (path !== undefined) return [request.holder, ...path];
     }
     return undefined;
@@ -67,6 +68,14 @@ export class AreaLine {
       request.holder,
       (this.#waitsFor.get(request.holder) ?? new Set<string>()).add(blocker.holder),
     );
+  }
+
+  /** The holder, and all that wait for it, directly or through others. */
+  #behind(holder: string): ReadonlySet<string> {
+    const found = new Set([holder]);
+    for (const ahead of found)
+      for (const [waiter, blockers] of this.#waitsFor) if (blockers.has(ahead)) found.add(waiter);
+    return found;
   }
 
   /** Searches breadth first: a map is iterated in the order of insertion, new items included. */

@@ -2,7 +2,7 @@
  * Areas: who works on what. An area is held like a lease, but areas can contain each other, several are granted at once, and
  * others see the holder's intent. SPEC.md has the invariants.
  *
- * Each command reads all requests, because any of them may overlap. Their number is limited, and small in practice.
+ * Each command reads all requests, because any of them may overlap. Their number is limited, and we keep them decoded.
  */
 import { limits, MalformedError } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
@@ -55,6 +55,11 @@ export const areaParts: TableMachineParts = {
         request.until > clock.now ? [holderOf(request, clock)] : [],
       ),
     }),
+    withToken: (table, fields, clock) => {
+      const wanted = fields.value("token");
+      const found = requestsIn(table).filter(({ token, until }) => token === wanted && until > clock.now);
+      return found.map((request) => holderOf(request, clock));
+    },
   },
   // Answers name the areas of other clients.
   namesOf: () => undefined,
@@ -131,7 +136,7 @@ function end(table: Table, isMeant: (request: AreaRequest) => boolean, context: 
 
 /** Ends a request, and unblocks those that waited for it. */
 function remove(table: Table, request: AreaRequest, context: TableContext): void {
-  table.set(requestKey(request), { ...request, until: context.now });
+  table.setLazily(requestKey(request), { ...request, until: context.now });
   settle(table, context);
 }
 
@@ -144,26 +149,39 @@ function settle(table: Table, context: TableContext): readonly AreaRequest[] {
       table.notify(areaTopic(request.claim), { ...holderOf(request, context), ended: true });
     return false;
   });
+  if (isSameLine(requests, settled.get(table))) return requests;
   for (;;) {
     const line = new AreaLine(requests);
     const next = requests.find((request) => request.token === 0 && line.blockersOf(request).length === 0);
-    if (next === undefined) return requests;
+    if (next === undefined) break;
     // It keeps its deadline as a waiter. If it is alive, it is notified and renews before then.
     const granted = grant(table, next, context);
     requests = requests.map((request) => (request === next ? granted : request));
   }
+  settled.set(table, requests);
+  return requests;
+}
+
+/** A cache: the last requests of which none could be granted. Renewals don't change that. */
+const settled = new WeakMap<Table, readonly AreaRequest[]>();
+
+function isSameLine(one: readonly AreaRequest[], other: readonly AreaRequest[] = []): boolean {
+  return (
+    one.length === other.length &&
+    one.every(({ turn, token }, at) => turn === other[at]!.turn && token === other[at]!.token)
+  );
 }
 
 function grant(table: Table, request: AreaRequest, context: TableContext): AreaRequest {
   const granted = { ...request, token: context.nextToken(), since: context.time };
-  table.set(requestKey(granted), granted);
+  table.setLazily(requestKey(granted), granted);
   table.notify(areaTopic(granted.claim), holderOf(granted, context));
   return granted;
 }
 
 /** Never shortens the time: the holder may know only the longer promise. */
 function extend(table: Table, request: AreaRequest, ms: number, { now }: TableClock): void {
-  table.set(requestKey(request), { ...request, heard: now, until: Math.max(request.until, now + ms) });
+  table.setLazily(requestKey(request), { ...request, heard: now, until: Math.max(request.until, now + ms) });
 }
 
 function readRequest(fields: Fields, { index, proposer, time, now }: TableContext): AreaRequest {
@@ -197,7 +215,7 @@ function countAreas(requests: readonly AreaRequest[]): number {
 }
 
 function requestsIn(table: Table): readonly AreaRequest[] {
-  return table.rows<AreaRequest>("request ", limits.areasMax).map(({ value }) => value);
+  return table.rowsOften<AreaRequest>("request ", limits.areasMax).map(({ value }) => value);
 }
 
 function requestKey({ turn }: AreaRequest): string {

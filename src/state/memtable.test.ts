@@ -1,11 +1,15 @@
 /**
- * Goal: nobody can tell which rows of leases and queues are encoded yet. Method: two machines get the same random commands.
+ * Goal: nobody can tell which rows of leases, queues and areas are encoded yet. Method: two machines get the same random commands.
  * One is digested or restored after each, so it reads all rows from their bytes; the other never.
  */
 import { describe, expect, it } from "vitest";
 import { seedsTo } from "../../test/support/seeds.ts";
+import { hex } from "../../test/support/state-log.ts";
 import type { Json } from "../core/json.ts";
 import { Prng } from "../core/prng.ts";
+import { encodeText } from "../core/text.ts";
+import { areaParts } from "./areas.ts";
+import { digestOf } from "./hash.ts";
 import { leaseParts } from "./leases.ts";
 import { queueParts } from "./queues.ts";
 import type { TableMachineParts } from "./table.ts";
@@ -80,4 +84,30 @@ describe.each([
   it("S51: have the bytes that earlier programs gave them, also if the memtable overflows", () => {
     expect(compare(parts, 2, 1, 3000, 4000)).toBe(digest);
   });
+});
+
+it("S51: areas get the answers and bytes that earlier programs gave them, whatever is cached", () => {
+  const prng = new Prng(1);
+  const of = <T>(...choices: readonly T[]): T => choices[prng.between(0, choices.length - 1)]!;
+  const [restored, cached] = [new TestTable(areaParts), new TestTable(areaParts)];
+  const requests = Array.from({ length: 24 }, (_, at) => ({
+    claim: `${at}`,
+    areas: [of("a", "a/1", "a/2", "b", "c"), of("b/1", "b/2", "d", "e", "f")],
+    shared: prng.chance(0.3),
+    ttlMs: 900,
+    waitMs: 2000,
+  }));
+  let all = "";
+  for (let step = 0; step < 2000; step++) {
+    const [command, request] = [of("acquire", "acquire", "acquire", "renew", "release"), of(...requests)];
+    const [expected, answer] = [restored, cached].map((table) => {
+      table.timeMs += step % 40;
+      return JSON.stringify(table.call(`holder ${Number(request.claim) % 7}`, command, request));
+    });
+    expect(answer, `step ${step}`).toBe(expected);
+    restored.restore();
+    all += `${answer} ${restored.digest()}`;
+  }
+  expect(cached.digest()).toBe(restored.digest());
+  expect(hex(digestOf(encodeText(all)))).toBe("59cfd852ebce6c1164c330169d079d31");
 });

@@ -186,6 +186,13 @@ export class Table {
     return freshCount === 0 ? rows : rows.toSorted((a, b) => (a.key < b.key ? -1 : 1)).slice(0, count);
   }
 
+  /** Like `rows`, for rows of `setLazily` that every command reads. They must fit into the memtable. */
+  rowsOften<T>(prefix: string, count: number): readonly Row<T>[] {
+    const rows = this.rows<T>(prefix, count);
+    if (this.#records.hasPrefix(keyBytes(prefix))) for (const { key } of rows) this.getOften(key);
+    return rows;
+  }
+
   /** One page of the rows with this prefix, for a machine's `list`. `after`: where the previous page ended. */
   page<T>(prefix: string, fields: Fields): { readonly rows: readonly Row<T>[]; readonly next: Next } {
     const after = prefix + (fields.value("after") === undefined ? "" : fields.name("after"));

@@ -27,7 +27,7 @@ export const areaBugs = [
   {
     ...inLine,
     bug: "a request for areas waits behind one that waits for it",
-    text: " && this.#path(earlier.holder, request.holder) === undefined",
+    text: " && !behind.has(earlier.holder)",
     becomes: "",
     title: "S41: go before an earlier one that waits for their own client, also through another",
   },
