@@ -87,6 +87,16 @@ describe("G12: a wait for receipts", () => {
     expect(Math.floor(alone.agent.nowMs / 1000)).toBe(2);
   });
 
+  test("ends for 5,000 callers after one receipt, which is more than an outbox holds", () => {
+    const agent = new SteppedAgent({ known: [aCard("b")] });
+    agent.act((core, now, out) => core.write(keyFor("max/m"), 1, now, out));
+    for (let count = 0; count < 5000; count++)
+      agent.act((core, now, out) => core.awaitReceipts(1, "all", now, out));
+    agent.hear("b", { kind: "receipt", from: b, generation: agent.core.values.own!.generation, through: 1 });
+    agent.runTo(3000);
+    expect(agent.events.filter(({ kind }) => kind === "seen")).toHaveLength(5000);
+  });
+
   test("ends at once if there are no other members", () => {
     const receipts = new Receipts();
     receipts.want(1, "all");

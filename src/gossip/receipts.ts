@@ -8,6 +8,9 @@ interface Wanted {
   readonly by: SeenBy;
 }
 
+/** Each wait ends with an event, and an input may emit only `laneEffectsMax`. The others end with the next inputs. */
+const settledAtOnceMax = 512;
+
 export class Receipts {
   /** By member: its copy of our ledger reaches this sequence. */
   readonly #through = new Map<AgentId, number>();
@@ -42,16 +45,19 @@ export class Receipts {
 
   /** Returns and removes the waits that are over. `others`: live members without this agent. */
   settle(others: readonly AgentId[]): readonly Wanted[] {
-    const settled = this.#wanted.filter(({ sequence, by }) => {
-      const count = others.filter((member) => (this.throughOf(member) ?? 0) >= sequence).length;
-      return by === "all" ? count === others.length : (count + 1) * 2 > others.length + 1;
-    });
-    if (settled.length > 0) this.#wanted = this.#wanted.filter((wanted) => !settled.includes(wanted));
-    return settled;
+    const reached = others.map((member) => this.throughOf(member) ?? 0).toSorted((a, b) => b - a);
+    const all = reached.at(-1) ?? Number.POSITIVE_INFINITY;
+    // This agent has its own writes, so half of the others complete a majority.
+    const majority = reached[Math.ceil(others.length / 2) - 1] ?? all;
+    const isOver = ({ sequence, by }: Wanted): boolean => sequence <= (by === "all" ? all : majority);
+    // Prefer the newest, because they imply the earlier ones.
+    const settled = new Set(this.#wanted.filter(isOver).slice(-settledAtOnceMax));
+    if (settled.size > 0) this.#wanted = this.#wanted.filter((wanted) => !settled.has(wanted));
+    return [...settled];
   }
 
   /** The highest sequence that a caller waits for. */
   get newest(): number {
-    return Math.max(0, ...this.#wanted.map(({ sequence }) => sequence));
+    return this.#wanted.reduce((newest, { sequence }) => Math.max(newest, sequence), 0);
   }
 }
