@@ -16,7 +16,7 @@ export function tableLines(
     const filled = cells.filter((cell) => cell !== "");
     if (filled.length === 0) return [];
     const pad = filled.every((cell) => quantity.test(cell)) ? paddedLeft : padded;
-    const width = Math.max(...[title, ...cells].map(visibleLength));
+    const width = cells.reduce((widest, cell) => Math.max(widest, visibleLength(cell)), visibleLength(title));
     return [[title, ...cells].map((cell) => pad(cell, width))];
   });
   const [head = "", ...lines] = ["", ...rows].map((_, at) =>

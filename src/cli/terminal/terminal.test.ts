@@ -144,6 +144,13 @@ describe("tables", () => {
       `${coloured("red", "b")}        1,003  down`,
     ]);
     expect(tableLines(["agent", "log"], [])).toEqual([]);
+    // More rows than a function takes arguments.
+    expect(
+      tableLines(
+        ["gate"],
+        Array.from({ length: 150_000 }, () => ["a"]),
+      ),
+    ).toHaveLength(150_001);
   });
 });
 
