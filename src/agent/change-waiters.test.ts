@@ -31,6 +31,12 @@ class State implements Watched {
   }
 }
 
+/** Has time for 1,024 waiters. */
+function slice(): () => boolean {
+  let count = 0;
+  return () => ++count > 1024;
+}
+
 const letters = ["a", "b", "ä", "\0"];
 
 describe("calls that wait for changes", () => {
@@ -67,7 +73,7 @@ describe("calls that wait for changes", () => {
       if (open.size < (round < 100 ? 5 : 60)) ask();
       for (let count = prng.between(0, 3); count > 0; count--)
         state.write(prng.chance(0.5) ? "map" : "leases", key(5));
-      waiters.look(state, 0);
+      waiters.look(state, 0, slice());
       expect(waiters.count).toBe(open.size);
       const missed = [...open].flatMap(({ filter, from }) => {
         const alone = state.applied < from ? undefined : state.changes(filter, from, 1000);
@@ -90,7 +96,7 @@ describe("three thousand calls that wait for one key", () => {
       waiters.add({ filter, from: 1, dueAt: 1, done: (found) => void heard.push(found), passed }),
     );
     do state.write("map", "b");
-    while (waiters.look(state, 0));
+    while (waiters.look(state, 0, slice()));
     return { state, waiters, heard, passed, cancels };
   }
 
@@ -98,7 +104,7 @@ describe("three thousand calls that wait for one key", () => {
     const { state, waiters } = crowd();
     const changes = vi.spyOn(state, "changes");
     state.write("map", "b");
-    waiters.look(state, 0);
+    waiters.look(state, 0, slice());
     expect(changes).toHaveBeenCalledOnce();
   });
 
@@ -106,12 +112,12 @@ describe("three thousand calls that wait for one key", () => {
     const { state, waiters, heard, passed, cancels } = crowd();
     state.write("map", "a");
     const index = state.applied;
-    expect(waiters.look(state, 1)).toBe(true);
+    expect(waiters.look(state, 1, slice())).toBe(true);
     expect(heard).toHaveLength(1024);
     cancels.at(-1)!();
     expect(passed).toHaveBeenCalledExactlyOnceWith(index - 1);
     do state.write("map", "a");
-    while (waiters.look(state, 1));
+    while (waiters.look(state, 1, slice()));
     expect(
       heard.filter((found) => found.kind === "changes" && found.changes[0]?.index === index),
     ).toHaveLength(2999);
@@ -119,7 +125,7 @@ describe("three thousand calls that wait for one key", () => {
 
   test("learn in several turns how far the log has come, once they are due", () => {
     const { state, waiters, heard } = crowd();
-    expect([1, 2, 3].map((now) => waiters.look(state, now))).toEqual([true, true, false]);
+    expect([1, 2, 3].map((now) => waiters.look(state, now, slice()))).toEqual([true, true, false]);
     expect(heard).toHaveLength(3000);
     expect(heard.at(-1)).toEqual({ kind: "changes", changes: [], through: state.applied });
   });

@@ -26,8 +26,6 @@ export interface ChangesWanted {
 
 /** Up to this many prefixes are searched one by one, which avoids copying unrelated changes. */
 const fewStarts = 8;
-/** We check or answer this many waiters in one turn, so that heartbeats and other clients get theirs. */
-const waitersPerTurnMax = 1024;
 
 interface Waiter extends ChangesWanted {
   readonly machine: Machine;
@@ -88,17 +86,16 @@ export class ChangeWaiters {
     this.#pending.clear();
   }
 
-  /** Answers the waiters that have a change or are due. `now`: in the unit of `dueAt`. True: some are left for the next turn. */
-  look(state: Watched, now: number): boolean {
+  /** Answers the waiters that have a change or are due, until `isOver`. `now`: in the unit of `dueAt`. True: some are left. */
+  look(state: Watched, now: number, isOver: () => boolean): boolean {
     const { applied } = state;
     for (const machine of this.#machines.values()) {
       for (const waiters of concerned(machine, state))
         for (const waiter of waiters) this.#pending.set(waiter, this.#nextOf(waiter));
       machine.through = applied;
     }
-    let count = 0;
     for (const [waiter, next] of this.#pending) {
-      if (++count > waitersPerTurnMax) return true;
+      if (isOver()) return true;
       this.#pending.delete(waiter);
       // An answer in this loop may have added the waiter, and its machine.
       waiter.machine.through = applied;
@@ -109,7 +106,7 @@ export class ChangeWaiters {
     for (const waiter of this.#waiters) {
       if (waiter.dueAt > now) break;
       if (applied < waiter.from || this.#pending.has(waiter)) continue;
-      if (++count > waitersPerTurnMax) return true;
+      if (isOver()) return true;
       this.#answer(waiter, { kind: "changes", changes: [], through: applied });
     }
     return false;

@@ -58,14 +58,15 @@ import {
 import { encodeRejection } from "../state/answers.ts";
 import { isForRecord } from "./proofs/seals.ts";
 import { type Subscriber, Subscribers } from "./subscribers.ts";
+import { timeSlice } from "./time-slice.ts";
 
 export type LocalEntries =
   | { readonly kind: "entries"; readonly bytes: Uint8Array; readonly withoutEffect: readonly LogIndex[] }
   | { readonly kind: "compacted"; readonly earliest: number };
 
 interface Poll {
-  /** True once it is answered. */
-  readonly check: () => boolean;
+  /** True once it is answered. `isOver`: whether costly work must wait for the next turn. */
+  readonly check: (isOver: () => boolean) => boolean;
 }
 
 /** Callbacks and services of the agent that hosts the group. */
@@ -118,6 +119,7 @@ export class GroupHub implements GroupObserver {
   readonly #orders: GroupOrders;
   readonly #wakePolls = (): void => {
     this.#pollsScheduled = false;
+    if (this.#subscribers.tellSome()) this.#schedulePolls();
     this.#checkPolls();
   };
   #hosted: HostedGroup | undefined;
@@ -256,10 +258,9 @@ export class GroupHub implements GroupObserver {
     if (led !== "") this.#led = led;
     if (interrupted) this.#leaderChanges += 1;
     if (interrupted && status.leader !== undefined) this.#events.led?.(status.leader, status.term);
-    for (const subscriber of this.#subscribers.all()) {
-      subscriber.statusChanged();
-      if (interrupted) subscriber.interrupted();
-    }
+    this.#subscribers.statusChanged();
+    if (this.#subscribers.tellSome()) this.#schedulePolls();
+    if (interrupted) for (const subscriber of this.#subscribers.all()) subscriber.interrupted();
   }
 
   membersChanged(members: Members): void {
@@ -420,7 +421,11 @@ export class GroupHub implements GroupObserver {
 
   /** Answers once an entry at `from` is applied; never synchronously. */
   entries(from: number, done: (entries: LocalEntries) => void): Cancel {
-    return this.#poll(() => {
+    return this.#poll((isOver) => {
+      if (Math.max(from, 1) <= this.appliedIndex && this.#readable !== undefined && isOver()) {
+        this.#schedulePolls();
+        return false;
+      }
       const earliest = this.#access?.readableFrom ?? 1;
       const found =
         earliest > Math.max(from, 1)
@@ -534,7 +539,7 @@ export class GroupHub implements GroupObserver {
 
   // ── inside ──
 
-  #poll(check: () => boolean): Cancel {
+  #poll(check: Poll["check"]): Cancel {
     const poll: Poll = { check };
     this.#polls.add(poll);
     this.#schedulePolls();
@@ -550,7 +555,9 @@ export class GroupHub implements GroupObserver {
   #checkPolls(): void {
     if (this.#closed) return;
     const state = this.#watchers.count === 0 ? undefined : this.#readable;
-    if (state !== undefined && this.#watchers.look(state, this.#clock.monotonic())) this.#schedulePolls();
-    for (const poll of this.#polls) if (poll.check()) this.#polls.delete(poll);
+    if (state !== undefined && this.#watchers.look(state, this.#clock.monotonic(), timeSlice(this.#clock)))
+      this.#schedulePolls();
+    const isOver = timeSlice(this.#clock);
+    for (const poll of this.#polls) if (poll.check(isOver)) this.#polls.delete(poll);
   }
 }

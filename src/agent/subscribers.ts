@@ -21,10 +21,15 @@ export interface Subscriber {
   closed(error?: QuorateError): void;
 }
 
+/** Telling a thousand clients at once that we are a candidate would take longer than the election timeout. */
+const toldPerTurnMax = 64;
+
 export class Subscribers {
   readonly #routesOf = new Map<Subscriber, Set<number>>();
   /** Route → who proposed on it, oldest first; see `routeOf`. */
   readonly #onRoute = new Map<number, Subscriber[]>();
+  /** Those that have not heard of the last change of status. */
+  readonly #untold = new Set<Subscriber>();
   readonly #unused: (route: number) => void;
 
   /** `unused` is called when a route has lost its last subscriber. */
@@ -42,6 +47,21 @@ export class Subscribers {
 
   all(): Iterable<Subscriber> {
     return this.#routesOf.keys();
+  }
+
+  statusChanged(): void {
+    for (const subscriber of this.all()) this.#untold.add(subscriber);
+  }
+
+  /** Tells some of a changed status. True: others are left, who hear only once of several changes. */
+  tellSome(): boolean {
+    let count = 0;
+    for (const subscriber of this.#untold) {
+      if (++count > toldPerTurnMax) return true;
+      this.#untold.delete(subscriber);
+      if (this.has(subscriber)) subscriber.statusChanged();
+    }
+    return false;
   }
 
   on(route: number): readonly Subscriber[] | undefined {

@@ -42,7 +42,7 @@ export interface LinkUser {
   /** The agent pushed a status change. */
   reported(report: StatusReport): void;
   /** The agent does not host the group, or no longer. */
-  groupFailed(failure: Failure): void;
+  groupFailed(failure: LinkFailure): void;
 }
 
 /** `notInVersion`: not sent, because the agent's wire version lacks this request. `unreadable`: the answer was malformed. */
@@ -72,6 +72,8 @@ export class ClientLink implements ConnectionHandler, FrameSource {
   readonly #connection: Connection;
   readonly #writer = new FrameWriter();
   readonly #users = new Map<string, LinkUsers<LinkUser>>();
+  /** By group: the users that wait for the answer to `subscribe`. */
+  readonly #subscribing = new Map<string, Set<LinkUser>>();
   readonly #requests = new NumberTable<Request>();
   readonly #flushNow = (): void => {
     this.#flushScheduled = false;
@@ -129,6 +131,22 @@ export class ClientLink implements ConnectionHandler, FrameSource {
       users.delete(user);
       if (users.size === 0 && this.#users.get(user.group) === users) this.#users.delete(user.group);
     };
+  }
+
+  /** Asks for the group's status, and for its changes. Thousands of handles may come at once, so they share the request. */
+  subscribe(user: LinkUser): Cancel {
+    const { group } = user;
+    const users = this.#subscribing.get(group) ?? new Set();
+    if (!this.#subscribing.has(group))
+      this.ask("status", group, true, (report, failure) => {
+        this.#subscribing.delete(group);
+        for (const each of users) {
+          if (report !== undefined) each.reported(report);
+          else if (failure !== undefined) each.groupFailed(failure);
+        }
+      });
+    this.#subscribing.set(group, users.add(user));
+    return () => users.delete(user);
   }
 
   /**

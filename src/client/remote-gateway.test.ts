@@ -294,12 +294,12 @@ describe("questions", () => {
       gateway.entries(1, () => log.push("never"));
     const got: unknown[] = [];
     gateway.entries(1, (result) => got.push(result));
-    for (let count = 0; count <= limits.clientRequestsReserved; count++)
+    for (let count = 0; count <= limits.clientExtraRequestsMax; count++)
       gateway.query(question, "local", (result) => got.push({ count, ...result }));
     await until(() => got.length === 2, "they are refused");
     expect(got).toMatchObject([
       { kind: "lost" },
-      { count: limits.clientRequestsReserved, kind: "refused", refusal: { kind: "overloaded" } },
+      { count: limits.clientExtraRequestsMax, kind: "refused", refusal: { kind: "overloaded" } },
     ]);
     expect(warn).toHaveBeenCalledExactlyOnceWith(
       expect.stringContaining("16384 open watches"),
@@ -309,6 +309,15 @@ describe("questions", () => {
 });
 
 describe("finding the leader", () => {
+  test("handles that open together share one request for the status", async () => {
+    const { agents, groups } = await fakeCluster(1);
+    const status = vi.spyOn(groups[0]!, "status");
+    const { pool } = client({ agents: [agents[0]!.address] });
+    const gateways = Array.from({ length: 100 }, () => pool.gateway("main"));
+    await until(() => gateways.every(({ agent }) => agent === "agent_1"), "all have found the agent");
+    expect(status).toHaveBeenCalledOnce();
+  });
+
   test("it goes where the leader is, and follows it", async () => {
     const { agents, groups } = await fakeCluster(3);
     leads(groups, 2);

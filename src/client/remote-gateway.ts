@@ -324,13 +324,7 @@ export class RemoteGateway extends AskingGateway {
 
   #opened(contact: Contact, link: ClientLink): void {
     contact.link = link;
-    contact.leave.push(
-      link.use(contact.user),
-      link.ask("status", this.group, true, (report, failure) => {
-        if (report !== undefined) this.#reported(contact, report);
-        else if (failure !== undefined) this.#groupFailed(contact, failure);
-      }),
-    );
+    contact.leave.push(link.use(contact.user), link.subscribe(contact.user));
   }
 
   #reported(contact: Contact, report: StatusReport): void {
@@ -464,8 +458,8 @@ function leadership(status: GroupStatus | undefined): string {
 
 const tooManyRequests: Refusal = {
   kind: "overloaded",
-  inFlight: limits.clientRequestsMax + limits.clientRequestsReserved,
-  inFlightMax: limits.clientRequestsMax + limits.clientRequestsReserved,
+  inFlight: limits.clientRequestsMax + limits.clientExtraRequestsMax,
+  inFlightMax: limits.clientRequestsMax + limits.clientExtraRequestsMax,
 };
 
 function overloaded(link: ClientLink): Refusal {

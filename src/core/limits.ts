@@ -195,7 +195,7 @@ const declared = {
   motionVotersMax: 1000,
   /** state: Choices of one motion. More: `BAD_OPTION`. */
   motionChoicesMax: 100,
-  /** state: The question of a motion, and the reason for a ballot. Longer: `REJECTED`. */
+  /** state: The question of a motion, and the reason for a ballot. Longer: `REJECTED`. `get` and `list` fail if all ballots of a motion exceed `replyBytesMax`; `outcome` and `forget` still work. */
   motionTextBytesMax: 4096, // 4 KiB
   /** state: How long a motion may be open: 30 days. Longer: `BAD_OPTION`. */
   motionMsMax: 2_592_000_000,
@@ -276,7 +276,7 @@ const declared = {
   /** agent: Unanswered requests of one client connection. Further commands are read once some are answered. Each open watch is a request: further ones retry until there is room, and the client warns. */
   clientRequestsMax: 16_384,
   /** agent: Reads and orders that a connection may have beyond `clientRequestsMax`, so that its watches can't block them. More are refused as overloaded. */
-  clientRequestsReserved: 1024,
+  clientExtraRequestsMax: 1024,
   /** agent: Clients of one agent. It turns a further one away with `OVERLOADED`, and the client tries the next agent. */
   clientConnectionsMax: 1024,
   /** Connections that have not completed the handshake. One more closes the oldest. A pool may open all its connections before it uses one. */

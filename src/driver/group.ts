@@ -282,9 +282,9 @@ export class GroupRunner implements HostedGroup, Timed {
       this.#load(this.#loads.take());
     if (this.#recalls.count > 0) this.#recall(this.#recalls.take());
     if (!this.#apply()) return false;
-    if (this.#queries.hasLocal) this.#queries.answerLocal();
+    if (this.#queries.hasReady) this.#queries.answerReady();
     const sends = this.#snapshots.work();
-    if (sends || this.#restoring !== undefined) return true;
+    if (sends || this.#restoring !== undefined || this.#queries.hasReady) return true;
     return (
       this.#loads.count + this.#recalls.count > 0 || this.applying.hasCommits || this.#proposals.count > 0
     );

@@ -1,5 +1,5 @@
 /** Queries to the state: local ones, and linearizable ones that wait for the core. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { emptyBytes } from "../core/bytes.ts";
 import type { Ticket } from "../core/ids.ts";
 import type { AppliedState, QueryAnswer } from "./hosted.ts";
@@ -36,6 +36,23 @@ describe("queries", () => {
     world.say("confirmed");
     world.turn();
     expect(answers).toHaveLength(3);
+  });
+
+  it("D10: large replies take several turns; a later query does not wait for them, and closing refuses the rest", () => {
+    const world = new World().host();
+    world.settle();
+    vi.spyOn(world.state, "query").mockReturnValue(new Uint8Array(300_000));
+    const [answers, later]: [QueryAnswer[], QueryAnswer[]] = [[], []];
+    for (let count = 0; count < 10; count++) ask(world, "local", answers);
+    world.turn();
+    world.turn();
+    expect(answers).toHaveLength(4);
+    ask(world, "local", later);
+    world.turn();
+    expect([answers.length, later.length]).toEqual([6, 1]);
+    world.group.close();
+    world.settle();
+    expect(answers.filter(({ kind }) => kind === "refused")).toHaveLength(4);
   });
 
   it("any number of queries can join a ticket", () => {

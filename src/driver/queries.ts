@@ -4,6 +4,7 @@ import type { Refusal } from "../core/boundary.ts";
 import type { Ticket } from "../core/ids.ts";
 import { NumberTable } from "../core/number-table.ts";
 import { pushAll } from "../core/push-all.ts";
+import { Queue } from "../core/queue.ts";
 import type { AppliedState, QueryAnswer } from "./hosted.ts";
 
 interface Query {
@@ -11,19 +12,25 @@ interface Query {
   readonly done: (answer: QueryAnswer) => void;
 }
 
+/** A thousand large replies in one turn would hold up the heartbeats for seconds. */
+const batchBytesMax = 512 * 1024;
+
 export class Queries {
   readonly #state: AppliedState;
   #local: Query[] = [];
   /** Not yet passed to the core. */
   #new: Query[] = [];
   readonly #ticketed = new NumberTable<Query[]>();
+  /** Those that did not fit into their batch. A later state has all that they must see. Newer batches don't wait for them. */
+  readonly #deferred = new Queue<Query>();
 
   constructor(state: AppliedState) {
     this.#state = state;
   }
 
-  get hasLocal(): boolean {
-    return this.#local.length > 0;
+  /** Some can be answered without the core. */
+  get hasReady(): boolean {
+    return this.#local.length + this.#deferred.count > 0;
   }
 
   get hasNew(): boolean {
@@ -34,7 +41,9 @@ export class Queries {
     (at === "local" ? this.#local : this.#new).push({ question, done });
   }
 
-  answerLocal(): void {
+  answerReady(): void {
+    for (let bytes = 0; bytes < batchBytesMax && this.#deferred.count > 0;)
+      bytes += this.#reply(this.#deferred.take());
     const queries = this.#local;
     this.#local = [];
     this.#answer(queries);
@@ -68,6 +77,7 @@ export class Queries {
     this.#local = [];
     this.#new = [];
     this.#ticketed.clear();
+    while (this.#deferred.count > 0) queries.push(this.#deferred.take());
     refuse(queries, refusal);
   }
 
@@ -78,7 +88,18 @@ export class Queries {
   }
 
   #answer(queries: readonly Query[]): void {
-    for (const { question, done } of queries) done({ kind: "reply", bytes: this.#state.query(question) });
+    let bytes = 0;
+    for (const query of queries) {
+      if (bytes < batchBytesMax) bytes += this.#reply(query);
+      else this.#deferred.push(query);
+    }
+  }
+
+  /** Returns the size of the reply. */
+  #reply({ question, done }: Query): number {
+    const bytes = this.#state.query(question);
+    done({ kind: "reply", bytes });
+    return bytes.length;
   }
 }
 

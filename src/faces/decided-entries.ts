@@ -1,10 +1,8 @@
 /** Reads a group's decided values from its log. */
-import { unreachable } from "../core/assert.ts";
 import { entryIndex, entryKind, entryLength, entryPayload } from "../core/entry.ts";
 import { decodeCommandEnvelope, decodeProposal, type Json } from "../state/index.ts";
 import { MalformedError } from "../core/errors.ts";
-import type { Cancel, EntriesResult } from "../net/gateway.ts";
-import type { Attempt } from "./attempts.ts";
+import type { EntriesResult } from "../net/gateway.ts";
 import type { GroupClient } from "./group-client.ts";
 import type { CheckedWait } from "./options.ts";
 import { compactedError, give, type Pull } from "./stream.ts";
@@ -19,35 +17,34 @@ export interface DecidedEntry<V = Json> {
 
 /** `from`: a log index, or "first" for the oldest entry that the log still has. */
 export function decidedEntries(client: GroupClient, from: number | "first"): Pull<DecidedEntry> {
-  let next = from === "first" ? 1 : from;
-  let hasBegun = from !== "first";
-  return (attempt) =>
-    client.gateway.entries(next, (result) => {
-      switch (result.kind) {
-        case "lost":
-          attempt.lost(result);
-          return;
-        case "compacted":
-          if (hasBegun) {
-            attempt.fail(compactedError(next, result.earliest));
-            return;
-          }
-          // Start at the oldest entry. If the log drops that one too in the meantime, we get here again.
-          next = result.earliest;
-          attempt.start();
-          return;
-        case "entries":
-          give(attempt, () => {
-            const items: DecidedEntry[] = [];
-            next = addValues(result.bytes, new Set(result.withoutEffect), items) + 1;
-            hasBegun = true;
-            return items;
-          });
-          return;
-        default:
-          unreachable(result);
-      }
+  let next = from === "first" ? undefined : from;
+  const valuesOf = (run: Run): readonly DecidedEntry[] => {
+    const page = pageOf(run);
+    next = page.next;
+    return page.entries;
+  };
+  return pullRuns(client, () => next, valuesOf);
+}
+
+/** `next`: where to read, or undefined for the oldest entry. */
+function pullRuns<T>(
+  client: GroupClient,
+  next: () => number | undefined,
+  decode: (run: Run) => readonly T[],
+): Pull<T> {
+  let oldest = 1;
+  return (attempt) => {
+    const from = next();
+    return client.gateway.entries(from ?? oldest, (result) => {
+      if (result.kind === "lost") attempt.lost(result);
+      else if (result.kind === "entries") give(attempt, () => decode(result));
+      else if (from === undefined) {
+        // If the log drops this entry too in the meantime, we get here again.
+        oldest = result.earliest;
+        attempt.start();
+      } else attempt.fail(compactedError(from, result.earliest));
     });
+  };
 }
 
 /** The values from one read of the log, and the index to continue from. Empty if the entries held no values. */
@@ -56,43 +53,48 @@ export interface EntriesPage {
   readonly next: number;
 }
 
-/** Waits until there is an entry at `from`. Without it, reads the oldest entries that the log still has. */
-export function readRun(client: GroupClient, from: number | undefined, wait: CheckedWait): Promise<Run> {
-  let first = from ?? 1;
-  const read = (attempt: Attempt<Run>): Cancel =>
-    client.gateway.entries(first, (result) => {
-      if (result.kind === "lost") attempt.lost(result);
-      else if (result.kind === "entries") attempt.succeed(result);
-      else if (from === undefined) {
-        first = result.earliest;
-        attempt.start();
-      } else attempt.fail(compactedError(first, result.earliest));
-    });
-  return client.questions.attempt(read, wait);
+/**
+ * Waits until there is an entry at `from`. Without it, reads the oldest entries that the log still has. We call `decode` as the
+ * entries arrive, so that within an agent it counts towards the time slice of the group's watchers.
+ */
+export async function readRun<T>(
+  client: GroupClient,
+  from: number | undefined,
+  wait: CheckedWait,
+  decode: (run: Run) => T,
+): Promise<T> {
+  const [decoded] = await client.questions.attempt(
+    pullRuns(
+      client,
+      () => from,
+      (run) => [decode(run)],
+    ),
+    wait,
+  );
+  return decoded!;
 }
 
-type Run = Extract<EntriesResult, { readonly kind: "entries" }>;
+export type Run = Extract<EntriesResult, { readonly kind: "entries" }>;
 
 /** Like `readRun`, for the decided values in it. */
-export async function readEntries(
+export function readEntries(
   client: GroupClient,
   from: number | undefined,
   wait: CheckedWait,
 ): Promise<EntriesPage> {
-  const { bytes, withoutEffect } = await readRun(client, from, wait);
-  const entries: DecidedEntry[] = [];
-  return { entries, next: addValues(bytes, new Set(withoutEffect), entries) + 1 };
+  return readRun(client, from, wait, pageOf);
 }
 
-/** Returns the last index. */
-function addValues(bytes: Uint8Array, withoutEffect: ReadonlySet<number>, items: DecidedEntry[]): number {
+function pageOf({ bytes, withoutEffect }: Run): EntriesPage {
+  const skipped = new Set(withoutEffect);
+  const entries: DecidedEntry[] = [];
   let index = 0;
   for (let offset = 0; offset < bytes.length; offset += entryLength(bytes, offset)) {
     index = entryIndex(bytes, offset);
-    if (entryKind(bytes, offset) !== "command" || withoutEffect.has(index)) continue;
-    for (const decided of valuesIn(entryPayload(bytes, offset))) items.push({ index, ...decided });
+    if (entryKind(bytes, offset) !== "command" || skipped.has(index)) continue;
+    for (const decided of valuesIn(entryPayload(bytes, offset))) entries.push({ index, ...decided });
   }
-  return index;
+  return { entries, next: index + 1 };
 }
 
 /** None if the payload is malformed: every member rejected such a command. */

@@ -8,7 +8,7 @@ import { accessMachine } from "../state/grants.ts";
 import { answerIndex, decodeCommandEnvelope } from "../state/index.ts";
 import { mapCommandCodec } from "../state/map-codec.ts";
 import { keysOf } from "../state/needs.ts";
-import { readRun } from "./decided-entries.ts";
+import { readRun, type Run } from "./decided-entries.ts";
 import type { GroupClient } from "./group-client.ts";
 import { checker, checkFlag, checkIndex, checkSignal, type CheckedWait, type Checks } from "./options.ts";
 import type { Attempt } from "./attempts.ts";
@@ -98,9 +98,20 @@ export class History {
 
   /** Waits until there is an entry at `from`. Without it, reads the oldest entries that the log still has. */
   async read(from: number | undefined, wait: CheckedWait): Promise<HistoryPage> {
-    const { bytes, withoutEffect } = await readRun(this.#client, from, wait);
-    const skipped = new Set(withoutEffect);
+    const { found, next } = await readRun(this.#client, from, wait, (run) => this.#decode(run));
     const commands: LoggedCommand[] = [];
+    for (const { index, timeMs, session, what, applied } of found) {
+      // oxlint-disable-next-line no-await-in-loop -- once for each session
+      const client =
+        session < index ? (this.#sessions.get(session) ?? (await this.#lookUp(session, wait))) : "";
+      commands.push({ index, timeMs, ...what, ...wayOf(client), applied });
+    }
+    return { commands, next };
+  }
+
+  #decode({ bytes, withoutEffect }: Run): { readonly found: readonly Found[]; readonly next: number } {
+    const skipped = new Set(withoutEffect);
+    const found: Found[] = [];
     let index = 0;
     for (let offset = 0; offset < bytes.length; offset += entryLength(bytes, offset)) {
       index = entryIndex(bytes, offset);
@@ -108,28 +119,19 @@ export class History {
       if (kind === "openSession") this.#remember(index, clientIn(entryPayload(bytes, offset)));
       const what = kind === "command" ? commandIn(entryPayload(bytes, offset)) : undefined;
       if (what === undefined) continue;
-      const session = entrySession(bytes, offset);
-      // oxlint-disable-next-line no-await-in-loop -- once for each session
-      const client =
-        this.#sessions.get(session) ?? (session < index ? await this.#lookUp(session, wait) : "");
       const timeMs = Math.floor(entryTime(bytes, offset) / 1000);
-      commands.push({ index, timeMs, ...what, ...wayOf(client), applied: !skipped.has(index) });
+      found.push({ index, timeMs, session: entrySession(bytes, offset), what, applied: !skipped.has(index) });
     }
-    return { commands, next: index + 1 };
+    return { found, next: index + 1 };
   }
 
   /** Finds a session's client: in the state if the session is open, else in the log, if that still has its opening. */
   async #lookUp(session: number, wait: CheckedWait): Promise<ClientId> {
     const table = new TableClient(this.#client, accessMachine, { of: "grant" });
     const read = { ...wait, at: "local" } as const;
-    let client = await table.ask<ClientId | null>("client", { session }, read).catch(() => null);
-    if (client === null) {
-      const run = await readRun(this.#client, session, wait).catch(() => undefined);
-      client =
-        run !== undefined && entryKind(run.bytes, 0) === "openSession"
-          ? clientIn(entryPayload(run.bytes, 0))
-          : "";
-    }
+    const client =
+      (await table.ask<ClientId | null>("client", { session }, read).catch(() => null)) ??
+      (await readRun(this.#client, session, wait, openerOf).catch(() => ""));
     this.#remember(session, client);
     return client;
   }
@@ -140,6 +142,10 @@ export class History {
   }
 }
 
+function openerOf({ bytes }: Run): ClientId {
+  return entryKind(bytes, 0) === "openSession" ? clientIn(entryPayload(bytes, 0)) : "";
+}
+
 function wayOf(client: ClientId): Pick<LoggedCommand, "via" | "proven"> {
   const proof = proofOf(client);
   if (proof === undefined) return { via: client === "agent" || client === "local" ? client : "unknown" };
@@ -147,6 +153,10 @@ function wayOf(client: ClientId): Pick<LoggedCommand, "via" | "proven"> {
 }
 
 type What = Pick<LoggedCommand, "proposer" | "state" | "command" | "names" | "role">;
+type Found = Pick<LoggedCommand, "index" | "timeMs" | "applied"> & {
+  readonly session: number;
+  readonly what: What;
+};
 
 /** Undefined if the payload is malformed. The log does not record a state's kind, so we infer it from the command's first byte. */
 function commandIn(payload: Uint8Array): What | undefined {

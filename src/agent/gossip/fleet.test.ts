@@ -1,10 +1,11 @@
 /** Goal: requests about the fleet are answered once there is news. Method: one agent, with a simulated clock. */
 import { expect, onTestFinished, test } from "vitest";
 import { ManualTime } from "../../../test/support/manual-time.ts";
-import type { Address, AgentId } from "../../core/ids.ts";
+import type { Address, AgentId, Micros } from "../../core/ids.ts";
 import { decodeJson, type Json } from "../../core/json.ts";
 import { limits } from "../../core/limits.ts";
 import { encodeText } from "../../core/text.ts";
+import type { Clock } from "../../driver/world.ts";
 import { dotsKind, keyOf, lastKind, type ValueChange } from "../../gossip/index.ts";
 import { silentLogger } from "../../platform/logger.ts";
 import { Fleet } from "./fleet.ts";
@@ -14,13 +15,13 @@ import { timingsOf } from "./tuning.ts";
 
 const time = new ManualTime();
 
-function aloneFleet(): Fleet {
+function aloneFleet(clock: Clock = time): Fleet {
   const fleet = new Fleet({
     self: "a" as AgentId,
     address: "127.0.0.1:1" as Address,
     generation: 1,
     timings: timingsOf({}),
-    clock: time,
+    clock,
     scheduler: time,
     logger: silentLogger,
     hasDatagrams: () => true,
@@ -107,4 +108,22 @@ test("a value may be nested up to the limit, and deeper ones are refused", () =>
       seenBy: "self",
     })?.kind,
   ).toBe("refused");
+});
+
+test("a crowd of watchers is served over several turns", () => {
+  let answers = 0;
+  // Each answer takes a millisecond.
+  const fleet = aloneFleet({
+    wall: () => time.wall(),
+    monotonic: () => (time.monotonic() + 1000 * answers) as Micros,
+  });
+  const since = changesOf(fleet)!.through;
+  for (let count = 0; count < 100; count++)
+    fleet.ask({ kind: "watch", prefix: "", since }, () => void (answers += 1));
+  time.pass(0);
+  let beforeWriter: number | undefined;
+  const write = { kind: "change", key: key("k"), change: { kind: "set", value: 1 }, seenBy: "self" } as const;
+  fleet.ask(write, () => void (beforeWriter = answers));
+  time.pass(0);
+  expect([beforeWriter, answers]).toEqual([6, 100]);
 });

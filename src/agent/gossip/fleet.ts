@@ -27,6 +27,7 @@ import type {
   Mark,
   SharedChange,
 } from "../../net/fleet-wire.ts";
+import { timeSlice } from "../time-slice.ts";
 import { GossipHost, type GossipHostOptions } from "./gossip-host.ts";
 import { KeyHistory } from "./key-history.ts";
 import { hostPortOf } from "./streams.ts";
@@ -53,6 +54,11 @@ export class Fleet implements FleetGateway {
   readonly #options: FleetOptions;
   readonly #host: GossipHost;
   readonly #waiting = new Set<Waiting>();
+  /** Those that wait for news of values or members, and have seen all so far. */
+  readonly #idle = new Set<Waiting>();
+  /** Those that have to look for such news, in their order. */
+  readonly #pending = new Set<Waiting>();
+  #isScheduled = false;
   /** Writes whose caller waits for receipts. */
   readonly #unseen = new Map<Waiting, { readonly sequence: number; readonly by: SeenBy }>();
   readonly #keys = new KeyHistory();
@@ -157,15 +163,21 @@ export class Fleet implements FleetGateway {
   }
 
   #answerSoon(done: FleetDone, answer: FleetAnswer): Cancel {
-    return this.#wait(done, () => answer);
+    const waiting: Waiting = { done, answer: () => answer };
+    this.#waiting.add(waiting);
+    this.#options.scheduler.soon(() => this.#tryAnswer(waiting));
+    return () => this.#waiting.delete(waiting);
   }
 
   /** Answers as soon as there is an answer, but never synchronously. */
   #wait(done: FleetDone, answer: Waiting["answer"]): Cancel {
     const waiting: Waiting = { done, answer };
     this.#waiting.add(waiting);
-    this.#options.scheduler.soon(() => this.#tryAnswer(waiting));
-    return () => this.#waiting.delete(waiting);
+    this.#pending.add(waiting);
+    this.#schedulePending();
+    return () => {
+      for (const set of [this.#waiting, this.#idle, this.#pending]) set.delete(waiting);
+    };
   }
 
   #tryAnswer(waiting: Waiting): void {
@@ -175,8 +187,26 @@ export class Fleet implements FleetGateway {
     waiting.done(answer);
   }
 
-  #tryAnswerAll(): void {
-    for (const waiting of this.#waiting) this.#tryAnswer(waiting);
+  #wakeIdle(): void {
+    for (const waiting of this.#idle) this.#pending.add(waiting);
+    this.#idle.clear();
+    this.#schedulePending();
+  }
+
+  #schedulePending(): void {
+    if (this.#isScheduled || this.#pending.size === 0) return;
+    this.#isScheduled = true;
+    this.#options.scheduler.soon(() => {
+      this.#isScheduled = false;
+      const isOver = timeSlice(this.#options.clock);
+      for (const waiting of this.#pending) {
+        if (isOver()) break;
+        this.#pending.delete(waiting);
+        this.#tryAnswer(waiting);
+        if (this.#waiting.has(waiting)) this.#idle.add(waiting);
+      }
+      this.#schedulePending();
+    });
   }
 
   #change(key: string, change: ValueChange, seenBy: SeenBy | "self", done: FleetDone): Cancel {
@@ -258,9 +288,8 @@ export class Fleet implements FleetGateway {
     const changes: SharedChange[] = [];
     let byteLength = 0;
     let through = revision;
-    for (const change of this.#keys.since(revision)) {
+    for (const change of this.#keys.since(revision, prefix)) {
       const { key } = change;
-      if (!key.startsWith(prefix)) continue;
       const value = this.#valueOf(key);
       if (value === undefined && which === "there") continue;
       const shared: SharedChange = { key, ...(value !== undefined && { value }) };
@@ -281,12 +310,12 @@ export class Fleet implements FleetGateway {
         for (const line of linesFor(event.changes)) logger.info(`fleet: ${line}`);
         this.#membersRevision += 1;
         onMembers?.(event.changes);
-        this.#tryAnswerAll();
+        this.#wakeIdle();
         return;
       case "values":
         for (const key of event.keys) if (partsOf(key) !== undefined) this.#keys.note(key);
         this.#keys.forget((key) => this.#valueOf(key) === undefined);
-        this.#tryAnswerAll();
+        this.#wakeIdle();
         return;
       case "seen":
         for (const [waiting, { sequence, by }] of this.#unseen) {

@@ -1,6 +1,7 @@
 /** Goal: a watcher gets the last change of every key, once. Method: random changes, next to a plain list of them. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { Prng } from "../../core/prng.ts";
 import { KeyHistory } from "./key-history.ts";
 
 test("a watcher gets each key that changed since its last look, once and in order", () => {
@@ -28,4 +29,20 @@ test("with too many keys, deleted ones are forgotten, and the others never", () 
   const keys = [...history.since(0)].map(({ key }) => Number(key));
   expect(keys.filter((key) => key % 2 === 0)).toHaveLength(20);
   expect(keys.length).toBeLessThan(40);
+});
+
+test("many watchers of different prefixes get what a scan finds, while keys go on changing", () => {
+  const prng = new Prng(1);
+  const history = new KeyHistory();
+  const last = new Map<string, number>();
+  for (let revision = 1; revision <= 3000; revision++) {
+    const key = prng.between(0, 700).toString(4);
+    history.note(key);
+    last.delete(key);
+    last.set(key, revision);
+    if (revision % 3 !== 0) continue;
+    const [seen, prefix] = [prng.between(0, revision), key.slice(0, prng.between(0, 4))];
+    const expected = [...last.keys()].filter((one) => last.get(one)! > seen && one.startsWith(prefix));
+    expect([...history.since(seen, prefix)].map((change) => change.key).join()).toBe(expected.join());
+  }
 });

@@ -290,7 +290,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     const mayBeLongPoll = mayWait && kind !== "queryAnswer";
     if (
       this.#requests.count >=
-      limits.clientRequestsMax + (mayBeLongPoll ? 0 : limits.clientRequestsReserved)
+      limits.clientRequestsMax + (mayBeLongPoll ? 0 : limits.clientExtraRequestsMax)
     ) {
       this.#fail(group, number, "overloaded");
       return;
