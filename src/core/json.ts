@@ -36,14 +36,23 @@ export function plainJson(value: unknown, depthMax: number = limits.jsonDepthMax
   return new Copier().copy(value, depthMax);
 }
 
+/** Like {@link plainJson}, without the limit on values: commands may have added any number of them to a machine's state. */
+export function plainState(state: unknown): Json {
+  return new Copier(Number.POSITIVE_INFINITY).copy(state, limits.jsonDepthMax);
+}
+
 class Copier {
   /** Length of all strings together: a lower limit for the length as JSON. */
   characters = 0;
-  #values = 0;
+  #valuesLeft: number;
+
+  constructor(valuesMax: number = limits.jsonValuesMax) {
+    this.#valuesLeft = valuesMax;
+  }
 
   copy(value: unknown, depthLeft: number): Json {
-    this.#values += 1;
-    if (this.#values > limits.jsonValuesMax) throw new NotPlainError("It holds too many values.");
+    this.#valuesLeft -= 1;
+    if (this.#valuesLeft < 0) throw new NotPlainError("It holds too many values.");
     switch (typeof value) {
       case "string":
         this.characters += value.length;

@@ -258,6 +258,20 @@ describe("snapshots and digests of a custom machine", () => {
     );
   });
 
+  it("S10: a state is restored even if it has more values than one command may write", () => {
+    const heap = defineMachine({
+      version: 1,
+      initial: () => ({ lists: [] as number[][] }),
+      commands: { add: ({ lists }) => lists.push([...new Uint8Array(limits.jsonValuesMax / 2)]) },
+      queries: { count: ({ lists }) => lists.length },
+    });
+    const [large, restored] = [machineFrom(heap), machineFrom(heap)];
+    for (const index of [1, 2])
+      large.apply({ name: "add", argument: undefined }, { index, time: 1, proposer: "a", random: () => 0 });
+    restore(restored, large.snapshot());
+    expect(restored.query({ name: "count", argument: undefined })).toBe(2);
+  });
+
   it("S10: later commands do not change a snapshot", () => {
     const subject = opened();
     const digest = hex(subject.log.state.digest());

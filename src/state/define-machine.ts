@@ -24,7 +24,15 @@ import {
   resultCodec,
 } from "./calls.ts";
 import { digestOf } from "./hash.ts";
-import { canonicalJson, checkedJson, decodeJson, encodeJson, type Json, plainJson } from "../core/json.ts";
+import {
+  canonicalJson,
+  checkedJson,
+  decodeJson,
+  encodeJson,
+  type Json,
+  plainJson,
+  plainState,
+} from "../core/json.ts";
 import { PieceReader, inPieces } from "./pieces.ts";
 import { changeAtomically, readOnly } from "./undo.ts";
 import { checkMachine } from "./check-machine.ts";
@@ -186,7 +194,7 @@ class PlainMachine implements CallMachine {
     const { version, index, time } = decode(headLayout, reader.frame());
     const definition = this.#definitionFor(version);
     const old = decodeJson(reader.frame());
-    const state = plainJson(definition.version === version ? old : definition.migrate?.(old, version));
+    const state = plainState(definition.version === version ? old : definition.migrate?.(old, version));
     reader.end();
     const digest = plainDigest(state, index, time);
     const install = (): void => {
@@ -221,7 +229,7 @@ class PlainMachine implements CallMachine {
     let before = from;
     for (const definition of this.#definitions.toReversed()) {
       if (definition.version <= before || definition.version > to.version) continue;
-      if (definition.migrate !== undefined) raised = plainJson(definition.migrate(raised, before));
+      if (definition.migrate !== undefined) raised = plainState(definition.migrate(raised, before));
       before = definition.version;
     }
     return raised;
