@@ -277,3 +277,12 @@ describe("a fleet within one process", () => {
     ).toThrow(/shared by gossip/);
   });
 });
+
+test("a fleet joins the network of a running group that keeps a log", async () => {
+  const network = new MemoryNetwork();
+  await using log = createConsensus("raft", "a", ["b", "c"], { network });
+  await log.propose(1);
+  await using fleet = createConsensus("gossip", "x", ["y"], { network });
+  await fleet.setValue("k", 1, { seenBy: "all" });
+  expect(await log.propose(2)).toBe(2);
+});

@@ -119,8 +119,10 @@ class InProcessFleet {
   #launch(card: Card, known: readonly Card[]): Member {
     const { network, gossipIntervalMs, logger } = this.#options;
     const port = network.join(card.member, this.#scheduler, {
-      receive: (from, _group, message) =>
-        fleet.host.receive(from as string as Address, message as GossipMessage),
+      receive: (from, group, message) => {
+        // Members of other groups on this network greet every peer.
+        if (group === groupOfGossip) fleet.host.receive(from as string as Address, message as GossipMessage);
+      },
       linkChanged: (peer, up) => fleet.linkChanged(peer, up),
       heard: () => {},
     });

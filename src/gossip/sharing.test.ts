@@ -34,13 +34,16 @@ describe("an agent", () => {
     expect(agent.core.values.stateOf(k)).toBeUndefined();
   });
 
-  test("reports a member whose clock is ahead", () => {
+  test("reports a member whose clock is ahead, once for more keys than an outbox holds", () => {
     const agent = new SteppedAgent({ known: [aCard("b")] });
     const ledger = new Ledger(agentId("b"), 5);
     const stamp = 2 * limits.clockAheadMsMax * 4096;
-    ledger.write(keyFor("last/k"), encodeText(JSON.stringify({ stamp, by: "b#1", value: 1 })));
+    for (let key = 0; key <= limits.laneEffectsMax; key++)
+      ledger.write(keyFor(`last/${key}`), encodeText(JSON.stringify({ stamp, by: "b#1", value: 1 })));
     agent.hear("b", { kind: "news", news: [ledger.since(0)] });
-    expect(agent.events).toContainEqual({ kind: "clockAhead", member: "b" });
+    expect(agent.events.filter(({ kind }) => kind === "clockAhead")).toEqual([
+      { kind: "clockAhead", member: "b" },
+    ]);
   });
 
   test("G10: with rumours but no peers wakes as rarely as without rumours", () => {

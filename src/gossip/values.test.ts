@@ -346,3 +346,16 @@ describe("a value that ends", () => {
     expect(entriesOf(agents, "c")).toEqual([]);
   });
 });
+
+test("a value of a member that is gone stays in its ledger, if the join with ours is too large to copy", () => {
+  const agents = new ValueAgents(["a", "b"]);
+  for (const [digit, name] of agents.names.entries())
+    agents.change(name, "dots/k", {
+      kind: "insert",
+      value: [...new Uint8Array(limits.jsonValuesMax / 2).fill(digit)],
+    });
+  agents.send("b", "a");
+  agents.gone.set("b", "gone");
+  agents.of("a").tidy(agents.now);
+  expect(agents.read("a", "dots/k")).toHaveLength(2);
+});

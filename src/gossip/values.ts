@@ -9,6 +9,7 @@ import {
   isWellFormed,
   limits,
   MalformedError,
+  QuorateError,
   utf8Length,
   type AgentId,
   type Json,
@@ -47,6 +48,9 @@ export interface ValuesOptions {
 const settledMs = 60 * 60 * 1000;
 /** Followed by the generation of the writer's earlier ledger. The entry says up to which sequence that one was copied. */
 const copiedLifePrefix = "life:";
+/** Within this time, we report a wrong clock once, and only for so many writers. */
+const clockReportMicros = 60_000_000;
+const clockReportsMax = 16;
 
 interface Joined {
   /** Of the key's kind. Undefined if the kind is unknown here, or no ledger has a valid state. */
@@ -63,6 +67,8 @@ export class Values {
   readonly #joined = new Map<string, Joined>();
   /** By key: when our own entry, or the record of its withdrawal, stopped being needed. */
   readonly #redundantSince = new Map<string, Micros>();
+  /** By writer: when we last reported its clock. */
+  readonly #clockReports = new Map<AgentId, Micros>();
   /** Keys whose last write ends (G13), and whether it had ended when we last looked. */
   readonly #ending = new Map<string, boolean>();
   /** When the next value ends by the clock, in milliseconds since 1970; Infinity if none does. */
@@ -248,7 +254,17 @@ export class Values {
     if (this.clock.observe(stamp, now.wall)) return;
     // Blame only the writer that set this timestamp by its clock, not one that repeats or exceeds the timestamp of
     // another.
-    if (isOfClock(stamp) && by.startsWith(`${ledger.writer}#`)) this.#options.clockIsAhead(ledger.writer);
+    if (isOfClock(stamp) && by.startsWith(`${ledger.writer}#`))
+      this.#reportClock(ledger.writer, now.monotonic);
+  }
+
+  /** One delta may have thousands of such entries, and if our own clock is behind, every writer has some. */
+  #reportClock(writer: AgentId, now: Micros): void {
+    for (const [member, at] of this.#clockReports)
+      if (now - at >= clockReportMicros) this.#clockReports.delete(member);
+    if (this.#clockReports.has(writer) || this.#clockReports.size >= clockReportsMax) return;
+    this.#clockReports.set(writer, now);
+    this.#options.clockIsAhead(writer);
   }
 
   /** The ledger has no entry for the key any more. */
@@ -362,7 +378,13 @@ export class Values {
     const [more, less] = [kind && this.#stateIn(kind, mine), kind && this.#stateIn(kind, content)];
     const isKnown = kind !== undefined && more !== undefined && less !== undefined;
     if (isKnown ? covers(kind, more, less) : mine !== undefined) return true;
-    return this.#joinAndWrite(own, key, content, now) !== undefined;
+    try {
+      return this.#joinAndWrite(own, key, content, now) !== undefined;
+    } catch (error) {
+      // The join of two valid values may be too large to encode.
+      if (error instanceof QuorateError) return false;
+      throw error;
+    }
   }
 
   /** Whether a later ledger of the same writer repeats this one. */
