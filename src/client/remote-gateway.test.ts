@@ -285,6 +285,13 @@ describe("questions", () => {
     expect(log.filter((line) => line === "interrupted")).toHaveLength(2);
   });
 
+  test("that don't fit into a frame are refused", async () => {
+    const { gateway } = client({ agents: [(await fakeCluster(1)).agents[0]!.address] });
+    const huge = new Uint8Array(limits.frameBytesMax);
+    const result = await new Promise((resolve) => void gateway.query(huge, "local", resolve));
+    expect(result).toMatchObject({ denied: { code: "TOO_LARGE", outcome: "notDone" } });
+  });
+
   test("beyond the limit of a connection are refused, not kept; watches leave room for reads", async () => {
     using warn = vi.spyOn(process, "emitWarning").mockReturnValue();
     const { agents } = await fakeCluster(1);

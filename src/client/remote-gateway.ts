@@ -5,7 +5,7 @@
  */
 import type { Refusal } from "../core/boundary.ts";
 import { entrySequence, entrySession } from "../core/entry.ts";
-import { QuorateError } from "../core/errors.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
 import type { GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { NumberTable } from "../core/number-table.ts";
@@ -28,9 +28,10 @@ import {
   type NowResult,
   type OrderOutcome,
   type ProposeOptions,
+  type QueryResult,
   type StatusResult,
 } from "../net/gateway.ts";
-import { requests, type Answers, type Questions, type RequestKind } from "../net/requests.ts";
+import { requests, type Answers, type Questions, type ReadAt, type RequestKind } from "../net/requests.ts";
 import { deniedStart } from "../state/access.ts";
 
 /** Retry delay if the leader can't be reached. */
@@ -39,6 +40,8 @@ const leaderRetryMs = 1000;
 const answerTimeoutMsMin = 300;
 /** An election is usually over within this time. If not, this agent may be cut off from the others. */
 const leaderlessMsMax = 1000;
+/** Leaves room for the header of a frame, with the group's name. */
+const questionBytesMax = limits.frameBytesMax - 512;
 
 /** A request in flight, or waiting for an agent. */
 interface Call {
@@ -125,6 +128,14 @@ export class RemoteGateway extends AskingGateway {
     return this.#call(kind, question, (answer, failure) =>
       done((answer ?? unanswered(kind, failure)) as Results[Kind]),
     );
+  }
+
+  override query(question: Uint8Array, at: ReadAt, done: (result: QueryResult) => void): Cancel {
+    if (question.length <= questionBytesMax) return super.query(question, at, done);
+    const hint = `Keep its argument within ${questionBytesMax} bytes, or ask in parts.`;
+    const denied = notDone("TOO_LARGE", `A query of ${question.length} bytes is too large.`, hint);
+    const immediate = setImmediate(() => done({ kind: "lost", denied }));
+    return () => clearImmediate(immediate);
   }
 
   /** Only the leader can carry out an order. A pinned client connects to it just for that. */

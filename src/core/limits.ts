@@ -267,7 +267,7 @@ const declared = {
   freeSegmentsMax: 2,
 
   // ── links and clients ──
-  /** wire: A longer frame closes the connection. A command's answer that does not fit counts as no longer kept: `SESSION_EXPIRED`. */
+  /** wire: A longer frame closes the connection. A query that does not fit gets `TOO_LARGE`. A command's answer that does not fit counts as no longer kept: `SESSION_EXPIRED`. */
   frameBytesMax: 4_194_304, // 4 MiB
   /** Bytes written to one socket but not yet accepted by the kernel. */
   socketBufferBytesMax: 262_144, // 256 KiB

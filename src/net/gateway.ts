@@ -93,7 +93,7 @@ export function ownReplicaStatus({ self, standings = [] }: GroupStatus): Replica
   return standings.find(({ id }) => id === self);
 }
 
-/** No answer came. With `denied`, the agent refused the request because of the client's role, and did nothing. */
+/** No answer came. With `denied`, nothing was done, and a retry is useless: the client's role or the request's size forbids it. */
 export interface Lost {
   readonly kind: "lost";
   readonly denied?: QuorateError;
