@@ -40,3 +40,16 @@ test("a thousand clients hear of elections a few at a time, and each of the last
   expect(answers).toHaveLength(128);
   await until(() => answers.filter(([term]) => term === 2).length === 1000, "all have heard");
 });
+
+test("applying pauses while watchers wait for their slice, but only for a while", async () => {
+  const { group, hub, answer, answers } = hosted();
+  for (let count = 0; count < 100; count++) hub.entries(1, answer);
+  for (let sequence = 1; sequence <= 20; sequence++) group.apply(1, sequence, Uint8Array.of(1));
+  const pauses = [hub.pausesApplying];
+  while (answers.length < 18) pauses.push(await turn().then(() => hub.pausesApplying));
+  // Twenty entries allow for ten milliseconds after the first slice.
+  expect(pauses).toEqual([false, true, true, false]);
+  for (let sequence = 21; sequence <= 500; sequence++) group.apply(1, sequence, Uint8Array.of(1));
+  await until(() => answers.length === 100, "all are answered");
+  expect(hub.pausesApplying).toBe(false);
+});

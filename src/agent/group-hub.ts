@@ -7,6 +7,7 @@ import type { Refusal } from "../core/boundary.ts";
 import type { ProgressState } from "../core/decision.ts";
 import {
   entryIndex,
+  entryLength,
   entryPayload,
   entrySequence,
   entrySession,
@@ -59,6 +60,7 @@ import { encodeRejection } from "../state/answers.ts";
 import { isForRecord } from "./proofs/seals.ts";
 import { type Subscriber, Subscribers } from "./subscribers.ts";
 import { timeSlice } from "./time-slice.ts";
+import { WatcherBacklog } from "./watcher-backlog.ts";
 
 export type LocalEntries =
   | { readonly kind: "entries"; readonly bytes: Uint8Array; readonly withoutEffect: readonly LogIndex[] }
@@ -115,6 +117,7 @@ export class GroupHub implements GroupObserver {
   readonly #subscribers = new Subscribers((route) => this.#hosted?.untrack(route));
   readonly #polls = new Set<Poll>();
   readonly #watchers = new ChangeWaiters();
+  readonly #backlog: WatcherBacklog;
   readonly #backups = new GroupBackups();
   readonly #orders: GroupOrders;
   readonly #wakePolls = (): void => {
@@ -137,6 +140,7 @@ export class GroupHub implements GroupObserver {
     this.#clock = clock;
     this.#scheduler = scheduler;
     this.#events = events;
+    this.#backlog = new WatcherBacklog(clock);
     const current = (): HostedGroup | undefined => (this.#closed ? undefined : this.#hosted);
     this.#orders = new GroupOrders(name, current, scheduler, events.orders ?? {});
   }
@@ -215,10 +219,17 @@ export class GroupHub implements GroupObserver {
 
   // ── events from the driver ──
 
+  get pausesApplying(): boolean {
+    return this.#backlog.pausesApplying;
+  }
+
   applied(bytes: Uint8Array, offset: number, answer: Uint8Array): void {
     if (isMembersEntry(bytes, offset))
       this.#events.decided?.(entryIndex(bytes, offset), decodeMembers(entryPayload(bytes, offset)));
-    if (this.#polls.size > 0 || this.#watchers.count > 0) this.#schedulePolls();
+    if (this.#polls.size > 0 || this.#watchers.count > 0) {
+      this.#backlog.applied(entryLength(bytes, offset));
+      this.#schedulePolls();
+    }
     if (answer.length === 0) return;
     if (this.#access !== undefined && this.#access.revision !== this.#accessRevision) this.#accessChanged();
     const session = entrySession(bytes, offset);
@@ -422,10 +433,7 @@ export class GroupHub implements GroupObserver {
   /** Answers once an entry at `from` is applied; never synchronously. */
   entries(from: number, done: (entries: LocalEntries) => void): Cancel {
     return this.#poll((isOver) => {
-      if (Math.max(from, 1) <= this.appliedIndex && this.#readable !== undefined && isOver()) {
-        this.#schedulePolls();
-        return false;
-      }
+      if (Math.max(from, 1) <= this.appliedIndex && this.#readable !== undefined && isOver()) return false;
       const earliest = this.#access?.readableFrom ?? 1;
       const found =
         earliest > Math.max(from, 1)
@@ -555,9 +563,17 @@ export class GroupHub implements GroupObserver {
   #checkPolls(): void {
     if (this.#closed) return;
     const state = this.#watchers.count === 0 ? undefined : this.#readable;
-    if (state !== undefined && this.#watchers.look(state, this.#clock.monotonic(), timeSlice(this.#clock)))
-      this.#schedulePolls();
-    const isOver = timeSlice(this.#clock);
+    let isLeft =
+      state !== undefined && this.#watchers.look(state, this.#clock.monotonic(), timeSlice(this.#clock));
+    const slice = timeSlice(this.#clock);
+    const isOver = (): boolean => {
+      const result = slice();
+      isLeft ||= result;
+      return result;
+    };
     for (const poll of this.#polls) if (poll.check(isOver)) this.#polls.delete(poll);
+    if (!isLeft) return this.#backlog.cleared();
+    this.#backlog.remains();
+    this.#schedulePolls();
   }
 }

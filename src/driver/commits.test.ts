@@ -2,6 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { logIndex } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
+import type { GroupRunner } from "./group.ts";
 import { runOf, World } from "./test-world.ts";
 
 describe("commits", () => {
@@ -16,6 +17,19 @@ describe("commits", () => {
     world.turn();
     expect(world.told).toEqual(["applied 1", "applied 2", "applied 3"]);
     expect(world.core.heard).toEqual(["receive commit", "applied 2", "applied 3 with digest"]);
+    expect(world.group.applied).toBe(3);
+  });
+
+  it("nothing is applied while the observer pauses that, and all of it afterwards", () => {
+    const world = new World().host();
+    world.settle();
+    const observer = Object.assign((world.group as GroupRunner).options.observer, { pausesApplying: true });
+    world.core.onReceive = (_, out) => out.commits.push({ run: runOf(1, 3), digestAfter: false });
+    world.say("commit");
+    world.turn();
+    expect(world.core.heard).toEqual(["receive commit"]);
+    Object.assign(observer, { pausesApplying: false });
+    world.settle();
     expect(world.group.applied).toBe(3);
   });
 

@@ -421,7 +421,7 @@ export class GroupRunner implements HostedGroup, Timed {
   #apply(): boolean {
     const applying = this.applying;
     applying.refill();
-    while (applying.hasCommits && applying.budgetLeft) {
+    while (applying.hasCommits && applying.budgetLeft && this.options.observer.pausesApplying !== true) {
       let wantsDigest: boolean;
       try {
         wantsDigest = applying.applySome();

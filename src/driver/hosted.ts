@@ -106,6 +106,8 @@ export type SnapshotTaken =
 
 /** Called by the driver within a turn. It may call methods of the group, which only queue, and must not throw. */
 export interface GroupObserver {
+  /** While true, turns go on but apply nothing. Must end soon. */
+  readonly pausesApplying?: boolean;
   /** Called once for every committed entry, in log order, after it was applied. A restart repeats the entries since the base. */
   applied(bytes: Uint8Array, offset: number, answer: Uint8Array): void;
   /** A command proposed here was certainly not appended, and won't be. */

@@ -110,7 +110,10 @@ test("a value may be nested up to the limit, and deeper ones are refused", () =>
   ).toBe("refused");
 });
 
-test("a crowd of watchers is served over several turns", () => {
+test.each([
+  [10, 10],
+  [100, 6],
+])("of %i watchers, %i hear of a write before its writer, and the others later", (size, first) => {
   let answers = 0;
   // Each answer takes a millisecond.
   const fleet = aloneFleet({
@@ -118,12 +121,12 @@ test("a crowd of watchers is served over several turns", () => {
     monotonic: () => (time.monotonic() + 1000 * answers) as Micros,
   });
   const since = changesOf(fleet)!.through;
-  for (let count = 0; count < 100; count++)
+  for (let count = 0; count < size; count++)
     fleet.ask({ kind: "watch", prefix: "", since }, () => void (answers += 1));
   time.pass(0);
   let beforeWriter: number | undefined;
   const write = { kind: "change", key: key("k"), change: { kind: "set", value: 1 }, seenBy: "self" } as const;
   fleet.ask(write, () => void (beforeWriter = answers));
   time.pass(0);
-  expect([beforeWriter, answers]).toEqual([6, 100]);
+  expect([beforeWriter, answers]).toEqual([first, size]);
 });

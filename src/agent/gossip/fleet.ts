@@ -50,6 +50,9 @@ const reasons = {
   badValue: "the value is nested too deeply, or holds too much",
 } as const;
 
+/** So many watchers hear of a write before its writer does. More are served in slices. */
+const answeredAtOnceMax = 64;
+
 export class Fleet implements FleetGateway {
   readonly #options: FleetOptions;
   readonly #host: GossipHost;
@@ -184,12 +187,17 @@ export class Fleet implements FleetGateway {
     const answer = this.#waiting.has(waiting) ? waiting.answer() : undefined;
     if (answer === undefined) return;
     this.#waiting.delete(waiting);
+    this.#idle.delete(waiting);
     waiting.done(answer);
   }
 
   #wakeIdle(): void {
-    for (const waiting of this.#idle) this.#pending.add(waiting);
-    this.#idle.clear();
+    const isCrowd = this.#idle.size > answeredAtOnceMax;
+    for (const waiting of this.#idle) {
+      if (isCrowd) this.#pending.add(waiting);
+      else this.#tryAnswer(waiting);
+    }
+    if (isCrowd) this.#idle.clear();
     this.#schedulePending();
   }
 
