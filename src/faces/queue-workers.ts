@@ -113,7 +113,7 @@ export async function doTasks<V extends Json>(
     hasBegun = true;
     return work.run(task);
   };
-  const idle = new IdleWorkers();
+  const idle = new IdleWorkers(clock);
   const workers = Array.from({ length: work.concurrency }, async (_, number) => {
     if (number >= waitingWorkersMax) await idle.park();
     // A parked worker replaces one that has ended, or ends for the same reason.
