@@ -25,8 +25,8 @@ export class IdleWorkers {
   waits(stop: () => void): Cancel {
     this.#waiting.add(stop);
     this.#keepNewest(limits.queueWaitersMax);
-    if (this.#waiting.size > waitingWorkersMax)
-      this.#timer ??= this.#clock.after(surplusMs, () => {
+    if (this.#waiting.size > waitingWorkersMax && this.#timer === undefined)
+      this.#timer = this.#clock.after(surplusMs, () => {
         this.#timer = undefined;
         this.#keepNewest(waitingWorkersMax);
       });
