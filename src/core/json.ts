@@ -176,3 +176,9 @@ export function canonicalJson(value: Json): string {
     .map((key) => `${JSON.stringify(key)}:${canonicalJson(object[key]!)}`);
   return `{${fields.join(",")}}`;
 }
+
+/** Whether the value is nested at most this deep. */
+export function isNestedWithin(depth: number, value: Json): boolean {
+  if (typeof value !== "object" || value === null) return true;
+  return depth > 0 && Object.values<Json>(value).every((inner) => isNestedWithin(depth - 1, inner));
+}

@@ -17,6 +17,7 @@ import {
   type Now,
   type Prng,
 } from "../core/index.ts";
+import { isNestedWithin } from "../core/json.ts";
 import { HybridClock, isOfClock } from "./hybrid-clock.ts";
 import { guarded, lastKind, maximumKind, partsOf, type Kind, type LastWrite } from "./kinds.ts";
 import type { Delta, Ledger, Version } from "./ledger.ts";
@@ -303,7 +304,7 @@ export class Values {
     try {
       const state = decodeJson(content);
       // Programs can't write deeper values, and much deeper ones would overflow the stack.
-      const isPlain = content.length <= 2 * limits.jsonDepthMax || isWithin(limits.jsonDepthMax, state);
+      const isPlain = content.length <= 2 * limits.jsonDepthMax || isNestedWithin(limits.jsonDepthMax, state);
       return isPlain && kind.isState(state) ? state : undefined;
     } catch (error) {
       if (error instanceof MalformedError) return undefined;
@@ -416,9 +417,4 @@ function isValue(key: string): boolean {
 /** Whether joining `less` changes nothing in `more`. */
 function covers(kind: Kind, more: unknown, less: unknown): boolean {
   return canonicalJson(kind.lattice.join(more, less) as Json) === canonicalJson(more as Json);
-}
-
-function isWithin(depth: number, value: Json): boolean {
-  if (typeof value !== "object" || value === null) return true;
-  return depth > 0 && Object.values<Json>(value).every((inner) => isWithin(depth - 1, inner));
 }

@@ -78,7 +78,7 @@ export interface Machine<
  * Defines a custom state machine. Its functions run on every agent and must be deterministic. So they must not use a
  * clock or random numbers (the context has both), the locale (`localeCompare`, `toLocaleString`, `Intl`), the time zone
  * (`getHours`; `getUTCHours` is fine), the environment, files or the network. `runStateMachineTests` of
- * `quorate/testing` detects most violations.
+ * `quorate/testing` detects most violations. Copy a shared default before you store and change it (`{ ...defaults }`), or you change the default.
  *
  * Returns its argument, typed: the types of `state` and arguments are inferred from the machine alone (`NoInfer`).
  * Throws `BAD_OPTION` if a part is missing, misspelt or malformed, or if two have the same name.

@@ -3,7 +3,10 @@
  * agent must reject the same ones.
  */
 import { isWellFormed, limits, MalformedError, utf8BytesMax, utf8Length } from "../core/index.ts";
-import type { Json } from "../core/json.ts";
+import { isNestedWithin, type Json } from "../core/json.ts";
+
+/** Far more than our clients send. Much deeper values would overflow the stack in the middle of a command. */
+const depthMax = 1000;
 
 export class Fields {
   readonly #fields: Readonly<Record<string, Json>>;
@@ -12,6 +15,7 @@ export class Fields {
   constructor(argument: Json | undefined) {
     if (typeof argument !== "object" || argument === null || Array.isArray(argument))
       throw new MalformedError("the argument is not an object");
+    if (!isNestedWithin(depthMax, argument)) throw new MalformedError("the argument is nested too deeply");
     this.#fields = argument as Readonly<Record<string, Json>>;
   }
 

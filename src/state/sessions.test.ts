@@ -114,6 +114,23 @@ describe("the table", () => {
     expect(sessions.count).toBe(fitting);
   });
 
+  it("S6: is restored if its newest answer alone takes too many bytes, but not with another", () => {
+    const { sessions, session } = withOne();
+    sessions.addAnswer(session, encodeAnswer("answered", 1, new Uint8Array(limits.answersBytesMax)), 1);
+    const restored = new Sessions();
+    const frozen = sessions.freeze()[0]!;
+    restored.restore(frozen);
+    restored.checkInvariants();
+    const another = {
+      ...frozen,
+      number: 90,
+      nonce: 90,
+      lastIndex: 90,
+      answers: [encodeAnswer("answered", 90, Uint8Array.of(1))],
+    };
+    expect(() => restored.restore(another)).toThrow("too many bytes");
+  });
+
   it("accepts only questions about commands that took effect, and entries in log order", () => {
     const { sessions, session } = withOne();
     expect(() => sessions.answerOf(session, 1)).toThrow("only what took effect");

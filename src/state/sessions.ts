@@ -178,7 +178,14 @@ export class Sessions {
     const session = this.#insert(frozen);
     for (const answer of answers) this.#keep(session, answer);
     this.#boundUnhashed();
-    if (this.#answersBytes > limits.answersBytesMax) throw new MalformedError("sessions hold too many bytes");
+    if (!this.#isBounded()) throw new MalformedError("sessions hold too many bytes");
+  }
+
+  /** The newest answer is always kept, even if it alone exceeds the limit. */
+  #isBounded(): boolean {
+    const isAll = ({ answers, answersBytes }: Session): boolean =>
+      answers.count === 1 && answersBytes === this.#answersBytes;
+    return this.#answersBytes <= limits.answersBytesMax || [...this.#byNumber.values()].some(isAll);
   }
 
   /** Takes time in proportion to the answers. */
@@ -203,7 +210,7 @@ export class Sessions {
     assert(count === this.#byNumber.size && count === this.#byNonce.size, "every session is listed");
     assert(count <= limits.sessionsMax, "S6: the table is bounded in sessions");
     assert(answersBytes === this.#answersBytes, "the bytes of answers are counted correctly");
-    assert(answersBytes <= limits.answersBytesMax, "S6: the table is bounded in bytes");
+    assert(this.#isBounded(), "S6: the table is bounded in bytes");
   }
 
   /** Adds a session as the most recently used, without answers. */

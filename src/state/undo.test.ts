@@ -42,6 +42,7 @@ const changes: readonly (readonly [string, Change])[] = [
     (data) => ((data["added"] = { b: 1 }), ((data["added"] as { b: number }).b = 2)),
   ],
   ["a deleted key", (data) => delete (data as Partial<Data>).n],
+  ["a length given as text", (data) => void Reflect.set(data.list, "length", "1")],
   ["push", (data) => data.list.push(4, { b: 5 })],
   ["pop", (data) => data.list.pop()],
   ["shift", (data) => data.list.shift()],
@@ -95,6 +96,24 @@ describe("an atomic change", () => {
       }),
       { numRuns: 300 },
     );
+  });
+
+  it("is undone if it writes to a frozen object, or sets a negative length", () => {
+    const failing: Change[] = [
+      (data) => ((data.inner.deep = Object.freeze({ x: 0 })), (data.inner.deep.x += 1)),
+      (data) => (data.list.length = Number.NEGATIVE_INFINITY),
+    ];
+    for (const change of failing) {
+      const data = fresh();
+      const run = (view: Data): void => ((view.n += 1), change(view));
+      expect(() => changeAtomically(data, (view) => run(view as Data))).toThrow(/read only|array length/);
+      expect(data).toEqual(fresh());
+    }
+  });
+
+  it("takes `__proto__` for a missing key like any other", () => {
+    const data = done((view) => (view["__proto__"] ??= { admin: true }));
+    expect(JSON.stringify(data)).toContain('"__proto__":{"admin":true}');
   });
 
   it("stores no object in two places, because a restored state could not share it", () => {

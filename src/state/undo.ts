@@ -91,8 +91,10 @@ class Change implements ProxyHandler<object> {
   rollBack(): void {
     for (let last = this.#undoLog.length - 1; last >= 0; last--) {
       const { target, key, existed, before } = this.#undoLog[last]!;
-      if (existed) setOwn(target, key, before);
-      else delete (target as Container)[key];
+      // A write to a frozen object has failed, and so would its reversal. That must not end the rollback.
+      if (!existed) Reflect.deleteProperty(target, key);
+      else if (Object.hasOwn(target, key)) Reflect.set(target, key, before);
+      else if (Object.isExtensible(target)) setOwn(target, key, before);
     }
   }
 
@@ -104,7 +106,8 @@ class Change implements ProxyHandler<object> {
   get(target: object, key: PropertyKey): unknown {
     const value = (target as Record<PropertyKey, unknown>)[key];
     if (typeof value !== "object" || value === null || this.#dataOf.has(value)) return value;
-    if (!Object.hasOwn(target, key)) return value;
+    // A key from a client may be `__proto__`: writes through it would change every object of the process.
+    if (!Object.hasOwn(target, key)) return key === "__proto__" ? undefined : value;
     return this.view(value, (this.#depths.get(target) ?? 0) + 1);
   }
 
@@ -162,8 +165,8 @@ class Change implements ProxyHandler<object> {
 
   /** A shorter length drops elements without calling `deleteProperty`. */
   #logShortening(target: unknown[], length: unknown): void {
-    if (typeof length !== "number") return;
-    for (let at = target.length - 1; at >= length; at--) this.#logUndo(target, String(at));
+    const end = Math.max(0, Number(length));
+    for (let at = target.length - 1; at >= end; at--) this.#logUndo(target, String(at));
   }
 
   /** The data behind a view, because copying it is faster. */
