@@ -30,7 +30,7 @@ import {
   type Checks,
   type ReadCall,
 } from "./options.ts";
-import { checkWork, type Claim, doTasks, type WorkOptions } from "./queue-workers.ts";
+import { checkWork, type ClaimTask, doTasks, type WorkOptions } from "./queue-workers.ts";
 import { TableClient } from "./table-client.ts";
 import { type ClaimOptions, TaskClaim } from "./task-claim.ts";
 
@@ -115,7 +115,7 @@ export function queueFace<V extends Json>(client: GroupClient, machine: string):
       const closing = new AbortController();
       const cancelAbort = client.beforeClosing(async () => closing.abort());
       const signal = AbortSignal.any([closing.signal, ...(work.signal === undefined ? [] : [work.signal])]);
-      const claim: Claim<V> = (want, onWait) => new TaskClaim<V>(table, name, want).wait(onWait);
+      const claim: ClaimTask<V> = (want, onWait) => new TaskClaim<V>(table, name, want).wait(onWait);
       try {
         await doTasks({ ...work, signal }, claim, client.clock);
       } finally {

@@ -97,7 +97,7 @@ export interface Want {
   readonly signal: AbortSignal | undefined;
 }
 
-export type Claim<V extends Json> = (want: Want, onWait: OnWait) => Promise<HeldTask<V> | undefined>;
+export type ClaimTask<V extends Json> = (want: Want, onWait: OnWait) => Promise<HeldTask<V> | undefined>;
 
 /**
  * Resolves once the signal has aborted and all tasks that had begun are finished. Rejects if no more tasks can be
@@ -105,7 +105,7 @@ export type Claim<V extends Json> = (want: Want, onWait: OnWait) => Promise<Held
  */
 export async function doTasks<V extends Json>(
   work: Work<V>,
-  claim: Claim<V>,
+  claim: ClaimTask<V>,
   clock: FaceClock,
 ): Promise<void> {
   let hasBegun = false;
@@ -128,7 +128,7 @@ export async function doTasks<V extends Json>(
 
 async function doOneByOne<V extends Json>(
   work: Work<V>,
-  claim: Claim<V>,
+  claim: ClaimTask<V>,
   idle: IdleWorkers,
   clock: FaceClock,
 ): Promise<void> {

@@ -188,9 +188,11 @@ export class Table {
 
   /** Like `rows`, for rows of `setLazily` that every command reads. They must fit into the memtable. */
   rowsOften<T>(prefix: string, count: number): readonly Row<T>[] {
-    const rows = this.rows<T>(prefix, count);
-    if (this.#records.hasPrefix(keyBytes(prefix))) for (const { key } of rows) this.getOften(key);
-    return rows;
+    while (this.#records.hasPrefix(keyBytes(prefix))) {
+      const [first] = this.#records.from(prefix);
+      this.getOften(first!.key);
+    }
+    return this.rows(prefix, count);
   }
 
   /** One page of the rows with this prefix, for a machine's `list`. `after`: where the previous page ended. */
