@@ -195,7 +195,7 @@ const declared = {
   motionVotersMax: 1000,
   /** state: Choices of one motion. More: `BAD_OPTION`. */
   motionChoicesMax: 100,
-  /** state: The question of a motion, and the reason for a ballot. Longer: `REJECTED`. `get` and `list` fail if all ballots of a motion exceed `replyBytesMax`, until you `forget` it. */
+  /** state: The question of a motion, and the reason for a ballot. Longer: `REJECTED`. `get` and `list` leave out the ballots of a motion that exceeds `replyBytesMax`. */
   motionTextBytesMax: 4096, // 4 KiB
   /** state: How long a motion may be open: 30 days. Longer: `BAD_OPTION`. */
   motionMsMax: 2_592_000_000,

@@ -80,7 +80,7 @@ export interface MotionState {
   readonly missing: readonly string[];
   /** Absent while the motion is open. */
   readonly outcome?: Outcome | undefined;
-  /** Absent while a sealed motion is open. */
+  /** Absent while a sealed motion is open, and if the motion exceeds 3 MiB. */
   readonly ballots?: readonly GivenBallot[] | undefined;
 }
 

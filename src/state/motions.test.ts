@@ -56,6 +56,21 @@ describe("a motion", () => {
     expect(motions.news(motionTopic("merge:17", "closed"))).toEqual([{ name: "merge:17" }]);
   });
 
+  it("is read without its ballots if they don't fit into a reply", () => {
+    const motions = new Motions();
+    const choices = Array.from({ length: 100 }, (_, at) => String(at).padEnd(255, "\u0001"));
+    const voters = Array.from({ length: 21 }, (_, at): [string, number] => [`v${at}`, 1]);
+    motions.open({ choices, voters, rule: "approval", quorum: voters.length });
+    for (const [voter] of voters) motions.cast(voter, { choices });
+    const looked = motions.call<MotionState>("v0", "look", { name: "merge:17" });
+    for (const state of [
+      looked,
+      motions.state(),
+      ...motions.ask<{ motions: MotionState[] }>("list", {}).motions,
+    ])
+      expect([state.outcome?.kind, state.ballots?.length]).toEqual(["undecided", undefined]);
+  });
+
   it("S33: closes at its deadline with the ballots cast so far", () => {
     const motions = new Motions();
     motions.open();

@@ -4,7 +4,7 @@
  * outcome.
  */
 import { limits, MalformedError } from "../core/index.ts";
-import { canonicalJson, type Json } from "../core/json.ts";
+import { canonicalJson, encodeJson, type Json } from "../core/json.ts";
 import {
   ballotError,
   isDecided,
@@ -36,7 +36,7 @@ export type MotionState = Asked & {
   readonly sha256?: string;
   /** Absent while the motion is open. */
   readonly outcome?: Outcome;
-  /** Absent while a sealed motion is open. */
+  /** Absent while a sealed motion is open, and if the motion exceeds `replyBytesMax`. */
   readonly ballots?: readonly GivenBallot[];
 };
 
@@ -192,15 +192,18 @@ function store(table: Table, name: string, row: MotionRow): void {
 function stateOf(name: string, row: MotionRow, { now, time }: TableClock): MotionState {
   const { asked, until, isClosed, ballots } = row;
   const given = ballotsOf(ballots);
-  return {
+  const state = {
     ...asked,
     name,
     closesAtMs: time + until - now,
     missing: asked.voters.map(([voter]) => voter).filter((voter) => !given.has(voter)),
     ...(isClosed && { outcome: outcomeFor(asked, ballots) }),
     ...(row.sha256 !== undefined && { sha256: row.sha256 }),
-    ...((isClosed || !asked.sealed) && { ballots }),
   };
+  if (asked.sealed && !isClosed) return state;
+  const whole = { ...state, ballots };
+  // Measured as a page of `list`, which one large motion must not break.
+  return encodeJson({ motions: [whole], next: name }).length <= limits.replyBytesMax ? whole : state;
 }
 
 function electorateOf({ voters, quorum, vetoes }: Asked): Electorate {
