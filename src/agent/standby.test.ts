@@ -250,5 +250,7 @@ test("a group that a standby can't apply is not tried again at once, and starts 
     await stage.follow();
   }
   expect(await stage.takeOver()).toEqual(["Other"]);
-  expect(stage.failures).toEqual(["main: a machine did not take its part of the snapshot"]);
+  expect(stage.failures).toEqual([
+    'main: the machine "map" did not take its part of the snapshot: no memory',
+  ]);
 });

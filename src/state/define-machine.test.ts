@@ -307,6 +307,18 @@ describe("snapshots and digests of a custom machine", () => {
     expect(keys(["a"])).not.toBe(keys(["b"]));
   });
 
+  it("S9: a rejected first command keeps the order of keys, since snapshots leave out an unused machine", () => {
+    const machine = machineFrom({
+      version: 1,
+      initial: () => ({ a: 1, b: 1 }),
+      commands: { take: (state: { a?: number }) => delete state.a && Number.NaN },
+      queries: { keys: (state: object) => Object.keys(state) },
+    });
+    const context = { index: 5, proposer: "", time: 7, random: () => 0 };
+    expect(() => machine.apply({ name: "take", argument: undefined }, context)).toThrow("not finite");
+    expect(machine.query({ name: "keys", argument: undefined })).toEqual(["a", "b"]);
+  });
+
   it("S11: invalid snapshots are rejected, and leave the state unchanged", () => {
     const machine = machineFrom(bank);
     const before = hex(machine.digest());

@@ -64,7 +64,7 @@ export interface Machine<
   earlier?: Machine;
   /**
    * Converts a state that version `from` wrote. Without it, the state stays as `earlier` left it, and older snapshots
-   * are rejected.
+   * are rejected. If it throws, the agent stops until you start it with a corrected one.
    */
   migrate?(old: unknown, from: number): S;
   /**
@@ -160,13 +160,16 @@ class PlainMachine implements CallMachine {
 
   apply(call: MachineCall, context: ApplyContext): Json | undefined {
     const command = functionNamed(this.#definition.commands, call.name);
-    const answer = changeAtomically(this.#box, (view) => {
+    // A rollback may reorder keys. Snapshots leave out an unused machine, so its first command works on a copy.
+    const box = this.#index === 0 ? { state: plainState(this.#box.state) } : this.#box;
+    const answer = changeAtomically(box, (view) => {
       const result = plainResult(command((view as { state: Json }).state, call.argument, context));
       if (result !== undefined && encodeJson(result).length > limits.entryBytesMax) {
         throw new MalformedError("the answer is larger than an entry may be");
       }
       return result;
     });
+    this.#box.state = box.state;
     this.#index = context.index;
     this.#time = context.time;
     this.#digest = undefined;

@@ -15,8 +15,10 @@ import {
   type Rules,
   rulesNumberMax,
   type RulesView,
+  thrownMessage,
   type VersionRange,
 } from "../core/index.ts";
+import { notDone } from "../core/errors.ts";
 import { EnvelopeCursor } from "./envelope.ts";
 import { accessMachine } from "./grants.ts";
 import type { Json } from "../core/json.ts";
@@ -102,7 +104,7 @@ export class Machines implements RulesView {
     this.#rules = rules;
     for (const named of this.all) {
       named.version = versionUnder(rules, named);
-      if (named.version > 0) named.machine.follow?.(named.version);
+      if (named.version > 0) switchVersion(named);
     }
     this.#present = this.all.filter(({ version }) => version > 0);
   }
@@ -156,6 +158,20 @@ export class Machines implements RulesView {
     // This byte occurs in no UTF-8 text, so no machine has this name.
     copy[this.#cursor.machine] = 0xff;
     return copy;
+  }
+}
+
+/** Throws `DATA_VERSION` if a migration fails. Later entries need its result, so the agent can't go on. */
+function switchVersion({ name, machine, version }: NamedMachine): void {
+  try {
+    machine.follow?.(version);
+  } catch (cause) {
+    throw notDone(
+      "DATA_VERSION",
+      `The state ${JSON.stringify(name)} could not be migrated to version ${version}: ${thrownMessage(cause)}.`,
+      "Correct its `migrate`, keep its `version`, and start the agent again. The data folder is whole.",
+      cause,
+    );
   }
 }
 

@@ -34,6 +34,7 @@ import {
   type RulesView,
   runToEnd,
   type Steps,
+  thrownMessage,
   unreachable,
   unknownKinds,
   writeRules,
@@ -475,9 +476,9 @@ export class ReplicatedState {
     sessions: Sessions,
     requestIds: RequestIds,
   ): Steps<{ readonly restored: readonly RestoredState[]; readonly used: ReadonlySet<string> }> {
+    const found: MachineDigest[] = [];
     try {
       const missing = new Set(this.#machines.all);
-      const found: MachineDigest[] = [];
       const restored: RestoredState[] = [];
       for (let count = 0; count < head.machines; count++) {
         const recorded = decode(machineHead, reader.frame());
@@ -507,7 +508,10 @@ export class ReplicatedState {
       return { restored, used: new Set(found.map(({ name }) => name)) };
     } catch (thrown) {
       if (thrown instanceof MalformedError) throw thrown;
-      throw new MalformedError("a machine did not take its part of the snapshot", { cause: thrown });
+      throw new MalformedError(
+        `the machine ${JSON.stringify(found.at(-1)?.name)} did not take its part of the snapshot: ${thrownMessage(thrown)}`,
+        { cause: thrown },
+      );
     }
   }
 }

@@ -185,4 +185,16 @@ describe("other rules", () => {
     restored.state.restore(one.state.snapshot());
     expect(total(restored.state)).toBe(507);
   });
+
+  it("stop an agent whose `migrate` fails, and name the machine and the cause", () => {
+    const broken = { ...first, version: 3, migrate: () => JSON.parse("{") as unknown };
+    const one = log({}, { ...broken, earlier: second });
+    one.open(1);
+    add(one, 1);
+    expect(() => log({}, broken).state.restore(one.state.snapshot())).toThrow(/"counter".*JSON/);
+    const message: unknown = expect.stringMatching(/"counter".*version 3.*JSON/);
+    expect(() => follow(one, { number: 2, kinds: kinds(3) })).toThrow(
+      expect.objectContaining({ code: "DATA_VERSION", message }),
+    );
+  });
 });
