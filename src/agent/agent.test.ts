@@ -100,6 +100,7 @@ describe("one agent", () => {
       "identity.json",
       "journal",
       "key.pem",
+      "kinds.json",
       "life.json",
       "owner.1",
       "snapshots",

@@ -227,6 +227,7 @@ export class Hosting {
       }
     }
     this.#hubs.set(group.name, hub);
+    this.#noteKinds(group);
     const stopped = hub.status()?.contradiction;
     if (stopped !== undefined) this.#tellStopped(group.name, stopped);
     return hub;
@@ -356,6 +357,19 @@ export class Hosting {
     const what = describeContradiction(this.self, contradiction);
     const address = this.#options.addresses?.().get(this.self) ?? "<address of this agent>";
     this.#log.error(`${group}: ${this.self} takes no part any more: ${what}. ${afterContradiction(address)}`);
+  }
+
+  #noteKinds({ name, machines }: CheckedGroup): void {
+    const { memory, scheduler } = this.#options;
+    if (memory === undefined) return;
+    memory.kinds.note(name, machines);
+    scheduler.soon(() => {
+      try {
+        memory.kinds.save();
+      } catch (error) {
+        this.#log.warn(`the kinds of state can't be recorded: ${describeError(error)}`);
+      }
+    });
   }
 
   /** Runs periodically, and on close. */

@@ -1,5 +1,5 @@
 /** Goal: a recovery by force loses no command of a machine that it lacks. Method: a real agent with one more map, recovered without it. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -39,6 +39,8 @@ test.each([
   await expect.poll(() => (first.agent.hub("main")!.status()!.base?.index ?? 0) > 0).toBe(bytes > 0);
   const version = await first.orders.put("k", "last", slow);
   await first.close();
+  // Record the map as a custom machine.
+  writeFileSync(join(dataDir, "kinds.json"), JSON.stringify({ main: { orders: null } }));
   const { unmoved } = await recoverByForce(dataDir, Date.now());
   const { orders } = await start();
   expect((await orders.get("k", slow))?.version).toBe(version);

@@ -6,7 +6,6 @@ import { shellQuoted } from "../core/shell-quoted.ts";
 import { dialAddress, isEverywhere, isLoopback, parseAddress, requireReach } from "../platform/address.ts";
 import type { AgentAddress, ClusterFile, GroupChoice } from "../files/cluster-file.ts";
 import { clusterIdFrom, clusterIdText, newClusterId } from "../files/cluster-id.ts";
-import type { BackupReport } from "../files/backup/backup-file.ts";
 import { checkQuorums } from "../driver/group-options.ts";
 import { agentCredentials, type Credentials } from "../net/tls/credentials.ts";
 import { createAgentFolder, createClusterFolder, requireNoFolder } from "./cluster/cluster-folder.ts";
@@ -17,7 +16,7 @@ import { copyKeys, makeMissingKeys } from "./keys/key-folder.ts";
 import { aboutAuthority } from "./keys/keys.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
 import { addressFrom, groupChoice, namedAddress, newCommand, withGroupChoice, collected } from "./options.ts";
-import { backupToRestore, missingDecisions, gatesFromOption } from "./restore.ts";
+import { backupToRestore, gatesFromOption } from "./restore.ts";
 
 interface InitOptions extends GroupChoice {
   readonly id?: string;
@@ -121,7 +120,7 @@ async function initCluster(
   });
   context.result({ data, agents, keys: keyFolder }, [
     ...places.map(({ id: agent, address, dataFolder }) => `${dataFolder} is for ${agent}, at ${address}`),
-    ...(restored === undefined ? [] : missingDecisions(restored.report, gatesFrom)),
+    ...(restored?.warnings ?? []),
     ...(isBeyond
       ? [
           "Move (don't copy) each folder to its machine, into a folder .quorate. Then run there:",
@@ -152,11 +151,11 @@ async function initOne(options: OwnOptions, context: CommandContext): Promise<vo
   const cluster = options.cluster === undefined ? newClusterId() : clusterFrom(options.cluster);
   const choice = groupChoice(options);
   checkQuorums(choice?.mechanism ?? "raft", agents.length, options);
-  const backup = await createFolder(options, { cluster, agents, ...choice }, credentials, context);
+  const warnings = await createFolder(options, { cluster, agents, ...choice }, credentials, context);
   const id = clusterIdText(cluster);
   context.result({ id: options.id, data: options.data, cluster: id, agents }, [
     `${options.data} is the data folder of ${options.id}, cluster ${id}.`,
-    ...(backup === undefined ? [] : missingDecisions(backup, options.gatesFrom)),
+    ...warnings,
     ...(agents.length > 1 && options.cluster === undefined
       ? [`Create the others with --cluster ${id}${flagsOf(choice)}, then start each:`]
       : ["Start it:"]),
@@ -203,20 +202,20 @@ async function initJoining(
   ]);
 }
 
-/** Also copies its keys and restores a backup, if given. Returns the backup's report. */
+/** Also copies its keys and restores a backup, if given. Returns the warnings about that backup. */
 async function createFolder(
   options: OwnOptions,
   file: ClusterFile,
   credentials: Credentials | undefined,
   context: CommandContext,
-): Promise<BackupReport | undefined> {
+): Promise<readonly string[]> {
   const { data, id, from, gatesFrom } = options;
   const restored = from === undefined ? undefined : await backupToRestore(from, gatesFrom, context);
   await createAgentFolder(data, id, file, async (dataFolder, ...about) => {
     if (credentials !== undefined) copyKeys(credentials, dataFolder);
     await restored?.fill(dataFolder, ...about);
   });
-  return restored?.report;
+  return restored?.warnings ?? [];
 }
 
 function agentFrom(text: string): AgentAddress {

@@ -3,8 +3,9 @@ import type { Command } from "commander";
 import { neededOf } from "../core/quorum.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
 import { clusterIdText } from "../files/cluster-id.ts";
+import { readIdentity } from "../files/data-folder.ts";
 import { recoverByForce, inspectSurvivor, type RecoveredByForce } from "../files/recover.ts";
-import { isAgentFolder, readAgentFolder, writeSingleMemberFile } from "./cluster/cluster-folder.ts";
+import { clusterFileIfAny, isAgentFolder, writeSingleMemberFile } from "./cluster/cluster-folder.ts";
 import type { CommandContext } from "./context.ts";
 import { refusal, usageFailure } from "./failure.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
@@ -48,7 +49,7 @@ also the other survivors: quorate init --join, quorate members add.`,
     if (!isAgentFolder(options.data)) {
       throw usageFailure(`${options.data} is no agent's data folder.`, "Name one, like .quorate/agent_2.");
     }
-    refuseWithPbft("recover", readAgentFolder(options.data).file.mechanism);
+    refuseWithPbft("recover", clusterFileIfAny(options.data)?.mechanism);
     const survivor = await inspectSurvivor(options.data);
     const others = await answeringMembers(options.data, survivor);
     if (options.force !== true) {
@@ -80,7 +81,9 @@ also the other survivors: quorate init --join, quorate members add.`,
       ),
       `It is alone in the new cluster ${cluster}. Never start an agent of the old cluster again:`,
       "move their folders away. Start this agent, then let others join with empty folders (quorate init --join):",
-      `  quorate agent --data ${shellQuoted(options.data)}`,
+      clusterFileIfAny(options.data) === undefined
+        ? "  (with the program that made this folder)"
+        : `  quorate agent --data ${shellQuoted(options.data)}`,
     ]);
   });
 }
@@ -101,11 +104,10 @@ function startInstead(data: string): string {
 
 /** Other members of the same cluster that answer. */
 async function answeringMembers(data: string, { agent, groups }: Survivor): Promise<readonly Place[]> {
-  const { file } = readAgentFolder(data);
   const credentials = credentialsFor(undefined, data);
   const decided = groups.flatMap(({ before }) => [...before.members.addresses]);
   const addresses = new Map<string, string>([
-    ...file.agents.map(({ id, address }) => [id, address] as const),
+    ...(clusterFileIfAny(data)?.agents ?? []).map(({ id, address }) => [id, address] as const),
     ...decided,
   ]);
   addresses.delete(agent);
@@ -114,7 +116,7 @@ async function answeringMembers(data: string, { agent, groups }: Survivor): Prom
       queryAgent(remotePlace(id, address, credentials), answerMsMax),
     ),
   );
-  const cluster = clusterIdText(file.cluster);
+  const cluster = clusterIdText(readIdentity(data).cluster);
   return views
     .filter(({ id, report }) => report?.cluster === cluster && addresses.has(id))
     .map(({ id, address }) => ({ id, address }));

@@ -1,14 +1,17 @@
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 
+import { groupDefault } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
-import { readBackup, type BackupReport, type ReadBackup } from "../files/backup/backup-file.ts";
+import { openBackup, readBackup, type BackupReport } from "../files/backup/backup-file.ts";
 import { addLaterActions } from "../files/backup/later-state.ts";
 import { restoreInto } from "../files/backup/restore.ts";
+import { KindsFile } from "../files/kinds-file.ts";
 import { inspectSurvivor } from "../files/recover.ts";
 import { stockMachines } from "../platform/stock-machines.ts";
+import { standardKinds } from "../state/machines.ts";
 import { described, lastEntryMs, factsOf } from "./backup.ts";
-import { dataFoldersIn, createClusterFolder, type Fill, readAgentFolder } from "./cluster/cluster-folder.ts";
+import { dataFoldersIn, createClusterFolder, type Fill, clusterFileIfAny } from "./cluster/cluster-folder.ts";
 import { localAgents } from "./cluster/free-ports.ts";
 import { agentsDefault } from "./cluster/running-cluster.ts";
 import type { CommandContext } from "./context.ts";
@@ -62,12 +65,12 @@ export function restoreCommand(context: CommandContext): Command {
     }
     const { agents: count, port, gatesFrom } = options;
     const choice = groupChoice(options);
-    const { report, fill } = await backupToRestore(file, gatesFrom, context);
+    const { report, fill, warnings } = await backupToRestore(file, gatesFrom, context);
     const made = await createClusterFolder(folder, await localAgents(count, port), { choice, fill });
     const agents = made.map(({ id }) => id);
     context.result({ data: folder, agents, ...factsOf(report) }, [
       `${file}: ${described(report)}.`,
-      ...missingDecisions(report, gatesFrom),
+      ...warnings,
       `${folder} holds the new cluster: ${agents.join(", ")}. Start it:`,
       `  quorate up${dataHint(folder)}`,
     ]);
@@ -87,17 +90,17 @@ async function intoDatabase(
     "--port": port,
     "A mechanism": groupChoice(options),
   });
-  const { report, fill } = await backupToRestore(file, gatesFrom, context);
+  const { report, fill, warnings } = await backupToRestore(file, gatesFrom, context);
   const name = await restoreToDatabase(url, fill);
   context.result({ data: name, ...factsOf(report) }, [
     `${file}: ${described(report)}.`,
-    ...missingDecisions(report, gatesFrom),
+    ...warnings,
     `${name} holds it. Start a replica: quorate up --data URL`,
   ]);
 }
 
 /** Warns about actions that may run a second time, because the backup is older than their result. */
-export function missingDecisions({ snapshot }: BackupReport, gatesFrom?: string): readonly string[] {
+function missingDecisions({ snapshot }: BackupReport, gatesFrom?: string): readonly string[] {
   const lastMs = lastEntryMs(snapshot);
   const at = new Date(lastMs).toISOString().slice(0, 19).replace("T", " ");
   const old = `The backup's last entry is ${age(Date.now() - lastMs)} old, of ${at} UTC. Later decisions are missing`;
@@ -117,26 +120,45 @@ export async function backupToRestore(
   file: string,
   gatesFrom: string | undefined,
   context: CommandContext,
-): Promise<{ readonly report: BackupReport; readonly fill: Fill }> {
+): Promise<{ readonly report: BackupReport; readonly fill: Fill; readonly warnings: readonly string[] }> {
+  const reader = openBackup(file);
+  const { group } = reader.snapshot;
+  reader.close();
+  const later = gatesFrom === undefined ? undefined : await newestOf(gatesFrom, group);
+  const recorded = () => (later === undefined ? undefined : new KindsFile(later).machinesOf(group));
   const backup = await withProgress(context, async (tell) => {
-    const read = await readBackup(file, stockMachines(), backupFollower(tell, context));
-    return gatesFrom === undefined ? read : addLaterActions(read, await newestOf(gatesFrom, read));
+    const read = await readBackup(file, recorded() ?? stockMachines(), backupFollower(tell, context));
+    return later === undefined ? read : addLaterActions(read, later, recorded() ?? stockMachines());
   });
+  const warnings = [...missingDecisions(backup.report, gatesFrom)];
+  if (later !== undefined && recorded() === undefined)
+    warnings.push(
+      `Only the states named gates, queues and statements were taken: ${later} has no record of its kinds.`,
+      "If yours have other names, start its program there once with this version, and repeat this.",
+    );
+  if (
+    group !== groupDefault ||
+    backup.lacked.length > 0 ||
+    backup.report.machines.some((name) => !standardKinds.has(name))
+  )
+    warnings.push(
+      `Your own program has to host the group ${group}: quorate's agents have only ${groupDefault}, with the standard state.`,
+    );
   const fill: Fill = async (dataFolder, cluster, id) =>
     withProgress(context, async (tell) =>
       restoreInto(dataFolder, backup, cluster, backupFollower(tell, context, id)),
     );
-  return { report: backup.report, fill };
+  return { report: backup.report, fill, warnings };
 }
 
 /** The data folder with the most recent log, of the agents in `folder` or of the single agent there. */
-async function newestOf(folder: string, { report }: ReadBackup): Promise<string> {
+async function newestOf(folder: string, name: string): Promise<string> {
   let newest: { readonly path: string; readonly term: number; readonly last: number } | undefined;
   for (const path of dataFoldersIn(folder)) {
-    refuseWithPbft("restore", readAgentFolder(path).file.mechanism);
+    refuseWithPbft("restore", clusterFileIfAny(path)?.mechanism);
     // oxlint-disable-next-line no-await-in-loop -- a journal at a time
     const { groups } = await inspectSurvivor(path);
-    const found = groups.find(({ group }) => group === report.snapshot.group)?.before;
+    const found = groups.find(({ group }) => group === name)?.before;
     if (found === undefined) continue;
     const { lastTerm: term, last } = found;
     if (newest === undefined || term > newest.term || (term === newest.term && last > newest.last))

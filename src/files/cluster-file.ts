@@ -128,6 +128,15 @@ export function readJsonFile(path: string, what: string): Record<string, unknown
   throw corrupt(path, undefined);
 }
 
+/** The entries of a JSON file that an agent can do without. Empty if it is missing or damaged. */
+export function readOrEmpty<T>(path: string): Map<string, T> {
+  try {
+    return new Map(Object.entries(JSON.parse(readFileSync(path, "utf8")) as Record<string, T>));
+  } catch {
+    return new Map();
+  }
+}
+
 /** Throws `DATA_VERSION` unless the file has the format `known`, the newest that this version reads. */
 export function checkFormat(path: string, found: unknown, known: number): void {
   if (found === known) return;

@@ -1,20 +1,22 @@
 /**
  * Stores what an agent knows of its groups but their journals lack: the last entry known to be committed, which a leader
- * must not replace after a restart; and why a group has stopped, which only an operator can resolve.
+ * must not replace after a restart; the kinds of their states; and why a group has stopped, which only an operator can resolve.
  */
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Contradiction } from "../core/boundary.ts";
 import type { GroupName } from "../core/ids.ts";
 import type { LogEnd } from "../log/messages.ts";
 import type { Remembered } from "../log/options.ts";
-import { readJsonFile } from "./cluster-file.ts";
+import { readJsonFile, readOrEmpty } from "./cluster-file.ts";
 import { writeFileDurably } from "./durable-file.ts";
+import { KindsFile } from "./kinds-file.ts";
 
 const decidedFile = "decided.json";
 const stoppedFile = "stopped.json";
 
 export class GroupMemory {
+  readonly kinds: KindsFile;
   readonly #decidedPath: string;
   readonly #stoppedPath: string;
   readonly #decided: Map<string, LogEnd>;
@@ -24,7 +26,8 @@ export class GroupMemory {
   constructor(dataFolder: string) {
     this.#decidedPath = join(dataFolder, decidedFile);
     this.#stoppedPath = join(dataFolder, stoppedFile);
-    this.#decided = new Map(Object.entries(readDecided(this.#decidedPath)));
+    this.#decided = readOrEmpty(this.#decidedPath);
+    this.kinds = new KindsFile(dataFolder);
     const stopped = existsSync(this.#stoppedPath) ? readJsonFile(this.#stoppedPath, "list of groups") : {};
     this.#stopped = new Map(Object.entries(stopped as Record<string, Contradiction>));
   }
@@ -52,14 +55,6 @@ export class GroupMemory {
     const text = JSON.stringify(Object.fromEntries(this.#stopped), undefined, 2);
     writeFileDurably(this.#stoppedPath, `${text}\n`, 0o644);
     return this.#stoppedPath;
-  }
-}
-
-function readDecided(path: string): Record<string, LogEnd> {
-  try {
-    return JSON.parse(readFileSync(path, "utf8")) as Record<string, LogEnd>;
-  } catch {
-    return {};
   }
 }
 

@@ -8,13 +8,17 @@ import type { Journal } from "../journal/journal.ts";
 import { logCodec } from "../log/codec.ts";
 import { forceMembers, type Forced, type Survivor } from "../log/force.ts";
 import type { BaseRecord } from "../log/messages.ts";
+import type { WholeLog } from "../log/whole-log.ts";
+import { stockMachines } from "../platform/stock-machines.ts";
+import { answerStatuses } from "../state/answers.ts";
 import type { ReplicatedState } from "../state/index.ts";
 import { lackedMachine } from "../state/unknown-machine.ts";
 import { storeAtUnusedIndex } from "./backup/restore.ts";
-import { type Machines, recoveredLog, storedLog, storedState, withJournal } from "./backup/stored-state.ts";
-import { clusterIdText, firstRulesOf, newClusterId } from "./cluster-id.ts";
+import { recoveredLog, storedLog, storedState, withJournal } from "./backup/stored-state.ts";
+import { clusterIdText, firstRulesOf, newClusterId, unreachedIndexOf } from "./cluster-id.ts";
 import { DataFolder, moveToCluster } from "./data-folder.ts";
 import { clearStoppedGroups } from "./group-memory.ts";
+import { KindsFile, type Machines } from "./kinds-file.ts";
 import { forgetPeers } from "./peer-keys.ts";
 import { addRecovery, unmovedGroups } from "./recoveries.ts";
 
@@ -35,18 +39,26 @@ export interface RecoveredByForce {
 export async function inspectSurvivor(dataDir: string): Promise<Pick<RecoveredByForce, "agent" | "groups">> {
   using folder = await DataFolder.open(dataDir);
   const { agent } = folder.identity;
-  const groups = await withJournal(folder, (journal) =>
-    forcedGroups(agent, journal).map(({ group, forced }) => ({ group, before: forced.before })),
-  );
-  return { agent, groups };
+  return { agent, groups: await withJournal(folder, (journal) => survivingGroups(agent, journal)) };
 }
 
 /** Makes the agent the only voter of its groups. Repeatable. Rejects like `inspectSurvivor`, and with `DATA_MISSING` without any entry. */
 export async function recoverByForce(dataDir: string, wallMs: number): Promise<RecoveredByForce> {
-  const from = await leaveCluster(dataDir);
   using folder = await DataFolder.open(dataDir);
-  const { agent, cluster } = folder.identity;
-  const { groups, unmoved } = await force(folder, wallMs);
+  const { agent, cluster: from } = folder.identity;
+  const cluster = newClusterId(firstRulesOf(from));
+  const { groups, unmoved } = await withJournal(folder, async (journal) => {
+    const found = survivingGroups(agent, journal);
+    if (found.every(({ before }) => before.last === 0)) throw nothingLeft(agent);
+    // This is the slow step, and the one that finds damage. It only adds files, so the agent can still start as it was.
+    const bases = await storeBases(folder, journal, found, { wallMs, cluster });
+    // Leave the cluster first, so that the forced configuration never reaches the old voters.
+    moveToCluster(folder.path, cluster);
+    forgetPeers(folder.path);
+    clearStoppedGroups(folder.path);
+    force(agent, journal, bases, wallMs);
+    return { groups: found, unmoved: [...bases.keys()].filter((group) => bases.get(group) === undefined) };
+  });
   addRecovery(folder.path, wallMs, {
     from: clusterIdText(from),
     cluster: clusterIdText(cluster),
@@ -63,90 +75,88 @@ export async function completeRecovery(
   own: ReadonlyMap<GroupName, Machines>,
 ): Promise<void> {
   using folder = await DataFolder.open(dataDir);
-  await force(folder, wallMs, own);
+  const { agent, cluster } = folder.identity;
+  await withJournal(folder, async (journal) => {
+    const found = survivingGroups(agent, journal).filter(({ group }) => own.has(group));
+    force(agent, journal, await storeBases(folder, journal, found, { wallMs, cluster, own }), wallMs);
+  });
   const unmoved = unmovedGroups(dataDir).filter((group) => !own.has(group));
   addRecovery(dataDir, wallMs, { moved: [...own.keys()], unmoved });
 }
 
-/** With `own`, it changes only those groups. */
-async function force(
-  folder: DataFolder,
-  wallMs: number,
-  own?: ReadonlyMap<GroupName, Machines>,
-): Promise<Pick<RecoveredByForce, "groups" | "unmoved">> {
-  const wall = wallMs * 1000;
-  const bases = new Map<GroupName, BaseRecord>();
-  const chosen = (journal: Journal) =>
-    forcedGroups(folder.identity.agent, journal, wall, bases).filter(({ group }) => own?.has(group) ?? true);
-  const groups = (await withJournal(folder, chosen)).map(({ group, forced }) => ({
-    group,
-    before: forced.before,
-  }));
-  const unmoved: GroupName[] = [];
-  for (const { group, before } of groups) {
-    // oxlint-disable-next-line no-await-in-loop -- a state at a time is in memory
-    const base = await baseAtUnusedIndex(folder, group, before, wall, own?.get(group));
-    if (base === undefined) unmoved.push(group);
-    else bases.set(group, base);
-  }
-  await withJournal(folder, (journal) => {
-    for (const { group, forced } of chosen(journal)) {
-      for (const record of forced.records) journal.append(group, logCodec.encodeRecord(record));
-    }
-  });
-  return { groups, unmoved };
+function survivingGroups(agent: AgentId, journal: Journal): RecoveredByForce["groups"] {
+  return journal.groups().map((group) => ({ group, before: forced(agent, journal, group).before }));
 }
 
-/** Moves to a new cluster id first, so that the forced configuration never reaches the old voters. */
-async function leaveCluster(dataDir: string): Promise<Uint8Array> {
-  using folder = await DataFolder.open(dataDir);
-  // Before any change, check that there is something to recover.
-  const { agent } = folder.identity;
-  const groups = await withJournal(folder, (journal) => forcedGroups(agent, journal));
-  if (groups.every(({ forced }) => forced.before.last === 0)) throw nothingLeft(agent);
-  moveToCluster(folder.path, newClusterId(firstRulesOf(folder.identity.cluster)));
-  forgetPeers(folder.path);
-  clearStoppedGroups(folder.path);
-  return folder.identity.cluster;
+/** Where each group continues. Undefined: after its last entry. */
+type Bases = Map<GroupName, BaseRecord | undefined>;
+
+/** Clients may know entries that only the lost members had. So we store each state that we can compute at an index that was never used. */
+async function storeBases(
+  folder: DataFolder,
+  journal: Journal,
+  groups: RecoveredByForce["groups"],
+  { wallMs, cluster, own }: { wallMs: number; cluster: Uint8Array; own?: ReadonlyMap<GroupName, Machines> },
+): Promise<Bases> {
+  const kinds = new KindsFile(folder.path);
+  const baseOf = async (
+    group: GroupName,
+    { lastTerm, members }: Survivor,
+  ): Promise<BaseRecord | undefined> => {
+    const log = storedLog(folder.identity.agent, journal, group);
+    if (log === undefined || log.last === 0) return undefined;
+    const machines = own?.get(group);
+    const state = await (machines === undefined
+      ? stateWithoutProgram(folder, group, log, kinds.machinesOf(group))
+      : storedState(folder, group, log, { machines, needs: "used", goesOn: () => true }));
+    const anchor = { term: lastTerm, time: Math.max(log.time, wallMs * 1000), members };
+    const used = Math.max(log.last, unreachedIndexOf(cluster));
+    return state && storeAtUnusedIndex(folder, { group, state, anchor, used });
+  };
+  const bases: Bases = new Map();
+  // oxlint-disable-next-line no-await-in-loop -- a state at a time is in memory
+  for (const { group, before } of groups) bases.set(group, await baseOf(group, before));
+  return bases;
 }
 
 /**
- * Clients may know entries that only the lost members had. So the group continues at an index that was never used. Undefined
- * if the group has kinds of state that this program lacks; then it continues after its last entry.
+ * Undefined if the log needs a machine that we lack. Without `recorded` kinds we guess them from the names. A wrong guess would erase
+ * a state, so we give up at the first rejected command.
  */
-async function baseAtUnusedIndex(
+async function stateWithoutProgram(
   folder: DataFolder,
   group: GroupName,
-  { lastTerm, members }: Survivor,
-  wall: number,
-  own: Machines | undefined,
-): Promise<BaseRecord | undefined> {
-  const log = await storedLog(folder, group);
-  if (log === undefined || log.last === 0) return undefined;
+  log: WholeLog,
+  recorded: Machines | undefined,
+): Promise<ReplicatedState | undefined> {
+  const isGuess = recorded === undefined;
+  // Under the first rules a snapshot holds unused machines too, and the log does not tell which the program has.
+  if (isGuess && firstRulesOf(folder.identity.cluster) === 1 && log.base.snapshot === undefined)
+    return undefined;
+  const goesOn = (_state: ReplicatedState, answer?: Uint8Array): boolean =>
+    answer === undefined || !(lackedMachine(answer) || (isGuess && answer[0] === answerStatuses.rejected));
   try {
-    const isKnown = (_state: ReplicatedState, answer?: Uint8Array): boolean =>
-      own !== undefined || answer === undefined || !lackedMachine(answer);
-    const state = await storedState(folder, group, log, isKnown, own);
-    const anchor = { term: lastTerm, time: Math.max(log.time, wall), members };
-    return state && (await storeAtUnusedIndex(folder, { group, state, anchor, used: log.last }));
+    return await storedState(folder, group, log, {
+      machines: recorded ?? stockMachines(),
+      needs: "all",
+      goesOn,
+    });
   } catch (error) {
-    if (own === undefined && error instanceof QuorateError && error.code === "DATA_VERSION") return undefined;
+    if (error instanceof QuorateError && error.code === "DATA_VERSION") return undefined;
     throw error;
   }
 }
 
-function forcedGroups(
-  agent: AgentId,
-  journal: Journal,
-  wall = 0,
-  bases: ReadonlyMap<GroupName, BaseRecord> = new Map(),
-): { readonly group: GroupName; readonly forced: Forced }[] {
-  return journal.groups().map((group) => {
-    const log = recoveredLog(agent, journal, group);
-    if (log === undefined) throw damagedGroup(group);
-    const { options, recovered } = log;
-    return { group, forced: forceMembers(options, recovered, options.members, wall, bases.get(group)) };
-  });
+function force(agent: AgentId, journal: Journal, bases: Bases, wallMs: number): void {
+  for (const [group, base] of bases) {
+    const { records } = forced(agent, journal, group, wallMs, base);
+    for (const record of records) journal.append(group, logCodec.encodeRecord(record));
+  }
+}
+
+function forced(agent: AgentId, journal: Journal, group: GroupName, wallMs = 0, base?: BaseRecord): Forced {
+  const { options, recovered } = recoveredLog(agent, journal, group);
+  return forceMembers(options, recovered, options.members, wallMs * 1000, base);
 }
 
 /** The survivor has no entries, for example because it was being repaired. Recovering it would leave the groups empty. */
@@ -155,13 +165,5 @@ function nothingLeft(agent: AgentId): QuorateError {
     "DATA_MISSING",
     `${agent} has nothing to go on from: its disk holds no entry of any group.`,
     "Take another survivor, or go on from a backup with `quorate restore`. Nothing was changed.",
-  );
-}
-
-function damagedGroup(group: GroupName): QuorateError {
-  return notDone(
-    "DATA_CORRUPT",
-    `The journal of the group ${group} is damaged in the middle.`,
-    "Recover from another survivor. `quorate journal check` shows the damage. Nothing was changed.",
   );
 }

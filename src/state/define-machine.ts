@@ -5,6 +5,7 @@
 import {
   type ApplyContext,
   badOption,
+  ByteReader,
   ByteWriter,
   encodeText,
   limits,
@@ -14,6 +15,7 @@ import {
   type Steps,
   thrownMessage,
 } from "../core/index.ts";
+import { unlessMalformed } from "../core/errors.ts";
 import { decode, encode, struct, uint32, uint53, type Layout } from "../log/layout.ts";
 import {
   callBytes,
@@ -115,6 +117,16 @@ const headLayout: Layout<{ version: number; index: number; time: number }> = str
   index: uint53,
   time: uint53,
 });
+
+/** Whether a snapshot with this first piece and size has the format of {@link machineFrom}. */
+export function isPlainSnapshot(first: Uint8Array, byteLength: number): boolean {
+  const reader = new ByteReader(first);
+  const restBytes = unlessMalformed(() => {
+    decode(headLayout, reader.bytes());
+    return reader.uint32() - reader.rest().length;
+  });
+  return restBytes === byteLength - first.length;
+}
 
 class PlainMachine implements CallMachine {
   readonly version: number;

@@ -33,7 +33,7 @@ export interface NamedMachine extends KindOfState {
 }
 
 /** The kinds that every agent has by default. The first two are always present. */
-const standardKinds: ReadonlySet<string> = new Set([
+export const standardKinds: ReadonlySet<string> = new Set([
   "",
   accessMachine,
   "areas",

@@ -70,6 +70,9 @@ import {
 } from "./state-snapshot.ts";
 import { TableMachine } from "./table.ts";
 
+/** Which of the kinds that the log names must be among a state's machines. `none` is for tools that read only some of them. */
+export type Needs = "all" | "used" | "none";
+
 interface ExpectedState {
   readonly index: number;
   readonly digest: Uint8Array;
@@ -92,7 +95,7 @@ export class ReplicatedState {
    */
   lackedKind: string | undefined;
   readonly #machines: Machines;
-  readonly #needs: "all" | "used";
+  readonly #needs: Needs;
   #applied = 0;
   #sessions = new Sessions();
   #requestIds = new RequestIds();
@@ -107,12 +110,12 @@ export class ReplicatedState {
 
   /**
    * `machines`: by name, in their initial states. The name "" is reserved for plain decided values, `@access` for roles.
-   * `rules`: the number of the rules that the group started with. `needs`: which of the kinds that the log names must be among `machines`.
+   * `rules`: the number of the rules that the group started with.
    */
   constructor(
     machines: Readonly<Record<string, AnyStateMachine>> = {},
     rules: number = rulesNumberMax,
-    needs: "all" | "used" = "all",
+    needs: Needs = "all",
   ) {
     this.#needs = needs;
     assert(!Object.hasOwn(machines, ""), "the machine without a name is the group's own");
@@ -333,7 +336,8 @@ export class ReplicatedState {
   #requireRules({ number, kinds }: Rules, index: number, used?: string): void {
     const { known } = this.#machines;
     const needed = [...(kinds ?? [])].filter(
-      ([name]) => this.#needs === "all" || known.kinds.has(name) || name === used,
+      ([name]) =>
+        this.#needs === "all" || (this.#needs === "used" && (known.kinds.has(name) || name === used)),
     );
     const unknown = unknownRules(known, { number, kinds: new Map(needed) }, index);
     if (unknown !== undefined) throw unknown;

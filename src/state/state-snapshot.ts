@@ -18,6 +18,7 @@ import {
   writeRules,
 } from "../core/index.ts";
 import { bytes as bytesLayout, decode, encode, struct, text, uint32, type Layout } from "../log/layout.ts";
+import { isPlainSnapshot } from "./define-machine.ts";
 import { PieceReader, frameHead } from "./pieces.ts";
 import { requestLayout, type RequestRecord } from "./request-ids.ts";
 import { sessionLayout, type FrozenSession } from "./sessions.ts";
@@ -128,6 +129,8 @@ export function machinePieces(reader: PieceReader): IterableIterator<Uint8Array>
 /** What a snapshot says of its state, with the number of its sessions and request ids. */
 export interface StateReport extends Omit<SnapshotHead, "machines"> {
   readonly machines: readonly MachineDigest[];
+  /** The names of those that `defineMachine` made. */
+  readonly custom?: readonly string[];
 }
 
 /**
@@ -142,10 +145,19 @@ export function* inspectingSnapshot(pieces: Iterable<Uint8Array>): Steps<StateRe
     if (reader.shouldPause()) yield;
   }
   const machines: MachineDigest[] = [];
+  const custom: string[] = [];
   while (machines.length < head.machines) {
-    machines.push(decode(machineHead, reader.frame()));
-    for (const _ of machinePieces(reader)) if (reader.shouldPause()) yield;
+    const machine = decode(machineHead, reader.frame());
+    let first: Uint8Array | undefined;
+    let byteLength = 0;
+    for (const piece of machinePieces(reader)) {
+      first ??= piece.slice();
+      byteLength += piece.length;
+      if (reader.shouldPause()) yield;
+    }
+    machines.push(machine);
+    if (first !== undefined && isPlainSnapshot(first, byteLength)) custom.push(machine.name);
   }
   reader.end();
-  return { ...head, machines };
+  return { ...head, machines, custom };
 }

@@ -224,7 +224,7 @@ export class TableMachine implements CallMachine {
   readonly answers: Codec<Json | undefined> = resultCodec;
   readonly questions: Codec<MachineCall> = callCodec;
   readonly replies: Codec<Json | undefined> = resultCodec;
-  readonly #parts: TableMachineParts;
+  readonly parts: TableMachineParts;
   readonly #hashKey: HashKey;
   #table: Table;
   #head: Head = newHead;
@@ -241,13 +241,13 @@ export class TableMachine implements CallMachine {
   ) {
     this.version = parts.version;
     this.#version = parts.version;
-    this.#parts = parts;
+    this.parts = parts;
     this.#hashKey = hashKey;
     this.#table = new Table(new Records(hashKey), verifierOf);
   }
 
   versionAt(number: number): number {
-    return this.#parts.since?.filter((since) => since <= number).length ?? this.version;
+    return this.parts.since?.filter((since) => since <= number).length ?? this.version;
   }
 
   follow(version: number): void {
@@ -264,7 +264,7 @@ export class TableMachine implements CallMachine {
       ask = noMachine,
     }: ApplyContext & Partial<Pick<TableContext, "ask" | "client">>,
   ): Json {
-    const { commands, commandsSince = {} } = this.#parts;
+    const { commands, commandsSince = {} } = this.parts;
     const isToCome = Object.hasOwn(commandsSince, name) && commandsSince[name]! > this.#version;
     const command = name === "tick" ? tick : functionNamed(isToCome ? {} : commands, name);
     const head = this.#head;
@@ -284,19 +284,19 @@ export class TableMachine implements CallMachine {
   }
 
   query({ name, argument }: MachineCall): Json {
-    return functionNamed(this.#parts.queries, name)(this.#table, new Fields(argument), this.#head);
+    return functionNamed(this.parts.queries, name)(this.#table, new Fields(argument), this.#head);
   }
 
   /** All names that this call touches. Throws `MalformedError`. */
   namesOf({ argument }: MachineCall): readonly string[] | undefined {
     const fields = new Fields(argument);
-    const { namesOf } = this.#parts;
+    const { namesOf } = this.parts;
     return namesOf === undefined ? [fields.name("name")] : namesOf(this.#table, fields);
   }
 
   /** Throws `MalformedError`. */
   isForAdmins(command: Uint8Array): boolean {
-    const { isForAdmins } = this.#parts;
+    const { isForAdmins } = this.parts;
     if (isForAdmins === undefined) return false;
     const { name, argument } = callCodec.decode(command);
     return isForAdmins(this.#table, name, new Fields(argument));

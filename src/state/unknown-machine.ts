@@ -1,5 +1,8 @@
 /** Stands in for a machine whose code is not available: only keeps its part of a snapshot. */
-import { type AnyStateMachine, type Codec, MalformedError } from "../core/index.ts";
+import { type AnyStateMachine, type Codec, equalBytes, MalformedError, runToEnd } from "../core/index.ts";
+import { unlessMalformed } from "../core/errors.ts";
+import { fixedHashKey } from "./keyed-hash.ts";
+import { readRecords } from "./records.ts";
 import type { MachineDigest } from "./state-snapshot.ts";
 import { decodeAnswer } from "./answers.ts";
 
@@ -21,6 +24,7 @@ export function unknownMachine({
   digest,
 }: Pick<MachineDigest, "version" | "digest">): AnyStateMachine {
   let kept: readonly Uint8Array[] = [];
+  let current = digest;
   return {
     version,
     commands: nothing,
@@ -36,8 +40,16 @@ export function unknownMachine({
         read.push(piece.slice());
         yield;
       }
-      return { digest, install: () => void (kept = read) };
+      return { digest, install: () => void ([kept, current] = [read, digest]) };
     },
-    digest: () => digest,
+    // All built-in kinds store records, whatever their names. The digest proves that this is one of them.
+    moveTo(index) {
+      const records = unlessMalformed(() => runToEnd(readRecords(kept, fixedHashKey)));
+      if (records === undefined || !equalBytes(records.digest(), current)) return;
+      records.moveTo(index);
+      kept = [...records.snapshot()];
+      current = records.digest();
+    },
+    digest: () => current,
   };
 }

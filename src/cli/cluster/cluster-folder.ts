@@ -66,16 +66,23 @@ export function readAgentFolder(path: string): { readonly id: string; readonly f
     throw refusal(
       "DATA_FOREIGN",
       `${clusterFileIn(path)} belongs to another cluster.`,
-      "Restore the file that was created with this folder.",
+      "Restore the file that was created with this folder. If `quorate recover --force` was interrupted, repeat it.",
     );
   }
   return { id: identity.agent, file };
 }
 
+/** The folder's `cluster.json`, of whatever cluster. Undefined if it has none, like those of `Agent.init`. */
+export function clusterFileIfAny(path: string): ClusterFile | undefined {
+  return isPresent(clusterFileIn(path)) ? readClusterFile(clusterFileIn(path)) : undefined;
+}
+
 /** Makes the agent of this folder the only one in its `cluster.json`, with the cluster id from its identity. */
 export function writeSingleMemberFile(path: string): void {
   const { agent, cluster } = readIdentity(path);
-  const { agents, mechanism } = readClusterFile(clusterFileIn(path));
+  const file = clusterFileIfAny(path);
+  if (file === undefined) return;
+  const { agents, mechanism } = file;
   const alone = { cluster, agents: agents.filter(({ id }) => id === agent), mechanism };
   writeClusterFile(clusterFileIn(path), alone);
 }

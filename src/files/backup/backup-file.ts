@@ -3,12 +3,14 @@ import { existsSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import { emptyBytes } from "../../core/bytes.ts";
 import { MalformedError, notDone, type QuorateError } from "../../core/errors.ts";
-import type { AnyStateMachine } from "../../core/machine.ts";
 import type { FiledSnapshot } from "../../journal/snapshot-format.ts";
 import { openSnapshotFile, type SnapshotReader } from "../../journal/snapshot-reader.ts";
 import { decodeAnchor } from "../../log/fields.ts";
 import { inspectingSnapshot, ReplicatedState, type StateReport, unknownMachine } from "../../state/index.ts";
 import { checksum } from "../../platform/checksum.ts";
+import { stockKindOf } from "../../platform/stock-machines.ts";
+import type { Needs } from "../../state/replicated.ts";
+import type { Machines } from "../kinds-file.ts";
 import { unusable } from "../access.ts";
 import { NodeDisk } from "../node-disk.ts";
 import { inTurns } from "../../platform/turns.ts";
@@ -52,6 +54,8 @@ export interface BackupReport {
 export interface ReadBackup {
   readonly report: BackupReport;
   readonly state: ReplicatedState;
+  /** The states for which it has only stand-ins. */
+  readonly lacked: readonly string[];
   /** The last entry included in the state, and the highest logged time up to it, in microseconds. */
   readonly end: { readonly index: number; readonly time: number };
 }
@@ -62,7 +66,7 @@ export interface ReadBackup {
  */
 export async function readBackup(
   path: string,
-  known: Readonly<Record<string, AnyStateMachine>>,
+  known: Machines,
   follower: ProgressListener = noListener,
 ): Promise<ReadBackup> {
   const backup = openBackup(path);
@@ -71,13 +75,12 @@ export async function readBackup(
   const read = (purpose: Purpose): Iterable<Uint8Array> =>
     withProgress(backup.pieces(), snapshot.byteLength, purpose, follower);
   try {
-    const { state, names } = await stateIn(read, snapshot, known);
-    const isKnown = names.every(
-      (name) => name === "" || name === accessMachine || Object.hasOwn(known, name),
-    );
+    const { state, names, lacked } = await stateIn(read, snapshot, known);
+    const proven = names.some((name) => lacked.includes(name)) ? "bytes" : "state";
     return {
-      report: { snapshot, byteLength, machines: names, proven: isKnown ? "state" : "bytes" },
+      report: { snapshot, byteLength, machines: names, proven },
       state,
+      lacked,
       end: { index: snapshot.index, time: decodeAnchor(snapshot.anchor)?.time ?? 0 },
     };
   } catch (error) {
@@ -92,33 +95,32 @@ export async function readBackup(
 export async function stateIn(
   read: (purpose: Purpose) => Iterable<Uint8Array>,
   snapshot: Pick<FiledSnapshot, "index" | "digest">,
-  known: Readonly<Record<string, AnyStateMachine>>,
-): Promise<{ readonly state: ReplicatedState; readonly names: readonly string[] }> {
+  known: Machines,
+  needs?: Needs,
+): Promise<Pick<ReadBackup, "state" | "lacked"> & { readonly names: readonly string[] }> {
   const found = await inTurns(inspectingSnapshot(read("reading")));
-  const state = new ReplicatedState(machinesFor(found, known));
+  const names = found.machines.map(({ name }) => name);
+  // Under the first rules every machine that exists is in the snapshot, used or not. So we must not add one.
+  const fitting = Object.entries(known).filter(
+    ([name, machine]) => names.includes(name) || found.rules.number > 1 || machine.versionAt?.(1) === 0,
+  );
+  const standIns = standInsFor(found, known);
+  const state = new ReplicatedState({ ...Object.fromEntries(fitting), ...standIns }, undefined, needs);
   await inTurns(state.restoring(read("checking"), snapshot));
-  return { state, names: found.machines.map(({ name }) => name) };
+  return { state, names, lacked: Object.keys(standIns) };
 }
 
-/**
- * The group's state machines. Unknown ones are replaced by machines that keep their data unchanged. Under the first rules
- * every machine counts, used or not, so there must be no others.
- */
-function machinesFor(
-  { machines, rules }: StateReport,
-  known: Readonly<Record<string, AnyStateMachine>>,
-): Record<string, AnyStateMachine> {
+/** Machines that only keep the data of states that we lack. A user may have given a built-in kind's name to another kind. */
+function standInsFor({ machines, rules, custom = [] }: StateReport, known: Machines): Machines {
   const unused = [...(rules.kinds ?? [])].map(([name, version]) => ({ name, version, digest: emptyBytes }));
-  const found = [...unused, ...machines]
-    .filter(({ name }) => name !== "" && name !== accessMachine)
-    .map(
-      (machine) =>
-        [
-          machine.name,
-          Object.hasOwn(known, machine.name) ? known[machine.name]! : unknownMachine(machine),
-        ] as const,
-    );
-  return { ...(rules.number > 1 && known), ...Object.fromEntries(found) };
+  const isLacked = (name: string): boolean =>
+    !Object.hasOwn(known, name) ||
+    known[name]!.versionAt?.(rules.number) === 0 ||
+    (custom.includes(name) && stockKindOf(known[name]!) !== undefined);
+  const lacked = [...unused, ...machines].filter(
+    ({ name }) => name !== "" && name !== accessMachine && isLacked(name),
+  );
+  return Object.fromEntries(lacked.map((machine) => [machine.name, unknownMachine(machine)]));
 }
 
 function missing(path: string): QuorateError {

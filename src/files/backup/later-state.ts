@@ -8,24 +8,36 @@ import type { WholeLog } from "../../log/whole-log.ts";
 import type { ReplicatedState } from "../../state/index.ts";
 import { DataFolder } from "../data-folder.ts";
 import type { BackupReport, ReadBackup } from "./backup-file.ts";
-import { storedLog, storedState } from "./stored-state.ts";
+import { storedLog, storedState, withJournal } from "./stored-state.ts";
+import { type StockKind, stockKindOf } from "../../platform/stock-machines.ts";
+import type { Machines } from "../kinds-file.ts";
 import { accessMachine } from "../../state/grants.ts";
 
 /** Kinds of state whose actions must run at most once, and the statements on which gates rely: a revocation is final. */
-const onceOnlyKinds = ["gates", "queues", "statements"] as const;
+const onceOnlyKinds = new Set<StockKind | undefined>(["gates", "queues", "statements"]);
 
 /**
  * Replaces the backup's gates and tasks by the later ones, with the request ids used for them and for plain values. Rejects
- * like `DataFolder.open`, and with `DATA_FOREIGN` if the agent's group is not the one of the backup.
+ * like `DataFolder.open`, and with `DATA_FOREIGN` if the agent's group is not the one of the backup. `machines`: empty ones, of the
+ * kinds that the backup was read with.
  */
-export async function addLaterActions(backup: ReadBackup, dataFolder: string): Promise<ReadBackup> {
-  const { report, state } = backup;
+export async function addLaterActions(
+  backup: ReadBackup,
+  dataFolder: string,
+  machines: Machines,
+): Promise<ReadBackup> {
+  const { report, state, lacked } = backup;
   using folder = await DataFolder.open(dataFolder);
-  const log = await storedLog(folder, report.snapshot.group);
-  const later = log && (await stateAfterLog(folder, log, report));
+  const log = await withJournal(folder, (journal) =>
+    storedLog(folder.identity.agent, journal, report.snapshot.group),
+  );
+  const later = log && (await stateAfterLog(folder, log, report, machines));
   if (log === undefined || later === undefined) throw notTheSame(dataFolder, report);
+  const names = Object.keys(machines).filter(
+    (name) => onceOnlyKinds.has(stockKindOf(machines[name]!)) && !lacked.includes(name),
+  );
   // Roles too: what was revoked since the backup must stay so.
-  state.copyMachinesFrom(later, [...onceOnlyKinds, accessMachine]);
+  state.copyMachinesFrom(later, [...names, accessMachine]);
   return { ...backup, end: { index: log.last, time: log.time } };
 }
 
@@ -37,10 +49,11 @@ async function stateAfterLog(
   folder: DataFolder,
   log: WholeLog,
   { snapshot, proven }: BackupReport,
+  machines: Machines,
 ): Promise<ReplicatedState | undefined> {
   const isSame = (state: ReplicatedState): boolean =>
     proven !== "state" || state.applied !== snapshot.index || equalBytes(state.digest(), snapshot.digest);
-  const state = await storedState(folder, snapshot.group, log, isSame);
+  const state = await storedState(folder, snapshot.group, log, { machines, needs: "none", goesOn: isSame });
   return state === undefined || state.applied < snapshot.index ? undefined : state;
 }
 

@@ -2,7 +2,7 @@
 import type { Recovered } from "../../core/boundary.ts";
 import { entryLength } from "../../core/entry.ts";
 import type { AgentId, GroupName } from "../../core/ids.ts";
-import type { AnyStateMachine } from "../../core/machine.ts";
+import { MalformedError, notDone, type QuorateError, unlessMalformed } from "../../core/errors.ts";
 import { membersOf } from "../../core/members.ts";
 import { Prng } from "../../core/prng.ts";
 import { Journal } from "../../journal/journal.ts";
@@ -12,17 +12,26 @@ import { logCodec } from "../../log/codec.ts";
 import type { LogProtocol } from "../../log/messages.ts";
 import { logTimings, type LogOptions } from "../../log/options.ts";
 import { wholeLog, type WholeLog } from "../../log/whole-log.ts";
-import { ReplicatedState } from "../../state/index.ts";
+import { type Needs, ReplicatedState } from "../../state/replicated.ts";
 import { checksum } from "../../platform/checksum.ts";
 import { firstRulesOf } from "../cluster-id.ts";
 import type { DataFolder } from "../data-folder.ts";
-import { stockMachines } from "../../platform/stock-machines.ts";
-import { damaged, stateIn } from "./backup-file.ts";
+import type { Machines } from "../kinds-file.ts";
+import { stateIn } from "./backup-file.ts";
 
-export type Machines = Readonly<Record<string, AnyStateMachine>>;
+/** How to rebuild a state. With `used`, the machines are all of the group's own. Otherwise the others get stand-ins. */
+export interface Replay {
+  readonly machines: Machines;
+  readonly needs: Needs;
+  /** Called before the first entry and after each one. False ends the replay without a result. */
+  readonly goesOn: (state: ReplicatedState, answer?: Uint8Array) => boolean;
+}
 
 /** Runs `work`, and waits until the records that it appended are durable. */
-export async function withJournal<T>(folder: DataFolder, work: (journal: Journal) => T): Promise<T> {
+export async function withJournal<T>(
+  folder: DataFolder,
+  work: (journal: Journal) => T | Promise<T>,
+): Promise<T> {
   return new Promise((resolve, reject) => {
     const journal = Journal.open({
       disk: folder.disk,
@@ -37,51 +46,54 @@ export async function withJournal<T>(folder: DataFolder, work: (journal: Journal
     const outcome = new Promise<T>((settle) => {
       settle(work(journal));
     });
-    journal.flush();
-    // Closing writes and syncs the pending records. An error has been reported by then.
-    journal.close(() => resolve(outcome));
+    const close = (): void => {
+      journal.flush();
+      // Closing writes and syncs the pending records. An error has been reported by then.
+      journal.close(() => resolve(outcome));
+    };
+    outcome.then(close, close).catch(reject);
   });
 }
 
-/** The inputs for rebuilding a group's log offline. Undefined if the group's records are damaged. */
+/** The inputs for rebuilding a group's log offline. Throws `DATA_CORRUPT`, and `DATA_FOREIGN` for PBFT. */
 export function recoveredLog(
   self: AgentId,
   journal: Journal,
   group: GroupName,
-): { readonly options: LogOptions; readonly recovered: Recovered<LogProtocol> } | undefined {
-  const { records, next, damaged: isDamaged } = journal.recover(group);
-  if (isDamaged) return undefined;
+): { readonly options: LogOptions; readonly recovered: Recovered<LogProtocol> } {
+  const { records: stored, next, damaged } = journal.recover(group);
+  if (damaged) throw unreadable(`The journal of the group ${group} is damaged in the middle.`);
+  const records = unlessMalformed(() => [...stored].map((record) => logCodec.decodeRecord(record)));
+  if (records === undefined)
+    throw notDone(
+      "DATA_FOREIGN",
+      `The journal of the group ${group} is not one of raft or paxos.`,
+      "With pbft no agent can go on alone: start the other members again. Nothing was changed.",
+    );
   return {
     options: { self, members: membersOf([self]), prng: new Prng(1), ...logTimings },
-    recovered: { records: [...records].map((record) => logCodec.decodeRecord(record)), next },
+    recovered: { records, next },
   };
 }
 
-/** Undefined if the journal has no such group. Rejects with `DATA_CORRUPT`. */
-export async function storedLog(folder: DataFolder, group: GroupName): Promise<WholeLog | undefined> {
-  return withJournal(folder, (journal) => {
-    const log = recoveredLog(folder.identity.agent, journal, group);
-    if (log === undefined) throw damaged(`The journal in ${folder.path}`);
-    return log.recovered.next === 1 ? undefined : wholeLog(log.options, log.recovered);
-  });
+/** Undefined if the journal has no such group. Throws like `recoveredLog`. */
+export function storedLog(self: AgentId, journal: Journal, group: GroupName): WholeLog | undefined {
+  const { options, recovered } = recoveredLog(self, journal, group);
+  return recovered.next === 1 ? undefined : wholeLog(options, recovered);
 }
 
-/**
- * The state after the last entry, committed or not. Calls `goesOn` before the first entry and after each one, and returns
- * undefined once it is false. Rejects with `DATA_VERSION` if the group has kinds of state that this program lacks.
- * `own`: the group's machines. Default: the built-in ones, and stand-ins for the others in its snapshot.
- */
+/** The state after the last entry, committed or not. Rejects with `DATA_CORRUPT`, and with `DATA_VERSION` if it needs other machines. */
 export async function storedState(
   folder: DataFolder,
   group: GroupName,
   { base, runs }: WholeLog,
-  goesOn: (state: ReplicatedState, answer?: Uint8Array) => boolean,
-  own?: Machines,
+  replay: Replay,
 ): Promise<ReplicatedState | undefined> {
+  const { machines, needs, goesOn } = replay;
   const state =
     base.snapshot === undefined
-      ? new ReplicatedState(own ?? stockMachines(), firstRulesOf(folder.identity.cluster), own && "used")
-      : await snapshotState(folder, group, base.index, own);
+      ? new ReplicatedState(machines, firstRulesOf(folder.identity.cluster), needs)
+      : await snapshotState(folder, group, base.index, replay);
   if (!goesOn(state)) return undefined;
   for (const { bytes } of runs) {
     for (let offset = 0; offset < bytes.length; offset += entryLength(bytes, offset)) {
@@ -95,18 +107,29 @@ async function snapshotState(
   { snapshots: disk, path }: DataFolder,
   group: GroupName,
   index: WholeLog["last"],
-  own: Machines | undefined,
+  { machines, needs }: Replay,
 ): Promise<ReplicatedState> {
   const found = openSnapshotFile(disk, snapshotFileName(group, index, "whole"), checksum);
-  if (found.kind !== "found") throw damaged(`The snapshot of ${group} in ${path}`);
+  if (found.kind !== "found") throw unreadable(`The snapshot of ${group} in ${path} is damaged.`);
   const { reader } = found;
   try {
-    if (own === undefined)
-      return (await stateIn(() => reader.pieces(), reader.snapshot, stockMachines())).state;
-    const state = new ReplicatedState(own, undefined, "used");
+    if (needs !== "used")
+      return (await stateIn(() => reader.pieces(), reader.snapshot, machines, needs)).state;
+    const state = new ReplicatedState(machines, undefined, needs);
     state.restore(reader.pieces(), reader.snapshot);
     return state;
+  } catch (error) {
+    if (!(error instanceof MalformedError)) throw error;
+    throw unreadable(`The snapshot of ${group} in ${path} can't be used: ${error.message}.`);
   } finally {
     reader.close();
   }
+}
+
+function unreadable(message: string): QuorateError {
+  return notDone(
+    "DATA_CORRUPT",
+    message,
+    "Use the data of another agent. `quorate journal check` shows the damage. Nothing was changed.",
+  );
 }

@@ -13,6 +13,11 @@ const copied = {
   title: "E8: that was copied leads neither clients nor replicas to the original's replica",
 };
 const machines = { ...inMemory, test: "test/integration/database-machines.test.ts" };
+const offline = {
+  ...inMemory,
+  test: "test/cli/own-states.test.ts",
+  unseen: "no simulation recovers with another program",
+};
 const lease = "E3: stops answering before a standby takes over, also if its machine slept";
 
 /** @type {readonly import("../bugs.mjs").PlantedBug[]} */
@@ -161,6 +166,22 @@ export const databaseBugs = [
     title: "S32: a recovery keeps the commands of a user's machine after a snapshot",
     test: "src/api/recover.test.ts",
     unseen: "no simulation recovers with another program",
+  },
+  {
+    ...offline,
+    bug: "a recovery takes a state's name for its kind",
+    file: "src/files/recover.ts",
+    text: "answer[0] === answerStatuses.rejected",
+    becomes: "false",
+    title: "S32: recovery keeps a machine with a built-in name, with guessed kinds",
+  },
+  {
+    ...offline,
+    bug: "a recovery adds unused states under the first rules",
+    file: "src/files/recover.ts",
+    text: "firstRulesOf(folder.identity.cluster) === 1",
+    becomes: "false",
+    title: "S32: recovery adds no state to a group of the first release",
   },
   {
     ...copied,

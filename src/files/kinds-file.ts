@@ -1,0 +1,53 @@
+/**
+ * Records the kind of each state of an agent's groups. Logs and snapshots have only their names, which users choose. `recover` and
+ * `--gates-from` need the kinds to replay a log without the user's program.
+ */
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import type { GroupName } from "../core/ids.ts";
+import type { AnyStateMachine } from "../core/machine.ts";
+import { stockKindOf, stockKinds, stockMachine } from "../platform/stock-machines.ts";
+import { readOrEmpty } from "./cluster-file.ts";
+import { writeFileDurably } from "./durable-file.ts";
+
+export type Machines = Readonly<Record<string, AnyStateMachine>>;
+/** By name. Null: a custom machine, or one on whose kind two programs disagreed. */
+type Kinds = Readonly<Record<string, string | null>>;
+
+export class KindsFile {
+  readonly #path: string;
+  readonly #groups: Map<string, Kinds>;
+  #isSaved = true;
+
+  constructor(dataFolder: string) {
+    this.#path = join(dataFolder, "kinds.json");
+    this.#groups = readOrEmpty(this.#path);
+  }
+
+  /** Empty machines for the group's states of built-in kinds. Undefined if the group was never recorded. */
+  machinesOf(group: GroupName): Machines | undefined {
+    const kinds = this.#groups.get(group);
+    if (kinds === undefined) return undefined;
+    const known = Object.entries(kinds).flatMap(([name, recorded]) =>
+      stockKinds.filter((kind) => kind === recorded).map((kind) => [name, stockMachine(kind)] as const),
+    );
+    return Object.fromEntries(known);
+  }
+
+  note(group: GroupName, machines: Machines): void {
+    const before = this.#groups.get(group);
+    const kinds = Object.entries(machines).map(([name, machine]) => {
+      const kind = stockKindOf(machine) ?? null;
+      return [name, before && Object.hasOwn(before, name) && before[name] !== kind ? null : kind] as const;
+    });
+    this.#groups.set(group, Object.fromEntries(kinds));
+    this.#isSaved &&= isDeepStrictEqual(before, this.#groups.get(group));
+  }
+
+  /** Separate from `note`, so that a thousand new groups share one sync. */
+  save(): void {
+    if (this.#isSaved) return;
+    writeFileDurably(this.#path, `${JSON.stringify(Object.fromEntries(this.#groups))}\n`, 0o644);
+    this.#isSaved = true;
+  }
+}

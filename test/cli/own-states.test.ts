@@ -1,0 +1,114 @@
+/**
+ * Goal: `backup`, `restore` and `recover` keep the states of a user's program, whatever their names. Method: an agent of the library
+ * writes, the command works on its folder, and the agent reads again.
+ */
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+
+import { clusterIdText, newClusterId } from "../../src/files/cluster-id.ts";
+import { moveToCluster } from "../../src/files/data-folder.ts";
+import { recoverByForce } from "../../src/files/recover.ts";
+import { Agent, defineMachine, gates, map } from "../../src/index.ts";
+import { Workplace } from "./harness.ts";
+
+type Running = Awaited<ReturnType<typeof Agent.start>>;
+
+const id = "agent_1";
+const raft = { mechanism: "raft", members: [id] } as const;
+const slow = { timeoutMs: 20_000 };
+const counter = defineMachine({
+  version: 1,
+  initial: () => ({ n: 0 }),
+  commands: { add: (state, by: number) => (state.n += by) },
+  queries: {},
+});
+
+/** `rules`: 1 makes a folder like the first release did. */
+function setUp(rules?: number) {
+  const place = new Workplace();
+  onTestFinished(async () => place[Symbol.asyncDispose]());
+  const old = join(place.folder, "old");
+  Agent.init({ id, dataDir: old, cluster: clusterIdText(newClusterId(rules)) });
+  const run = async <T>(folder: string, work: (agent: Running) => Promise<T>): Promise<T> => {
+    await using agent = await Agent.start({ id, dataDir: join(place.folder, folder), listen: "127.0.0.1:0" });
+    return await work(agent);
+  };
+  const backUp = async ({ address }: Running) => place.json(["backup", "saved", "--agent", address]);
+  return { place, old, run, backUp };
+}
+
+const add = async (agent: Running) =>
+  agent.group("main", { ...raft, state: { areas: counter } }).state.areas.add(1, slow);
+const mapOf = (agent: Running, name: string) =>
+  agent.group("main", { ...raft, state: { [name]: map<string>() } }).state[name]!;
+
+describe("the states of a user's program", { timeout: 120_000 }, () => {
+  test.each(["recorded", "guessed"])(
+    "S32: recovery keeps a machine with a built-in name, with %s kinds",
+    async (kinds) => {
+      const { old, run } = setUp();
+      await run("old", add);
+      if (kinds === "guessed") rmSync(join(old, "kinds.json"));
+      const { unmoved } = await recoverByForce(old, Date.now());
+      expect([await run("old", add), unmoved]).toEqual([2, ["main"]]);
+    },
+  );
+
+  test("S32: recovery adds no state to a group of the first release", async () => {
+    const { old, run } = setUp(1);
+    await run("old", async (agent) => mapOf(agent, "map").put("k", "v", slow));
+    rmSync(join(old, "kinds.json"));
+    await recoverByForce(old, Date.now());
+    expect(await run("old", async (agent) => mapOf(agent, "map").size(slow))).toBe(1);
+  });
+
+  test("S32: recovery moves a map of any name to unused versions, and refuses a damaged snapshot before any change", async () => {
+    const { place, old, run, backUp } = setUp();
+    const put = async (agent: Running) => mapOf(agent, "config").put("k", "v", slow);
+    await run("old", async (agent) => [await put(agent), await backUp(agent), await put(agent)]);
+    const snapshot = join(old, "snapshots", readdirSync(join(old, "snapshots"))[0]!);
+    const [whole, identity] = [readFileSync(snapshot), readFileSync(join(old, "identity.json"))];
+    writeFileSync(snapshot, whole.with(-9, ~whole.at(-9)!));
+    await expect(recoverByForce(old, Date.now())).rejects.toMatchObject({ code: "DATA_CORRUPT" });
+    expect(readFileSync(join(old, "identity.json"))).toEqual(identity);
+    writeFileSync(snapshot, whole);
+    expect(await place.json(["recover", "--data", "old", "--force"])).toMatchObject({ unmoved: [] });
+    expect(await run("old", put)).toBeGreaterThan(1e15);
+  });
+
+  test("a recovery that was killed after it had left its cluster can be repeated", async () => {
+    const { place, run } = setUp();
+    await place.json(["init", "--id", id, "--listen", "127.0.0.1:7400", "--data", "half"]);
+    await run("half", add);
+    moveToCluster(join(place.folder, "half"), newClusterId());
+    await place.json(["recover", "--data", "half", "--force"]);
+    expect(await run("half", add)).toBe(2);
+  });
+
+  test("S32: a restore keeps machines with built-in names, takes later gates of any name, and ends old watches", async () => {
+    const { place, run, backUp } = setUp();
+    const state = { areas: counter, config: map<number>(), refunds: gates() };
+    const stateOf = (agent: Running) => agent.group("main", { ...raft, state }).state;
+    let runs = 0;
+    const lost = await run("old", async (agent) => {
+      const { areas, config, refunds } = stateOf(agent);
+      await Promise.all([areas.add(1, slow), config.put("k", 1, slow)]);
+      await backUp(agent);
+      await refunds.once("r", {}, () => ++runs);
+      return config.put("k", 2, slow);
+    });
+    const { stdout } = await place.run(["restore", "saved", "--data", "plain"]);
+    expect(stdout).toContain("Your own program has to host the group main");
+    await run(`plain/${id}`, async (agent) => {
+      const { areas, config } = stateOf(agent);
+      expect(await areas.add(1, slow)).toBe(2);
+      await config.put("k", 3, slow);
+      const changes = config.watch("", { from: lost + 1 })[Symbol.asyncIterator]();
+      await expect(changes.next()).rejects.toMatchObject({ code: "COMPACTED" });
+    });
+    await place.json(["restore", "saved", "--data", "later", "--gates-from", "old"]);
+    await run(`later/${id}`, async (agent) => stateOf(agent).refunds.once("r", {}, () => ++runs));
+    expect(runs).toBe(1);
+  });
+});
