@@ -324,6 +324,8 @@ export class GroupRules {
   #maybeChange(known: ReadonlyMap<AgentId, KnownRules>, missing: News["missing"]): void {
     const { rules, self } = this.#host;
     const target = newestForAll([...known.values()]);
+    // Only a liar answers with the first rules, and states would ignore the entry.
+    if (target.number < 2) return;
     const now = this.#host.now();
     // If the members have different kinds of state, log those that all have.
     const mustSay = rules.inForce.number > 1 && rules.inForce.kinds === undefined && missing.size > 0;

@@ -324,10 +324,10 @@ export class ReplicatedState {
 
   // ── rules ──
 
-  /** Ignores invalid rules, and rules older than those in force. */
+  /** Ignores invalid rules, those older than the ones in force, and the first rules, whose snapshots can't record a change. */
   #applyRules(payload: Uint8Array, index: number): void {
     const rules = unlessMalformed(() => readRules(new ByteReader(payload)));
-    if (rules?.kinds === undefined || rules.number < this.rules.inForce.number) return;
+    if (rules?.kinds === undefined || rules.number < Math.max(2, this.rules.inForce.number)) return;
     this.#requireRules(rules, index);
     this.#machines.follow(rules);
   }

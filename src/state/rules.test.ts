@@ -166,6 +166,14 @@ describe("other rules", () => {
     expect(add(one, 3)).toBe(30);
   });
 
+  it("S30: with the number of the first rules have no effect, since a snapshot would lose them", () => {
+    const [one, restored] = [log({ rules: 1 }), log({ rules: 1 })];
+    one.open(1);
+    follow(one, { number: 1, kinds: kinds(2) });
+    restored.state.restore(one.state.snapshot());
+    expect([ask(one, 1), ask(restored, 1)]).toEqual([1, 1]);
+  });
+
   it("S29: make a custom machine migrate its state at the entry that introduces them", () => {
     const renamed: Machine = {
       version: 3,
