@@ -74,6 +74,12 @@ class AgentHost extends GroupHost implements RunningAgent {
         "Give its `members`, this agent among them, or `joining: true` where the group is there already.",
       );
     }
+    if (mechanism === "pbft" && !joining) {
+      throw badOption(
+        "An agent of Agent.start can't found a pbft group: it lacks the keys of the other members.",
+        "Run `quorate up --mechanism pbft --agents 4` and use connect(). For members in one process, use createConsensus.",
+      );
+    }
     this.#runtime.host({
       name,
       mechanism,

@@ -51,12 +51,16 @@ also the other survivors: quorate init --join, quorate members add.`,
     }
     refuseWithPbft("recover", clusterFileIfAny(options.data)?.mechanism);
     const survivor = await inspectSurvivor(options.data);
-    const others = await answeringMembers(options.data, survivor);
+    const { others, unasked } = await answeringMembers(options.data, survivor);
+    const doubts = unasked.map(
+      (id) => `${id} was not asked: this folder lacks its address. Make sure that it never runs again.`,
+    );
     if (options.force !== true) {
       const { agent, groups } = survivor;
       context.result({ agent, groups: groups.map(jsonOf), others, changed: false }, [
         ...groups.map((group) => `${agent} has ${lineOf(group)}`),
         ...others.map(({ id, address }) => `${id} answers, at ${address}: it is not lost`),
+        ...doubts,
         "Nothing was changed.",
         ...(hasQuorum(survivor, others) ? [startInstead(options.data)] : adviceIfLost),
       ]);
@@ -79,6 +83,7 @@ also the other survivors: quorate init --join, quorate members add.`,
       ...unmoved.map(
         (group) => `${group} may give out lost versions again: restart its clients, so that they read anew.`,
       ),
+      ...doubts,
       `It is alone in the new cluster ${cluster}. Never start an agent of the old cluster again:`,
       "move their folders away. Start this agent, then let others join with empty folders (quorate init --join):",
       clusterFileIfAny(options.data) === undefined
@@ -102,8 +107,11 @@ function startInstead(data: string): string {
   return `Start it with \`quorate agent --data ${shellQuoted(data)}\`: together with the others it can decide.`;
 }
 
-/** Other members of the same cluster that answer. */
-async function answeringMembers(data: string, { agent, groups }: Survivor): Promise<readonly Place[]> {
+/** Other members of the same cluster that answer, and voters without a known address. */
+async function answeringMembers(
+  data: string,
+  { agent, groups }: Survivor,
+): Promise<{ readonly others: readonly Place[]; readonly unasked: readonly string[] }> {
   const credentials = credentialsFor(undefined, data);
   const decided = groups.flatMap(({ before }) => [...before.members.addresses]);
   const addresses = new Map<string, string>([
@@ -117,9 +125,11 @@ async function answeringMembers(data: string, { agent, groups }: Survivor): Prom
     ),
   );
   const cluster = clusterIdText(readIdentity(data).cluster);
-  return views
+  const others = views
     .filter(({ id, report }) => report?.cluster === cluster && addresses.has(id))
     .map(({ id, address }) => ({ id, address }));
+  const voters = new Set(groups.flatMap(({ before }) => before.members.voters));
+  return { others, unasked: [...voters].filter((id) => id !== agent && !addresses.has(id)) };
 }
 
 /** Whether a group has a quorum once this agent runs, too. */

@@ -126,15 +126,18 @@ export async function backupToRestore(
   reader.close();
   const later = gatesFrom === undefined ? undefined : await newestOf(gatesFrom, group);
   const recorded = () => (later === undefined ? undefined : new KindsFile(later).machinesOf(group));
+  const isExact = recorded() !== undefined;
   const backup = await withProgress(context, async (tell) => {
-    const read = await readBackup(file, recorded() ?? stockMachines(), backupFollower(tell, context));
+    const read = await readBackup(file, recorded() ?? stockMachines(), backupFollower(tell, context), {
+      isExact,
+    });
     return later === undefined ? read : addLaterActions(read, later, recorded() ?? stockMachines());
   });
   const warnings = [...missingDecisions(backup.report, gatesFrom)];
-  if (later !== undefined && recorded() === undefined)
+  if (later !== undefined && !isExact)
     warnings.push(
-      `Only the states named gates, queues and statements were taken: ${later} has no record of its kinds.`,
-      "If yours have other names, start its program there once with this version, and repeat this.",
+      `Only the backup's states named gates, queues and statements were taken: ${later} has no record of its kinds.`,
+      "If it has other gates or queues, start its program there once with this version, and repeat this.",
     );
   if (
     group !== groupDefault ||

@@ -39,7 +39,7 @@ export interface KindOfState {
   readonly name: string;
   /** The version that the group follows; 0: the group does not have this kind yet. */
   readonly version: number;
-  /** Part of every agent. Other agents may lack the other kinds. */
+  /** We assume that all members have it, until one reports otherwise. Other kinds wait for their reports. */
   readonly isStandard: boolean;
   /** A command for it has taken effect, or the group still follows the first rules, which count every kind. */
   readonly isUsed: boolean;

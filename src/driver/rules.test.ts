@@ -281,3 +281,26 @@ describe("a command", () => {
     ]);
   });
 });
+
+describe("a standard kind that one member lacks", () => {
+  const worldOf = (program: Program): World => {
+    const world = new World([program, program, { number: 2, kinds: { "": 1 } }], 2);
+    world.lead(a);
+    world.deliver();
+    return world;
+  };
+
+  it("D56: is refused", () => {
+    expect(
+      worldOf({ ...today, used: [""] })
+        .members.get(b)!
+        .fate("map"),
+    ).toEqual({ kind: "notReady", agents: [c] });
+  });
+
+  it("stops that member if it is in use", () => {
+    expect(worldOf({ ...today, used: ["map"] }).members.get(c)!.failures).toContainEqual(
+      expect.stringContaining("map"),
+    );
+  });
+});

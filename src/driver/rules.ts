@@ -135,8 +135,9 @@ export class GroupRules {
   }
 
   /** Under the first rules, every kind that an agent was started with exists, as in the first release. */
-  #isAvailable({ version, isStandard, isUsed }: RulesView["all"][number]): boolean {
-    return version > 0 && (isStandard || isUsed || this.#host.rules.inForce.number === 1);
+  #isAvailable({ name, version, isStandard, isUsed }: RulesView["all"][number]): boolean {
+    const isAssumed = isStandard && this.#news?.missing.has(name) !== true;
+    return version > 0 && (isAssumed || isUsed || this.#host.rules.inForce.number === 1);
   }
 
   #updateIsOpen(): void {
@@ -284,10 +285,13 @@ export class GroupRules {
       const theirs = known.get(id);
       return theirs !== undefined && this.#isNewer(newestForAll([rules.known, theirs]));
     };
+    const haveAll = (name: string): boolean => [...known.values()].every(({ kinds }) => kinds.has(name));
     const news = {
       missing: this.#missing(known),
       waitsFor: this.#knowsNewer() ? others.filter((id) => !canFollowNewer(id)) : [],
-      inUse: rules.all.flatMap(({ name, isUsed, isStandard }) => (isUsed && !isStandard ? [name] : [])),
+      inUse: rules.all.flatMap(({ name, isUsed, isStandard }) =>
+        isUsed && !(isStandard && haveAll(name)) ? [name] : [],
+      ),
     };
     const isOther = this.#news === undefined || !isSameNews(this.#news, news);
     this.#news = news;

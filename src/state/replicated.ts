@@ -189,12 +189,9 @@ export class ReplicatedState {
   query(question: Uint8Array): Uint8Array {
     try {
       const start = questionStart(question);
-      const named = this.#machines.find(question, 1, start);
-      if (named === undefined) {
-        // Reject names that are not valid text.
-        decodeText(question, 1, start);
-        return encodeAnswer("unknownMachine", this.#applied);
-      }
+      const named =
+        this.#machines.find(question, 1, start) ?? this.#machines.added(decodeText(question, 1, start));
+      if (named === undefined) return encodeAnswer("unknownMachine", this.#applied);
       const { machine } = named;
       const reply: unknown = machine.query(machine.questions.decode(partOf(question, start)));
       const writer = this.#replies.begin("answered", this.#applied);
@@ -295,8 +292,13 @@ export class ReplicatedState {
    * for plain values. Request ids of other machines are left out, because their effects are not in this state.
    */
   copyMachinesFrom(later: ReplicatedState, names: readonly string[]): void {
-    const { inForce } = later.rules;
-    if (inForce.kinds !== undefined) this.#machines.follow(inForce);
+    const { number, kinds } = later.rules.inForce;
+    // A stand-in can't migrate its data, so it keeps its version.
+    const versions = [...(kinds ?? [])].map(
+      ([name, version]) =>
+        [name, Math.min(version, this.#machines.named(name)?.machine.version ?? version)] as const,
+    );
+    if (kinds !== undefined) this.#machines.follow({ number, kinds: new Map(versions) });
     for (const { name, machine, isUsed } of later.#machines.included) {
       const own = names.includes(name) ? this.#machines.named(name) : undefined;
       if (own === undefined) continue;

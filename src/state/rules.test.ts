@@ -174,6 +174,12 @@ describe("other rules", () => {
     expect([ask(one, 1), ask(restored, 1)]).toEqual([1, 1]);
   });
 
+  it("need not name an added machine before it can be read", () => {
+    const one = log();
+    follow(one, { number: 2, kinds: new Map([["", 1]]) });
+    expect(total(one.state)).toBe(0);
+  });
+
   it("S29: make a custom machine migrate its state at the entry that introduces them", () => {
     const renamed: Machine = {
       version: 3,

@@ -4,12 +4,14 @@
  */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
 
 import { clusterIdText, newClusterId } from "../../src/files/cluster-id.ts";
 import { moveToCluster } from "../../src/files/data-folder.ts";
 import { recoverByForce } from "../../src/files/recover.ts";
 import { Agent, defineMachine, gates, map } from "../../src/index.ts";
+import { releasedPackage } from "../released/released-program.ts";
 import { Workplace } from "./harness.ts";
 
 type Running = Awaited<ReturnType<typeof Agent.start>>;
@@ -75,6 +77,34 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
     writeFileSync(snapshot, whole);
     expect(await place.json(["recover", "--data", "old", "--force"])).toMatchObject({ unmoved: [] });
     expect(await run("old", put)).toBeGreaterThan(1e15);
+  });
+
+  test("a backup of the first release takes gates that were added later, beside machines with later versions", async () => {
+    const { place, run, backUp } = setUp();
+    const url = pathToFileURL(join(releasedPackage("d6139df"), "dist/index.js"));
+    const released = (await import(url.href)) as { Agent: typeof Agent };
+    const dataDir = join(place.folder, "first");
+    released.Agent.init({ id, dataDir });
+    const first = await released.Agent.start({ id, dataDir, listen: "127.0.0.1:0" });
+    onTestFinished(async () => first.close());
+    await first
+      .group("main", { ...raft, state: { areas: counter, motions: gates() } })
+      .state.areas.add(1, slow);
+    await backUp(first);
+    await first.close();
+    const areas = { ...counter, version: 2, migrate: (old: unknown) => old as { n: number } };
+    const stateOf = (agent: Running) =>
+      agent.group("main", { ...raft, state: { areas, motions: gates(), refunds: gates() } }).state;
+    let runs = 0;
+    await run("first", async (agent) => {
+      await stateOf(agent).refunds.once("r", {}, () => ++runs);
+      await place.json(["backup", "upgraded", "--agent", agent.address]);
+    });
+    await place.json(["restore", "saved", "--data", "later", "--gates-from", "first"]);
+    await run(`later/${id}`, async (agent) => {
+      await stateOf(agent).refunds.once("r", {}, () => ++runs);
+      expect([runs, await stateOf(agent).areas.add(1, slow)]).toEqual([1, 2]);
+    });
   });
 
   test("a recovery that was killed after it had left its cluster can be repeated", async () => {

@@ -50,6 +50,13 @@ export interface BackupReport {
   readonly proven: "state" | "bytes";
 }
 
+/** How the machines that read a snapshot relate to those of its group. */
+export interface Fit {
+  readonly needs?: Needs;
+  /** The group's program has all of them. */
+  readonly isExact?: boolean;
+}
+
 /** A backup that passed all checks, and its state. */
 export interface ReadBackup {
   readonly report: BackupReport;
@@ -68,6 +75,7 @@ export async function readBackup(
   path: string,
   known: Machines,
   follower: ProgressListener = noListener,
+  fit: Fit = {},
 ): Promise<ReadBackup> {
   const backup = openBackup(path);
   const { snapshot } = backup;
@@ -75,7 +83,7 @@ export async function readBackup(
   const read = (purpose: Purpose): Iterable<Uint8Array> =>
     withProgress(backup.pieces(), snapshot.byteLength, purpose, follower);
   try {
-    const { state, names, lacked } = await stateIn(read, snapshot, known);
+    const { state, names, lacked } = await stateIn(read, snapshot, known, fit);
     const proven = names.some((name) => lacked.includes(name)) ? "bytes" : "state";
     return {
       report: { snapshot, byteLength, machines: names, proven },
@@ -96,13 +104,14 @@ export async function stateIn(
   read: (purpose: Purpose) => Iterable<Uint8Array>,
   snapshot: Pick<FiledSnapshot, "index" | "digest">,
   known: Machines,
-  needs?: Needs,
+  { needs, isExact = false }: Fit,
 ): Promise<Pick<ReadBackup, "state" | "lacked"> & { readonly names: readonly string[] }> {
   const found = await inTurns(inspectingSnapshot(read("reading")));
   const names = found.machines.map(({ name }) => name);
-  // Under the first rules every machine that exists is in the snapshot, used or not. So we must not add one.
+  // Under the first rules every machine that exists is in the snapshot, used or not. So we must not add one by a guess.
   const fitting = Object.entries(known).filter(
-    ([name, machine]) => names.includes(name) || found.rules.number > 1 || machine.versionAt?.(1) === 0,
+    ([name, machine]) =>
+      isExact || names.includes(name) || found.rules.number > 1 || machine.versionAt?.(1) === 0,
   );
   const standIns = standInsFor(found, known);
   const state = new ReplicatedState({ ...Object.fromEntries(fitting), ...standIns }, undefined, needs);
@@ -113,12 +122,13 @@ export async function stateIn(
 /** Machines that only keep the data of states that we lack. A user may have given a built-in kind's name to another kind. */
 function standInsFor({ machines, rules, custom = [] }: StateReport, known: Machines): Machines {
   const unused = [...(rules.kinds ?? [])].map(([name, version]) => ({ name, version, digest: emptyBytes }));
-  const isLacked = (name: string): boolean =>
+  const isLacked = ({ name, version }: StateReport["machines"][number]): boolean =>
     !Object.hasOwn(known, name) ||
+    known[name]!.version < version ||
     known[name]!.versionAt?.(rules.number) === 0 ||
     (custom.includes(name) && stockKindOf(known[name]!) !== undefined);
   const lacked = [...unused, ...machines].filter(
-    ({ name }) => name !== "" && name !== accessMachine && isLacked(name),
+    (machine) => machine.name !== "" && machine.name !== accessMachine && isLacked(machine),
   );
   return Object.fromEntries(lacked.map((machine) => [machine.name, unknownMachine(machine)]));
 }

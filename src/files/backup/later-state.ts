@@ -31,11 +31,12 @@ export async function addLaterActions(
   const log = await withJournal(folder, (journal) =>
     storedLog(folder.identity.agent, journal, report.snapshot.group),
   );
-  const later = log && (await stateAfterLog(folder, log, report, machines));
-  if (log === undefined || later === undefined) throw notTheSame(dataFolder, report);
-  const names = Object.keys(machines).filter(
-    (name) => onceOnlyKinds.has(stockKindOf(machines[name]!)) && !lacked.includes(name),
+  const shared = Object.entries(machines).filter(
+    ([name]) => state.rules.known.kinds.has(name) && !lacked.includes(name),
   );
+  const later = log && (await stateAfterLog(folder, log, backup, Object.fromEntries(shared)));
+  if (log === undefined || later === undefined) throw notTheSame(dataFolder, report);
+  const names = shared.flatMap(([name, machine]) => (onceOnlyKinds.has(stockKindOf(machine)) ? [name] : []));
   // Roles too: what was revoked since the backup must stay so.
   state.copyMachinesFrom(later, [...names, accessMachine]);
   return { ...backup, end: { index: log.last, time: log.time } };
@@ -48,12 +49,17 @@ export async function addLaterActions(
 async function stateAfterLog(
   folder: DataFolder,
   log: WholeLog,
-  { snapshot, proven }: BackupReport,
+  { report: { snapshot, proven }, state: saved }: ReadBackup,
   machines: Machines,
 ): Promise<ReplicatedState | undefined> {
   const isSame = (state: ReplicatedState): boolean =>
-    proven !== "state" || state.applied !== snapshot.index || equalBytes(state.digest(), snapshot.digest);
-  const state = await storedState(folder, snapshot.group, log, { machines, needs: "none", goesOn: isSame });
+    proven !== "state" || state.applied !== snapshot.index || equalBytes(state.digest(), saved.digest());
+  const state = await storedState(folder, snapshot.group, log, {
+    machines,
+    needs: "none",
+    isExact: true,
+    goesOn: isSame,
+  });
   return state === undefined || state.applied < snapshot.index ? undefined : state;
 }
 

@@ -12,17 +12,16 @@ import { logCodec } from "../../log/codec.ts";
 import type { LogProtocol } from "../../log/messages.ts";
 import { logTimings, type LogOptions } from "../../log/options.ts";
 import { wholeLog, type WholeLog } from "../../log/whole-log.ts";
-import { type Needs, ReplicatedState } from "../../state/replicated.ts";
+import { ReplicatedState } from "../../state/replicated.ts";
 import { checksum } from "../../platform/checksum.ts";
 import { firstRulesOf } from "../cluster-id.ts";
 import type { DataFolder } from "../data-folder.ts";
 import type { Machines } from "../kinds-file.ts";
-import { stateIn } from "./backup-file.ts";
+import { type Fit, stateIn } from "./backup-file.ts";
 
 /** How to rebuild a state. With `used`, the machines are all of the group's own. Otherwise the others get stand-ins. */
-export interface Replay {
+export interface Replay extends Fit {
   readonly machines: Machines;
-  readonly needs: Needs;
   /** Called before the first entry and after each one. False ends the replay without a result. */
   readonly goesOn: (state: ReplicatedState, answer?: Uint8Array) => boolean;
 }
@@ -107,14 +106,15 @@ async function snapshotState(
   { snapshots: disk, path }: DataFolder,
   group: GroupName,
   index: WholeLog["last"],
-  { machines, needs }: Replay,
+  replay: Replay,
 ): Promise<ReplicatedState> {
+  const { machines, needs } = replay;
   const found = openSnapshotFile(disk, snapshotFileName(group, index, "whole"), checksum);
   if (found.kind !== "found") throw unreadable(`The snapshot of ${group} in ${path} is damaged.`);
   const { reader } = found;
   try {
     if (needs !== "used")
-      return (await stateIn(() => reader.pieces(), reader.snapshot, machines, needs)).state;
+      return (await stateIn(() => reader.pieces(), reader.snapshot, machines, replay)).state;
     const state = new ReplicatedState(machines, undefined, needs);
     state.restore(reader.pieces(), reader.snapshot);
     return state;
