@@ -7,6 +7,10 @@ import { persistExecuted } from "./records.ts";
 import { bringsRules } from "./rules.ts";
 import type { PbftState } from "./state.ts";
 
+/** A young view keeps some of its longer timeout. An overloaded group executes a little in each view, and would never stop changing them. */
+const youngViewTimeouts = 32;
+const youngViewDoublings = 3;
+
 /** Executes all decisions up to the first gap. */
 export function executeDecided(state: PbftState): void {
   // The snapshot that is being installed covers these batches.
@@ -27,7 +31,8 @@ export function execute(state: PbftState, decision: Decision): void {
   persistExecuted(state, record, isLast);
   if (stamp.repeated.length < batch.requests.length) {
     state.progressAt = state.now.monotonic;
-    state.failedViews = 0;
+    const isYoung = state.progressAt - state.viewSince < youngViewTimeouts * state.baseViewChangeTimeout;
+    state.failedViews = Math.min(state.failedViews, isYoung ? youngViewDoublings : 0);
     state.forwardPause = state.forwardAfter;
   }
   for (const request of batch.requests) state.requests.executed(request);

@@ -170,7 +170,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   /** When this member entered the view, or asked for it. */
   viewSince = 0 as Micros;
   progressAt = 0 as Micros;
-  /** View changes since a request was last executed. Each one doubles the view-change timeout. */
+  /** Recent view changes: `execute` forgets them. Each one doubles the view-change timeout. */
   failedViews = 0;
   /** When this member last broadcast its waiting requests, and the pause before it does so again. */
   forwardedAt = Number.NEGATIVE_INFINITY as Micros;

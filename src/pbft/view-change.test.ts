@@ -168,6 +168,25 @@ describe("during a view change", () => {
     }
   });
 
+  test.each([
+    ["keeps its longer timeout while it is young", 0, false],
+    ["gets the normal timeout later", 32, true],
+  ])("B15: a view that executes requests %s", (_, timeouts, complains) => {
+    const member = TestMember.woken({ place: 1 });
+    const { messages } = member;
+    for (const place of [0, 2]) member.receive(place, messages.viewChange(place, 3));
+    const changes = [0, 2, 3].map((place) => ({ place, change: messages.viewChange(place, 3) }));
+    member.receive(2, messages.newView(3, changes)).advance(timeouts * viewChangeTimeoutMs);
+    member
+      .decide(1, member.batch("x", 3), 3)
+      .receive(3, { kind: "request", request: messages.request(3, "y") });
+    member.clearSent().advance(1.5 * viewChangeTimeoutMs);
+    expect([member.texts, member.sentOf("status").some((sent) => sent.complains)]).toEqual([
+      ["x"],
+      complains,
+    ]);
+  });
+
   test("B6: every view change shows what the member has prepared, however many views fail", () => {
     const member = TestMember.woken({ place: 3 });
     const { messages } = member;
