@@ -12,8 +12,7 @@ import {
 import { dirname, resolve } from "node:path";
 
 /** Writes a temporary file, syncs it, renames it, and syncs the folder. */
-export function writeFileDurably(path: string, text: string, mode: number): void {
-  const temporary = `${path}.new`;
+export function writeFileDurably(path: string, text: string, mode: number, temporary = `${path}.new`): void {
   writeSynced(temporary, text, mode);
   renameSync(temporary, path);
   syncFolder(dirname(path));

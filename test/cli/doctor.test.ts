@@ -130,7 +130,10 @@ describe("doctor", { timeout: 60_000 }, () => {
 
   test("says that an agent was removed, whether it knows that or not, and does not blame the network", async () => {
     await using place = new Workplace();
-    await place.json(["up", "--agents", "4", "--detach", "--port", String(await freePort(4))]);
+    const start = ["up", "--agents", "4", "--detach", "--port", String(await freePort(4))];
+    await place.json(start);
+    // The same ports are no change, so the agents may keep running.
+    await place.json(start);
     const removed = ["agent_3", "agent_4"].map(
       (id) => `group main: warning: ${id} is no member: it was removed, or is not added yet`,
     );

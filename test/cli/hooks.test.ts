@@ -3,7 +3,7 @@
  * settings, run as Claude Code 2.1 and Codex 0.177 run them, with the events that these send, on a real repository.
  */
 import { execFileSync, spawn } from "node:child_process";
-import { chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
@@ -229,6 +229,12 @@ test("setup asks first, keeps other settings, and --remove undoes it", slow, asy
   writeFileSync(path(".codex/config.toml"), `\n[mcp_servers.quorate.tools.who]\nx = 1\n${later}`, {
     flag: "a",
   });
+  // If the hooks can't be removed, their script stays.
+  const inTheWay = path(".claude/settings.json.quorate-new");
+  mkdirSync(inTheWay);
+  expect((await setup("claude-code", "--yes", "--remove")).code).not.toBe(0);
+  expect(existsSync(path(".claude/quorate-hook.sh"))).toBe(true);
+  rmSync(inTheWay, { recursive: true });
   for (const name of ["claude-code", "codex"]) await setup(name, "--yes", "--remove");
   expect(read()).toEqual({ ...files, ".codex/config.toml": files[".codex/config.toml"] + later });
   expect(existsSync(path(".claude/quorate-hook.sh"))).toBe(false);

@@ -11,6 +11,7 @@ import {
   renameSync,
   statSync,
   writeFileSync,
+  mkdirSync,
 } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -76,6 +77,13 @@ describe("quorate keys", { timeout: 60_000 }, () => {
     expect(await place.run(["keys", "a", "--force", "--days", "20d"])).toMatchObject({ code: 0 });
     const shown = await place.run(["keys"]);
     expect(shown.stdout).toMatch(/keys\/a\.pem +agent a +\d{4}-\d\d-\d\d\n/);
+  });
+
+  test("hides keys from git in an empty folder, such as a killed run leaves", async () => {
+    await using place = new Workplace();
+    mkdirSync("keys");
+    await place.run(["keys", "a"]);
+    expect(readFileSync("keys/.gitignore", "utf8")).toBe("*\n");
   });
 
   test("leaves other files in the folder alone, and does not turn a client's keys into an agent's", async () => {

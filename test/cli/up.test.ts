@@ -1,6 +1,6 @@
 /** Goal: `up` starts usable agents, and leaves nothing behind, however it ends. Method: real processes in a temporary folder; checks processes, sockets and locks. */
 import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
@@ -106,12 +106,16 @@ describe("up", { timeout: 60_000 }, () => {
     expect(await before.up.end()).toBe(0);
   });
 
-  test("--fresh reuses no versions with PBFT either", async () => {
+  test("--fresh reuses no versions with PBFT either, nor after a failed attempt", async () => {
     await using place = new Workplace();
     const choice = ["--agents", "1", "--mechanism", "pbft"];
     const first = await place.up(...choice);
     const { version } = (await place.json(["put", "kept", "yes"])) as { version: number };
     expect(await first.up.end()).toBe(0);
+    const { port, server } = await takePort();
+    const failed = await place.run(["up", "--fresh", "--yes", "--port", String(port), ...choice]);
+    server.close();
+    expect(failed.stderr).toContain("ADDRESS_IN_USE");
     const second = await place.up("--fresh", "--yes", ...choice);
     const anew = (await place.json(["put", "kept", "no"])) as { version: number };
     expect(anew.version).toBeGreaterThan(version + 1_000_000);
@@ -443,6 +447,12 @@ describe("what up refuses", { timeout: 60_000 }, () => {
     await using place = new Workplace();
     const { up } = await place.up("--agents", "1");
     await up.end();
+    // A killed `members add` leaves such a folder, which is no agent.
+    cpSync(
+      join(place.folder, ".quorate/agent_1/key.pem"),
+      join(place.folder, ".quorate/agent_2.new-0123abcd/key.pem"),
+    );
+    expect((await place.run(["up", "--data", ".quorate/agent_1"])).stderr).toContain("of a single agent");
     const other = await place.run(["up", "--agents", "3"]);
     expect(other).toMatchObject({ code: 1 });
     expect(other.stderr).toContain("holds 1 agent, not 3");

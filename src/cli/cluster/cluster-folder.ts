@@ -13,7 +13,7 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { basename, dirname, join, resolve } from "node:path";
+import { basename, dirname, join, parse, resolve } from "node:path";
 
 import { groupDefault } from "../../core/ids.ts";
 import { QuorateError } from "../../core/errors.ts";
@@ -42,6 +42,8 @@ const logFileSuffix = ".log";
 const ignoreFile = { name: ".gitignore", text: "*\n" };
 /** Names that `up` and its agents create in the folder: data folders, logs, and the lock of `up`. */
 const ownName = /^(agent_\d+(\.log)?|owner\.\d+|lock-.*)$/;
+/** A folder that is being created, or that a killed command left. */
+const temporaryName = /\.new-[0-9a-f]{8}$/;
 
 /** One agent in the folder. */
 export interface AgentFolder {
@@ -107,7 +109,10 @@ export function isAgentFolder(path: string): boolean {
 export function agentFoldersIn(folder: string): string[] {
   if (!isPresent(folder)) return [];
   return allowed(folder, () => readdirSync(folder, { withFileTypes: true }))
-    .filter((entry) => entry.isDirectory() && isAgentFolder(join(folder, entry.name)))
+    .filter(
+      (entry) =>
+        entry.isDirectory() && !temporaryName.test(entry.name) && isAgentFolder(join(folder, entry.name)),
+    )
     .map((entry) => join(folder, entry.name))
     .toSorted(compareNames);
 }
@@ -288,6 +293,15 @@ export async function requireChangeablePorts(places: readonly AgentFolder[]): Pr
   }
 }
 
+/** Whether `changePorts` would leave every file as it is. */
+export function hasPorts(places: readonly AgentFolder[], firstPort: number): boolean {
+  return places.every(({ id }, at) =>
+    places.every(
+      ({ file }) => file === undefined || ["", `127.0.0.1:${firstPort + at}`].includes(addressIn(file, id)),
+    ),
+  );
+}
+
 /** Gives the agents of a folder new ports. None of them may be running. */
 export function changePorts(folder: string, firstPort: number): AgentFolder[] {
   const places = readClusterFolder(folder) ?? [];
@@ -311,11 +325,17 @@ export function changePorts(folder: string, firstPort: number): AgentFolder[] {
  */
 export function clearClusterFolder(folder: string): string | undefined {
   if (!existsSync(folder)) return undefined;
+  if (isAgentFolder(folder))
+    throw refusal(
+      "DATA_EXISTS",
+      `${folder} is the data folder of a single agent.`,
+      "Start it with `quorate agent --data`, or name the folder above it. Nothing was changed.",
+    );
   const agents = agentFoldersIn(folder).map((path) => basename(path));
   const isOwn = (name: string): boolean =>
     name === ignoreFile.name
       ? readFileSync(join(folder, name), "utf8") === ignoreFile.text
-      : ownName.test(name) || agents.includes(basename(name, logFileSuffix));
+      : ownName.test(name) || temporaryName.test(name) || agents.includes(basename(name, logFileSuffix));
   const entries = readdirSync(folder, { withFileTypes: true });
   if (!entries.every(({ name }) => isOwn(name)))
     throw refusal(
@@ -329,6 +349,14 @@ export function clearClusterFolder(folder: string): string | undefined {
   if (entries.some((entry) => entry.isDirectory())) return join(dirname(folder), basename(away));
   rmSync(away, { recursive: true, force: true });
   return undefined;
+}
+
+/** Whether `clearClusterFolder` has moved data of this name aside, perhaps in a command that then failed. */
+export function wasMovedAside(folder: string): boolean {
+  const { dir, base } = parse(resolve(folder));
+  return (
+    isPresent(dir) && allowed(dir, () => readdirSync(dir)).some((name) => name.startsWith(`${base}.old-`))
+  );
 }
 
 /** Describes the data that `--fresh` would move aside: which agents, and when they last wrote. */

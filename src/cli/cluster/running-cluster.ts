@@ -22,7 +22,9 @@ import {
   createClusterFolder,
   type Fill,
   changePorts,
+  hasPorts,
   readClusterFolder,
+  wasMovedAside,
   requireChangeablePorts,
   requireSameAddresses,
 } from "./cluster-folder.ts";
@@ -84,7 +86,7 @@ async function begin(
   tell: Tell,
 ): Promise<RunningCluster> {
   const { folder, needed } = options;
-  const before = readClusterFolder(folder) ?? (await create(options, movedTo));
+  const before = readClusterFolder(folder) ?? (await create(options));
   const lock = await lockClusterFolder(folder);
   try {
     const places = await placesToStart(options, before);
@@ -187,14 +189,16 @@ async function clear(folder: string): Promise<string | undefined> {
 }
 
 /**
- * Creates the folder. If another process created it at the same time, returns the agents there; otherwise undefined. `movedTo` means that a
- * group existed before, so the new one needs versions above the old one's.
+ * Creates the folder. If another process created it at the same time, returns the agents there; otherwise undefined.
  */
-async function create(
-  { folder, agents = agentsDefault, firstPort, choice }: ClusterOptions,
-  movedTo: string | undefined,
-): Promise<readonly AgentFolder[] | undefined> {
-  const replaces = movedTo !== undefined;
+async function create({
+  folder,
+  agents = agentsDefault,
+  firstPort,
+  choice,
+}: ClusterOptions): Promise<readonly AgentFolder[] | undefined> {
+  // If a group existed before, the new one needs versions above the old one's.
+  const replaces = wasMovedAside(folder);
   // Members of a pbft group derive their first index from the cluster id, because they agree on it before they have signed anything.
   const fill: Fill | undefined =
     !replaces || choice?.mechanism === "pbft"
@@ -224,7 +228,7 @@ async function placesToStart(
     );
   }
   requireChoice(options, before);
-  if (firstPort !== undefined) {
+  if (firstPort !== undefined && !hasPorts(before, firstPort)) {
     await requireStopped(before.map(({ dataFolder }) => dataFolder));
     await requireChangeablePorts(before);
     return changePorts(folder, firstPort);

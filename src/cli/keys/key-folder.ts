@@ -1,5 +1,5 @@
 /** A folder of keys: one file per agent and client, and one for the authority that signed them. */
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { refuseExisting } from "../../files/backup/backup-writer.ts";
@@ -114,9 +114,10 @@ async function authorityIn(folder: string): Promise<Authority> {
     );
   }
   const authority = await Authority.make();
-  const isNew = makeFolderDurably(folder, 0o700);
-  // Keys must not be committed to a repository. An existing folder may hold other files, so we leave it alone.
-  if (isNew) writeFileSync(join(folder, ".gitignore"), "*\n");
+  makeFolderDurably(folder, 0o700);
+  // Keys must not be committed to a repository. We leave a folder with other files alone.
+  if (readdirSync(folder).every((name) => name === ".gitignore.new"))
+    writeFileDurably(join(folder, ".gitignore"), "*\n", 0o644);
   writeFileDurably(path, authority.pem, 0o600);
   return authority;
 }

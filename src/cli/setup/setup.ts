@@ -73,8 +73,9 @@ export function setupCommand(context: CommandContext): Command {
     }
     if (!remove && !context.json) err.line("Options and settings that you added to the server's entry stay.");
     if (!yes) await confirm(context, `This would change ${files.length} files.`, "Change these files?");
-    // The host may have written them while we asked, so we read them again.
-    for (const edit of edits) write(edit.path, change(edit));
+    // The host may have written them while we asked, so we read them again. The script comes first and goes last,
+    // because a hook without it blocks every tool.
+    for (const edit of remove ? edits.toReversed() : edits) write(edit.path, change(edit));
     context.result(
       { files },
       remove
@@ -108,7 +109,7 @@ export function write(path: string, text: string | undefined): void {
   const isNew = !existsSync(path);
   const file = isNew ? resolve(path) : realpathSync(path);
   const { uid, gid, mode } = statSync(isNew ? dirname(made ?? path) : file);
-  writeFileDurably(file, text, isNew ? 0o600 : mode);
+  writeFileDurably(file, text, isNew ? 0o600 : mode, `${file}.quorate-new`);
   if (process.getuid?.() !== 0 || uid === 0) return;
   for (let own = file; own !== dirname(made ?? file); own = dirname(own)) lchownSync(own, uid, gid);
 }
