@@ -288,6 +288,11 @@ export class AgentRuntime {
     return this.groups.flatMap((name) => this.hub(name) ?? []);
   }
 
+  /** Whether its data folder has ever hosted the group. */
+  remembers(group: string): boolean {
+    return this.#hosting.remembers(group);
+  }
+
   /** Hosted groups whose leader this agent does not know. */
   leaderless(): readonly GroupName[] {
     return this.hubs.filter((hub) => hub.leader === undefined).map((hub) => hub.name);

@@ -57,6 +57,7 @@ import {
   routeOfCommand,
 } from "./group-guard.ts";
 import { encodeRejection } from "../state/answers.ts";
+import type { StockKind } from "../platform/stock-machines.ts";
 import { isForRecord } from "./proofs/seals.ts";
 import { type Subscriber, Subscribers } from "./subscribers.ts";
 import { timeSlice } from "./time-slice.ts";
@@ -74,6 +75,7 @@ interface Poll {
 /** Callbacks and services of the agent that hosts the group. */
 export interface HubEvents {
   readonly orders?: OrderOptions;
+  readonly kinds?: GroupHub["kinds"];
   /** False: another replica may have decided more, so we answer no read (E3). */
   readonly isCurrent?: (() => boolean) | undefined;
   readonly closed?: () => void;
@@ -111,6 +113,8 @@ const recordCheckMs = 5;
 
 export class GroupHub implements GroupObserver {
   readonly name: GroupName;
+  /** The kind of each state, by its name. Undefined for custom machines. */
+  readonly kinds: ReadonlyMap<string, StockKind | undefined>;
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   readonly #events: HubEvents;
@@ -137,6 +141,7 @@ export class GroupHub implements GroupObserver {
 
   constructor(name: GroupName, clock: Clock, scheduler: Scheduler, events: HubEvents = {}) {
     this.name = name;
+    this.kinds = events.kinds ?? new Map();
     this.#clock = clock;
     this.#scheduler = scheduler;
     this.#events = events;

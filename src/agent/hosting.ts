@@ -26,6 +26,8 @@ import { logThrift } from "../log/options.ts";
 import type { LogEnd } from "../log/messages.ts";
 import { ReplicatedState } from "../state/replicated.ts";
 import { checksum } from "../platform/checksum.ts";
+import { stockKindOf } from "../platform/stock-machines.ts";
+import { unreachedIndexOf } from "../files/cluster-id.ts";
 import { checkGroup, type CheckedGroup, type GroupOptions } from "../driver/group-options.ts";
 import { codecOf, hostCore, type MemberIdentity } from "./hosted-cores.ts";
 import { type HubEvents, GroupHub } from "./group-hub.ts";
@@ -201,6 +203,7 @@ export class Hosting {
       members: (members) => this.#noteMembers(group.name, members),
       decided: (index, members) => this.#options.decided?.(group.name, index, members),
       orders: this.#options,
+      kinds: new Map(Object.entries(group.machines).map(([name, machine]) => [name, stockKindOf(machine)])),
       isCurrent: this.#options.isCurrent,
       rulesComing: () => this.#options.rulesComing?.(),
       diverged: (index) =>
@@ -227,7 +230,7 @@ export class Hosting {
       }
     }
     this.#hubs.set(group.name, hub);
-    this.#noteKinds(group);
+    this.#noteKinds(hub);
     const stopped = hub.status()?.contradiction;
     if (stopped !== undefined) this.#tellStopped(group.name, stopped);
     return hub;
@@ -240,6 +243,11 @@ export class Hosting {
 
   hub(group: string): GroupHub | undefined {
     return this.#hubs.get(group);
+  }
+
+  /** Whether this data folder has ever hosted the group. */
+  remembers(group: string): boolean {
+    return this.#options.memory?.kinds.has(group) === true;
   }
 
   groups(): readonly string[] {
@@ -310,13 +318,14 @@ export class Hosting {
 
   #bringUp(group: CheckedGroup, hub: GroupHub, removedAt: LogEnd | undefined, warm?: WarmState): void {
     const remembers = removedAt === undefined ? this.#options.memory?.of(group.name) : undefined;
-    const { firstRules, hasStandbys = false } = this.#options;
+    const { firstRules, identity, hasStandbys = false } = this.#options;
     const state =
       warm?.state ?? new ReplicatedState(group.machines, firstRules, hasStandbys ? "used" : "all");
+    if (identity !== undefined) state.unreachedIndex = unreachedIndexOf(identity.cluster);
     const hosted = hostCore(
       this.#driver,
       group,
-      this.#options.identity,
+      identity,
       {
         removedAt,
         remembers,
@@ -359,10 +368,10 @@ export class Hosting {
     this.#log.error(`${group}: ${this.self} takes no part any more: ${what}. ${afterContradiction(address)}`);
   }
 
-  #noteKinds({ name, machines }: CheckedGroup): void {
+  #noteKinds({ name, kinds }: GroupHub): void {
     const { memory, scheduler } = this.#options;
     if (memory === undefined) return;
-    memory.kinds.note(name, machines);
+    memory.kinds.note(name, kinds);
     scheduler.soon(() => {
       try {
         memory.kinds.save();

@@ -1,6 +1,7 @@
 /** `quorate log`: who changed what, and when. */
 import type { Command } from "commander";
 
+import { groupDefault } from "../core/ids.ts";
 import { unlessEnded } from "../faces/call.ts";
 import type { LoggedCommand } from "../faces/history.ts";
 import { useGroup } from "./connection.ts";
@@ -28,6 +29,7 @@ export function logCommand(context: CommandContext): Command {
     .option("--from <index>", "begin at this entry", wholeNumber(1, Number.MAX_SAFE_INTEGER))
     .option("--by <name>", "only commands of this name, given or proven")
     .option("-f, --follow", "go on with new commands until Ctrl-C")
+    .option("--group <name>", "the group", groupDefault)
     .option("--all", "also renewals and other routine");
   return useGroup(context, command, async ({ log, call }, prefix: string, options: LogOptions) => {
     const { from, by, follow, all } = options;

@@ -48,6 +48,8 @@ describe("closing", () => {
     world.say("from the leader");
     world.settle();
     expect(world.group.status().lagMs).toBe(0);
+    world.advance(7000);
+    expect(world.group.status().lagMs, "also without a turn").toBe(7);
   });
 
   it("starts an election on request, and returns digest and changes of the state", () => {

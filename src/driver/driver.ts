@@ -44,6 +44,8 @@ export interface GroupHost {
   readonly self: AgentId;
   readonly now: Now;
   readClock(): void;
+  /** For use between turns, when `now` may be old. */
+  readonly clock: Clock;
   readonly out: Outbox<LogProtocol>;
   readonly journal: DriverJournal;
   readonly network: Network;
@@ -409,6 +411,7 @@ export class Driver {
       self: this.self,
       now: this.#now,
       readClock: () => this.#readClock(),
+      clock: this.#o.clock,
       // One for all cores: it is drained after each step, so two cores never share it.
       out: createOutbox(),
       journal: this.#journal,

@@ -132,8 +132,7 @@ export class GroupRunner implements HostedGroup, Timed {
 
   status(): HostedStatus {
     const status = this.core.status();
-    const now = this.host.now.monotonic;
-    const silentMicros = now - this.#leaderHeardAt;
+    const silentMicros = this.host.clock.monotonic() - this.#leaderHeardAt;
     return {
       ...status,
       applied: this.applied,

@@ -282,6 +282,15 @@ describe("a command", () => {
   });
 });
 
+it("names a leader of the first release as the reason for a refusal", () => {
+  const world = new World([today, today, today]);
+  const member = world.members.get(b)!;
+  world.versions.set(a, 2);
+  member.inForce = { number: 1, kinds: new Map([["", 1]]) };
+  member.rules.leaderChanged(a);
+  expect(member.fate("map")).toEqual({ kind: "notReady", agents: [a] });
+});
+
 describe("a standard kind that one member lacks", () => {
   const worldOf = (program: Program): World => {
     const world = new World([program, program, { number: 2, kinds: { "": 1 } }], 2);

@@ -127,11 +127,18 @@ export class GroupRules {
     if (this.#mustNameKinds) return { kind: "notReady", agents: [] };
     const kind = this.#host.rules.all.find((each) => each.name === name);
     if (kind !== undefined && this.#isAvailable(kind)) return undefined;
-    const { missing, waitsFor = [] } = this.#news ?? {};
+    const { missing, waitsFor = this.#oldLeader() } = this.#news ?? {};
     const without = missing?.get(name) ?? (kind?.version === 0 ? waitsFor : undefined);
     const isUnknown = kind !== undefined && missing === undefined;
     if (without === undefined && !isUnknown) return undefined;
     return { kind: "notReady", agents: (without ?? []).slice(0, limits.votersMax) };
+  }
+
+  /** A leader of the first release sends no news, so a command that waited for them would hold up its session. */
+  #oldLeader(): readonly AgentId[] {
+    const leader = this.#leader;
+    const isOld = leader !== undefined && (this.#host.versionOf(leader) ?? rulesAddedIn) < rulesAddedIn;
+    return isOld ? [leader] : [];
   }
 
   /** Under the first rules, every kind that an agent was started with exists, as in the first release. */

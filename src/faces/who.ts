@@ -17,7 +17,7 @@ export interface Activity {
 }
 
 export async function activityIn(
-  state: Faces<StandardState>,
+  state: { readonly [Kind in "areas" | "leases" | "queues"]: Pick<Faces<StandardState>[Kind], "list"> },
   area: string | undefined,
   call: ReadCall,
 ): Promise<Activity> {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { GroupName } from "../core/ids.ts";
 import type { AnyStateMachine } from "../core/machine.ts";
-import { stockKindOf, stockKinds, stockMachine } from "../platform/stock-machines.ts";
+import { stockKinds, stockMachine } from "../platform/stock-machines.ts";
 import { readOrEmpty } from "./cluster-file.ts";
 import { writeFileDurably } from "./durable-file.ts";
 
@@ -34,11 +34,15 @@ export class KindsFile {
     return Object.fromEntries(known);
   }
 
-  note(group: GroupName, machines: Machines): void {
+  has(group: string): boolean {
+    return this.#groups.has(group);
+  }
+
+  note(group: GroupName, byName: ReadonlyMap<string, string | undefined>): void {
     const before = this.#groups.get(group);
-    const kinds = Object.entries(machines).map(([name, machine]) => {
-      const kind = stockKindOf(machine) ?? null;
-      return [name, before && Object.hasOwn(before, name) && before[name] !== kind ? null : kind] as const;
+    const kinds = [...byName].map(([name, kind = null]) => {
+      const differs = before && Object.hasOwn(before, name) && before[name] !== kind;
+      return [name, differs ? null : kind] as const;
     });
     this.#groups.set(group, Object.fromEntries(kinds));
     this.#isSaved &&= isDeepStrictEqual(before, this.#groups.get(group));

@@ -3,7 +3,7 @@ import * as v from "valibot";
 
 import { notDone } from "../core/errors.ts";
 import { programVersion } from "../platform/program-version.ts";
-import { metricsOf } from "./metrics.ts";
+import { hasLeader, metricsOf } from "./metrics.ts";
 import { checkMember } from "./callers.ts";
 import { route, type Route } from "./route.ts";
 
@@ -32,7 +32,7 @@ export const agentRoutes: readonly Route[] = [
     answer: v.object({ agent: v.string(), groups: v.array(v.string()) }),
     run: async ({ agent }) => {
       for (const hub of agent.hubs) checkMember(agent, hub);
-      const waiting = agent.leaderless();
+      const waiting = agent.groups.filter((name) => !hasLeader(agent.hub(name)?.status()));
       if (waiting.length === 0) return { agent: agent.id, groups: [...agent.groups] };
       throw notDone(
         "NOT_READY",

@@ -10,7 +10,7 @@ import { notDone } from "../core/errors.ts";
 import { parseJson } from "../core/json-text.ts";
 import { limits } from "../core/limits.ts";
 import { checkRequestId, ordinaryCall } from "../faces/options.ts";
-import { type CallerGroup, type Callers, checkMember } from "./callers.ts";
+import { type CallerGroup, type Callers, checkMember, checkState } from "./callers.ts";
 import { sendEvents } from "./event-stream.ts";
 import { HttpError, problemOf } from "./problem.ts";
 import { turnAway } from "./turn-away.ts";
@@ -74,6 +74,7 @@ export async function answer(
         if (used !== undefined) return used;
         used = callers.group(group, client, proposer);
         used.requests += 1;
+        if (route.state !== undefined) checkState(used.hub, route.state);
         return used;
       },
       groupAs: (name: string) => callers.group(group, client, nameOf(name, proofOf(client)?.name)),

@@ -1,5 +1,7 @@
 /** Caches a group handle for each HTTP client, so that its requests run under its name and rights. */
 import type { AgentRuntime } from "../agent/agent.ts";
+import { badOption } from "../core/arguments.ts";
+import type { StockKind } from "../platform/stock-machines.ts";
 import { notDone } from "../core/errors.ts";
 import { groupName } from "../core/ids.ts";
 import { allMembers } from "../core/members.ts";
@@ -48,6 +50,19 @@ export function checkMember({ id }: AgentRuntime, { name, members }: GroupHub): 
   throw notDone("NOT_READY", `Agent ${id} is no member of ${name}.`, "Ask another agent.");
 }
 
+/** HTTP reaches only the states that are named after their kinds. */
+export function hasState({ kinds }: GroupHub, kind: StockKind): boolean {
+  return kinds.get(kind) === kind;
+}
+
+export function checkState(hub: GroupHub, kind: StockKind): void {
+  if (hasState(hub, kind)) return;
+  throw badOption(
+    `The group ${hub.name} has no built-in state named "${kind}".`,
+    `Give its members \`state: { ${kind}: ${kind}() }\`.`,
+  );
+}
+
 export class Callers {
   readonly #agent: AgentRuntime;
   /** Least recently used first. */
@@ -83,6 +98,13 @@ export class Callers {
     const hub = agent.hub(name);
     const mechanism = hub?.status()?.mechanism as HostedMechanism | undefined;
     if (hub === undefined || mechanism === undefined) {
+      // A client would take 404 for a missing key.
+      if (agent.remembers(name))
+        throw notDone(
+          "NOT_READY",
+          `Agent ${agent.id} has not opened its group ${name}.`,
+          "Try again, or ask another agent.",
+        );
       const hint = `It has ${agent.groups.join(", ") || "none"}: name one with ?group=.`;
       throw new HttpError("NOT_FOUND", `Agent ${agent.id} has no group ${name}.`, hint);
     }

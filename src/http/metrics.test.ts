@@ -6,7 +6,9 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 
+import type { GroupStatus } from "../net/gateway.ts";
 import { metrics } from "./exposition.ts";
+import { hasLeader } from "./metrics.ts";
 import { agentByHttp } from "./test-agent-by-http.ts";
 
 const read = (path: string): string =>
@@ -30,6 +32,24 @@ test("an agent counts what its groups hold, also where a name has quotes", async
   } finally {
     await agent.close();
   }
+});
+
+test("a member without an election timeout has no leader after a long silence", () => {
+  const voter = {
+    mechanism: "raft",
+    self: "b",
+    leader: "a",
+    members: ["a", "b"],
+    electionPriority: 1,
+    lagMs: 6000,
+  };
+  const changes = [{}, { members: ["a"], lagMs: 10 }, { members: ["a"] }, { electionPriority: 0 }];
+  expect(changes.map((change) => hasLeader({ ...voter, ...change } as unknown as GroupStatus))).toEqual([
+    true,
+    true,
+    false,
+    false,
+  ]);
 });
 
 test("docs/monitoring.md has the same help text for each metric as the agent", () => {

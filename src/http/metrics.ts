@@ -6,9 +6,19 @@ import { takesPart, type GroupStatus } from "../net/gateway.ts";
 import { programVersion } from "../platform/program-version.ts";
 import type { Backlog } from "../state/index.ts";
 import { Exposition } from "./exposition.ts";
-import { askTable, Tallies } from "./tallies.ts";
+import { askTable, statesOf, Tallies } from "./tallies.ts";
 
 const tallies = new WeakMap<GroupHub, Tallies>();
+
+const leaderSilenceMsMax = 5000;
+
+/** A learner, or a voter that never campaigns, has no election timeout. It would name a dead leader for ever. */
+export function hasLeader(status: GroupStatus | undefined): boolean {
+  if (status?.leader === undefined) return false;
+  const hasTimeout =
+    status.mechanism === "pbft" || (status.members.includes(status.self) && status.electionPriority !== 0);
+  return hasTimeout || status.lagMs <= leaderSilenceMsMax;
+}
 
 export async function metricsOf(agent: AgentRuntime): Promise<string> {
   const to = new Exposition();
@@ -40,7 +50,7 @@ function addGroup(to: Exposition, hub: GroupHub, status: GroupStatus): void {
   to.add("quorate_disk_full", status.diskFull, { group });
   to.add("quorate_snapshot_failing", status.snapshotFailure !== undefined, { group });
   to.add("quorate_is_leader", leader === self, { group });
-  if (takesPart(status)) to.add("quorate_has_leader", leader !== undefined, { group });
+  if (takesPart(status)) to.add("quorate_has_leader", hasLeader(status), { group });
   to.add("quorate_leader_changes_total", hub.leaderChanges, { group });
   to.add("quorate_leader_silence_seconds", status.lagMs / 1000, { group });
   to.add("quorate_term", status.term, { group });
@@ -67,16 +77,17 @@ async function addState(to: Exposition, hub: GroupHub): Promise<void> {
   const { name: group } = hub;
   const found = tallies.get(hub) ?? new Tallies(hub);
   tallies.set(hub, found);
-  const [counted, queues] = await Promise.all([
-    found.count(),
+  const labelsOf = (machine: string) => ({ group, ...(hub.kinds.get(machine) !== machine && { machine }) });
+  for (const [name, count, machine] of await found.count()) to.add(name, count, labelsOf(machine));
+  for (const machine of statesOf(hub, "queues")) {
     // One page is enough: empty queues are deleted, so there are few.
-    askTable<readonly Backlog[]>(hub, "queues", "backlog", {}),
-  ]);
-  for (const [name, count] of counted) to.add(name, count, { group });
-  for (const { name: queue, counts, sinceMs } of queues ?? []) {
-    for (const [state, count] of Object.entries(counts))
-      to.add("quorate_queue_tasks", count, { group, queue, state });
-    const waitMs = sinceMs === undefined ? 0 : Math.max(0, Date.now() - sinceMs);
-    to.add("quorate_queue_wait_seconds", waitMs / 1000, { group, queue });
+    const queues = await askTable<readonly Backlog[]>(hub, machine, "backlog", {});
+    for (const { name: queue, counts, sinceMs } of queues ?? []) {
+      const labels = { ...labelsOf(machine), queue };
+      for (const [state, count] of Object.entries(counts))
+        to.add("quorate_queue_tasks", count, { ...labels, state });
+      const waitMs = sinceMs === undefined ? 0 : Math.max(0, Date.now() - sinceMs);
+      to.add("quorate_queue_wait_seconds", waitMs / 1000, labels);
+    }
   }
 }

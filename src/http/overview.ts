@@ -8,7 +8,8 @@ import { anyOverlap } from "../state/area-names.ts";
 import type { AreaHolder } from "../state/areas.ts";
 import type { DeadTask, GateState, Json, LeaseState, QueueState, TaskPlace } from "../state/index.ts";
 import type { ClaimedTask } from "../state/queues.ts";
-import type { CallerGroup } from "./callers.ts";
+import type { StockKind } from "../platform/stock-machines.ts";
+import { type CallerGroup, hasState } from "./callers.ts";
 
 /** `missing`: the approvers that it waits for. */
 export type ShownGate = GateState & { readonly missing: readonly string[] };
@@ -55,11 +56,20 @@ export async function rowsIn(group: CallerGroup): Promise<Rows> {
   return read(group, { at: "local" });
 }
 
-async function read({ log: { state }, gates, queues: tasks }: CallerGroup, call: ReadCall): Promise<Rows> {
+async function read(
+  { hub, log: { state }, gates, queues: tasks }: CallerGroup,
+  call: ReadCall,
+): Promise<Rows> {
+  const orNone = <Kind extends StockKind>(kind: Kind) =>
+    hasState(hub, kind) ? state[kind] : { list: async () => [] };
   const [unfinished, motions, { areas, locks, queues }] = await Promise.all([
-    gates.list(checkRead(call), "unfinished"),
-    state.motions.list(call),
-    activityIn(state, undefined, call),
+    hasState(hub, "gates") ? gates.list(checkRead(call), "unfinished") : [],
+    orNone("motions").list(call),
+    activityIn(
+      { areas: orNone("areas"), leases: orNone("leases"), queues: orNone("queues") },
+      undefined,
+      call,
+    ),
   ]);
   const tasksThatAre = async <Task>(kind: "dead" | "claimed" | "blocked") => {
     const names = queues.filter((queue) => queue[kind] > 0).map(({ name }) => name);

@@ -36,6 +36,7 @@ export const proofRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/statements",
+    state: "statements",
     does: "Stores a statement that this client has signed. `key` is its Ed25519 public key, in base64.",
     body: v.strictObject({ key: v.string(), envelope }),
     answer: v.object({ kind: v.picklist(["stored", "revoked", "contradicts"]), id: v.string() }),
@@ -53,6 +54,7 @@ export const proofRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/statements/revoke",
+    state: "statements",
     does: "Permanently revokes one of this client's statements.",
     body: v.strictObject({ id: v.string(), reason: v.string() }),
     answer: v.object({ revoked: v.boolean() }),
@@ -64,6 +66,7 @@ export const proofRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/statements/certify",
+    state: "statements",
     does: "Returns a certificate that the statements meet a policy. If they don't, the error's `found` says what is missing.",
     ignoresKey: true,
     query: reading,
@@ -86,6 +89,7 @@ export const proofRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/gates/{name}/receipt",
+    state: "gates",
     does: "Returns a certificate of an action that has run: who approved which arguments, and the result.",
     answer: envelope,
     run: async (request) =>
@@ -94,6 +98,7 @@ export const proofRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/motions/{name}/record",
+    state: "motions",
     does: "Returns a certificate of a closed motion with signed ballots.",
     answer: envelope,
     run: async (request) =>
@@ -104,6 +109,7 @@ export const proofRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/keys",
+    state: "statements",
     does: "Returns the public keys that verify certificates.",
     answer: v.looseObject({
       cluster: v.string(),

@@ -4,6 +4,7 @@
  */
 import type { GenericSchema, InferOutput } from "valibot";
 
+import type { StockKind } from "../platform/stock-machines.ts";
 import type { AgentRuntime } from "../agent/agent.ts";
 import type { CallerGroup, SharedValues } from "./callers.ts";
 
@@ -61,6 +62,8 @@ interface RouteOf<Path, Query, Body> {
   readonly found?: Readonly<Record<number, GenericSchema>>;
   /** The role required by a route that belongs to no group. Groups check their own requests. */
   readonly needs?: "read" | "write";
+  /** The group must have a state of this name and kind. */
+  readonly state?: StockKind;
   readonly isSocketOnly?: true;
   /**
    * It takes no `Idempotency-Key`. Either no command of the log could remember the key, or two clients with the same key

@@ -18,16 +18,19 @@ import { loginRoutes } from "./login-routes.ts";
 import { overviewRoute } from "./overview-route.ts";
 import { proofRoutes } from "./proof-routes.ts";
 
+const using = (state: NonNullable<Route["state"]>, some: readonly Route[]): Route[] =>
+  some.map((each) => ({ state, ...each }));
+
 export const routes: readonly Route[] = [
-  ...mapRoutes,
-  ...leaseRoutes,
-  ...areaRoutes,
+  ...using("map", mapRoutes),
+  ...using("leases", leaseRoutes),
+  ...using("areas", areaRoutes),
   ...hookRoutes,
   // These must precede the routes whose last parameter takes the rest of the path.
   ...proofRoutes,
-  ...gateRoutes,
-  ...queueRoutes,
-  ...motionRoutes,
+  ...using("gates", gateRoutes),
+  ...using("queues", queueRoutes),
+  ...using("motions", motionRoutes),
   ...decisionRoutes,
   ...sharedRoutes,
   ...memberRoutes,

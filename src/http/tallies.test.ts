@@ -8,6 +8,7 @@ import { Tallies } from "./tallies.ts";
 test("a count continues over several scrapes, which meanwhile report the last complete count", async () => {
   let gates: readonly string[] = ["inDoubt", "ran", "inDoubt", "inDoubt", "inDoubt", "ran"];
   const tallies = new Tallies({
+    kinds: new Map([["gates", "gates"]]),
     query: (question, _at, done) => {
       const { machine, question: bytes } = decodeQuestion(question);
       if (machine !== "gates") return done({ kind: "reply", bytes: encodeAnswer("unknownMachine", 1) });

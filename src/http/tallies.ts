@@ -17,9 +17,14 @@ import type { MetricName } from "./exposition.ts";
 const pagesMax = 4;
 
 /** The part of a `GroupHub` that we use. */
-type Asked = Pick<GroupHub, "query">;
-type Count = readonly [MetricName, number];
+type Asked = Pick<GroupHub, "query" | "kinds">;
+type Count = readonly [MetricName, count: number, machine: string];
 type Page<Row> = { readonly next?: string } & Readonly<Record<string, readonly Row[]>>;
+
+/** The names of the group's states of this kind. */
+export function statesOf({ kinds }: Asked, kind: string): readonly string[] {
+  return [...kinds.keys()].filter((name) => kinds.get(name) === kind);
+}
 
 /** Undefined if the group has no such state, or does not answer. */
 export async function askTable<Reply>(
@@ -38,13 +43,15 @@ export async function askTable<Reply>(
 type Measure<Row> = (row: Row, nowMs: number) => number;
 
 class Tally<Row> {
+  readonly #machine: string;
   readonly #table: string;
   readonly #measures: readonly (readonly [MetricName, Measure<Row>])[];
   #after: string | undefined;
   #soFar: readonly number[];
   #whole: readonly number[] | undefined;
 
-  constructor(table: string, measures: Partial<Record<MetricName, Measure<Row>>>) {
+  constructor(machine: string, table: string, measures: Partial<Record<MetricName, Measure<Row>>>) {
+    this.#machine = machine;
     this.#table = table;
     this.#measures = Object.entries(measures) as [MetricName, Measure<Row>][];
     this.#soFar = this.#measures.map(() => 0);
@@ -54,11 +61,9 @@ class Tally<Row> {
   async count(hub: Asked): Promise<readonly Count[]> {
     for (let pages = 0; pages < pagesMax; pages++) {
       const argument = this.#after === undefined ? {} : { after: this.#after };
-      const page = await askTable<Page<Row>>(hub, this.#table, "list", argument);
-      const rows = page?.[this.#table];
-      // A machine of the user's own may have the same name.
-      if (page === undefined || !Array.isArray(rows)) return [];
-      this.#add(rows);
+      const page = await askTable<Page<Row>>(hub, this.#machine, "list", argument);
+      if (page === undefined) return [];
+      this.#add(page[this.#table]!);
       this.#after = page.next;
       if (this.#after !== undefined) continue;
       this.#whole = this.#soFar;
@@ -66,7 +71,7 @@ class Tally<Row> {
       break;
     }
     const counts = this.#whole ?? this.#soFar;
-    return this.#measures.map(([name], at) => [name, counts[at] ?? 0]);
+    return this.#measures.map(([name], at) => [name, counts[at] ?? 0, this.#machine]);
   }
 
   #add(rows: readonly Row[]): void {
@@ -77,27 +82,35 @@ class Tally<Row> {
   }
 }
 
-/** The tallies of one group. */
-export class Tallies {
-  readonly #hub: Asked;
-  readonly #tables = [
-    new Tally<LeaseState>("leases", {
+const tallyOf = {
+  leases: (machine: string) =>
+    new Tally<LeaseState>(machine, "leases", {
       quorate_lease_holders: ({ holders }, nowMs) => holders.filter(({ untilMs }) => untilMs > nowMs).length,
       quorate_lease_waiters: ({ waiting }) => waiting,
     }),
-    new Tally<GateState>("gates", {
+  gates: (machine: string) =>
+    new Tally<GateState>(machine, "gates", {
       quorate_gates_in_doubt: (gate, nowMs) =>
         Number(gate.kind === "inDoubt" || (gate.kind === "running" && gate.untilMs <= nowMs)),
     }),
-    new Tally<MotionState>("motions", {
+  motions: (machine: string) =>
+    new Tally<MotionState>(machine, "motions", {
       quorate_motions_open: ({ outcome, closesAtMs }, nowMs) =>
         Number(outcome === undefined && closesAtMs > nowMs),
     }),
-  ];
+};
+
+/** The tallies of one group. */
+export class Tallies {
+  readonly #hub: Asked;
+  readonly #tables: readonly Pick<Tally<unknown>, "count">[];
   #counting: Promise<readonly Count[]> | undefined;
 
   constructor(hub: Asked) {
     this.#hub = hub;
+    this.#tables = Object.entries(tallyOf).flatMap(([kind, make]) =>
+      statesOf(hub, kind).map((machine) => make(machine)),
+    );
   }
 
   /** Concurrent callers share one result, so no row is counted twice. */

@@ -94,6 +94,8 @@ export class ReplicatedState {
    * the command without effect (D56). A snapshot would drop the command for good.
    */
   lackedKind: string | undefined;
+  /** Only a group that was moved (S32) gets beyond this index. Its unused machines have no record of that move. */
+  unreachedIndex = 0;
   readonly #machines: Machines;
   readonly #needs: Needs;
   #applied = 0;
@@ -215,6 +217,9 @@ export class ReplicatedState {
     try {
       const { machine: name, question: inner } = decodeQuestion(filter);
       const changes = this.#machines.named(name)?.machine.changes?.(inner, from, changesMax);
+      const isBeforeMove = from > 1 && from <= this.unreachedIndex && this.unreachedIndex <= this.#applied;
+      if (changes?.kind === "changes" && isBeforeMove)
+        return { kind: "compacted", earliest: this.unreachedIndex + 1 };
       if (changes !== undefined) return changes;
     } catch (thrown) {
       if (!(thrown instanceof MalformedError)) throw thrown;

@@ -1,5 +1,5 @@
 /**
- * Goal: `backup`, `restore` and `recover` keep the states of a user's program, whatever their names. Method: an agent of the library
+ * Goal: `backup`, `restore`, `recover` and HTTP respect the states of a user's program, whatever their names. Method: an agent of the library
  * writes, the command works on its folder, and the agent reads again.
  */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -107,6 +107,24 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
     });
   });
 
+  test("HTTP and `log` go by the kinds of states and by the groups of the folder", async () => {
+    const { place, run } = setUp();
+    const get = async ({ address }: Running, path: string) => fetch(`http://${address}${path}?group=shop`);
+    await run("old", async (agent) => {
+      const { refunds } = agent.group("shop", { ...raft, state: { areas: counter, refunds: gates() } }).state;
+      await expect(refunds.once("r", {}, () => JSON.parse("{") as number)).rejects.toThrow("JSON");
+      expect(await (await get(agent, "/metrics")).text()).toContain(
+        'gates_in_doubt{group="shop",machine="refunds"} 1',
+      );
+      expect(await (await get(agent, "/v1/areas")).text()).toContain("has no built-in state");
+      expect((await get(agent, "/v1/overview")).status).toBe(200);
+      expect((await place.run(["log", "--group", "shop", "--agent", agent.address])).stdout).toContain(
+        "refunds enter r",
+      );
+    });
+    expect(await run("old", async (agent) => (await get(agent, "/v1/map/k")).status)).toBe(503);
+  });
+
   test("a recovery that was killed after it had left its cluster can be repeated", async () => {
     const { place, run } = setUp();
     await place.json(["init", "--id", id, "--listen", "127.0.0.1:7400", "--data", "half"]);
@@ -118,7 +136,7 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
 
   test("S32: a restore keeps machines with built-in names, takes later gates of any name, and ends old watches", async () => {
     const { place, run, backUp } = setUp();
-    const state = { areas: counter, config: map<number>(), refunds: gates() };
+    const state = { areas: counter, config: map<number>(), unused: map<number>(), refunds: gates() };
     const stateOf = (agent: Running) => agent.group("main", { ...raft, state }).state;
     let runs = 0;
     const lost = await run("old", async (agent) => {
@@ -131,11 +149,13 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
     const { stdout } = await place.run(["restore", "saved", "--data", "plain"]);
     expect(stdout).toContain("Your own program has to host the group main");
     await run(`plain/${id}`, async (agent) => {
-      const { areas, config } = stateOf(agent);
+      const { areas, config, unused } = stateOf(agent);
       expect(await areas.add(1, slow)).toBe(2);
-      await config.put("k", 3, slow);
-      const changes = config.watch("", { from: lost + 1 })[Symbol.asyncIterator]();
-      await expect(changes.next()).rejects.toMatchObject({ code: "COMPACTED" });
+      for (const each of [config, unused]) {
+        await each.put("k", 3, slow);
+        const changes = each.watch("", { from: lost + 1 })[Symbol.asyncIterator]();
+        await expect(changes.next()).rejects.toMatchObject({ code: "COMPACTED" });
+      }
     });
     await place.json(["restore", "saved", "--data", "later", "--gates-from", "old"]);
     await run(`later/${id}`, async (agent) => stateOf(agent).refunds.once("r", {}, () => ++runs));
