@@ -319,8 +319,7 @@ export class Hosting {
   #bringUp(group: CheckedGroup, hub: GroupHub, removedAt: LogEnd | undefined, warm?: WarmState): void {
     const remembers = removedAt === undefined ? this.#options.memory?.of(group.name) : undefined;
     const { firstRules, identity, hasStandbys = false } = this.#options;
-    const state =
-      warm?.state ?? new ReplicatedState(group.machines, firstRules, hasStandbys ? "used" : "all");
+    const state = warm?.state ?? new ReplicatedState(group.machines, firstRules, "used");
     if (identity !== undefined) state.unreachedIndex = unreachedIndexOf(identity.cluster);
     const hosted = hostCore(
       this.#driver,
@@ -371,7 +370,10 @@ export class Hosting {
   #noteKinds({ name, kinds }: GroupHub): void {
     const { memory, scheduler } = this.#options;
     if (memory === undefined) return;
-    memory.kinds.note(name, kinds);
+    for (const state of memory.kinds.note(name, kinds))
+      this.#log.error(
+        `${name}: the state ${JSON.stringify(state)} had another kind. If it was used, start that program again: the next snapshot drops its data`,
+      );
     scheduler.soon(() => {
       try {
         memory.kinds.save();

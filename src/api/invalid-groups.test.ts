@@ -286,6 +286,7 @@ const machines: readonly (readonly [what: string, machine: unknown, says: string
   ["null for queries", { ...whole, queries: null }, "queries"],
   ["a query that is no function", { ...whole, queries: { value: "n" } }, '"value"'],
   ["one name twice", { ...whole, commands: { x: () => 1 }, queries: { x: () => 2 } }, '"x"'],
+  ["a gap between versions", { ...whole, version: 3, earlier: whole }, "comes after"],
   ["a migration that is no function", { ...whole, migrate: {} }, "migrate"],
   ["a list of schemas", { ...whole, schemas: [] }, "schemas"],
   ["a schema without a command", { ...whole, schemas: { add: {} } }, '"add"'],

@@ -40,7 +40,7 @@ test.each([
   const version = await first.orders.put("k", "last", slow);
   await first.close();
   // Record the map as a custom machine.
-  writeFileSync(join(dataDir, "kinds.json"), JSON.stringify({ main: { orders: null } }));
+  writeFileSync(join(dataDir, "kinds.json"), JSON.stringify({ main: { orders: "custom" } }));
   const { unmoved } = await recoverByForce(dataDir, Date.now());
   const { orders } = await start();
   expect((await orders.get("k", slow))?.version).toBe(version);

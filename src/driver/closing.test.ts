@@ -48,7 +48,7 @@ describe("closing", () => {
     world.say("from the leader");
     world.settle();
     expect(world.group.status().lagMs).toBe(0);
-    world.advance(7000);
+    world.advance(12_000);
     expect(world.group.status().lagMs, "also without a turn").toBe(7);
   });
 

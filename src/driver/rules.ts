@@ -15,6 +15,7 @@ import {
   knowsRules,
   newestForAll,
   writeRules,
+  type KindOfState,
   type KnownRules,
   type Rules,
   type RulesView,
@@ -73,6 +74,7 @@ export class GroupRules {
   /** All commands for this agent's kinds may enter the log. Only this class changes it. */
   isOpen = false;
   #lastInForce: Rules;
+  #switchDueAt: number | undefined;
 
   constructor(host: RulesHost) {
     this.#host = host;
@@ -129,9 +131,21 @@ export class GroupRules {
     if (kind !== undefined && this.#isAvailable(kind)) return undefined;
     const { missing, waitsFor = this.#oldLeader() } = this.#news ?? {};
     const without = missing?.get(name) ?? (kind?.version === 0 ? waitsFor : undefined);
-    const isUnknown = kind !== undefined && missing === undefined;
+    const isUnknown = kind !== undefined && (missing === undefined || this.#waitsForSwitch(kind));
     if (without === undefined && !isUnknown) return undefined;
     return { kind: "notReady", agents: (without ?? []).slice(0, limits.votersMax) };
+  }
+
+  /** A custom machine begins with its oldest version. If all members know a newer one, its first command waits a moment for that. */
+  #waitsForSwitch(kind: KindOfState): boolean {
+    if (!this.#isBeforeSwitch(kind) || this.#news?.waitsFor.length !== 0) return false;
+    // A leader without the newer version names nobody that it waits for.
+    this.#switchDueAt ??= this.#host.now() + answerMicros;
+    return this.#host.now() < this.#switchDueAt;
+  }
+
+  #isBeforeSwitch({ name, version, isUsed }: KindOfState): boolean {
+    return !isUsed && version < (this.#own.kinds.get(name)?.newest ?? 0);
   }
 
   /** A leader of the first release sends no news, so a command that waited for them would hold up its session. */
@@ -142,7 +156,7 @@ export class GroupRules {
   }
 
   /** Under the first rules, every kind that an agent was started with exists, as in the first release. */
-  #isAvailable({ name, version, isStandard, isUsed }: RulesView["all"][number]): boolean {
+  #isAvailable({ name, version, isStandard, isUsed }: KindOfState): boolean {
     const isAssumed = isStandard && this.#news?.missing.has(name) !== true;
     return version > 0 && (isAssumed || isUsed || this.#host.rules.inForce.number === 1);
   }
@@ -150,7 +164,10 @@ export class GroupRules {
   #updateIsOpen(): void {
     const { all, inForce } = this.#host.rules;
     const haveAllTheSame = inForce.number === 1 || this.#news?.missing.size === 0;
-    this.isOpen = haveAllTheSame && !this.#mustNameKinds && all.every(({ version }) => version > 0);
+    this.isOpen =
+      haveAllTheSame &&
+      !this.#mustNameKinds &&
+      all.every((kind) => kind.version > 0 && !this.#isBeforeSwitch(kind));
   }
 
   get #mustNameKinds(): boolean {

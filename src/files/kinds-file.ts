@@ -11,7 +11,7 @@ import { readOrEmpty } from "./cluster-file.ts";
 import { writeFileDurably } from "./durable-file.ts";
 
 export type Machines = Readonly<Record<string, AnyStateMachine>>;
-/** By name. Null: a custom machine, or one on whose kind two programs disagreed. */
+/** By name: a built-in kind, `custom`, or null if two programs disagreed. */
 type Kinds = Readonly<Record<string, string | null>>;
 
 export class KindsFile {
@@ -38,14 +38,17 @@ export class KindsFile {
     return this.#groups.has(group);
   }
 
-  note(group: GroupName, byName: ReadonlyMap<string, string | undefined>): void {
-    const before = this.#groups.get(group);
-    const kinds = [...byName].map(([name, kind = null]) => {
-      const differs = before && Object.hasOwn(before, name) && before[name] !== kind;
-      return [name, differs ? null : kind] as const;
-    });
-    this.#groups.set(group, Object.fromEntries(kinds));
-    this.#isSaved &&= isDeepStrictEqual(before, this.#groups.get(group));
+  /** Returns the states whose kind has changed. */
+  note(group: GroupName, byName: ReadonlyMap<string, string | undefined>): readonly string[] {
+    const before = new Map(Object.entries(this.#groups.get(group) ?? {}));
+    const named = [...byName].map(
+      ([name, kind = "custom"]) =>
+        [name, before.has(name) && before.get(name) !== kind ? null : kind] as const,
+    );
+    const kinds = Object.fromEntries(named);
+    this.#isSaved &&= isDeepStrictEqual(this.#groups.get(group), kinds);
+    this.#groups.set(group, kinds);
+    return named.flatMap(([name, kind]) => (kind === null && before.get(name) !== null ? [name] : []));
   }
 
   /** Separate from `note`, so that a thousand new groups share one sync. */

@@ -45,10 +45,11 @@ export function checkMachine(machine: unknown): asserts machine is Machine {
   if (schemas !== undefined) checkSchemas(schemas, names);
   if (earlier === undefined) return;
   checkMachine(earlier);
-  if (earlier.version >= Number(version)) {
+  // Members announce a range of versions, so it must have no gap.
+  if (earlier.version !== Number(version) - 1) {
     throw badOption(
       `A machine of version ${Number(version)} comes after one of version ${earlier.version}.`,
-      "Raise `version` whenever a command changes its meaning, and give the machine before it as `earlier`.",
+      "Raise `version` by one whenever a command changes its meaning, and give the machine before it as `earlier`.",
     );
   }
 }

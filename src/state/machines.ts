@@ -94,16 +94,18 @@ export class Machines implements RulesView {
     this.#use({ number: rules.number, kinds });
   }
 
-  /** After a restore: the rules of the snapshot, and the kinds that are used in it. */
-  useRestored(rules: Rules, used: ReadonlySet<string>): void {
+  /** After a restore: the rules of the snapshot, and the versions of the kinds that are used in it. */
+  useRestored(rules: Rules, used: ReadonlyMap<string, number>): void {
     for (const named of this.all) named.isUsed = used.has(named.name);
-    this.#use(rules);
+    this.#use(rules, used);
   }
 
-  #use(rules: Rules): void {
+  #use(rules: Rules, restored?: ReadonlyMap<string, number>): void {
     this.#rules = rules;
     for (const named of this.all) {
-      named.version = versionUnder(rules, named);
+      // A program without `earlier` migrates without new rules. Going back from its version would migrate the state twice.
+      const reached = Math.min(restored?.get(named.name) ?? 0, named.machine.version);
+      named.version = Math.max(versionUnder(rules, named), reached);
       if (named.version > 0) switchVersion(named);
     }
     this.#present = this.all.filter(({ version }) => version > 0);

@@ -98,6 +98,8 @@ export class ReplicatedState {
   unreachedIndex = 0;
   readonly #machines: Machines;
   readonly #needs: Needs;
+  /** Unknown kinds that got commands before any rules named the kinds. If rules name one later, those commands had an effect. */
+  readonly #skippedKinds = new Set<string>();
   #applied = 0;
   #sessions = new Sessions();
   #requestIds = new RequestIds();
@@ -344,7 +346,8 @@ export class ReplicatedState {
     const { known } = this.#machines;
     const needed = [...(kinds ?? [])].filter(
       ([name]) =>
-        this.#needs === "all" || (this.#needs === "used" && (known.kinds.has(name) || name === used)),
+        this.#needs === "all" ||
+        (this.#needs === "used" && (known.kinds.has(name) || name === used || this.#skippedKinds.has(name))),
     );
     const unknown = unknownRules(known, { number, kinds: new Map(needed) }, index);
     if (unknown !== undefined) throw unknown;
@@ -353,6 +356,7 @@ export class ReplicatedState {
   #noteUnknown(kind: string | undefined, index: number): void {
     const { inForce, known } = this.rules;
     this.#requireRules(inForce, index, kind);
+    if (kind !== undefined && inForce.kinds === undefined) this.#skippedKinds.add(kind);
     // The first release also logged commands for kinds that nobody had. Rules that name the kinds give all others no effect.
     if (inForce.number === 1 || inForce.kinds !== undefined) return;
     if (kind !== undefined && !known.kinds.has(kind)) this.lackedKind = kind;
@@ -486,7 +490,7 @@ export class ReplicatedState {
     head: SnapshotHead,
     sessions: Sessions,
     requestIds: RequestIds,
-  ): Steps<{ readonly restored: readonly RestoredState[]; readonly used: ReadonlySet<string> }> {
+  ): Steps<{ readonly restored: readonly RestoredState[]; readonly used: ReadonlyMap<string, number> }> {
     const found: MachineDigest[] = [];
     try {
       const missing = new Set(this.#machines.all);
@@ -494,6 +498,7 @@ export class ReplicatedState {
       for (let count = 0; count < head.machines; count++) {
         const recorded = decode(machineHead, reader.frame());
         const named = this.#machines.named(recorded.name);
+        if (named === undefined) this.#requireRules(head.rules, head.applied, recorded.name);
         if (named === undefined)
           throw new MalformedError(
             `a snapshot holds a machine that this group does not have: ${recorded.name}`,
@@ -516,9 +521,10 @@ export class ReplicatedState {
       }
       for (const { machine, initialSnapshot } of missing)
         restored.push(yield* machine.restoring(initialSnapshot));
-      return { restored, used: new Set(found.map(({ name }) => name)) };
+      return { restored, used: new Map(found.map(({ name, version }) => [name, version])) };
     } catch (thrown) {
-      if (thrown instanceof MalformedError) throw thrown;
+      const isLacked = thrown instanceof QuorateError && thrown.code === "DATA_VERSION";
+      if (thrown instanceof MalformedError || isLacked) throw thrown;
       throw new MalformedError(
         `the machine ${JSON.stringify(found.at(-1)?.name)} did not take its part of the snapshot: ${thrownMessage(thrown)}`,
         { cause: thrown },

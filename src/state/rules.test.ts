@@ -174,6 +174,34 @@ describe("other rules", () => {
     expect([ask(one, 1), ask(restored, 1)]).toEqual([1, 1]);
   });
 
+  it("don't migrate a state again that a program without `earlier` has migrated", () => {
+    const migrating = {
+      ...first,
+      version: 2,
+      migrate: (old: unknown) => ({ n: 100 * (old as { n: number }).n }),
+    };
+    const [one, two, three] = [log({}, first), log({}, migrating), log({}, { ...migrating, earlier: first })];
+    one.open(1);
+    add(one, 1);
+    two.state.restore(one.state.snapshot());
+    three.state.restore(two.state.snapshot());
+    follow(three, { number: 2, kinds: kinds(2) });
+    expect(total(three.state)).toBe(500);
+  });
+
+  it("S30: stop an agent that lacks a machine only if its log or snapshot has used it", () => {
+    const lacking = (): StateLog => new StateLog({}, { rules: 1, needs: "used" });
+    const [unused, used, whole] = [lacking(), lacking(), log()];
+    for (const each of [used, whole]) {
+      each.open(1);
+      add(each, 1);
+    }
+    for (const each of [unused, whole]) follow(each, { number: 2, kinds: kinds(2) });
+    const refusal: unknown = expect.objectContaining({ code: "DATA_VERSION" });
+    expect(() => follow(used, { number: 2, kinds: kinds(2) })).toThrow(refusal);
+    expect(() => unused.state.restore(whole.state.snapshot())).toThrow(refusal);
+  });
+
   it("need not name an added machine before it can be read", () => {
     const one = log();
     follow(one, { number: 2, kinds: new Map([["", 1]]) });

@@ -125,6 +125,19 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
     expect(await run("old", async (agent) => (await get(agent, "/v1/map/k")).status)).toBe(503);
   });
 
+  test("a new group begins with the newest version, and may later drop a state that it never used", async () => {
+    const { run } = setUp();
+    const doubling = defineMachine({
+      ...counter,
+      version: 2,
+      earlier: counter,
+      commands: { add: (state, by: number) => (state.n += 2 * by) },
+    });
+    const addBeside = (others: object) => async (agent: Running) =>
+      agent.group("main", { ...raft, state: { doubling, ...others } }).state.doubling.add(1, slow);
+    expect([await run("old", addBeside({ spare: map() })), await run("old", addBeside({}))]).toEqual([2, 4]);
+  });
+
   test("a recovery that was killed after it had left its cluster can be repeated", async () => {
     const { place, run } = setUp();
     await place.json(["init", "--id", id, "--listen", "127.0.0.1:7400", "--data", "half"]);

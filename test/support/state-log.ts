@@ -24,6 +24,7 @@ export interface CommandOptions {
 export interface StateOptions {
   /** The rules version that the group starts with. Default: the newest. */
   readonly rules?: number;
+  readonly needs?: "used";
 }
 
 /** Restores a machine from a snapshot in one step. */
@@ -37,8 +38,8 @@ export class StateLog {
   /** Is added to the time of all further entries. */
   timeMs = 0;
 
-  constructor(machines: Readonly<Record<string, AnyStateMachine>> = {}, { rules }: StateOptions = {}) {
-    this.state = new ReplicatedState(machines, rules);
+  constructor(machines: Readonly<Record<string, AnyStateMachine>> = {}, { rules, needs }: StateOptions = {}) {
+    this.state = new ReplicatedState(machines, rules, needs);
   }
 
   /** Appends and applies an entry. Returns the bytes of its answer. */
