@@ -180,8 +180,9 @@ test("E9: a standby that lacks a machine has no state once a snapshot shows that
   await stage.follow(standby);
   await stage.takeOver(standby, () => stage.makers.clear());
   expect(standby.take("main")).toBeUndefined();
-  expect(stage.failures).toEqual([expect.stringContaining("a machine that this group does not have")]);
-  expect(() => stage.agent.host({ ...without(), members: [memberId] })).toThrow("can't be used");
+  const refusal = "this program does not have, or not in that version: map";
+  expect(stage.failures).toEqual([expect.stringContaining(refusal)]);
+  expect(() => stage.agent.host({ ...without(), members: [memberId] })).toThrow(refusal);
 });
 
 test("E10: a replica logs no rules until it has replayed the log, which may have a command that it lacks the machine for", async () => {
