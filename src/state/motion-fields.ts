@@ -23,7 +23,7 @@ export function readMotion(fields: Fields): { readonly asked: Asked; readonly la
 function readAsked(fields: Fields): Asked {
   const voters = list(fields, "voters", limits.motionVotersMax).map((voter) => {
     const [name, weight] = Array.isArray(voter) ? (voter as readonly Json[]) : [];
-    return [fields.checkedName("voters", name), Number(weight)] as const;
+    return [fields.checkedName("voters", name), numberIn(weight)] as const;
   });
   if (new Map(voters).size < voters.length) throw new MalformedError("a voter is named twice");
   const asked: Asked = {
@@ -46,10 +46,10 @@ function readQuestion(fields: Fields): Question {
   if (number === undefined)
     return { choices: names(fields, "choices", limits.motionChoicesMax), rule: readRule(fields) };
   const scale = new Fields(number);
-  const [min, max, step] = ["min", "max", "step"].map((field) => Number(scale.value(field)));
+  const [min, max, step] = ["min", "max", "step"].map((field) => numberIn(scale.value(field)));
   const unit = scale.value("unit") === undefined ? {} : { unit: scale.name("unit") };
   const outliers =
-    fields.value("outliers") === undefined ? {} : { outliers: Number(fields.value("outliers")) };
+    fields.value("outliers") === undefined ? {} : { outliers: numberIn(fields.value("outliers")) };
   return { number: { min: min!, max: max!, step: step!, ...unit }, ...outliers };
 }
 
@@ -61,7 +61,7 @@ function readRule(fields: Fields): Rule {
   if (named !== undefined) return named;
   if (typeof rule !== "object")
     throw new MalformedError(`rule is none of ${namedRules.join(", ")}, or atLeast`);
-  const [part, whole] = list(new Fields(rule), "atLeast", 2).map(Number);
+  const [part, whole] = list(new Fields(rule), "atLeast", 2).map(numberIn);
   return { atLeast: [part ?? 0, whole ?? 0] };
 }
 
@@ -88,6 +88,11 @@ export function readBallot(given: Json | undefined): Ballot {
       : fields.checkedName("ranking", place),
   );
   return { ranking };
+}
+
+/** NaN fails the later checks. `Number` could throw, with a text that depends on the version of Node. */
+function numberIn(given: Json | undefined): number {
+  return typeof given === "number" ? given : NaN;
 }
 
 function names(fields: Fields, field: string, countMax: number): readonly string[] {
