@@ -61,7 +61,7 @@ export function useGroupAsPerson<Values extends readonly unknown[]>(
   });
 }
 
-/** A group has no roles while one of its agents runs an earlier release. Until then every client is an admin. */
+/** An agent of the first release has no roles: every client is an admin. */
 export async function rightsIn({ log, call }: OpenLog): Promise<OwnRights> {
   try {
     return await log.access.me({ ...call, at: "local" });

@@ -127,11 +127,6 @@ export class Machines implements RulesView {
     return this.all.find((named) => named.name === name);
   }
 
-  /** A machine that this program has added since the log last named the kinds. It is still empty, and can be read. */
-  added(name: string): NamedMachine | undefined {
-    return this.#rules.kinds === undefined ? undefined : this.named(name);
-  }
-
   /** Lets one built-in machine ask another. Only those in use, since members may differ in the others. */
   readonly ask = (name: string, query: string, argument: Json): Json | undefined => {
     const named = this.#present.find((each) => each.name === name && each.isUsed);

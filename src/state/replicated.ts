@@ -193,8 +193,9 @@ export class ReplicatedState {
   query(question: Uint8Array): Uint8Array {
     try {
       const start = questionStart(question);
+      // A machine that the group's rules do not include yet is empty, and can be read.
       const named =
-        this.#machines.find(question, 1, start) ?? this.#machines.added(decodeText(question, 1, start));
+        this.#machines.find(question, 1, start) ?? this.#machines.named(decodeText(question, 1, start));
       if (named === undefined) return encodeAnswer("unknownMachine", this.#applied);
       const { machine } = named;
       const reply: unknown = machine.query(machine.questions.decode(partOf(question, start)));

@@ -8,6 +8,7 @@ import { describe, expect, test } from "vitest";
 import { connect, map } from "../../src/index.ts";
 import type { GroupStatus } from "../../src/net/gateway.ts";
 import { type Running, Workplace } from "../cli/harness.ts";
+import { readClusterFile } from "../../src/files/cluster-file.ts";
 import { releasedProgram, releases } from "./released-program.ts";
 
 type Program = "released" | "today";
@@ -112,6 +113,9 @@ describe.each(releases)("from %s to today's program", { timeout: 180_000 }, (rel
     expect((await today.run(waiting)).stderr).toContain("too old to let tasks wait for others");
     const revoke = ["access", "revoke", "ann", ...cluster.data];
     expect(await today.run(revoke)).toMatchObject({ code: 1 });
+    const { address } = readClusterFile(join(cluster.folder(1), "cluster.json")).agents[0]!;
+    for (const path of ["/v1/overview", "/v1/me"])
+      expect([path, (await fetch(`http://${address}${path}`)).status]).toEqual([path, 200]);
     await cluster.run(1, "released");
     await progress();
     for (const number of numbers) {
