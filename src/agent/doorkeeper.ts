@@ -80,9 +80,13 @@ export class Doorkeeper {
    * clients in every group.
    */
   objectionToAgentUse(client: ClientId, role: ClientRole): string | undefined {
-    const all = this.#groups.map((hub) => objectionTo(rightsIn(hub, client), { role }));
-    if (proofOf(client)?.tokenHash === undefined) return all.find((each) => each !== undefined);
-    return all.includes(undefined) ? undefined : (all[0] ?? objectionTo(firstRights(client), { role }));
+    const all = this.#groups.map((hub) => rightsIn(hub, client));
+    const isEnough = (rights: Rights): boolean => allows(rights, { role });
+    const deciding =
+      proofOf(client)?.tokenHash === undefined
+        ? all.find((rights) => !isEnough(rights))
+        : (all.find(isEnough) ?? all.find((rights) => rights.role !== "none") ?? firstRights(client));
+    return deciding && objectionTo(deciding, { role });
   }
 
   /** Calls `close` once a group takes a right from the client, before this agent answers from any later state. */
