@@ -52,7 +52,12 @@ export function agentPlaces(options: ReachOptions): AgentPlace[] {
   const credentials = credentialsFor(options.keys, folder);
   const agents = folder === undefined ? undefined : readAgents(folder);
   const [first] = agents ?? [];
-  if (first?.lost !== undefined && agents?.length === 1) throw first.lost;
+  if (first?.lost !== undefined && agents?.length === 1) {
+    // A folder of `Agent.init` has no cluster.json, but its socket is enough.
+    const place = placeOf(first, credentials);
+    if (!place.isLikely) throw first.lost;
+    return [{ ...place, id: undefined }];
+  }
   if (agents !== undefined) return agents.map((agent) => placeOf(agent, credentials));
   const there = options.data === undefined ? "" : ` --data ${shellQuoted(options.data)}`;
   throw noAgents(

@@ -118,11 +118,22 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
       );
       expect(await (await get(agent, "/v1/areas")).text()).toContain("has no built-in state");
       expect((await get(agent, "/v1/overview")).status).toBe(200);
-      expect((await place.run(["log", "--group", "shop", "--agent", agent.address])).stdout).toContain(
+      expect((await place.run(["log", "--group", "shop", "--data", "old"])).stdout).toContain(
         "refunds enter r",
       );
     });
     expect(await run("old", async (agent) => (await get(agent, "/v1/map/k")).status)).toBe(503);
+  });
+
+  test("commands reach a running agent through its folder", async () => {
+    const { place, run } = setUp();
+    await run("old", async (agent) => {
+      await add(agent);
+      expect(await place.json(["status", "--url", "--data", "old"])).toEqual({
+        url: `http://${agent.address}`,
+      });
+    });
+    expect((await place.run(["status", "--data", "old"])).stderr).toContain("start its own program");
   });
 
   test("a new group begins with the newest version, and may later drop a state that it never used", async () => {

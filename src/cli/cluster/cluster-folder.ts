@@ -165,7 +165,10 @@ function agentIn(dataFolder: string): AgentFolder {
     return { ...placeOf(dataFolder, id, addressIn(file, id)), file };
   } catch (error) {
     if (!isLoss(error)) throw error;
-    const lost = refusal(error.code, error.message, "Restore that file.");
+    const hint = isPresent(clusterFileIn(dataFolder))
+      ? "Restore that file."
+      : "Restore that file. If `Agent.init` made this folder, it needs none: start its own program.";
+    const lost = refusal(error.code, error.message, hint);
     return { ...placeOf(dataFolder, basename(resolve(dataFolder)), ""), lost };
   }
 }

@@ -132,7 +132,8 @@ export async function queryAgent(place: AgentPlace, timeoutMs: number, group?: s
     const statuses = await Promise.all(names.map(async (name) => queryGroupStatus(pool, timeoutMs, name)));
     pool.close();
     const groups = new Map(statuses.flatMap((status) => (status ? [[status.group, status]] : [])));
-    return { ...about, id: report.agent, report, why: "", groups, aheadMs };
+    const own = report.agents.find(({ id }) => id === report.agent)?.address ?? "";
+    return { ...about, address: address || own, id: report.agent, report, why: "", groups, aheadMs };
   } catch (error) {
     // The process may be stopped or busy: its folder lock tells that it exists.
     const holder = dataFolder === undefined ? undefined : await lockHolder(dataFolder).catch(() => undefined);
