@@ -54,6 +54,9 @@ export class ChangeWaiters {
   /** The waiters that are new or may have a change, each with the index to read from. */
   readonly #pending = new Map<Waiter, number>();
 
+  /** As of the last `look`: a waiter is not due yet. */
+  hasEarly = false;
+
   get count(): number {
     return this.#waiters.size;
   }
@@ -103,8 +106,10 @@ export class ChangeWaiters {
       const found = state.changes(waiter.filter, next, limits.watchAnswerChangesMax);
       if (isNews(found)) this.#answer(waiter, found);
     }
+    this.hasEarly = false;
     for (const waiter of this.#waiters) {
-      if (waiter.dueAt > now) break;
+      this.hasEarly = waiter.dueAt > now;
+      if (this.hasEarly) break;
       if (applied < waiter.from || this.#pending.has(waiter)) continue;
       if (isOver()) return true;
       this.#answer(waiter, { kind: "changes", changes: [], through: applied });

@@ -135,6 +135,7 @@ export class GroupHub implements GroupObserver {
   #problem: QuorateError | undefined;
   #lastBefore = Number.POSITIVE_INFINITY;
   #pollsScheduled = false;
+  #cancelLook: Cancel | undefined;
   #led = "";
   #leaderChanges = 0;
   #closed = false;
@@ -547,6 +548,7 @@ export class GroupHub implements GroupObserver {
     this.#events.closed?.();
     this.#polls.clear();
     this.#watchers.clear();
+    this.#cancelLook?.();
     this.#subscribers.close(error);
   }
 
@@ -570,6 +572,12 @@ export class GroupHub implements GroupObserver {
     const state = this.#watchers.count === 0 ? undefined : this.#readable;
     let isLeft =
       state !== undefined && this.#watchers.look(state, this.#clock.monotonic(), timeSlice(this.#clock));
+    // The group may be quiet by the time that a watcher is due.
+    if (state !== undefined && this.#watchers.hasEarly)
+      this.#cancelLook ??= this.#after(changesToldMs, () => {
+        this.#cancelLook = undefined;
+        this.#schedulePolls();
+      });
     const slice = timeSlice(this.#clock);
     const isOver = (): boolean => {
       const result = slice();

@@ -16,14 +16,19 @@ export interface DecidedEntry<V = Json> {
 }
 
 /** `from`: a log index, or "first" for the oldest entry that the log still has. */
-export function decidedEntries(client: GroupClient, from: number | "first"): Pull<DecidedEntry> {
+export function decidedEntries(
+  client: GroupClient,
+  from: number | "first",
+  onProgress?: (next: number) => void,
+): Pull<DecidedEntry> {
   let next = from === "first" ? undefined : from;
   const valuesOf = (run: Run): readonly DecidedEntry[] => {
     const page = pageOf(run);
     next = page.next;
     return page.entries;
   };
-  return pullRuns(client, () => next, valuesOf);
+  const pull = pullRuns(client, () => next, valuesOf);
+  return Object.assign(pull, { handled: () => onProgress?.(next!) });
 }
 
 /** `next`: where to read, or undefined for the oldest entry. */

@@ -348,7 +348,7 @@ async function resolve(
 
 async function* requests(
   table: TableClient<GateState>,
-  { from, signal }: WatchOptions,
+  { from, signal, onProgress }: WatchOptions,
 ): AsyncIterable<GateRequest> {
   table.client.questions.requireOpen();
   // A long timeout, so that the watch survives an election.
@@ -362,7 +362,7 @@ async function* requests(
       yield* requestOf(gate, 0);
     next = now.index + 1;
   }
-  for await (const { asks, index } of table.news<GateNews>("", { from: next, signal }))
+  for await (const { asks, index } of table.news<GateNews>("", { from: next, signal, onProgress }))
     if (asks !== undefined) yield* requestOf(await unlessEnded(table.get(asks, read)), index);
 }
 

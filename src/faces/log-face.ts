@@ -110,7 +110,11 @@ export class LogHandle<S> implements Log<S> {
   entries<V = Json>(options?: EntriesOptions): AsyncIterable<DecidedEntry<V>> {
     const checked = checkFrom("entries", options);
     const from = checked.from === undefined ? "first" : Math.max(checked.from, 1);
-    const entries = stream(this.#client.questions, () => decidedEntries(this.#client, from), checked.signal);
+    const entries = stream(
+      this.#client.questions,
+      () => decidedEntries(this.#client, from, checked.onProgress),
+      checked.signal,
+    );
     return entries as AsyncIterable<DecidedEntry<V>>;
   }
 

@@ -20,32 +20,33 @@ export interface MachineWatch<T> {
 export function watchMachine<T>(
   client: GroupClient,
   { machine, prefix, read }: MachineWatch<T>,
-  { from, signal }: WatchOptions,
+  { from, signal, onProgress }: WatchOptions,
 ): AsyncIterable<T> {
   const filter = encodeQuestion(machine, encodeMapFilter(prefix));
   const beginning = new WatchStart(client, from);
   const start = (): Pull<T> => {
-    let pull: Pull<T> | undefined;
-    return (attempt) => {
-      if (pull === undefined) {
-        const first = beginning.index;
-        if (first === undefined) return beginning.find(() => attempt.start());
-        pull = askingForChanges(client, filter, first, (changes, asking) =>
-          give(asking, () => read(changes)),
-        );
-      }
-      return pull(attempt);
+    let next = 0;
+    let asking: Pull<T> | undefined;
+    const pull: Pull<T> = (attempt) => {
+      const first = beginning.index;
+      if (first === undefined) return beginning.find(() => attempt.start());
+      asking ??= askingForChanges(client, filter, first, (changes, answered, after) => {
+        next = after;
+        give(answered, () => read(changes));
+      });
+      return asking(attempt);
     };
+    return Object.assign(pull, { handled: () => onProgress?.(next) });
   };
   return stream(client.questions, start, signal);
 }
 
-/** Polls for changes from index `first` on, until there are some. Each later call continues after the last change found. */
+/** Polls for changes from index `first` on. An answer may have none. Each later call continues at its `next`. */
 export function askingForChanges<T>(
   client: GroupClient,
   filter: Uint8Array,
   first: number,
-  found: (changes: readonly MachineChange[], attempt: Attempt<T>) => void,
+  found: (changes: readonly MachineChange[], attempt: Attempt<T>, next: number) => void,
 ): (attempt: Attempt<T>) => Cancel {
   let next = first;
   return (attempt) => {
@@ -55,8 +56,7 @@ export function askingForChanges<T>(
       else if (result.kind === "compacted") attempt.fail(compactedError(asked, result.earliest));
       else {
         next = result.through + 1;
-        if (result.changes.length > 0) found(result.changes, attempt);
-        else attempt.start();
+        found(result.changes, attempt, next);
       }
     });
   };

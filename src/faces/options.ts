@@ -40,6 +40,8 @@ export interface WatchOptions {
   /** Log index to start from. Default: now. */
   readonly from?: number | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** Gets the `from` to resume at, once your loop has handled all before it. It also rises while only other things change. */
+  readonly onProgress?: ((from: number) => void) | undefined;
 }
 
 export interface CheckedWait {
@@ -186,8 +188,17 @@ function checkReadAt(at: unknown = "linearizable"): ReadAt {
 
 /** Checks the options of a stream; `of` is the function that starts it. Throws `BAD_OPTION`. */
 export function checkFrom(of: string, options: WatchOptions | undefined): WatchOptions {
-  const checks = { from: checkIndex, signal: checkSignal } satisfies Checks<WatchOptions>;
+  const checks = {
+    from: checkIndex,
+    signal: checkSignal,
+    onProgress: checkOnProgress,
+  } satisfies Checks<WatchOptions>;
   return checker(of, "{ from: 1 }", checks)(options);
+}
+
+function checkOnProgress(given: unknown): WatchOptions["onProgress"] {
+  if (given === undefined || typeof given === "function") return given as WatchOptions["onProgress"];
+  throw badOption(`onProgress is ${shown(given)}.`, "Give a function that takes a log index.");
 }
 
 export function checkIndex(from: unknown): number | undefined {

@@ -11,7 +11,11 @@ import type { Attempt, Attempts } from "./attempts.ts";
 import { unlessEnded } from "./call.ts";
 
 /** Requests the next items of a stream. After an empty list, the stream pulls again. */
-export type Pull<T> = (attempt: Attempt<readonly T[]>) => Cancel;
+export interface Pull<T> {
+  (attempt: Attempt<readonly T[]>): Cancel;
+  /** Called once the reader has handled a whole list. */
+  readonly handled?: () => void;
+}
 
 /** Each loop over the stream starts again from its first item. */
 export function stream<T>(
@@ -41,6 +45,7 @@ function iterate<T>(
       if (items === undefined) return undefined;
       // `yield*` would wait for each item once more.
       for (const item of items) yield item;
+      if (!hasLeft && signal?.aborted !== true) pull.handled?.();
     }
     return undefined;
   };
@@ -56,7 +61,7 @@ function iterate<T>(
   };
 }
 
-/** Hands over the items that `read` decodes, or requests more if there are none. An error that it throws ends the stream. */
+/** Hands over the items that `read` decodes. An error that it throws ends the stream. */
 export function give<T>(attempt: Attempt<readonly T[]>, read: () => readonly T[]): void {
   let items: readonly T[];
   try {
@@ -65,8 +70,7 @@ export function give<T>(attempt: Attempt<readonly T[]>, read: () => readonly T[]
     attempt.fail(error instanceof QuorateError ? error : unreadableError(error));
     return;
   }
-  if (items.length === 0) attempt.start();
-  else attempt.succeed(items);
+  attempt.succeed(items);
 }
 
 function unreadableError(cause: unknown): QuorateError {

@@ -6,7 +6,7 @@ import type { FoundEvidence } from "../agent/proofs/group-proofs.ts";
 import type { DecidedEntry } from "./decided-entries.ts";
 import type { Decision } from "./decision.ts";
 import type { MemberOptions, MemberRoles } from "./member-changes.ts";
-import type { Call } from "./options.ts";
+import type { Call, WatchOptions } from "./options.ts";
 import type { SharedFaceOf, SharedValue } from "./shared-kinds.ts";
 import type { SharedCall, SharedList, SharedRead, SharedSet, SharedWatch } from "./shared-options.ts";
 import type { Faces, NoState } from "./state-kinds.ts";
@@ -61,10 +61,9 @@ export interface Group<S = Status | FleetStatus> extends AsyncDisposable {
 }
 
 /** Options of `entries`. */
-export interface EntriesOptions {
+export interface EntriesOptions extends WatchOptions {
   /** Log index to start from. Default: the oldest entry that the log still has. */
   readonly from?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** A handle of a group with an ordered log (Raft, Multi-Paxos, PBFT). */

@@ -11,7 +11,7 @@ import { parseJson } from "../core/json-text.ts";
 import { limits } from "../core/limits.ts";
 import { checkRequestId, ordinaryCall } from "../faces/options.ts";
 import { type CallerGroup, type Callers, checkMember, checkState } from "./callers.ts";
-import { sendEvents } from "./event-stream.ts";
+import { Progress, sendEvents } from "./event-stream.ts";
 import { HttpError, problemOf } from "./problem.ts";
 import { turnAway } from "./turn-away.ts";
 import { common } from "./query.ts";
@@ -82,9 +82,10 @@ export async function answer(
       shared: () => callers.shared(group),
     } as unknown as Request;
     if (isStream) {
-      const events = route.stream!(call);
+      const progress = new Progress(response);
+      const events = route.stream!(Object.assign(call, { onProgress: progress.reached }));
       await checkResumed(used, lastEvent, timeout);
-      await sendEvents(response, events, signal, () => used && checkMember(agent, used.hub));
+      await sendEvents(response, events, signal, progress, () => used && checkMember(agent, used.hub));
     } else send(response, 200, route.type ?? "application/json", await route.run(call));
   } catch (error) {
     if (!gone.aborted) refuse(response, error);

@@ -58,7 +58,8 @@ export const decisionRoutes: readonly Route[] = [
       next,
     }),
     run: read,
-    stream: ({ query: { from }, group, signal }) => eventsOf(group().log.entries({ from, signal })),
+    stream: ({ query: { from }, group, signal, onProgress }) =>
+      eventsOf(group().log.entries({ from, signal, onProgress })),
   }),
   route({
     method: "GET",

@@ -10,12 +10,41 @@ import type { Event } from "./route.ts";
 const beatMs = 15_000;
 /** A client that reads nothing for this long is disconnected. It can resume after its last event. */
 const unreadMsMax = 30_000;
+const progressMs = 500;
+
+/** Sends ids without data while a stream is quiet. Otherwise it would resume at an index whose history is gone. */
+export class Progress {
+  /** The last id that the client was sent. */
+  sent = -1;
+  readonly #response: ServerResponse;
+  #from = 0;
+  #isScheduled = false;
+
+  constructor(response: ServerResponse) {
+    this.#response = response;
+  }
+
+  readonly reached = (from: number): void => {
+    this.#from = from;
+    if (from <= this.sent || this.#isScheduled) return;
+    this.#isScheduled = true;
+    setTimeout(() => this.#send(), progressMs).unref();
+  };
+
+  #send(): void {
+    this.#isScheduled = false;
+    if (this.#from <= this.sent || this.#response.writableEnded || this.#response.writableNeedDrain) return;
+    this.sent = this.#from;
+    this.#response.write(`id: ${this.sent}\n\n`);
+  }
+}
 
 /** `signal` aborts when the client has gone. `check` runs first and at each heartbeat, and throws if no more events can come. */
 export async function sendEvents(
   response: ServerResponse,
   events: AsyncIterable<Event>,
   signal: AbortSignal,
+  progress: Progress,
   check: () => void,
 ): Promise<void> {
   check();
@@ -38,6 +67,7 @@ export async function sendEvents(
   try {
     for await (const { event, id, data } of events) {
       if (response.writableEnded) return;
+      if (id !== undefined) progress.sent = Number(id);
       const text = line("event", event) + line("id", id) + line("data", JSON.stringify(data));
       if (response.write(`${text}\n`)) continue;
       await once(response, "drain", { signal: endsWithin(signal, unreadMsMax) });

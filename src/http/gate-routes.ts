@@ -81,7 +81,8 @@ export const gateRoutes: readonly Route[] = [
         async (call) => ({ gates: await gates.list(call) }),
       );
     },
-    stream: ({ query: { from }, group, signal }) => eventsOf(group().log.state.gates.watch({ from, signal })),
+    stream: ({ query: { from }, group, signal, onProgress }) =>
+      eventsOf(group().log.state.gates.watch({ from, signal, onProgress })),
   }),
   route({
     method: "GET",

@@ -15,6 +15,7 @@ interface Waiting extends Asked {
   readonly query: { readonly from?: number | undefined; readonly wait: number; readonly local: boolean };
   readonly group: () => CallerGroup;
   readonly within: (ms: number) => AbortSignal;
+  readonly onProgress?: WatchOptions["onProgress"];
 }
 
 export function callOf({ timeoutMs, requestId, signal }: Asked): Call {
@@ -59,11 +60,11 @@ export async function* eventsOf(changes: AsyncIterable<{ readonly index: number 
 
 /** A stream that begins now unless the query has `from`. It first says where that is, for a client that reconnects before any change. */
 export function fromNow(
-  { query: { from }, group, signal }: Waiting,
+  { query: { from }, group, signal, onProgress }: Waiting,
   watch: (options: WatchOptions) => AsyncIterable<Event>,
 ): AsyncIterable<Event> {
   // This throws if the request is wrong, before the response has a status.
-  const resumed = watch({ from: from ?? 0, signal });
+  const resumed = watch({ from: from ?? 0, signal, onProgress });
   if (from !== undefined) return resumed;
   const { client } = group();
   const start = new WatchStart(client, undefined);
@@ -72,6 +73,6 @@ export function fromNow(
     if (start.index === undefined)
       await client.questions.attempt<void>((attempt) => start.find(() => attempt.succeed()), forEver);
     yield { id: String(start.index) };
-    yield* watch({ from: start.index, signal });
+    yield* watch({ from: start.index, signal, onProgress });
   })();
 }

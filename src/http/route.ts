@@ -37,6 +37,8 @@ export interface Request<Path = string, Query = unknown, Body = unknown> {
   readonly signal: AbortSignal;
   /** A signal that also aborts after `ms`, or once the request is answered. */
   readonly within: (ms: number) => AbortSignal;
+  /** For the watch behind a stream. */
+  readonly onProgress?: (from: number) => void;
 }
 
 /** A server-sent event. A client that reconnects sends the `id` of the last one that it got. */

@@ -103,6 +103,21 @@ test.each([
   },
 );
 
+test.concurrent.for(["/v1/map/quiet", "/v1/map/nois", "/v1/leases/quiet", "/v1/gates", "/v1/decisions"])(
+  "the id of %s passes a write that it does not show",
+  async (path) => {
+    const { body } = await fetch(agent.url + path, { headers: { accept: "text/event-stream" } });
+    await agent.ask("PUT", "/v1/map/noise", 1);
+    const { version } = await agent.ask("PUT", "/v1/map/noise", 2);
+    let id = 0;
+    for await (const piece of body!.pipeThrough(new TextDecoderStream())) {
+      id = Number(/id: (\d+)\n\n$/.exec(piece)?.[1]);
+      if (id > Number(version)) break;
+    }
+    expect(id).toBeGreaterThan(Number(version));
+  },
+);
+
 test("a stream of a bad name is refused before it begins", async () => {
   const accept = { accept: "text/event-stream" };
   expect(await agent.ask("GET", "/v1/leases/%00", undefined, accept)).toMatchObject({ status: 400 });
