@@ -13,7 +13,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows no leader of {{ $labels.group }}."
       - alert: QuorateLeaderChanges
-        expr: increase(quorate_leader_changes_total[10m]) > 5
+        expr: increase(quorate_leader_changes_total[10m]) > 5 or changes(quorate_term[10m]) > 5
         annotations:
           summary: "{{ $labels.group }} changes its leader again and again, as {{ $labels.instance }} sees it."
       - alert: QuorateMemberLags

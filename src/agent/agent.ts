@@ -293,6 +293,11 @@ export class AgentRuntime {
     return this.#hosting.remembers(group);
   }
 
+  /** No group of its journal is left to load. */
+  get hostsAllStored(): boolean {
+    return this.#hosting.stored.every((name) => this.hub(name) !== undefined);
+  }
+
   /** Hosted groups whose leader this agent does not know. */
   leaderless(): readonly GroupName[] {
     return this.hubs.filter((hub) => hub.leader === undefined).map((hub) => hub.name);

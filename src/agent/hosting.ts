@@ -125,6 +125,8 @@ export interface HostingOptions extends OrderOptions {
 }
 
 export class Hosting {
+  /** The groups that the journal had at the start. */
+  stored: readonly GroupName[] = [];
   readonly self: AgentId;
   readonly #options: HostingOptions;
   readonly #driver: Driver;
@@ -150,8 +152,8 @@ export class Hosting {
       clock: options.clock,
       scheduler: options.scheduler,
       network: this.#network,
-      journal: (callbacks) =>
-        Journal.open({
+      journal: (callbacks) => {
+        const journal = Journal.open({
           disk: options.disk,
           id: options.journalId,
           begun: true,
@@ -159,7 +161,10 @@ export class Hosting {
           schedule: (task) => options.scheduler.soon(task),
           ...options.journal,
           ...callbacks,
-        }),
+        });
+        this.stored = journal.groups();
+        return journal;
+      },
       snapshots: (callbacks) =>
         new SnapshotStore({
           disk: options.snapshots,

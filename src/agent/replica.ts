@@ -5,14 +5,14 @@
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { badOption } from "../core/arguments.ts";
-import { QuorateError } from "../core/errors.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
 import { agentId, type GroupName } from "../core/ids.ts";
 import type { Engine, Head } from "../database/engine.ts";
 import { LocalCopy, memberId } from "../database/local-copy.ts";
 import { mirroredDisk } from "../database/mirrored-disk.ts";
 import type { StoredFiles } from "../database/stored-files.ts";
 import { openEngine } from "../database/url.ts";
-import { HeadWatch } from "../database/watch.ts";
+import { HeadWatch, restoring } from "../database/watch.ts";
 import { leaseMs, offlineLeaseMs, Writer } from "../database/writer.ts";
 import { completeRecovery } from "../files/recover.ts";
 import { unmovedGroups } from "../files/recoveries.ts";
@@ -57,6 +57,8 @@ export class Replica {
   #running: Promise<void> = Promise.resolve();
   /** Ends this replica's turn as the active one. */
   #end: (error?: Error) => void = () => {};
+  /** Set while it holds the long lease for loading. */
+  #shortenLease: (() => void) | undefined;
   /** The last line about its role, which is not logged twice. */
   #told = "";
 
@@ -101,6 +103,7 @@ export class Replica {
     if (this.#groups.has(name)) return;
     if (this.#agent !== undefined) this.#hostOn(this.#agent, name, make);
     this.#groups.set(name, make);
+    if (this.#agent?.hostsAllStored === true) this.#shortenLease?.();
   }
 
   /** Releases the lease, so that another replica can take over at once. Idempotent. */
@@ -173,6 +176,12 @@ export class Replica {
         void Promise.resolve(this.#firstLoad).then(ready);
       return;
     }
+    if (head?.stopped === restoring)
+      throw notDone(
+        "DATA_MISSING",
+        `A restore to ${this.#engine.name} was interrupted.`,
+        "Repeat `quorate restore`. To start empty instead: quorate recover --data URL --force",
+      );
     const writer = await Writer.take(this.#engine, head, {
       replica: `${this.#options.id} at ${hostname()}`,
       hasKeys,
@@ -266,11 +275,16 @@ export class Replica {
     // A program opens its groups right after it starts, so at the first takeover they are loaded later: keep the long lease.
     const isRead = this.#groups.size > 0;
     await writer.flush({ address: this.address, ...(isRead && { leaseMs }) });
-    const later = setTimeout(() => void writer.flush({ leaseMs }).catch(() => {}), readMs);
+    this.#shortenLease = () => {
+      this.#shortenLease = undefined;
+      writer.flush({ leaseMs }).catch(() => {});
+    };
+    const later = setTimeout(this.#shortenLease, readMs);
     this.#tell("info", `is active: epoch ${writer.head.epoch} of ${this.#engine.name}, at ${this.address}`);
     ready();
     const error = await Promise.race([ended, writer.lost]);
     clearTimeout(later);
+    this.#shortenLease = undefined;
     if (error !== undefined) throw error;
   }
 

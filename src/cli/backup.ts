@@ -8,6 +8,7 @@ import type { BackupReport } from "../files/backup/backup-file.ts";
 import { stockMachines } from "../platform/stock-machines.ts";
 import { backUpInto, type Source } from "./backup-series.ts";
 import type { CommandContext } from "./context.ts";
+import { failureFrom } from "./failure.ts";
 import { atActiveReplica } from "./in-database.ts";
 import { unlessInterrupted } from "./interrupts.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
@@ -48,8 +49,13 @@ export function backupCommand(context: CommandContext): Command {
       context.result({ file, ...factsOf(report) }, [`${file}: ${described(report)}`]);
     const { every: everyMs, keep } = options;
     if (everyMs === undefined && keep === undefined) {
-      const { backUpTo } = await sourceOf(options, context);
-      tell(path, await backUpTo(path));
+      const take = async (): Promise<BackupReport> => (await sourceOf(options, context)).backUpTo(path);
+      const report = await take().catch(async (error: unknown) => {
+        // A standby may be taking over.
+        if (options.database === undefined || failureFrom(error).code !== "CANNOT_CONNECT") throw error;
+        return take();
+      });
+      tell(path, report);
     } else await backUpInto(path, { everyMs, keep }, context, async () => sourceOf(options, context), tell);
   });
 }

@@ -8,16 +8,16 @@ import { groupDefault, agentId } from "../core/ids.ts";
 import type { Engine, Head } from "../database/engine.ts";
 import { LocalCopy, memberId } from "../database/local-copy.ts";
 import { openEngine } from "../database/url.ts";
-import { offlineLeaseMs, Writer } from "../database/writer.ts";
+import { leaseMs, offlineLeaseMs, Writer } from "../database/writer.ts";
 import { recoverByForce } from "../files/recover.ts";
 import { newClusterId } from "../files/cluster-id.ts";
 import { serveHttp } from "../http/entry.ts";
 import { stockMachines } from "../platform/stock-machines.ts";
 import type { Fill } from "./cluster/cluster-folder.ts";
 import type { CommandContext } from "./context.ts";
-import { refusal, usageFailure } from "./failure.ts";
+import { interruption, refusal, usageFailure } from "./failure.ts";
 import { untilInterrupted } from "./interrupts.ts";
-import { hasFiles, wholeHead } from "../database/watch.ts";
+import { hasFiles, restoring, wholeHead } from "../database/watch.ts";
 
 /** Throws for the first of these options that is given. */
 export function refuseForDatabase(flags: Readonly<Record<string, unknown>>): void {
@@ -55,7 +55,7 @@ export async function runReplica(options: Omit<AgentOptions, "id">, context: Com
 }
 
 /** Creates a folder from a backup. Resolves to its name. */
-export async function restoreToDatabase(url: string, fill: Fill): Promise<string> {
+export async function restoreToDatabase(url: string, fill: Fill, context: CommandContext): Promise<string> {
   return withEngine(url, async (engine, head) => {
     if (await hasFiles(engine, head))
       throw refusal(
@@ -71,7 +71,7 @@ export async function restoreToDatabase(url: string, fill: Fill): Promise<string
       { cluster, agents: [{ id: agentId(memberId), address: "127.0.0.1:7400" }] },
       memberId,
     );
-    await asWriter(engine, head, async (writer) => copy.store(writer));
+    await asWriter(engine, head, { stopped: restoring }, context, async (writer) => copy.store(writer));
     return engine.name;
   });
 }
@@ -84,7 +84,7 @@ export async function recoverDatabase(url: string, force: boolean, context: Comm
     const found = `${engine.name} is at transaction ${head.number} of epoch ${head.epoch}${head.stopped === "" ? "" : `, and is stopped: ${head.stopped}`}.`;
     const isEmpty = !(await hasFiles(engine, head));
     if (force) {
-      await asWriter(engine, head, async (writer) => {
+      await asWriter(engine, head, {}, context, async (writer) => {
         using copy = await LocalCopy.open(engine);
         if (isEmpty) copy.create(newClusterId(undefined, true));
         else {
@@ -120,9 +120,16 @@ async function withEngine<T>(
 async function asWriter(
   engine: Engine,
   head: Head | undefined,
+  fields: Partial<Head>,
+  { printers, json, interrupts }: CommandContext,
   use: (writer: Writer) => Promise<void>,
 ): Promise<void> {
-  await sleep(head?.leaseMs ?? 0);
+  const waitMs = head?.leaseMs ?? 0;
+  if (waitMs > leaseMs && !json)
+    printers.err.line(`Waiting ${Math.ceil(waitMs / 1000)} s for the lease of ${head?.replica} to end.`);
+  await sleep(waitMs, undefined, { signal: interrupts }).catch(() => {
+    throw interruption("Interrupted while waiting for the lease.", "Nothing was changed.");
+  });
   // Above all earlier numbers: no folder has had a takeover per millisecond since 1970, or a transaction per microsecond.
   const numbers = {
     epoch: Math.max(Date.now(), (head?.epoch ?? 0) + 1),
@@ -130,6 +137,7 @@ async function asWriter(
   };
   const writer = await Writer.take(engine, head, {
     ...numbers,
+    ...fields,
     replica: `a command at ${hostname()}`,
     leaseMs: offlineLeaseMs,
   });

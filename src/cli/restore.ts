@@ -91,7 +91,7 @@ async function intoDatabase(
     "A mechanism": groupChoice(options),
   });
   const { report, fill, warnings } = await backupToRestore(file, gatesFrom, context);
-  const name = await restoreToDatabase(url, fill);
+  const name = await restoreToDatabase(url, fill, context);
   context.result({ data: name, ...factsOf(report) }, [
     `${file}: ${described(report)}.`,
     ...warnings,

@@ -2,6 +2,9 @@
 import { notDone, type QuorateError } from "../core/errors.ts";
 import type { Engine, Head } from "./engine.ts";
 
+/** A head's `stopped` from the start of a restore until all its files are stored (E11). */
+export const restoring = "a restore has not finished";
+
 export class HeadWatch {
   readonly #engine: Engine;
   #known: Head | undefined;
@@ -40,7 +43,8 @@ export class HeadWatch {
   async look(): Promise<Head | undefined> {
     const known = this.#known;
     const head = await (known === undefined ? wholeHead(this.#engine) : this.#engine.head());
-    if (head !== undefined && head.stopped !== "") throw wentBack(this.#engine, head.stopped);
+    if (head !== undefined && head.stopped !== "" && head.stopped !== restoring)
+      throw wentBack(this.#engine, head.stopped);
     if (known !== undefined && !follows(head, known)) {
       const stopped = `it had transaction ${known.number} of epoch ${known.epoch}, and then ${head === undefined ? "none" : `${head.number} of epoch ${head.epoch}, which does not follow from it`}`;
       // Mark the head, so that replicas that never saw the later one stop too. May fail: a client may lack write access.
@@ -70,7 +74,7 @@ export async function wholeHead(engine: Engine): Promise<Head | undefined> {
 
 /** Whether the folder has a generation of files. After its tables were dropped, a head may name one that is gone. */
 export async function hasFiles(engine: Engine, head: Head | undefined): Promise<boolean> {
-  return head !== undefined && head.generation > 0 && hasParts(engine);
+  return head !== undefined && head.generation > 0 && head.stopped !== restoring && hasParts(engine);
 }
 
 async function hasParts(engine: Engine): Promise<boolean> {

@@ -53,6 +53,32 @@ describe.skipIf(missing !== undefined)("a group with a user's machine", { timeou
     expect([(await state.map.get("k", slow))?.value, await state.counter.add(1, slow)]).toEqual(["kept", 1]);
   });
 
+  test("E11: is not served after an interrupted restore, until that is repeated", async () => {
+    await using place = new Workplace();
+    const [source, dataDir] = [`${postgres.url}?folder=source`, `${postgres.url}?folder=cut`];
+    await using first = await Agent.start({ id: "a", dataDir: source });
+    await first.group("main", spec).state.counter.add(5, slow);
+    await place.json(["backup", "saved", "--data", source]);
+    const restore = ["restore", "saved", "--data", dataDir];
+    await postgres.query(
+      "ALTER TABLE quorate_heads ADD CONSTRAINT cut CHECK (folder <> 'cut' OR generation = 0)",
+    );
+    const stuck = place.start(restore);
+    const parts = async () => postgres.query("SELECT 1 FROM quorate_parts WHERE folder = 'cut'");
+    await expect.poll(parts, { timeout: 30_000 }).not.toEqual([]);
+    await stuck.end("SIGKILL");
+    await postgres.query("ALTER TABLE quorate_heads DROP CONSTRAINT cut");
+    await postgres.query("UPDATE quorate_heads SET lease_ms = 0 WHERE folder = 'cut'");
+    await expect(Agent.start({ id: "b", dataDir })).rejects.toMatchObject({ code: "DATA_MISSING" });
+    await place.json(restore);
+    await using next = await Agent.start({ id: "b", dataDir });
+    expect(await next.group("main", spec).state.counter.add(1, slow)).toBe(6);
+    // It has loaded all groups, so a standby need not wait for the longer lease.
+    expect(await postgres.query("SELECT lease_ms FROM quorate_heads WHERE folder = 'cut'")).toEqual([
+      { lease_ms: 1500 },
+    ]);
+  });
+
   test.each(["log", "snapshot"])(
     "E6: goes on above all lost versions after `recover`, from a %s",
     async (folder) => {
