@@ -39,6 +39,8 @@ export interface KindOfState {
   readonly name: string;
   /** The version that the group follows; 0: the group does not have this kind yet. */
   readonly version: number;
+  /** Lower than `version` if our snapshot was migrated without new rules. Members without such a snapshot still need them. */
+  readonly versionByRules?: number;
   /** We assume that all members have it, until one reports otherwise. Other kinds wait for their reports. */
   readonly isStandard: boolean;
   /** A command for it has taken effect, or the group still follows the first rules, which count every kind. */

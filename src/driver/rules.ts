@@ -278,7 +278,10 @@ export class GroupRules {
 
   #isNewer({ number, kinds }: Rules): boolean {
     const { inForce, all } = this.#host.rules;
-    return number > inForce.number || all.some(({ name, version }) => (kinds?.get(name) ?? 0) > version);
+    return (
+      number > inForce.number ||
+      all.some(({ name, version, versionByRules = version }) => (kinds?.get(name) ?? 0) > versionByRules)
+    );
   }
 
   #handleNews(news: RulesNews): void {

@@ -49,7 +49,7 @@ export function checkMachine(machine: unknown): asserts machine is Machine {
   if (earlier.version !== Number(version) - 1) {
     throw badOption(
       `A machine of version ${Number(version)} comes after one of version ${earlier.version}.`,
-      "Raise `version` by one whenever a command changes its meaning, and give the machine before it as `earlier`.",
+      "Raise `version` by one whenever a command changes its meaning, and give the machine before it as `earlier`. If this version has run already, fill the gap with copies of the older machine.",
     );
   }
 }

@@ -29,6 +29,7 @@ export interface NamedMachine extends KindOfState {
   /** A snapshot of the machine's initial state, for snapshots that do not contain the machine. */
   readonly initialSnapshot: readonly Uint8Array[];
   version: number;
+  versionByRules?: number;
   isUsed: boolean;
 }
 
@@ -88,10 +89,13 @@ export class Machines implements RulesView {
     // Under the first rules all kinds were in digests, used or not. They must stay there.
     if (this.#rules.number === 1) for (const byName of this.#present) byName.isUsed = true;
     const kinds = new Map(rules.kinds);
-    for (const { name, version, isUsed } of this.#present) {
-      if (isUsed && (kinds.get(name) ?? 0) < version) kinds.set(name, version);
+    const used = new Map(this.included.map(({ name, version }) => [name, version]));
+    for (const [name, version] of used) {
+      // Rules are in the digest, so we prefer logged versions: another member may have applied this entry with an older program.
+      const logged = Math.max(kinds.get(name) ?? 0, this.#rules.kinds?.get(name) ?? 0);
+      kinds.set(name, logged === 0 ? version : logged);
     }
-    this.#use({ number: rules.number, kinds });
+    this.#use({ number: rules.number, kinds }, used);
   }
 
   /** After a restore: the rules of the snapshot, and the versions of the kinds that are used in it. */
@@ -100,12 +104,13 @@ export class Machines implements RulesView {
     this.#use(rules, used);
   }
 
-  #use(rules: Rules, restored?: ReadonlyMap<string, number>): void {
+  #use(rules: Rules, used?: ReadonlyMap<string, number>): void {
     this.#rules = rules;
     for (const named of this.all) {
       // A program without `earlier` migrates without new rules. Going back from its version would migrate the state twice.
-      const reached = Math.min(restored?.get(named.name) ?? 0, named.machine.version);
-      named.version = Math.max(versionUnder(rules, named), reached);
+      const reached = Math.min(used?.get(named.name) ?? 0, named.machine.version);
+      named.versionByRules = versionUnder(rules, named);
+      named.version = Math.max(named.versionByRules, reached);
       if (named.version > 0) switchVersion(named);
     }
     this.#present = this.all.filter(({ version }) => version > 0);

@@ -240,3 +240,28 @@ describe("other rules", () => {
     );
   });
 });
+
+describe("a machine that migrates without `earlier`", () => {
+  const alone: Machine = { ...first, version: 2, migrate: (old) => old as { n: number } };
+  const written = (counter: Machine): StateLog => {
+    const to = log({}, counter);
+    to.open(1);
+    add(to, 1);
+    follow(to, { number: 2, kinds: kinds(1) });
+    return to;
+  };
+  const restored = (from: Machine, by: Machine): ReplicatedState => {
+    const { state } = log({}, by);
+    state.restore(written(from).state.snapshot());
+    return state;
+  };
+
+  it("has the same digest from the log as from an older snapshot", () => {
+    expect(hex(restored(first, alone).digest())).toBe(hex(written(alone).state.digest()));
+  });
+
+  it("still asks for new rules once it has `earlier`", () => {
+    const counter = restored(alone, second).rules.all.find(({ name }) => name === "counter");
+    expect(counter).toMatchObject({ version: 2, versionByRules: 1 });
+  });
+});
