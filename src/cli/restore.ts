@@ -125,7 +125,15 @@ export async function backupToRestore(
   const { group } = reader.snapshot;
   reader.close();
   const later = gatesFrom === undefined ? undefined : await newestOf(gatesFrom, group);
-  const recorded = () => (later === undefined ? undefined : new KindsFile(later).machinesOf(group));
+  const kinds = later === undefined ? undefined : new KindsFile(later);
+  const [doubtful] = kinds?.doubtfulIn(group) ?? [];
+  if (doubtful !== undefined)
+    throw refusal(
+      "DATA_VERSION",
+      `The state ${JSON.stringify(doubtful)} has had two kinds, so it may hold gates or tasks that would be missed.`,
+      `In ${later}/kinds.json, replace its null by its kind, like "gates", "map" or "custom". Then repeat this.`,
+    );
+  const recorded = () => kinds?.machinesOf(group);
   const isExact = recorded() !== undefined;
   const backup = await withProgress(context, async (tell) => {
     const read = await readBackup(file, recorded() ?? stockMachines(), backupFollower(tell, context), {

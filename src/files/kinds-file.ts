@@ -34,6 +34,13 @@ export class KindsFile {
     return Object.fromEntries(known);
   }
 
+  /** The states on whose kind two programs disagreed. */
+  doubtfulIn(group: GroupName): readonly string[] {
+    return Object.entries(this.#groups.get(group) ?? {}).flatMap(([name, kind]) =>
+      kind === null ? [name] : [],
+    );
+  }
+
   has(group: string): boolean {
     return this.#groups.has(group);
   }
@@ -45,7 +52,8 @@ export class KindsFile {
       ([name, kind = "custom"]) =>
         [name, before.has(name) && before.get(name) !== kind ? null : kind] as const,
     );
-    const kinds = Object.fromEntries(named);
+    // A state that this program lacks, as after a rollback, may still have data.
+    const kinds = Object.fromEntries([...before, ...named]);
     this.#isSaved &&= isDeepStrictEqual(this.#groups.get(group), kinds);
     this.#groups.set(group, kinds);
     return named.flatMap(([name, kind]) => (kind === null && before.get(name) !== null ? [name] : []));

@@ -181,8 +181,17 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
         await expect(changes.next()).rejects.toMatchObject({ code: "COMPACTED" });
       }
     });
+    // A rollback to a program without the gates.
+    await run("old", async (agent) =>
+      agent.group("main", { ...raft, state: { areas: counter, config: map() } }).status(),
+    );
     await place.json(["restore", "saved", "--data", "later", "--gates-from", "old"]);
     await run(`later/${id}`, async (agent) => stateOf(agent).refunds.once("r", {}, () => ++runs));
     expect(runs).toBe(1);
+    await run("old", async (agent) =>
+      agent.group("main", { ...raft, state: { ...state, unused: gates() } }).status(),
+    );
+    const doubtful = await place.run(["restore", "saved", "--data", "third", "--gates-from", "old"]);
+    expect(doubtful.stderr).toContain('"unused" has had two kinds');
   });
 });
