@@ -205,4 +205,12 @@ export const databaseBugs = [
     becomes: 'address !== ""',
     title: "E8: keeps its clients from another cluster at the port of an earlier replica",
   },
+  {
+    ...machines,
+    bug: "a replica starts empty after an interrupted restore",
+    file: "src/agent/replica.ts",
+    text: "head?.stopped === restoring",
+    becomes: "false",
+    title: "E11: is not served after an interrupted restore, until that is repeated",
+  },
 ];
