@@ -265,3 +265,10 @@ describe("a machine that migrates without `earlier`", () => {
     expect(counter).toMatchObject({ version: 2, versionByRules: 1 });
   });
 });
+
+it("an unused machine is read in its newest version, and a used one in the group's", () => {
+  const to = log({}, { ...second, initial: () => ({ n: 100 }) });
+  expect(total(to.state)).toBe(100);
+  to.open(1);
+  expect([add(to, 1), total(to.state)]).toEqual([5, 5]);
+});
