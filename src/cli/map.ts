@@ -208,6 +208,7 @@ export function watchCommand(context: CommandContext): Command {
     for await (const change of log.state.map.watch(prefix, { from, signal: context.interrupts })) {
       const value = change.value === undefined ? "(deleted)" : shownText(change.value);
       context.result(change, [`${change.index}  ${shownText(change.key)}  ${value}`]);
+      await context.printers.out.drained();
     }
   });
 }

@@ -22,6 +22,7 @@ import {
   checkToken,
 } from "./options.ts";
 import type { Call, Checks, ReadCall, WatchOptions } from "./options.ts";
+import { derived } from "./stream.ts";
 import { TableClient } from "./table-client.ts";
 
 /** Options of `acquire` and `tryAcquire`. */
@@ -132,11 +133,9 @@ export function areaFace(client: GroupClient, machine: string): AreaFace {
     watch: (area, options) => {
       const isMeant = overlapping(area);
       const news = table.news<AreaHolder>("", checkFrom("watch", options));
-      return {
-        async *[Symbol.asyncIterator]() {
-          for await (const item of news) if (isMeant(item)) yield item;
-        },
-      };
+      return derived(async function* (follow) {
+        for await (const item of follow(news)) if (isMeant(item)) yield item;
+      });
     },
   };
   tables.set(face, table);

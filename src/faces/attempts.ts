@@ -108,6 +108,10 @@ export class Attempts {
     this.waiters = waiters;
   }
 
+  get isClosed(): boolean {
+    return this.#closed !== undefined;
+  }
+
   /** Once this is closed, throws the error that calls reject with. */
   requireOpen(): void {
     if (this.#closed !== undefined) throw errorForCall(this.#closed, "notDone", undefined);

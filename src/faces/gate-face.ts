@@ -36,6 +36,7 @@ import {
   type ReadCall,
   type WatchOptions,
 } from "./options.ts";
+import { derived, type Follow } from "./stream.ts";
 import { TableClient } from "./table-client.ts";
 import type { Policy } from "../attestation/policy.ts";
 import { fetchFile } from "./signed-calls.ts";
@@ -247,7 +248,10 @@ export function gateFace(client: GroupClient, machine: string): GateFace {
       };
       return table.change<boolean>("refuse", name, details, call).catch(tooOld);
     },
-    watch: (options) => requests(table, checkFrom("watch", options)),
+    watch: (options) => {
+      const from = checkFrom("watch", options);
+      return derived((follow) => requests(table, from, follow));
+    },
     setRule: async (rule, call) => {
       const { gates, ...wanted } = "policy" in Object(rule) ? checkCertificateRule(rule) : checkRule(rule);
       const details = "policy" in wanted ? wanted : approvalOf(wanted, null);
@@ -349,7 +353,8 @@ async function resolve(
 async function* requests(
   table: TableClient<GateState>,
   { from, signal, onProgress }: WatchOptions,
-): AsyncIterable<GateRequest> {
+  follow: Follow,
+): AsyncGenerator<GateRequest, void, undefined> {
   table.client.questions.requireOpen();
   // A long timeout, so that the watch survives an election.
   const read = checkRead({ signal, timeoutMs: silenceMsMax });
@@ -362,7 +367,7 @@ async function* requests(
       yield* requestOf(gate, 0);
     next = now.index + 1;
   }
-  for await (const { asks, index } of table.news<GateNews>("", { from: next, signal, onProgress }))
+  for await (const { asks, index } of follow(table.news<GateNews>("", { from: next, signal, onProgress })))
     if (asks !== undefined) yield* requestOf(await unlessEnded(table.get(asks, read)), index);
 }
 

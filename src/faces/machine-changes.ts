@@ -30,6 +30,12 @@ export function watchMachine<T>(
     const pull: Pull<T> = (attempt) => {
       const first = beginning.index;
       if (first === undefined) return beginning.find(() => attempt.start());
+      if (next === 0 && from === undefined && onProgress !== undefined) {
+        // Tell where the watch begins, even if the group stays idle.
+        next = first;
+        attempt.succeed([]);
+        return () => {};
+      }
       asking ??= askingForChanges(client, filter, first, (changes, answered, after) => {
         next = after;
         give(answered, () => read(changes));

@@ -76,6 +76,33 @@ describe("a motion", () => {
     expect(missing).toEqual([["ann", "bob"], ["bob"]]);
   });
 
+  it("is streamed from the call of `watch`, until the reader leaves a pending `next`", async () => {
+    const { small, join, during } = world();
+    const ann = join("ann");
+    const reached: number[] = [];
+    const states = ann.motions.watch({ onProgress: (from) => reached.push(from) })[Symbol.asyncIterator]();
+    await during(100, ann.motions.open("merge:17", motion));
+    expect((await during(100, states.next())).value).toMatchObject({ name: "merge:17" });
+    expect(reached).toHaveLength(1);
+    const pending = states.next();
+    await small.pass(100);
+    await during(100, states.return!());
+    expect((await pending).done).toBe(true);
+  });
+
+  it("that was not streamed before the handle closed does not count as progress", async () => {
+    const { join, during } = world();
+    const ann = join("ann");
+    for (const name of ["merge:17", "merge:18"]) await during(100, ann.motions.open(name, motion));
+    const reached: number[] = [];
+    const read = async (): Promise<void> => {
+      for await (const _ of ann.motions.watch({ from: 1, onProgress: (from) => reached.push(from) }))
+        await ann.client.close();
+    };
+    await during(1000, read());
+    expect(reached).toEqual([]);
+  });
+
   it("is streamed until the watch's signal aborts, which ends the loop without an error", async () => {
     const { join, during } = world();
     const ann = join("ann");

@@ -12,7 +12,7 @@ import {
 import { usualQuorum, type Ballot, type Outcome, type Rule, type Scale } from "../voting/index.ts";
 import { unlessEnded } from "./call.ts";
 import { orderedFor } from "./choice-order.ts";
-import { Claim, claimChecks } from "./claim.ts";
+import { Claim, claimChecks, silenceMsMax } from "./claim.ts";
 import type { GroupClient } from "./group-client.ts";
 import { clockTickMs } from "./keep-alive.ts";
 import {
@@ -30,6 +30,7 @@ import {
   type ReadCall,
   readChecks,
 } from "./options.ts";
+import { derived } from "./stream.ts";
 import { TableClient, type Details } from "./table-client.ts";
 import type { SignAnswer } from "../state/motions.ts";
 import { ballotContent } from "../state/signed-ballots.ts";
@@ -128,6 +129,8 @@ const checkMotion = checker("a motion", like, {
   closesInMs: (closesInMs = closesInMsDefault) => closesInMs,
 } satisfies Checks<ChoiceMotion & NumberMotion>);
 
+const closeMarginMs = 20;
+
 const checkCast = checker("a ballot", '{ reason: "the tests fail" }', { ...callChecks, reason: asGiven });
 const checkWait = checker("outcome", "{ timeoutMs: 60_000 }", {
   ...callChecks,
@@ -181,7 +184,9 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
         const { answer, index } = await claim.ask<StoredMotion | null>("look", {});
         if (answer === null) throw badOption(`There is no motion ${shown(name)}.`, "Open it first.");
         if (answer.outcome !== undefined) return answer.outcome;
-        const timeoutMs = Math.min(clockTickMs, claim.leftMs);
+        // Our clock may be ahead of the group's: past the deadline, the pauses grow again.
+        const untilCloseMs = Math.abs(answer.closesAtMs - Date.now()) + closeMarginMs;
+        const timeoutMs = Math.min(clockTickMs, claim.leftMs, untilCloseMs);
         await table.waitForNews(motionTopic(name, "closed"), index, { ...options, timeoutMs });
       }
     },
@@ -195,12 +200,16 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
         outcome === undefined && missing.includes(proposer);
       return (mine ? all.filter(waits) : all).map((motion) => seenBy(proposer, motion));
     },
-    async *watch(options) {
+    watch: (options) => {
       const from = checkFrom("watch", options);
-      for await (const { name, index } of table.news<{ readonly name: string }>("", from)) {
-        const motion = await unlessEnded(get(name, { signal: from.signal }));
-        if (motion !== undefined) yield { ...motion, index };
-      }
+      const news = table.news<{ readonly name: string }>("", from);
+      return derived(async function* (follow) {
+        for await (const { name, index } of follow(news)) {
+          // A long timeout, so that the watch survives an election.
+          const motion = await unlessEnded(get(name, { signal: from.signal, timeoutMs: silenceMsMax }));
+          if (motion !== undefined) yield { ...motion, index };
+        }
+      });
     },
   };
 }

@@ -45,7 +45,8 @@ function iterate<T>(
       if (items === undefined) return undefined;
       // `yield*` would wait for each item once more.
       for (const item of items) yield item;
-      if (!hasLeft && signal?.aborted !== true) pull.handled?.();
+      // A derived stream may have dropped items after the end.
+      if (!hasLeft && signal?.aborted !== true && !attempts.isClosed) pull.handled?.();
     }
     return undefined;
   };
@@ -59,6 +60,32 @@ function iterate<T>(
       return items.return(undefined);
     },
   };
+}
+
+/** Marks the stream that a derived stream reads. */
+export type Follow = <T>(source: AsyncIterable<T>) => AsyncIterable<T>;
+
+/** A stream made from another one. A generator alone would not `return` until its source has the next item. */
+export function derived<T>(read: (follow: Follow) => AsyncGenerator<T, void, undefined>): AsyncIterable<T> {
+  const iterator = (): AsyncIterator<T> => {
+    let hasLeft = false;
+    let current: AsyncIterator<unknown> | undefined;
+    const items = read((source) => {
+      const inner = source[Symbol.asyncIterator]();
+      current = inner;
+      if (hasLeft) void inner.return?.();
+      return { [Symbol.asyncIterator]: () => inner };
+    });
+    return {
+      next: () => items.next(),
+      return: () => {
+        hasLeft = true;
+        void current?.return?.();
+        return items.return();
+      },
+    };
+  };
+  return { [Symbol.asyncIterator]: iterator };
 }
 
 /** Hands over the items that `read` decodes. An error that it throws ends the stream. */

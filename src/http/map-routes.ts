@@ -22,7 +22,7 @@ async function* events(changes: AsyncIterable<MapChange<Json>>): AsyncIterable<E
 }
 
 async function* of(key: string, changes: AsyncIterable<MapChange<Json>>): AsyncIterable<MapChange<Json>> {
-  for await (const change of changes) if (change.key === key) yield change;
+  for await (const { more: _, ...change } of changes) if (change.key === key) yield change;
 }
 
 function changed(key: string, found: { readonly version: number } | undefined): HttpError {

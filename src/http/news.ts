@@ -39,9 +39,13 @@ export async function readWithNews<T extends object>(
   const { query, group, within } = request;
   const { from, wait } = query;
   if (from !== undefined) await firstOf(changes({ from, signal: within(wait) }));
-  const next = group().hub.appliedIndex + 1;
+  const { hub } = group();
+  const before = hub.appliedIndex + 1;
   const { signal, timeoutMs } = callOf(request);
-  return Object.assign(await read({ signal, timeoutMs, at: atOf({ query }) }), { next });
+  const found = await read({ signal, timeoutMs, at: atOf({ query }) });
+  // This agent may have caught up only during the read. The client knows all before `from`.
+  const isReached = from !== undefined && from <= hub.appliedIndex + 1;
+  return Object.assign(found, { next: isReached ? Math.max(before, from) : before });
 }
 
 async function firstOf(changes: AsyncIterable<unknown>): Promise<void> {
