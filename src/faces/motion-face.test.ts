@@ -97,7 +97,7 @@ describe("a motion", () => {
     const reached: number[] = [];
     const read = async (): Promise<void> => {
       for await (const _ of ann.motions.watch({ from: 1, onProgress: (from) => reached.push(from) }))
-        await ann.client.close();
+        ann.client.close();
     };
     await during(1000, read());
     expect(reached).toEqual([]);

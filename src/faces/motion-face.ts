@@ -177,19 +177,7 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
         "Only a closed motion with signed ballots has a record.",
       );
     },
-    outcome: async (name, call) => {
-      const { requestId: _, ...options } = checkWait(call);
-      const claim = new Claim(table, name, { ...options, ttlMs: clockTickMs });
-      for (;;) {
-        const { answer, index } = await claim.ask<StoredMotion | null>("look", {});
-        if (answer === null) throw badOption(`There is no motion ${shown(name)}.`, "Open it first.");
-        if (answer.outcome !== undefined) return answer.outcome;
-        // Our clock may be ahead of the group's: past the deadline, the pauses grow again.
-        const untilCloseMs = Math.abs(answer.closesAtMs - Date.now()) + closeMarginMs;
-        const timeoutMs = Math.min(clockTickMs, claim.leftMs, untilCloseMs);
-        await table.waitForNews(motionTopic(name, "closed"), index, { ...options, timeoutMs });
-      }
-    },
+    outcome: async (name, call) => awaitOutcome(table, name, call),
     close: async (name, call) => table.change("close", name, {}, checkCall(call)),
     forget: async (name, call) => table.change("forget", name, {}, checkCall(call)),
     get,
@@ -212,6 +200,24 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
       });
     },
   };
+}
+
+async function awaitOutcome(
+  table: TableClient<StoredMotion>,
+  name: string,
+  call: Call | undefined,
+): Promise<Outcome> {
+  const { requestId: _, ...options } = checkWait(call);
+  const claim = new Claim(table, name, { ...options, ttlMs: clockTickMs });
+  for (;;) {
+    const { answer, index } = await claim.ask<StoredMotion | null>("look", {});
+    if (answer === null) throw badOption(`There is no motion ${shown(name)}.`, "Open it first.");
+    if (answer.outcome !== undefined) return answer.outcome;
+    // Our clock may be ahead of the group's: past the deadline, the pauses grow again.
+    const untilCloseMs = Math.abs(answer.closesAtMs - Date.now()) + closeMarginMs;
+    const timeoutMs = Math.min(clockTickMs, claim.leftMs, untilCloseMs);
+    await table.waitForNews(motionTopic(name, "closed"), index, { ...options, timeoutMs });
+  }
 }
 
 function seenBy(
