@@ -26,6 +26,7 @@ export class ChangeWatch {
   /** For each session in this worktree: the notes that it gets after its next tool call. */
   readonly #notes = new Map<string, readonly string[]>();
   #seen: ReadonlyMap<string, FileStamp> | undefined;
+  #looksBegun = 0;
   #looking: Promise<unknown> = Promise.resolve();
 
   constructor(tree: Worktree) {
@@ -47,7 +48,14 @@ export class ChangeWatch {
 
   /** What has changed since the last look. `ended`: the id of a call that is over. */
   look(ended: string): Promise<readonly Change[]> {
+    const begun = this.#looksBegun;
     const look = this.#looking.then(async () => {
+      // A look that began after this call has reported its changes. So hooks that queue up share one run of git.
+      if (this.#looksBegun > begun) {
+        this.#calls.delete(ended);
+        return [];
+      }
+      this.#looksBegun += 1;
       const [before, now] = [this.#seen, await this.tree.changes()];
       this.#seen = now;
       for (const [id, { sinceMs }] of this.#calls)

@@ -1,4 +1,6 @@
 /** Areas that are taken by an edit, without a call of `take_area`. */
+import { grouped } from "../client/diagnosis/findings.ts";
+import { limits } from "../core/limits.ts";
 import { type AreaFace, checkAreas } from "../faces/area-face.ts";
 import { activityIn, holderLine } from "../faces/who.ts";
 import { oneLine } from "../platform/one-line.ts";
@@ -8,6 +10,8 @@ import { inAnyWorktree, type Worktree } from "./worktree.ts";
 
 /** Such an area ends this long after the last edit. */
 export const editMs = 600_000;
+/** We leave room for the names of sessions, and for `take_area`. */
+const editsMax = limits.areasMax / 2;
 
 /** The intents of such areas. During an edit git may show the file as unchanged, so we ask git only about `edited` ones. */
 export const editing = "edits it now";
@@ -19,19 +23,21 @@ export async function endCleanEdits(
   tree: Worktree,
   holders: readonly AreaHolder[],
 ): Promise<boolean> {
-  let hasEnded = false;
-  for (const {
-    intent,
-    areas: [area = ""],
-    token,
-  } of holders) {
-    // oxlint-disable-next-line no-await-in-loop -- one git at a time
-    if (intent !== edited || !(await tree.isClean(area))) continue;
-    // oxlint-disable-next-line no-await-in-loop -- the same
-    await areas.evict(token);
-    hasEnded = true;
-  }
-  return hasEnded;
+  const edits = holders.filter(({ intent }) => intent === edited);
+  const clean = await tree.cleanAmong(edits.flatMap((edit) => edit.areas));
+  const ended = edits.filter((edit) => clean.has(edit.areas[0]!));
+  await Promise.all(ended.map(async ({ token }) => areas.evict(token)));
+  return ended.length > 0;
+}
+
+/** The edits to release so that `more` fit: the oldest of the session that has most. */
+export function surplusEdits(holders: readonly AreaHolder[], more: number): readonly AreaHolder[] {
+  const edits = holders.filter(({ intent }) => intent === edited);
+  const bySession = [...grouped(edits, ({ holder }) => holder).values()];
+  return bySession
+    .toSorted((a, b) => b.length - a.length)
+    .flat()
+    .slice(0, Math.max(0, edits.length + more - editsMax));
 }
 
 /** A line for each other client that has the same files in another worktree. */

@@ -7,9 +7,10 @@ import { checkRead } from "../faces/options.ts";
 import type { TableClient } from "../faces/table-client.ts";
 import { holderLine } from "../faces/who.ts";
 import { oneLine } from "../platform/one-line.ts";
+import { anyOverlap } from "../state/area-names.ts";
 import type { AreaAnswer, AreaHolder } from "../state/areas.ts";
 import { ChangeWatch } from "./change-watch.ts";
-import { edited, editing, editMs, endCleanEdits, inOtherWorktrees } from "./edits.ts";
+import { edited, editing, editMs, endCleanEdits, inOtherWorktrees, surplusEdits } from "./edits.ts";
 import { editedFiles, type HookEvent, notesFor, refusal } from "./hook-event.ts";
 import { takeName } from "./session-name.ts";
 import { Worktree } from "./worktree.ts";
@@ -17,7 +18,7 @@ import { shellTools } from "./tool-names.ts";
 
 /** TTL of a session's name, from its last hook. Longer than that of its edits, so that the next session does not inherit them. */
 const nameMs = 3_600_000;
-/** Maximum number of files held for one tool call. */
+/** Maximum number of files held for one tool call. The others are only checked. */
 const filesMax = 100;
 const filesShownMax = 10;
 const worktreesMax = 100;
@@ -99,7 +100,7 @@ class HookSession {
     this.#callId = `${name} ${event.tool_use_id}`;
     this.#isShell = shellTools.includes(event.tool_name ?? "");
     const areas = editedFiles(event).flatMap((file) => watch.tree.areaOf(resolve(event.cwd, file)) ?? []);
-    this.#files = [...new Set(areas)].slice(0, filesMax);
+    this.#files = [...new Set(areas)];
     watch.join(name);
   }
 
@@ -109,7 +110,7 @@ class HookSession {
       if (this.#isShell) this.#watch.begin(this.#callId, this.#name, undefined);
       return {};
     }
-    const answers = await Promise.all(files.map(async (file) => this.#take(file, editing)));
+    const answers = await this.#take(files, editing, this.#name);
     const elsewhere = inOtherWorktrees(await this.#holders(), this.#name, files);
     const reasons = [...answers.flatMap(linesOf), ...(this.#call.isStrict ? elsewhere : [])];
     if (reasons.length === 0) {
@@ -149,7 +150,7 @@ class HookSession {
   /** Between turns no edit is in progress, even one that the user denied: marks them all as finished. */
   async betweenTurns(): Promise<object> {
     this.#watch.endCallsOf(this.#name);
-    const open = (await this.#editsOf(this.#name)).filter(({ intent }) => intent === editing);
+    const open = editsOf(this.#name, await this.#holders()).filter(({ intent }) => intent === editing);
     await this.#holdEdited(this.#name, [...new Set(open.flatMap(({ areas }) => areas))]);
     return {};
   }
@@ -157,7 +158,7 @@ class HookSession {
   /** `token`: that of the lease on the session's name. */
   async end(token: number): Promise<object> {
     this.#watch.endCallsOf(this.#name);
-    await this.#evict(await this.#editsOf(this.#name));
+    await this.#evict(editsOf(this.#name, await this.#holders()));
     await this.#face.evict(token);
     return {};
   }
@@ -165,29 +166,49 @@ class HookSession {
   /** Holds the files that session `name` has changed, replacing its earlier holds. If another session has one, notifies both. */
   async #holdEdited(name: string, files: readonly string[]): Promise<void> {
     if (files.length === 0) return;
-    const earlier = await this.#editsOf(name);
-    const holds = files.slice(0, filesMax).map(async (file) => {
-      const answer = await this.#take(file, edited, name);
-      await this.#evict(earlier.filter(({ areas }) => areas.includes(file)));
-      if (answer.kind !== "busy") return;
+    const [holders, taken] = [await this.#holders(), files.slice(0, filesMax)];
+    const earlier = editsOf(name, holders).filter(({ areas }) => taken.includes(areas[0]!));
+    const staying = holders.filter((holder) => !earlier.includes(holder));
+    const answers = await this.#take(files, edited, name);
+    await this.#evict([...earlier, ...surplusEdits(staying, taken.length)]);
+    for (const [at, answer] of answers.entries()) {
+      if (answer.kind !== "busy") continue;
+      const file = files[at]!;
       this.#watch.tell(
         `You have changed ${oneLine(file)}, but ${linesOf(answer).join("; ")}. Tell the user, and leave it alone.`,
         name,
       );
       for (const { holder } of answer.inTheWay)
         this.#watch.tell(`${name} has changed ${oneLine(file)}, which you have. Read it again.`, holder);
-    });
-    await Promise.all(holds);
+    }
   }
 
-  async #take(file: string, intent: string, name: string = this.#name): Promise<AreaAnswer> {
-    const reserve = async (): Promise<AreaAnswer> =>
-      reserveArea(this.#call.areasAs(name).face, file, { intent, ttlMs: editMs, claim: randomUUID() });
-    const answer = await reserve();
-    // Once the file has changed, git can't tell whose change it shows.
-    if (answer.kind !== "busy" || intent === edited) return answer;
-    const hasEnded = await endCleanEdits(this.#face, this.#watch.tree, answer.inTheWay);
-    return hasEnded ? reserve() : answer;
+  /** One answer for each file. `crowded`: nobody is in the way, but we don't hold it. */
+  async #take(files: readonly string[], intent: string, name: string): Promise<readonly AreaAnswer[]> {
+    const { face } = this.#call.areasAs(name);
+    const reserve = async (file: string, at: number): Promise<AreaAnswer> =>
+      at < filesMax
+        ? reserveArea(face, file, { intent, ttlMs: editMs, claim: randomUUID() })
+        : { kind: "crowded" };
+    const others = async () =>
+      (await this.#holders()).filter(
+        ({ holder, token, areas }) => holder !== name && token > 0 && anyOverlap(areas, files),
+      );
+    let answers = await Promise.all(files.map(reserve));
+    if (answers.every(({ kind }) => kind === "held")) return answers;
+    let holders = await others();
+    // Once a file has changed, git can't tell whose change it shows.
+    if (intent === editing && (await endCleanEdits(face, this.#watch.tree, holders))) {
+      answers = await Promise.all(
+        answers.map(async (answer, at) => (answer.kind === "held" ? answer : reserve(files[at]!, at))),
+      );
+      holders = await others();
+    }
+    return answers.map((answer, at) => {
+      if (answer.kind !== "crowded") return answer;
+      const inTheWay = holders.filter(({ areas }) => anyOverlap(areas, [files[at]!]));
+      return inTheWay.length === 0 ? answer : { kind: "busy", inTheWay, ahead: 0 };
+    });
   }
 
   /** Skips the tick that `AreaFace.list` would write: each hook has just renewed its name, which advances the time, too. */
@@ -195,14 +216,13 @@ class HookSession {
     return this.#call.areasAs(this.#name).table.list(checkRead(undefined));
   }
 
-  async #editsOf(name: string): Promise<readonly AreaHolder[]> {
-    const all = await this.#holders();
-    return all.filter(({ holder, intent }) => holder === name && (intent === editing || intent === edited));
-  }
-
   async #evict(held: readonly { readonly token: number }[]): Promise<void> {
     await Promise.all(held.map(async ({ token }) => this.#face.evict(token)));
   }
+}
+
+function editsOf(name: string, all: readonly AreaHolder[]): readonly AreaHolder[] {
+  return all.filter(({ holder, intent }) => holder === name && (intent === editing || intent === edited));
 }
 
 /** The reasons for a refusal; empty if the area was granted. */

@@ -7,7 +7,8 @@ import { promisify } from "node:util";
 
 import { type Project, projectAt, withParents } from "../client/project.ts";
 import { dataFolderName } from "../client/find-socket.ts";
-import { isPath, plainArea } from "../state/area-names.ts";
+import { grouped } from "../client/diagnosis/findings.ts";
+import { anyOverlap, isPath, plainArea } from "../state/area-names.ts";
 import { limits } from "../core/limits.ts";
 
 /** A hook must answer, so we give up on git after this time. */
@@ -54,12 +55,26 @@ export class Worktree {
       : plainArea(area);
   }
 
-  /** Whether git shows the file of this area as unchanged or committed. False if it is ignored or in another worktree, or git can't say. */
-  async isClean(area: string): Promise<boolean> {
-    if (!area.startsWith(this.#prefix) || !isPath(area.slice(this.#prefix.length))) return false;
-    const file = join(this.root, area.slice(this.#prefix.length));
-    // It may be in a submodule.
-    return (await gitStatus(projectAt(dirname(file)).root, ["--ignored", "--", file]))?.length === 0;
+  /** The areas whose files git shows as unchanged or committed. Not those that are ignored or in another worktree, or if git can't say. */
+  async cleanAmong(areas: readonly string[]): Promise<ReadonlySet<string>> {
+    const files = areas
+      .filter((area) => area.startsWith(this.#prefix) && isPath(area.slice(this.#prefix.length)))
+      .map((area) => {
+        const file = join(this.root, area.slice(this.#prefix.length));
+        // It may be in a submodule.
+        const { root } = projectAt(dirname(file));
+        return { area, root, path: relative(root, file).replaceAll(sep, "/") || "." };
+      });
+    const clean = new Set<string>();
+    for (const [root, those] of grouped(files, (file) => file.root)) {
+      const paths = those.map(({ path }) => path);
+      // oxlint-disable-next-line no-await-in-loop -- one git at a time
+      const changed = await gitStatus(root, ["--ignored", "--", ...paths]);
+      // If git spells a name differently, we can't tell which file it means.
+      if (changed === undefined || !changed.every((path) => anyOverlap([path], paths))) continue;
+      for (const { area, path } of those) if (!anyOverlap([path], changed)) clean.add(area);
+    }
+    return clean;
   }
 
   /** The files that differ from the last commit, by their paths from the root. Undefined if git can't say. */

@@ -6,7 +6,6 @@ import { limits } from "../core/limits.ts";
 import { overlap, plainArea } from "../state/area-names.ts";
 import { type AreaAnswer, type AreaBlock, type AreaHolder, areaTopic } from "../state/areas.ts";
 import type { ReleaseAnswer } from "../state/index.ts";
-import { unansweredError } from "./call.ts";
 import { Claim, claimChecks, silenceMsMax } from "./claim.ts";
 import type { GroupClient } from "./group-client.ts";
 import { HeldLease, type Lease } from "./held-lease.ts";
@@ -177,7 +176,7 @@ async function take(
         case "deadlock":
           throw deadlockError(answer.circle);
         case "crowded":
-          throw unansweredError("OVERLOADED", "notDone");
+          throw crowdedError();
         default:
           return unreachable(answer);
       }
@@ -197,6 +196,14 @@ export function describeBlock({ inTheWay, ahead }: AreaBlock): string {
   );
   const line = ahead === 0 ? [] : [`${ahead} earlier ${ahead === 1 ? "request goes" : "requests go"} first.`];
   return [...holders, ...line].join(" ");
+}
+
+export function crowdedError(): QuorateError {
+  return notDone(
+    "OVERLOADED",
+    `At most ${limits.areasMax} areas can be taken, and ${limits.areaWaitersMax} waited for.`,
+    "Ask for folders instead of files, or try again later.",
+  );
 }
 
 export function deadlockError([first, ...others]: readonly string[]): QuorateError {

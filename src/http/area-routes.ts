@@ -1,8 +1,7 @@
 /** Areas: who works on what. */
 import * as v from "valibot";
 
-import { notDone } from "../core/errors.ts";
-import { checkAreas, deadlockError, describeBlock } from "../faces/area-face.ts";
+import { checkAreas, crowdedError, deadlockError, describeBlock } from "../faces/area-face.ts";
 import { type AreaAnswer, areaTopic } from "../state/areas.ts";
 import type { ReleaseAnswer } from "../state/index.ts";
 import {
@@ -63,8 +62,7 @@ async function acquire(request: Request<"", typeof claiming, typeof wanted>): Pr
   );
   const answer = await releaseIfUnheard(table, query.claim, { claim: own.claim }, asking);
   if (answer.kind === "held") return { ...own, token: answer.token };
-  if (answer.kind === "crowded")
-    throw notDone("OVERLOADED", "Too many areas are held or waited for.", "Try again later.");
+  if (answer.kind === "crowded") throw crowdedError();
   if (answer.kind === "deadlock") throw deadlockError(answer.circle);
   const { kind, ...found } = answer;
   const hint =

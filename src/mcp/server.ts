@@ -73,7 +73,8 @@ export class Caller {
     }
     slow?.clear();
     this.#closeIfIdle(idleMs);
-    const lost = this.#lost.splice(0).join(", ");
+    // The answer to a cancelled call is dropped, so the next one has to warn.
+    const lost = cancelled.aborted ? "" : this.#lost.splice(0).join(", ");
     const warning =
       lost === ""
         ? ""

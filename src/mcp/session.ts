@@ -32,7 +32,8 @@ interface HeldName {
 export class Session {
   readonly name: string;
   readonly state: Faces<StandardState>;
-  readonly areas: Set<AreaLease> = new Set();
+  /** By the request that took them. */
+  readonly areas: Map<string, AreaLease> = new Map();
   readonly locks: Map<string, Lease> = new Map();
   readonly tasks: Map<number, { readonly task: Task; readonly area: AreaLease | undefined }> = new Map();
   readonly gates: Map<string, OpenGate> = new Map();
@@ -101,7 +102,7 @@ export class Session {
   /** What it holds, in words. */
   get held(): readonly string[] {
     return [
-      ...[...this.areas].flatMap(({ areas }) => areas),
+      ...[...this.areas.values()].flatMap(({ areas }) => areas),
       ...[...this.locks.keys()].map((name) => `the lock ${name}`),
       ...[...this.tasks.keys()].map((id) => `task ${id}`),
       ...[...this.gates.keys()].map((name) => `the action ${name}`),
@@ -112,15 +113,15 @@ export class Session {
   takeLost(): readonly string[] {
     const before = this.held;
     // Check `remainingMs`, not `signal`: a signal is created on demand, and then costs an error at release.
-    for (const lease of this.areas) if (lease.remainingMs === 0) this.areas.delete(lease);
+    for (const [key, lease] of this.areas) if (lease.remainingMs === 0) this.areas.delete(key);
     for (const [name, lease] of this.locks) if (lease.remainingMs === 0) this.locks.delete(name);
     for (const [id, { task, area }] of this.tasks) {
       if (!task.signal.aborted) continue;
       this.tasks.delete(id);
       void area?.release();
     }
-    const { held } = this;
-    return before.filter((each) => !held.includes(each));
+    const held = new Set(this.held);
+    return before.filter((each) => !held.has(each));
   }
 
   /** Releases areas and locks, returns tasks, and leaves unfinished actions in doubt. */

@@ -2,11 +2,13 @@
 import { isAbsolute } from "node:path";
 import * as v from "valibot";
 
-import { activityInWorktrees, endCleanEdits, inOtherWorktrees } from "../coding/edits.ts";
+import { activityInWorktrees, edited, endCleanEdits, inOtherWorktrees } from "../coding/edits.ts";
 import { inAnyWorktree, type Worktree } from "../coding/worktree.ts";
 import { badOption } from "../core/arguments.ts";
 import { limits } from "../core/limits.ts";
 import { type AreaLease, checkAreas } from "../faces/area-face.ts";
+import type { HeldTask } from "../faces/held-task.ts";
+import type { Json } from "../core/json.ts";
 import { activityLines, holderLine, taskAreas } from "../faces/who.ts";
 import { oneLine } from "../platform/one-line.ts";
 import { anyOverlap, isPath } from "../state/area-names.ts";
@@ -17,6 +19,8 @@ import { taskRequestId } from "../coding/task-id.ts";
 /** More would fill the model's context. */
 const linesMax = 60;
 const gitLookMs = 2000;
+/** The model never gets this answer, so it must not be left with what the call took. */
+const wasCancelled = "Cancelled.";
 
 const areas = v.pipe(
   v.array(text("A file or folder from the project's root, or a name like db:migrations", 1024)),
@@ -48,7 +52,10 @@ export const workTools: readonly Tool[] = [
     run: async ({ area }, { session, tree }) => {
       const meant =
         area === undefined || area.startsWith("worktree:") ? area : inAnyWorktree(areasIn(tree, [area])[0]!);
-      const lines = activityLines(await activityInWorktrees(session.state, meant, {}), oneLine);
+      const all = activityLines(await activityInWorktrees(session.state, meant, {}), oneLine);
+      // One shell command may edit more files than we show, so those come last.
+      const isEdit = (line: string): boolean => line.includes(`: ${edited} (`);
+      const lines = [...all.filter((line) => !isEdit(line)), ...all.filter(isEdit)];
       const more = lines.length > linesMax ? [`And ${lines.length - linesMax} more: ask for one area.`] : [];
       return [`You are ${session.name}.`, ...lines.slice(0, linesMax), ...more].join("\n");
     },
@@ -86,7 +93,10 @@ export const workTools: readonly Tool[] = [
           ? await session.areaLine.wait(key, acquire, context)
           : tried.kind === "held" && tried.lease;
       if (lease) {
-        session.areas.add(lease);
+        if (context.cancelled.aborted) return lease.release().then(() => wasCancelled);
+        const repeated = session.areas.get(key);
+        session.areas.set(key, lease);
+        await repeated?.release();
         const elsewhere = inOtherWorktrees(await face.list(), session.name, wanted).slice(0, linesMax);
         return [`You have ${wanted.join(", ")}. Call leave_area when you are done there.`, ...elsewhere].join(
           "\n",
@@ -108,10 +118,10 @@ export const workTools: readonly Tool[] = [
       const meant = given.length === 0 ? undefined : areasIn(tree, given);
       const isMeant = (some: readonly string[]): boolean => meant === undefined || anyOverlap(some, meant);
       session.areaLine.leave((key) => isMeant((JSON.parse(key) as string[]).slice(1)));
-      const leases = [...session.areas].filter((lease) => isMeant(lease.areas));
-      for (const lease of leases) session.areas.delete(lease);
-      await Promise.all(leases.map(async (lease) => lease.release()));
-      const left = leases.flatMap((lease) => lease.areas).join(", ");
+      const leases = [...session.areas].filter(([, lease]) => isMeant(lease.areas));
+      for (const [key] of leases) session.areas.delete(key);
+      await Promise.all(leases.map(async ([, lease]) => lease.release()));
+      const left = leases.flatMap(([, lease]) => lease.areas).join(", ");
       const kept = `You hold ${session.held.join(", ") || "nothing"}, besides edited files until they are committed.`;
       return `${left === "" ? "You had taken none of these, and don't wait for them now" : `You have left ${left}`}. ${kept}`;
     },
@@ -137,7 +147,12 @@ export const workTools: readonly Tool[] = [
       // Only so that `who` shows it.
       const shown = { intent: what.slice(0, limits.intentCharactersMax), shared: true, ttlMs };
       const tried = await face.tryAcquire(`${taskAreas}${task.id}`, shown).catch(() => undefined);
-      session.tasks.set(task.id, { task, area: tried?.kind === "held" ? tried.lease : undefined });
+      const area = tried?.kind === "held" ? tried.lease : undefined;
+      if (cancelled.aborted) {
+        await Promise.all([(task as HeldTask<Json>).decline(), area?.release()]);
+        return wasCancelled;
+      }
+      session.tasks.set(task.id, { task, area });
       const again = task.attempt > 1 ? ` This is attempt ${task.attempt}: check what was done before.` : "";
       return `Task ${task.id} is yours.${again} Call task_done with id ${task.id} when it is finished.\n${what}`;
     },
@@ -196,6 +211,8 @@ export const workTools: readonly Tool[] = [
       const lease = session.locks.get(name) ?? (await session.lockLine.wait(name, acquire, context));
       if (lease === undefined) {
         const { holders } = await leases.get(name);
+        if (holders.some(({ holder }) => holder === session.name))
+          return `It is your turn at ${name}: call lock again.`;
         const who = oneLine(holders.map(({ holder }) => holder).join(", ")) || "Another agent";
         return `Not yet: ${who} has ${name}. You are in line: call lock again within a minute, or unlock to give up.`;
       }

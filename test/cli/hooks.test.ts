@@ -281,3 +281,35 @@ test("an agent that was removed refuses hooks at once, so that a member answers"
   const answer = (): string => execFileSync("curl", ask, { encoding: "utf8" });
   await expect.poll(answer, { timeout: 30_000 }).toContain("agent_1 is not a member");
 });
+
+test(
+  "a taken area is protected behind many files of a patch, many edits, and a full table",
+  slow,
+  async () => {
+    await using place = new Workplace();
+    const session = await project(place);
+    await place.up("--agents", "1");
+    await using server = await host(place.folder);
+    for (const intent of ["first", "second"]) await server.call("take_area", { areas: ["a.ts"], intent });
+    const [ann, bob] = [session("ann"), session("bob", { settings: ".codex/hooks.json" })];
+    const many = (prefix: string, length = 100) => Array.from({ length }, (_, at) => `${prefix}${at}`);
+    const command = [...many("p"), "a.ts"].map((file) => `*** Update File: ${file}`).join("\n");
+    expect(await bob.use("apply_patch", { command }, () => {})).toMatch(/"deny".*has a.ts/);
+    await bob.edit("b.ts");
+    for (const prefix of "uvwxyz") await ann.shell(() => many(prefix).map(ann.write));
+    await server.call("lock", { name: "merge" });
+    expect(await server.call("who")).toMatch(/^.*\n.*a.ts.*second.*\n.*lock merge.*\n.*b.ts[^]*And 442 more/);
+    for (const [at, length] of [...Array.from({ length: 16 }, () => 32), 16, 8, 4, 2, 1].entries())
+      await server.call("take_area", { areas: many(`n${at}:`, length), intent: "x" });
+    expect(await server.call("take_area", { areas: ["c.ts"], intent: "x" })).toContain("At most 1000 areas");
+    expect([await bob.edit("a.ts"), await bob.edit("c.ts")]).toEqual([expect.stringContaining('"deny"'), ""]);
+    git("add", "z1");
+    git("commit", "-qm", "z1");
+    const both = await bob.use(
+      "apply_patch",
+      { command: "*** Update File: z1\n*** Update File: z2" },
+      () => {},
+    );
+    expect([both.includes("has z1"), both.includes("has z2")]).toEqual([false, true]);
+  },
+);
