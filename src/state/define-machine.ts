@@ -189,9 +189,6 @@ class PlainMachine implements CallMachine {
   }
 
   query(call: MachineCall): Json | undefined {
-    // A new group switches to the newest version before its first command, but a read may come sooner.
-    if (this.#index === 0 && this.#definition.version < this.version)
-      return new PlainMachine(this.#definitions[0]!).query(call);
     const query = functionNamed(this.#definition.queries, call.name);
     const prng = new Prng(this.#index);
     const context = { index: this.#index, time: this.#time, proposer: "", random: () => prng.unit() };

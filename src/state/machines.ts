@@ -90,11 +90,9 @@ export class Machines implements RulesView {
     if (this.#rules.number === 1) for (const byName of this.#present) byName.isUsed = true;
     const kinds = new Map(rules.kinds);
     const used = new Map(this.included.map(({ name, version }) => [name, version]));
-    for (const [name, version] of used) {
-      // Rules are in the digest, so we prefer logged versions: another member may have applied this entry with an older program.
-      const logged = Math.max(kinds.get(name) ?? 0, this.#rules.kinds?.get(name) ?? 0);
-      kinds.set(name, logged === 0 ? version : logged);
-    }
+    // Rules are in the digest, so they get only logged versions: another member may have applied this entry with an older program.
+    for (const name of used.keys())
+      kinds.set(name, Math.max(kinds.get(name) ?? 0, this.#rules.kinds?.get(name) ?? 0, 1));
     this.#use({ number: rules.number, kinds }, used);
   }
 

@@ -90,9 +90,9 @@ export function readBallot(given: Json | undefined): Ballot {
   return { ranking };
 }
 
-/** NaN fails the later checks. `Number` could throw, with a text that depends on the version of Node. */
+/** NaN fails the later checks. `Number` of an object could throw, with a text that depends on the version of Node. */
 function numberIn(given: Json | undefined): number {
-  return typeof given === "number" ? given : NaN;
+  return typeof given === "object" && given !== null ? NaN : Number(given);
 }
 
 function names(fields: Fields, field: string, countMax: number): readonly string[] {

@@ -243,32 +243,26 @@ describe("other rules", () => {
 
 describe("a machine that migrates without `earlier`", () => {
   const alone: Machine = { ...first, version: 2, migrate: (old) => old as { n: number } };
-  const written = (counter: Machine): StateLog => {
+  const written = (counter: Machine, named = kinds(1)): StateLog => {
     const to = log({}, counter);
     to.open(1);
     add(to, 1);
-    follow(to, { number: 2, kinds: kinds(1) });
+    follow(to, { number: 2, kinds: named });
     return to;
   };
-  const restored = (from: Machine, by: Machine): ReplicatedState => {
+  const restored = (from: Machine, by: Machine, named = kinds(1)): ReplicatedState => {
     const { state } = log({}, by);
-    state.restore(written(from).state.snapshot());
+    state.restore(written(from, named).state.snapshot());
     return state;
   };
 
   it("has the same digest from the log as from an older snapshot", () => {
-    expect(hex(restored(first, alone).digest())).toBe(hex(written(alone).state.digest()));
+    for (const named of [kinds(1), new Map([["", 1]])])
+      expect(hex(restored(first, alone, named).digest())).toBe(hex(written(alone, named).state.digest()));
   });
 
   it("still asks for new rules once it has `earlier`", () => {
     const counter = restored(alone, second).rules.all.find(({ name }) => name === "counter");
     expect(counter).toMatchObject({ version: 2, versionByRules: 1 });
   });
-});
-
-it("an unused machine is read in its newest version, and a used one in the group's", () => {
-  const to = log({}, { ...second, initial: () => ({ n: 100 }) });
-  expect(total(to.state)).toBe(100);
-  to.open(1);
-  expect([add(to, 1), total(to.state)]).toEqual([5, 5]);
 });
