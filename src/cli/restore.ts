@@ -133,7 +133,7 @@ export async function backupToRestore(
       `The state ${JSON.stringify(doubtful)} has had two kinds, so it may hold gates or tasks that would be missed.`,
       `In ${later}/kinds.json, replace its null by its kind, like "gates", "map" or "custom". Then repeat this.`,
     );
-  const recorded = () => kinds?.machinesOf(group);
+  const recorded = () => kinds?.machinesOf(group, "all programs");
   const isExact = recorded() !== undefined;
   const backup = await withProgress(context, async (tell) => {
     const read = await readBackup(file, recorded() ?? stockMachines(), backupFollower(tell, context), {

@@ -13,5 +13,5 @@ test("a change of kind is reported once, and the kind stays unknown", () => {
     return states;
   });
   expect(changed).toEqual([[], ["jobs"], []]);
-  expect(Object.keys(new KindsFile(folder).machinesOf(main)!)).toEqual(["refunds"]);
+  expect(Object.keys(new KindsFile(folder).machinesOf(main, "last program")!)).toEqual(["refunds"]);
 });

@@ -14,6 +14,9 @@ export type Machines = Readonly<Record<string, AnyStateMachine>>;
 /** By name: a built-in kind, `custom`, or null if two programs disagreed. */
 type Kinds = Readonly<Record<string, string | null>>;
 
+/** Precedes the kind of a state that the last program lacked, as after a rollback. It may still have data. */
+const dropped = "dropped ";
+
 export class KindsFile {
   readonly #path: string;
   readonly #groups: Map<string, Kinds>;
@@ -25,11 +28,13 @@ export class KindsFile {
   }
 
   /** Empty machines for the group's states of built-in kinds. Undefined if the group was never recorded. */
-  machinesOf(group: GroupName): Machines | undefined {
+  machinesOf(group: GroupName, of: "last program" | "all programs"): Machines | undefined {
     const kinds = this.#groups.get(group);
     if (kinds === undefined) return undefined;
     const known = Object.entries(kinds).flatMap(([name, recorded]) =>
-      stockKinds.filter((kind) => kind === recorded).map((kind) => [name, stockMachine(kind)] as const),
+      stockKinds
+        .filter((kind) => recorded === kind || (of === "all programs" && recorded === dropped + kind))
+        .map((kind) => [name, stockMachine(kind)] as const),
     );
     return Object.fromEntries(known);
   }
@@ -47,12 +52,14 @@ export class KindsFile {
 
   /** Returns the states whose kind has changed. */
   note(group: GroupName, byName: ReadonlyMap<string, string | undefined>): readonly string[] {
-    const before = new Map(Object.entries(this.#groups.get(group) ?? {}));
+    const recorded = Object.entries(this.#groups.get(group) ?? {});
+    const before = new Map(
+      recorded.map(([name, kind]) => [name, kind && dropped + kind.replace(dropped, "")]),
+    );
     const named = [...byName].map(
       ([name, kind = "custom"]) =>
-        [name, before.has(name) && before.get(name) !== kind ? null : kind] as const,
+        [name, before.has(name) && before.get(name) !== dropped + kind ? null : kind] as const,
     );
-    // A state that this program lacks, as after a rollback, may still have data.
     const kinds = Object.fromEntries([...before, ...named]);
     this.#isSaved &&= isDeepStrictEqual(this.#groups.get(group), kinds);
     this.#groups.set(group, kinds);

@@ -107,7 +107,7 @@ async function storeBases(
     if (log === undefined || log.last === 0) return undefined;
     const machines = own?.get(group);
     const state = await (machines === undefined
-      ? stateWithoutProgram(folder, group, log, kinds.machinesOf(group))
+      ? stateWithoutProgram(folder, group, log, kinds.machinesOf(group, "last program"))
       : storedState(folder, group, log, { machines, needs: "used", goesOn: () => true }));
     const anchor = { term: lastTerm, time: Math.max(log.time, wallMs * 1000), members };
     const used = Math.max(log.last, unreachedIndexOf(cluster));

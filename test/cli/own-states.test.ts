@@ -9,6 +9,8 @@ import { describe, expect, onTestFinished, test } from "vitest";
 
 import { clusterIdText, newClusterId } from "../../src/files/cluster-id.ts";
 import { moveToCluster } from "../../src/files/data-folder.ts";
+import { groupName } from "../../src/core/ids.ts";
+import { KindsFile } from "../../src/files/kinds-file.ts";
 import { recoverByForce } from "../../src/files/recover.ts";
 import { Agent, defineMachine, gates, map } from "../../src/index.ts";
 import { releasedPackage } from "../released/released-program.ts";
@@ -63,6 +65,18 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
     rmSync(join(old, "kinds.json"));
     await recoverByForce(old, Date.now());
     expect(await run("old", async (agent) => mapOf(agent, "map").size(slow))).toBe(1);
+  });
+
+  test("S32: recovery adds no state that only an earlier program had", async () => {
+    const { old, run } = setUp(1);
+    const put = async (agent: Running) => mapOf(agent, "map").put("k", "v", slow);
+    const before = await run("old", put);
+    const kinds = new KindsFile(old);
+    kinds.note(groupName("main"), new Map([["extra", "map"]]));
+    kinds.save();
+    await run("old", put);
+    await recoverByForce(old, Date.now());
+    expect(await run("old", put)).toBeGreaterThan(before);
   });
 
   test("S32: recovery moves a map of any name to unused versions, and refuses a damaged snapshot before any change", async () => {
