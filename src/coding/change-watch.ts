@@ -46,14 +46,14 @@ export class ChangeWatch {
     for (const [id, call] of this.#calls) if (call.session === session) this.#calls.delete(id);
   }
 
-  /** What has changed since the last look. `ended`: the id of a call that is over. */
-  look(ended: string): Promise<readonly Change[]> {
+  /** Passes on what has changed since the last look. `ended`: the id of a call that is over. */
+  look(ended: string, handle: (changes: readonly Change[]) => Promise<void>): Promise<void> {
     const begun = this.#looksBegun;
     const look = this.#looking.then(async () => {
-      // A look that began after this call has reported its changes. So hooks that queue up share one run of git.
+      // A look that began after this call has handled its changes. So hooks that queue up share one run of git.
       if (this.#looksBegun > begun) {
         this.#calls.delete(ended);
-        return [];
+        return;
       }
       this.#looksBegun += 1;
       const [before, now] = [this.#seen, await this.tree.changes()];
@@ -66,7 +66,7 @@ export class ChangeWatch {
         return this.#changeOf(path, stamp, before === undefined) ?? [];
       });
       this.#calls.delete(ended);
-      return changes;
+      await handle(changes);
     });
     this.#looking = look.catch(() => {});
     return look;

@@ -9,7 +9,7 @@ import { holderLine } from "../faces/who.ts";
 import { oneLine } from "../platform/one-line.ts";
 import { anyOverlap } from "../state/area-names.ts";
 import type { AreaAnswer, AreaHolder } from "../state/areas.ts";
-import { ChangeWatch } from "./change-watch.ts";
+import { type Change, ChangeWatch } from "./change-watch.ts";
 import { edited, editing, editMs, endCleanEdits, inOtherWorktrees, surplusEdits } from "./edits.ts";
 import { editedFiles, type HookEvent, notesFor, refusal } from "./hook-event.ts";
 import { takeName } from "./session-name.ts";
@@ -129,10 +129,15 @@ class HookSession {
     // If we missed the call's start, assume that it has run since the last look.
     if (this.#isShell || files.length > 0)
       watch.begin(this.#callId, this.#name, files.length > 0 ? files : undefined, 0);
-    const [changes] = await Promise.all([watch.look(this.#callId), this.#holdEdited(this.#name, files)]);
+    const look = watch.look(this.#callId, async (changes) => this.#handleChanges(changes));
+    await Promise.all([look, this.#holdEdited(this.#name, files)]);
+    return notesFor(this.#call.event, watch.takeNotes(this.#name));
+  }
+
+  async #handleChanges(changes: readonly Change[]): Promise<void> {
     const unknown = changes.filter(({ by }) => by === undefined).map(({ area }) => area);
     if (unknown.length > 0)
-      watch.tell(
+      this.#watch.tell(
         `Changed by a person or by one of several agents: ${listed(unknown)}. Read it again before you edit it.`,
       );
     const shells = new Set(changes.flatMap(({ by }) => by ?? []));
@@ -144,7 +149,6 @@ class HookSession {
         ),
       ),
     );
-    return notesFor(this.#call.event, watch.takeNotes(this.#name));
   }
 
   /** Between turns no edit is in progress, even one that the user denied: marks them all as finished. */
@@ -168,9 +172,13 @@ class HookSession {
     if (files.length === 0) return;
     const [holders, taken] = [await this.#holders(), files.slice(0, filesMax)];
     const earlier = editsOf(name, holders).filter(({ areas }) => taken.includes(areas[0]!));
-    const staying = holders.filter((holder) => !earlier.includes(holder));
     const answers = await this.#take(files, edited, name);
-    await this.#evict([...earlier, ...surplusEdits(staying, taken.length)]);
+    await this.#evict(earlier);
+    if (surplusEdits(holders, taken.length - earlier.length).length > 0) {
+      // Committed files go first.
+      await endCleanEdits(this.#face, this.#watch.tree, holders);
+      await this.#evict(surplusEdits(await this.#holders(), 0));
+    }
     for (const [at, answer] of answers.entries()) {
       if (answer.kind !== "busy") continue;
       const file = files[at]!;

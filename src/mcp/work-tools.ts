@@ -96,7 +96,8 @@ export const workTools: readonly Tool[] = [
         if (context.cancelled.aborted) return lease.release().then(() => wasCancelled);
         const repeated = session.areas.get(key);
         session.areas.set(key, lease);
-        await repeated?.release();
+        // Calls that wait together get the same lease.
+        if (repeated !== lease) await repeated?.release();
         const elsewhere = inOtherWorktrees(await face.list(), session.name, wanted).slice(0, linesMax);
         return [`You have ${wanted.join(", ")}. Call leave_area when you are done there.`, ...elsewhere].join(
           "\n",

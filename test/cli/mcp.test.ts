@@ -242,6 +242,11 @@ test("cancelled and repeated calls take nothing; a stopped agent is started agai
   await Promise.all(calls);
   await expect.poll(async () => ann.call("who"), soon).not.toMatch(/claude-2|queue/);
 
+  await Promise.all(
+    [1, 2].map(async () => bob.call("take_area", { areas: ["docs"], intent: "x", wait: true })),
+  );
+  expect(await ann.call("take_area", { areas: ["docs"], intent: "x" })).toContain("Not yours");
+
   const begun = await Promise.all([1, 2].map(async () => bob.call("once_begin", { name: "mail" })));
   expect(begun.filter((text) => text.startsWith("RUN"))).toHaveLength(1);
   expect((await bob.call("take_area", { areas: Array.from({ length: 5000 }, () => 3) })).length).toBeLessThan(
