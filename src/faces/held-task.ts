@@ -177,6 +177,18 @@ export class HeldTask<V extends Json> implements Task<V> {
     call: CheckedCall,
   ): Promise<boolean> {
     const about = { id: this.id, token: this.token, ...details };
-    return (await this.#table.change<HeldAnswer>(command, this.#queue, about, call)).kind === "held";
+    try {
+      return (await this.#table.change<HeldAnswer>(command, this.#queue, about, call)).kind === "held";
+    } catch (error) {
+      if (!(error instanceof QuorateError) || error.code !== "SESSION_EXPIRED") throw error;
+      // The token makes a repeat safe. But `lost` may then mean that the first try took effect.
+      const repeat = { name: this.#queue, ...about };
+      const { answer } = await this.#table.commandWithClaim<HeldAnswer>(command, repeat, {
+        ...call,
+        requestId: "",
+      });
+      if (answer.kind !== "held") throw error;
+      return true;
+    }
   }
 }

@@ -300,6 +300,15 @@ describe("a task", () => {
     expect((await waiting)?.value).toBe("a letter");
   });
 
+  it("is acknowledged although its worker's session has ended", async () => {
+    const { small, join, during } = world();
+    const ann = join("ann");
+    await during(100, ann.queues.enqueue("mail", "a letter"));
+    const task = await during(100, ann.queues.claim("mail"));
+    small.closeSessions();
+    expect(await during(1000, task!.acknowledge())).toBe(true);
+  });
+
   it("is shown as ready once its claim has expired, even if no worker has asked for it since", async () => {
     const { small, join, during } = world();
     const [ann, bob] = [join("ann"), join("bob")];
