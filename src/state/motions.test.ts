@@ -141,6 +141,16 @@ describe("a motion", () => {
     expect(() => new Motions().open(changes)).toThrow(MalformedError);
   });
 
+  it("that is costly to count ends its page early", () => {
+    const motions = new Motions();
+    const choices = Array.from({ length: 100 }, (_, at) => `c${at}`);
+    for (const name of "abc") motions.open({ name, choices, rule: "schulze" });
+    expect(motions.ask("list", {})).toMatchObject({ motions: [{ name: "a" }, { name: "b" }], next: "b" });
+    expect(motions.ask("list", { after: "b" })).toEqual({
+      motions: [expect.objectContaining({ name: "c" })],
+    });
+  });
+
   it("asks for numbers, too", () => {
     const motions = new Motions();
     motions.open({ number: { min: 0, max: 100, step: 1, unit: "replicas" } });

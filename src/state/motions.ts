@@ -73,13 +73,27 @@ export const motionParts: TableMachineParts = {
       const row = find(table, name, clock);
       return row === undefined ? null : stateOf(name, row, clock);
     },
-    list: (table, fields, clock) => {
-      const { rows, next } = table.page<MotionRow>(motionKey(""), fields);
-      return { motions: rows.map(({ key, value }) => stateOf(key, withTime(value, clock), clock)), ...next };
-    },
+    list,
     [recordQuery]: record,
   },
 };
+
+/** Counting a Schulze vote takes the cube of its choices in steps. A page ends after this many, so that it can't block the agent. */
+const pageStepsMax = 2_000_000;
+
+function list(table: Table, fields: Fields, clock: TableClock): Json {
+  const { rows, next } = table.page<MotionRow>(motionKey(""), fields);
+  const motions: MotionState[] = [];
+  let steps = 0;
+  for (const { key, value } of rows) {
+    if (steps >= pageStepsMax) return { motions, next: motions.at(-1)!.name };
+    const { about } = value.asked;
+    if ("rule" in about && about.rule === "schulze")
+      steps += about.choices.length ** 2 * (about.choices.length + value.ballots.length);
+    motions.push(stateOf(key, withTime(value, clock), clock));
+  }
+  return { motions, ...next };
+}
 
 /** Idempotent: a repeat neither opens a second motion nor changes the first. */
 function open(table: Table, fields: Fields, context: TableContext): Json {

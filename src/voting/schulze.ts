@@ -18,7 +18,7 @@ export function preferences(choices: readonly string[], ballots: Iterable<Weight
     const placeOf = new Map(places.flatMap((place, at) => place.map((name) => [name, at] as const)));
     const ranks = choices.map((name) => placeOf.get(name) ?? places.length);
     for (const [a, rank] of ranks.entries())
-      for (const [b, other] of ranks.entries()) if (rank < other) preferred[a]![b]! += weight;
+      for (let b = 0; b < ranks.length; b++) if (rank < ranks[b]!) preferred[a]![b]! += weight;
   }
   return preferred;
 }
@@ -30,8 +30,8 @@ export function strongestPaths(preferred: readonly (readonly number[])[]): numbe
   );
   for (const [middle, onwards] of strength.entries())
     for (const [from, row] of strength.entries())
-      for (const [to, direct] of row.entries())
-        if (from !== to) row[to] = Math.max(direct, Math.min(row[middle]!, onwards[to]!));
+      for (let to = 0; to < row.length; to++)
+        if (from !== to) row[to] = Math.max(row[to]!, Math.min(row[middle]!, onwards[to]!));
   return strength;
 }
 
