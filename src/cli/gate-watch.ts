@@ -64,10 +64,10 @@ async function tell(
   const line = `Approve or refuse at ${link} (${missing.map(shownText).join(", ")}): ${exactText(name)} with ${args}, asked by ${asker}`;
   context.result({ ...request, link }, [line]);
   if (command.length === 0) return;
-  // Linux refuses to start a program with an environment variable of 128 KiB.
+  // Linux refuses to start a program with an environment variable of 128 KiB. A part of the arguments would mislead the approver.
   const environment = {
     QUORATE_GATE: name,
-    QUORATE_ARGS: args.slice(0, 20_000),
+    QUORATE_ARGS: args.length <= 20_000 ? args : "(too long: see the input, or the link)",
     QUORATE_BY: shownText(by),
     QUORATE_MISSING: missing.join(","),
     QUORATE_LINK: link,

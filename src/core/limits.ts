@@ -145,9 +145,9 @@ const declared = {
   leasePlacesMax: 256,
   /** state: Callers that wait for one lease. One more: `OVERLOADED`. */
   leaseWaitersMax: 10_000,
-  /** state: Held leases, plus twice the callers that wait for one, in one state. More: `OVERLOADED`. */
+  /** state: Held leases, plus twice the callers that wait for one, in one state. More: `OVERLOADED`. Expired ones count until requests for other leases have swept them, two each. */
   leasesMax: 100_000,
-  /** state: Gates in one state, finished ones included; an unfinished one counts twice. More: `REJECTED`, until some are deleted (`gates.forget`). */
+  /** state: Gates and rules in one state, finished gates included; an unfinished one counts twice. More: `REJECTED`, until some are deleted (`gates.forget`). */
   gatesMax: 1_000_000,
   /** state: Approvers that one gate may name. More: `BAD_OPTION`. */
   approversMax: 100,
@@ -169,7 +169,7 @@ const declared = {
   gateRulesMax: 100,
   /** state: The arguments of an action that needs approval under a rule, as JSON. More: `REJECTED`. */
   approvalCharactersMax: 16_384,
-  /** state: Motions in one state, closed ones included. More: `REJECTED`, until some are deleted. */
+  /** state: Motions and signed ballots in one state, closed ones included. More: `REJECTED`, until some are deleted. */
   motionsMax: 100_000,
   /** state: Areas that are held or waited for in one state. More: `OVERLOADED`. */
   areasMax: 1000,
@@ -179,7 +179,7 @@ const declared = {
   areasPerRequestMax: 32,
   /** state: The intent of a request for areas. More: `BAD_OPTION`. */
   intentCharactersMax: 300,
-  /** state: Names with a role in one group; one with a token counts twice. More: `REJECTED`, except for revocations. */
+  /** state: Names with a role in one group, revoked ones included; one with a token counts twice. More: `REJECTED`, except for revocations. */
   grantRowsMax: 100_000,
   /** state: A client's identity in the entry that opens its session. A certificate with a longer name is refused. */
   clientIdBytesMax: 512,

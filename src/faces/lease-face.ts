@@ -1,7 +1,7 @@
 /** The handle of leases: locks, semaphores and leader election. */
 import { badOption, shown } from "../core/arguments.ts";
 import { unreachable } from "../core/assert.ts";
-import { QuorateError } from "../core/errors.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import {
   type AcquireAnswer,
@@ -10,7 +10,7 @@ import {
   leaseTopic,
   type ReleaseAnswer,
 } from "../state/index.ts";
-import { rejection, unansweredError } from "./call.ts";
+import { rejection } from "./call.ts";
 import { Claim, claimChecks, silenceMsMax } from "./claim.ts";
 import type { GroupClient } from "./group-client.ts";
 import { HeldLease, type Lease } from "./held-lease.ts";
@@ -127,6 +127,14 @@ export function leaseFace(client: GroupClient, machine: string): LeaseFace {
   };
 }
 
+export function tooManyLeases(): QuorateError {
+  return notDone(
+    "OVERLOADED",
+    `At most ${limits.leasesMax} leases can be held, and ${limits.leaseWaitersMax} callers can wait for one.`,
+    "Release some, or try again later.",
+  );
+}
+
 type Asked = Answered<AcquireAnswer> & { readonly askedAtMs: number };
 
 /** One call of `acquire` or `tryAcquire`, until the lease is granted or the caller stops waiting. */
@@ -206,7 +214,7 @@ class Acquisition {
       case "waiting":
         return { index, askedAtMs, ...answer };
       case "crowded":
-        throw unansweredError("OVERLOADED", "notDone");
+        throw tooManyLeases();
       case "otherPlaces":
         throw badOption(
           `The lease ${shown(claim.name)} has places for ${answer.places}, not for ${places}.`,

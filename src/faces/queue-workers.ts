@@ -3,6 +3,7 @@ import { badOption, shown, thrownMessage } from "../core/arguments.ts";
 import { limits } from "../core/limits.ts";
 import type { Json } from "../state/index.ts";
 import { asUnknownOutcome, isTemporary } from "./call.ts";
+import { queuesAreFull } from "../state/queues.ts";
 import type { FaceClock } from "../platform/face-clock.ts";
 import { checkTaskTtlMs, type HeldTask, type Task } from "./held-task.ts";
 import { IdleWorkers, waitingWorkersMax } from "./idle-workers.ts";
@@ -152,7 +153,8 @@ async function doOneByOne<V extends Json>(
       }
     } catch (error) {
       if (isOver()) return;
-      if (!isTemporary(error)) throw error;
+      // While other queues fill the table, a worker can't register at an empty one.
+      if (!isTemporary(error) && thrownMessage(error) !== queuesAreFull) throw error;
       await pause(clock, pausedMs, signal);
     }
   }

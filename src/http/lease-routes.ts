@@ -15,6 +15,7 @@ import {
   releaseIfUnheard,
   renewGrant,
 } from "./claims.ts";
+import { tooManyLeases } from "../faces/lease-face.ts";
 import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, reading, waiting, whole, withDefault } from "./query.ts";
@@ -127,7 +128,7 @@ async function acquire(request: Asked): Promise<Held> {
       "Give the same ?places=.",
       found,
     );
-  throw new HttpError("CONFLICT", "There are too many leases, or too many clients wait.", "Try again later.");
+  throw tooManyLeases();
 }
 
 export const leaseRoutes: readonly Route[] = [

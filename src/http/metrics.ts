@@ -10,6 +10,8 @@ import { askTable, statesOf, Tallies } from "./tallies.ts";
 
 const tallies = new WeakMap<GroupHub, Tallies>();
 
+/** Each queue makes six series, and a page has up to a thousand queues. */
+const queuePagesMax = 4;
 const leaderSilenceMsMax = 5000;
 
 /** A learner, or a voter that never campaigns, has no election timeout. It would name a dead leader for ever. */
@@ -80,9 +82,7 @@ async function addState(to: Exposition, hub: GroupHub): Promise<void> {
   const labelsOf = (machine: string) => ({ group, ...(hub.kinds.get(machine) !== machine && { machine }) });
   for (const [name, count, machine] of await found.count()) to.add(name, count, labelsOf(machine));
   for (const machine of statesOf(hub, "queues")) {
-    // One page is enough: empty queues are deleted, so there are few.
-    const queues = await askTable<readonly Backlog[]>(hub, machine, "backlog", {});
-    for (const { name: queue, counts, sinceMs } of queues ?? []) {
+    for (const { name: queue, counts, sinceMs } of await backlogsOf(hub, machine)) {
       const labels = { ...labelsOf(machine), queue };
       for (const [state, count] of Object.entries(counts))
         to.add("quorate_queue_tasks", count, { ...labels, state });
@@ -90,4 +90,20 @@ async function addState(to: Exposition, hub: GroupHub): Promise<void> {
       to.add("quorate_queue_wait_seconds", waitMs / 1000, labels);
     }
   }
+}
+
+async function backlogsOf(hub: GroupHub, machine: string): Promise<readonly Backlog[]> {
+  const all: Backlog[] = [];
+  for (let pages = 0; pages < queuePagesMax; pages++) {
+    const last = all.at(-1);
+    const page = await askTable<readonly Backlog[]>(
+      hub,
+      machine,
+      "backlog",
+      last ? { after: last.name } : {},
+    );
+    if (page === undefined || page.length === 0) break;
+    all.push(...page);
+  }
+  return all;
 }

@@ -1,7 +1,7 @@
 /** All that one model holds. This process renews it, because a model can't while it thinks or runs a long command. */
 import { type SessionId, sessionKey, takeName } from "../coding/session-name.ts";
 import { limits } from "../core/limits.ts";
-import { type AreaFace, type AreaLease, reserveArea } from "../faces/area-face.ts";
+import { type AreaFace, type AreaLease, crowdedError, reserveArea } from "../faces/area-face.ts";
 import type { Lease } from "../faces/held-lease.ts";
 import type { Task } from "../faces/held-task.ts";
 import type { Faces, StandardState } from "../faces/state-kinds.ts";
@@ -83,8 +83,8 @@ export class Session {
   async keepName(untilMs: number): Promise<void> {
     const { key, areas } = this.#held;
     const keptMs = Math.min(Math.max(0, untilMs - Date.now()) + ttlMs, limits.leaseMsMax);
-    const wanted = { intent: "voted", ttlMs: Math.ceil(keptMs), claim: `${key} ${untilMs}` };
-    await reserveArea(areas, sessionAreas + this.name, wanted);
+    const wanted = { intent: "voted", ttlMs: Math.ceil(keptMs), claim: `${key} voted ${this.name}` };
+    if ((await reserveArea(areas, sessionAreas + this.name, wanted)).kind !== "held") throw crowdedError();
   }
 
   /** How long ago its host last ran a hook. */

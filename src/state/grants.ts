@@ -110,8 +110,9 @@ function grant(table: Table, fields: Fields): Json {
   if (newHash !== undefined && table.get(tokenKey(newHash)) !== undefined)
     throw new MalformedError("this token is in use");
   const before = table.get<Grant>(grantKey(name));
-  // A full table must not prevent a revocation.
-  if (before === undefined && role !== "none" && table.size - denialsIn(table).count >= limits.grantRowsMax)
+  // A full table must not prevent a revocation, or a lower role for all others.
+  const isNew = before === undefined && role !== "none" && !name.startsWith("@");
+  if (isNew && table.size - denialsIn(table).count >= limits.grantRowsMax)
     throw new MalformedError(`there are ${limits.grantRowsMax} grants and tokens already`);
   const tokenHash = role === "none" ? undefined : (newHash ?? before?.tokenHash);
   if (before?.tokenHash !== undefined && before.tokenHash !== tokenHash)

@@ -341,9 +341,10 @@ function placeOf(table: Table, name: string, task: Task): TaskPlace {
   return { id: task.id, state: task.state, waitsFor: blockersOf(table, name, task) };
 }
 
+export const queuesAreFull = "there are as many tasks as the limits allow: see queueRowsMax";
+
 function checkCapacity(table: Table): void {
-  if (table.size >= limits.queueRowsMax)
-    throw new MalformedError("there are as many tasks as the limits allow: see queueRowsMax");
+  if (table.size >= limits.queueRowsMax) throw new MalformedError(queuesAreFull);
 }
 
 function stateOf(

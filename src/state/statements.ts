@@ -99,7 +99,8 @@ function addKey(table: Table, fields: Fields, context: TableContext): Json {
   if (keys.includes(key)) throw new MalformedError("a key that was replaced stays so");
   if (keys.length >= limits.keysPerNameMax)
     throw new MalformedError(`${by} has ${limits.keysPerNameMax} keys already`);
-  requireRoom(table);
+  // A full table must not keep a leaked key in use.
+  if (keys.length === 0) requireRoom(table);
   table.set(ownerKey(key), { by });
   table.set(keysKey(by), { keys: [...keys, key] });
   return advance(table, context);

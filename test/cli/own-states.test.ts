@@ -12,7 +12,7 @@ import { moveToCluster } from "../../src/files/data-folder.ts";
 import { groupName } from "../../src/core/ids.ts";
 import { KindsFile } from "../../src/files/kinds-file.ts";
 import { recoverByForce } from "../../src/files/recover.ts";
-import { Agent, defineMachine, gates, map } from "../../src/index.ts";
+import { Agent, defineMachine, gates, map, queues } from "../../src/index.ts";
 import { releasedPackage } from "../released/released-program.ts";
 import { Workplace } from "./harness.ts";
 
@@ -148,6 +148,20 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
       });
     });
     expect((await place.run(["status", "--data", "old"])).stderr).toContain("start its own program");
+  });
+
+  test("`doctor` and the metrics miss nothing behind many groups and queues", async () => {
+    const { place, run } = setUp();
+    await run("old", async (agent) => {
+      const { state } = agent.group("main", { ...raft, state: { queues: queues() } });
+      await Promise.all(
+        Array.from({ length: 1001 }, async (_, at) => state.queues.enqueue(`q${at}`, 1, slow)),
+      );
+      expect(await (await fetch(`http://${agent.address}/metrics`)).text()).toContain('queue="q999"');
+      for (let at = 0; at < 32; at++) agent.group(`g${at}`, raft);
+      agent.group("stuck", { mechanism: "raft", members: [id, "b", "c"] });
+      expect((await place.run(["doctor", "--agent", agent.address])).stdout).toContain("group stuck");
+    });
   });
 
   test("a new group begins with the newest version, and may later drop a state that it never used", async () => {

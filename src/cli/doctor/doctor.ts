@@ -23,6 +23,9 @@ import { memberFindings } from "../../client/diagnosis/group-findings.ts";
 import { hookScriptPath, hostNames } from "../setup/hosts.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
 
+/** Of further groups we show only what is wrong. */
+const groupsShownMax = 32;
+
 interface DoctorOptions extends ConnectionOptions {
   readonly strict?: boolean;
 }
@@ -87,7 +90,10 @@ async function examine(options: DoctorOptions, timeoutMs: number, tell: Tell): P
   );
   findings.push(...clusterFindings(views, startCommand(folders)));
   const groups = new Set(views.flatMap(({ groups: theirs }) => [...theirs.keys()]));
-  for (const group of [...groups].toSorted()) findings.push(...memberFindings(group, views));
+  for (const [at, group] of [...groups].toSorted().entries())
+    findings.push(
+      ...memberFindings(group, views).filter(({ level }) => at < groupsShownMax || level !== "fine"),
+    );
   return findings;
 }
 

@@ -14,8 +14,8 @@ import { tokenOfEnvironment } from "../../net/token.ts";
 
 /** Time limit for one agent's status, so that a hanging agent does not delay the answers of the others. */
 export const answerMsMax = 1500;
-/** An agent may host thousands of groups; we query at most this many. */
-const groupsMax = 32;
+/** An agent may host thousands of groups; we query this many at a time. */
+const groupsAtOnce = 32;
 
 /** One agent's answer, or why there is none. */
 export interface AgentView {
@@ -128,8 +128,15 @@ export async function queryAgent(place: AgentPlace, timeoutMs: number, group?: s
       connectTimeoutMs: timeoutMs,
     });
     const aheadMs = clockAheadMs(report.wallMs, askedAtMs, Date.now());
-    const names = group === undefined ? report.groups.slice(0, groupsMax) : [group];
-    const statuses = await Promise.all(names.map(async (name) => queryGroupStatus(pool, timeoutMs, name)));
+    const names = group === undefined ? report.groups : [group];
+    const statuses: (GroupStatus | undefined)[] = [];
+    while (statuses.length < names.length) {
+      const some = names.slice(statuses.length, statuses.length + groupsAtOnce);
+      // oxlint-disable-next-line no-await-in-loop -- one batch at a time
+      const found = await Promise.all(some.map(async (name) => queryGroupStatus(pool, timeoutMs, name)));
+      if (found.every((status) => status === undefined)) break;
+      statuses.push(...found);
+    }
     pool.close();
     const groups = new Map(statuses.flatMap((status) => (status ? [[status.group, status]] : [])));
     const own = report.agents.find(({ id }) => id === report.agent)?.address ?? "";
