@@ -181,13 +181,12 @@ export class HeldTask<V extends Json> implements Task<V> {
       return (await this.#table.change<HeldAnswer>(command, this.#queue, about, call)).kind === "held";
     } catch (error) {
       if (!(error instanceof QuorateError) || error.code !== "SESSION_EXPIRED") throw error;
-      // The token makes a repeat safe. But `lost` may then mean that the first try took effect.
+      // The token makes a repeat safe. Unless it succeeds, the outcome of the first try stays unknown.
       const repeat = { name: this.#queue, ...about };
-      const { answer } = await this.#table.commandWithClaim<HeldAnswer>(command, repeat, {
-        ...call,
-        requestId: "",
-      });
-      if (answer.kind !== "held") throw error;
+      const repeated = await this.#table
+        .commandWithClaim<HeldAnswer>(command, repeat, { ...call, requestId: "" })
+        .catch(() => undefined);
+      if (repeated?.answer.kind !== "held") throw error;
       return true;
     }
   }
