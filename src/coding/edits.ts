@@ -1,5 +1,5 @@
 /** Areas that are taken by an edit, without a call of `take_area`. */
-import { grouped } from "../client/diagnosis/findings.ts";
+import { grouped } from "../platform/grouped.ts";
 import { limits } from "../core/limits.ts";
 import { type AreaFace, checkAreas } from "../faces/area-face.ts";
 import { activityIn, holderLine } from "../faces/who.ts";

@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 
 import { type Project, projectAt, withParents } from "../client/project.ts";
 import { dataFolderName } from "../client/find-socket.ts";
-import { grouped } from "../client/diagnosis/findings.ts";
+import { grouped } from "../platform/grouped.ts";
 import { anyOverlap, isPath, plainArea } from "../state/area-names.ts";
 import { limits } from "../core/limits.ts";
 

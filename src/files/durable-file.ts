@@ -29,12 +29,11 @@ export function writeSynced(path: string, text: string, mode: number): void {
   }
 }
 
-/** Creates a folder and its missing parents, and makes all their names durable. False if it exists. */
-export function makeFolderDurably(path: string, mode?: number): boolean {
+/** Creates a folder and its missing parents, and makes all their names durable. */
+export function makeFolderDurably(path: string, mode?: number): void {
   const first = mkdirSync(resolve(path), { recursive: true, mode });
-  if (first === undefined) return false;
+  if (first === undefined) return;
   for (let made = resolve(path); made.length >= first.length; made = dirname(made)) syncFolder(dirname(made));
-  return true;
 }
 
 /** Makes the names in a folder durable. Windows has no such call and does not need it. */

@@ -8,7 +8,8 @@ import {
 } from "../../client/diagnosis/query-agents.ts";
 import { counted, duration } from "../../platform/numbers.ts";
 import { findSyncTimes } from "./disk.ts";
-import { type Finding, Findings, grouped, names } from "../../client/diagnosis/findings.ts";
+import { type Finding, Findings, names } from "../../client/diagnosis/findings.ts";
+import { grouped } from "../../platform/grouped.ts";
 
 /** Log entries carry the leader's clock: with a larger difference, logged time jumps when the leader changes. */
 const aheadMsMax = 500;

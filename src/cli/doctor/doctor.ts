@@ -13,7 +13,8 @@ import { remotePlace, type AgentPlace } from "../../client/diagnosis/agent-place
 import { type Tell, withProgress } from "../progress.ts";
 import { queryAgent, queryAgents, answerMsMax, notReachedText } from "../../client/diagnosis/query-agents.ts";
 import { probeDisk, diskFindings } from "./disk.ts";
-import { type Finding, Findings, grouped, names } from "../../client/diagnosis/findings.ts";
+import { type Finding, Findings, names } from "../../client/diagnosis/findings.ts";
+import { grouped } from "../../platform/grouped.ts";
 import { countsOf, pageLines } from "./printed-findings.ts";
 import { findDataProblem, folderFindings } from "./folder.ts";
 import { accusationLine, evidenceIn } from "../proofs/evidence.ts";

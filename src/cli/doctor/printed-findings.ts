@@ -1,7 +1,8 @@
 /** Prints the doctor's findings below their headings. */
 import type { Paint, Style } from "../terminal/colours.ts";
 import { counted } from "../../platform/numbers.ts";
-import { type Finding, grouped } from "../../client/diagnosis/findings.ts";
+import type { Finding } from "../../client/diagnosis/findings.ts";
+import { grouped } from "../../platform/grouped.ts";
 
 const signs: Readonly<Record<Finding["level"], readonly [sign: string, style: Style]>> = {
   fine: ["✔", "green"],

@@ -34,18 +34,6 @@ export class Findings {
   }
 }
 
-/** Groups a list by key, in the order in which the keys first appear. */
-export function grouped<T, K>(list: readonly T[], keyOf: (item: T) => K): Map<K, T[]> {
-  const groups = new Map<K, T[]>();
-  for (const item of list) {
-    const key = keyOf(item);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [item]);
-    else group.push(item);
-  }
-  return groups;
-}
-
 /** Lists them by name. */
 export function names(things: readonly { readonly id: string }[]): string {
   return things.map(({ id }) => id).join(", ");

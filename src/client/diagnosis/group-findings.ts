@@ -18,7 +18,8 @@ import {
   type KnownLeader,
 } from "./query-agents.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
-import { type Finding, Findings, grouped, names } from "./findings.ts";
+import { type Finding, Findings, names } from "./findings.ts";
+import { grouped } from "../../platform/grouped.ts";
 
 /** A member may lag this much under load. */
 const lagEntriesMax = 1000;
