@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { Lease } from "../faces/held-lease.ts";
 import { Line } from "./line.ts";
 
@@ -13,4 +13,36 @@ test("a lease that was granted and has expired between two calls is asked for ag
   expect(await call()).toBeUndefined();
   grants[1]!({ token: 3, remainingMs: 9000 } as Lease);
   expect(await call()).toMatchObject({ token: 3 });
+});
+
+function lineForOneLease() {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const line = new Line<Lease>();
+  const lease = { remainingMs: 9000, release: vi.fn<Lease["release"]>() };
+  let grant!: () => void;
+  const granted = new Promise<Lease>((resolve) => (grant = () => resolve(lease as unknown as Lease)));
+  const call = async (cancelled = new AbortController().signal) =>
+    line.wait("merge", async () => granted, { waitMs: 1000, cancelled });
+  return { lease, grant, call };
+}
+
+test("two calls that time out together don't release what a third gets", async () => {
+  const { lease, grant, call } = lineForOneLease();
+  await Promise.all([call(), call(), vi.advanceTimersByTimeAsync(1000)]);
+  grant();
+  expect(await call()).toBe(lease);
+  await vi.runAllTimersAsync();
+  expect(lease.release).not.toHaveBeenCalled();
+});
+
+test.each([1, 2])("%i of two calls are cancelled: only the last gives up the place", async (count) => {
+  const { lease, grant, call } = lineForOneLease();
+  const cancels = [new AbortController(), new AbortController()];
+  const calls = cancels.map(async ({ signal }) => call(signal));
+  for (const cancel of cancels.slice(0, count)) cancel.abort();
+  grant();
+  expect(await Promise.all(calls)).toEqual([undefined, count === 1 ? lease : undefined]);
+  await vi.runAllTimersAsync();
+  expect(lease.release).toHaveBeenCalledTimes(count - 1);
 });

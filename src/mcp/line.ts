@@ -8,6 +8,8 @@ const keptMs = 60_000;
 interface Place<Held> {
   readonly granted: Promise<Held>;
   readonly leave: () => void;
+  /** The calls that wait now. Only the last one may give up the place. */
+  calls: number;
   timer?: NodeJS.Timeout;
 }
 
@@ -18,7 +20,7 @@ export class Line<Held extends Lease> {
     return this.#places.has(key);
   }
 
-  /** Resolves to undefined if it is not granted within `waitMs`. The next call with the same key goes on waiting. */
+  /** Resolves to undefined if it is not granted within `waitMs`, or before the call is cancelled. The next call with the same key goes on waiting. */
   async wait(
     key: string,
     acquire: (signal: AbortSignal) => Promise<Held>,
@@ -27,23 +29,25 @@ export class Line<Held extends Lease> {
     cancelled.throwIfAborted();
     const place = this.#places.get(key) ?? this.#join(key, acquire);
     clearTimeout(place.timer);
+    place.calls += 1;
+    let giveUp!: () => void;
+    const late = new Promise<undefined>((resolve) => (giveUp = () => resolve(undefined)));
     // Cleaned up by hand, not with an abort signal: an abort would create two errors, each with a stack trace.
-    cancelled.addEventListener("abort", place.leave);
-    let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<undefined>((resolve) => {
-      timer = setTimeout(resolve, waitMs, undefined);
-    });
+    cancelled.addEventListener("abort", giveUp);
+    const timer = setTimeout(giveUp, waitMs);
     try {
       const held = await Promise.race([place.granted, late]);
-      if (held === undefined) place.timer = setTimeout(place.leave, keptMs).unref();
-      else this.#places.delete(key);
+      if (held !== undefined) this.#remove(key, place);
+      else if (place.calls === 1 && cancelled.aborted) place.leave();
+      else if (place.calls === 1) place.timer = setTimeout(place.leave, keptMs).unref();
       if (held?.remainingMs !== 0) return held;
     } catch (error) {
-      this.#places.delete(key);
+      this.#remove(key, place);
       throw error;
     } finally {
+      place.calls -= 1;
       clearTimeout(timer);
-      cancelled.removeEventListener("abort", place.leave);
+      cancelled.removeEventListener("abort", giveUp);
     }
     // It was granted between two calls, and has expired since: another session may have it now.
     return this.wait(key, acquire, { waitMs, cancelled });
@@ -54,6 +58,11 @@ export class Line<Held extends Lease> {
     for (const [key, place] of this.#places) if (isMeant(key)) place.leave();
   }
 
+  /** False if the place was removed before: its lease may be in use, and the key may have a new place. */
+  #remove(key: string, place: Place<Held>): boolean {
+    return this.#places.get(key) === place && this.#places.delete(key);
+  }
+
   #join(key: string, acquire: (signal: AbortSignal) => Promise<Held>): Place<Held> {
     const left = new AbortController();
     const granted = acquire(left.signal);
@@ -61,11 +70,11 @@ export class Line<Held extends Lease> {
     granted.catch(() => {});
     const leave = (): void => {
       clearTimeout(place.timer);
-      this.#places.delete(key);
+      if (!this.#remove(key, place)) return;
       left.abort();
       granted.then(async (held) => held.release()).catch(() => {});
     };
-    const place: Place<Held> = { granted, leave };
+    const place: Place<Held> = { granted, leave, calls: 0 };
     this.#places.set(key, place);
     return place;
   }
