@@ -1,5 +1,6 @@
 /** Goal: a panel comes to what its voters say, whatever they do wrong, and asks no more of them than it needs. */
 import { describe, expect, it } from "vitest";
+import { collectGarbage } from "../../test/support/collect-garbage.ts";
 import { createPanel, type PanelOptions, type Voter } from "./panel.ts";
 
 const choices = ["merge", "reject"];
@@ -9,6 +10,20 @@ const says =
     answer;
 
 describe("a panel", () => {
+  it("keeps nothing of a question, even if a voter leaves a listener on its signal", async () => {
+    let given: WeakRef<AbortSignal> | undefined;
+    const a: Voter = async ({ signal }) => {
+      signal.addEventListener("abort", () => {});
+      given = new WeakRef(signal);
+      return "merge";
+    };
+    const { signal } = new AbortController();
+    await createPanel({ choices, voters: { a } }).ask("Merge 17?", { signal });
+    await new Promise(setImmediate);
+    collectGarbage();
+    expect([given!.deref(), signal.aborted]).toEqual([undefined, false]);
+  });
+
   it("asks only as many as are needed, and says who that was", async () => {
     const voters = {
       a: says("merge"),

@@ -192,11 +192,15 @@ class Poll {
     const { text, question, signal } = this.#parts;
     const ending = new AbortController();
     const timer = timeoutMs === undefined ? undefined : setTimeout(() => ending.abort(), timeoutMs);
-    const over = AbortSignal.any([ending.signal, ...(signal === undefined ? [] : [signal])]);
+    const over = ending.signal;
     const late = new Promise<never>((_, reject) => {
-      over.addEventListener("abort", () => reject(new Error("no answer in time")), { once: true });
-      if (over.aborted) reject(new Error("no answer in time"));
+      over.addEventListener("abort", () => reject(new Error("no answer in time")));
     });
+    // We listen to a copy, because Node warns of more than ten listeners. The voter must not get it: Node keeps a copy alive while it has a listener.
+    const copy = signal && AbortSignal.any([signal]);
+    const end = (): void => ending.abort(signal?.reason);
+    copy?.addEventListener("abort", end);
+    if (signal?.aborted === true) end();
     try {
       const asked = { question: text, choices: orderedFor(name, text, question.choices), signal: over };
       const ballot = ballotFrom(
@@ -211,6 +215,7 @@ class Poll {
       this.#reasons.set(name, thrownMessage(error));
     } finally {
       clearTimeout(timer);
+      copy?.removeEventListener("abort", end);
     }
     return { abstain: true };
   }
