@@ -141,10 +141,12 @@ describe("a motion", () => {
     expect(() => new Motions().open(changes)).toThrow(MalformedError);
   });
 
-  it("that is costly to count ends its page early", () => {
+  it("that is costly to count ends its page early, once it is closed", () => {
     const motions = new Motions();
     const choices = Array.from({ length: 100 }, (_, at) => `c${at}`);
     for (const name of "abc") motions.open({ name, choices, rule: "schulze" });
+    expect(motions.ask("list", {})).not.toHaveProperty("next");
+    for (const name of "abc") motions.call("ann", "close", { name });
     expect(motions.ask("list", {})).toMatchObject({ motions: [{ name: "a" }, { name: "b" }], next: "b" });
     expect(motions.ask("list", { after: "b" })).toEqual({
       motions: [expect.objectContaining({ name: "c" })],

@@ -88,9 +88,10 @@ function list(table: Table, fields: Fields, clock: TableClock): Json {
   for (const { key, value } of rows) {
     if (steps >= pageStepsMax) return { motions, next: motions.at(-1)!.name };
     const { about } = value.asked;
-    if ("rule" in about && about.rule === "schulze")
+    const row = withTime(value, clock);
+    if (row.isClosed && "rule" in about && about.rule === "schulze")
       steps += about.choices.length ** 2 * (about.choices.length + value.ballots.length);
-    motions.push(stateOf(key, withTime(value, clock), clock));
+    motions.push(stateOf(key, row, clock));
   }
   return { motions, ...next };
 }
