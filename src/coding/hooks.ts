@@ -53,7 +53,7 @@ export class Hooks {
         },
       },
     );
-    const session = new HookSession(name, call, this.#watchOf(new Worktree(event.cwd)));
+    const session = new HookSession(name, call, this.#watchOf(new Worktree(event.cwd)), this.#watches);
     switch (event.hook_event_name) {
       case "PreToolUse":
         return session.beforeTool();
@@ -86,16 +86,19 @@ class HookSession {
   readonly #name: string;
   readonly #call: HookCall;
   readonly #watch: ChangeWatch;
+  /** Those of all worktrees. */
+  readonly #watches: ReadonlyMap<string, ChangeWatch>;
   readonly #face: AreaFace;
   readonly #callId: string;
   readonly #isShell: boolean;
   readonly #files: readonly string[];
 
-  constructor(name: string, call: HookCall, watch: ChangeWatch) {
+  constructor(name: string, call: HookCall, watch: ChangeWatch, watches: ReadonlyMap<string, ChangeWatch>) {
     const { event } = call;
     this.#name = name;
     this.#call = call;
     this.#watch = watch;
+    this.#watches = watches;
     this.#face = call.areasAs(name).face;
     this.#callId = `${name} ${event.tool_use_id}`;
     this.#isShell = shellTools.includes(event.tool_name ?? "");
@@ -176,7 +179,10 @@ class HookSession {
     await this.#evict(earlier);
     if (surplusEdits(holders, taken.length - earlier.length).length > 0) {
       // Committed files go first.
-      await endCleanEdits(this.#face, this.#watch.tree, holders);
+      const trees = Array.from(this.#watches.values(), ({ tree }) => tree).filter(
+        ({ main }) => main === this.#watch.tree.main,
+      );
+      await Promise.all(trees.map(async (tree) => endCleanEdits(this.#face, tree, holders)));
       await this.#evict(surplusEdits(await this.#holders(), 0));
     }
     for (const [at, answer] of answers.entries()) {

@@ -27,7 +27,7 @@ export interface FileStamp {
 export class Worktree {
   readonly root: string;
   /** The same for all worktrees of a repository. */
-  readonly #main: string;
+  readonly main: string;
   /** Prefix of its files' areas. Empty in the main worktree. */
   readonly #prefix: string;
 
@@ -35,7 +35,7 @@ export class Worktree {
   constructor(folder: string) {
     const { root, main = root, worktree } = outerProjectAt(realPath(resolve(folder)));
     this.root = root;
-    this.#main = realPath(main);
+    this.main = realPath(main);
     this.#prefix = worktree === undefined ? "" : `worktree:${worktree}/`;
   }
 
@@ -46,7 +46,7 @@ export class Worktree {
   areaOf(path: string): string | undefined {
     const file = realPath(resolve(this.root, path.replaceAll("\\", "/")));
     const around = new Worktree(file);
-    const owner = around.#main === this.#main ? around : this;
+    const owner = around.main === this.main ? around : this;
     const within = relative(owner.root, file);
     const isOutside = within === ".." || within.startsWith(`..${sep}`) || isAbsolute(within);
     const area = owner.#prefix + within;
