@@ -111,7 +111,7 @@ export interface StatusReport {
   readonly agent: string;
   /** Absent where the frame names no group. */
   readonly status?: GroupStatus;
-  /** The groups hosted there. */
+  /** The groups hosted there. Complete only if the frame names no group. */
   readonly groups: readonly string[];
   readonly agents: readonly AgentAddress[];
   /** Its highest wire version. Absent in version 1, which sends none of the fields below. */

@@ -199,8 +199,11 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
   }
 
   tellStatus(request: number, hub: GroupHub | undefined): void {
+    const report = this.#host.report(hub);
+    // There may be thousands of groups, and a client may ask for each.
+    const groups = hub === undefined ? report.groups : [hub.name];
     this.#send("statusAnswer", hub?.name ?? "", (writer) => {
-      writer.uint32(request).fields(statusReport, this.#host.report(hub));
+      writer.uint32(request).fields(statusReport, { ...report, groups });
     });
   }
 

@@ -11,7 +11,13 @@ import { type ConnectionOptions, hasTimeout, newCommand, withConnection } from "
 import { agentPlaces, credentialsFor, placeOf, startCommand } from "../places.ts";
 import { remotePlace, type AgentPlace } from "../../client/diagnosis/agent-place.ts";
 import { type Tell, withProgress } from "../progress.ts";
-import { queryAgent, queryAgents, answerMsMax, notReachedText } from "../../client/diagnosis/query-agents.ts";
+import {
+  allGroups,
+  queryAgent,
+  queryAgents,
+  answerMsMax,
+  notReachedText,
+} from "../../client/diagnosis/query-agents.ts";
 import { probeDisk, diskFindings } from "./disk.ts";
 import { type Finding, Findings, names } from "../../client/diagnosis/findings.ts";
 import { grouped } from "../../platform/grouped.ts";
@@ -86,7 +92,7 @@ async function examine(options: DoctorOptions, timeoutMs: number, tell: Tell): P
   const { places, others } = placesOf(options, folders);
   const isHere = (id: string): boolean => folders.some((folder) => folder.id === id);
   // An agent counts as local even if its folder is missing, so that it is not reported twice.
-  const views = (await queryAgents(places, timeoutMs, { others })).map((view) =>
+  const views = (await queryAgents(places, timeoutMs, { group: allGroups, others })).map((view) =>
     isHere(view.id) ? { ...view, isLocal: true } : view,
   );
   findings.push(...clusterFindings(views, startCommand(folders)));

@@ -17,6 +17,10 @@ export const answerMsMax = 1500;
 /** An agent may host thousands of groups; we query this many at a time. */
 const groupsAtOnce = 32;
 
+/** Asks for the status of every group. With thousands of groups, that takes seconds. */
+export const allGroups: unique symbol = Symbol("all groups");
+type Asked = string | typeof allGroups;
+
 /** One agent's answer, or why there is none. */
 export interface AgentView {
   readonly id: string;
@@ -39,8 +43,8 @@ export interface AgentView {
 }
 
 interface QueryOptions {
-  /** Ask for the status of this group only. Default: all groups. */
-  readonly group?: string;
+  /** Ask for the status of this group only. Default: the first `groupsAtOnce` groups. */
+  readonly group?: Asked;
   /** Agents to ask if none of the first answers. */
   readonly others?: readonly AgentPlace[];
 }
@@ -72,7 +76,7 @@ export async function queryAgents(
 async function queryTransitively(
   places: readonly AgentPlace[],
   timeoutMs: number,
-  group: string | undefined,
+  group: Asked | undefined,
 ): Promise<readonly AgentView[]> {
   const found = new Map<string, AgentView>();
   const tried = new Set<string>();
@@ -115,8 +119,8 @@ export function newestOf(views: readonly AgentView[], group: string): GroupStatu
     .toSorted((a, b) => b.committed - a.committed)[0];
 }
 
-/** Opens its own connection for the question. `group`: ask only for this group's status. */
-export async function queryAgent(place: AgentPlace, timeoutMs: number, group?: string): Promise<AgentView> {
+/** Opens its own connection for the question. `group`: as in {@link QueryOptions}. */
+export async function queryAgent(place: AgentPlace, timeoutMs: number, group?: Asked): Promise<AgentView> {
   const { address, dataFolder, note } = place;
   const about = { address, isLocal: dataFolder !== undefined, note };
   const nothing = { ...about, id: place.id ?? address, report: undefined, groups: new Map(), aheadMs: 0 };
@@ -128,7 +132,10 @@ export async function queryAgent(place: AgentPlace, timeoutMs: number, group?: s
       connectTimeoutMs: timeoutMs,
     });
     const aheadMs = clockAheadMs(report.wallMs, askedAtMs, Date.now());
-    const names = group === undefined ? report.groups : [group];
+    const names =
+      typeof group === "string"
+        ? [group]
+        : report.groups.slice(0, group === allGroups ? Infinity : groupsAtOnce);
     const statuses: (GroupStatus | undefined)[] = [];
     while (statuses.length < names.length) {
       const some = names.slice(statuses.length, statuses.length + groupsAtOnce);
