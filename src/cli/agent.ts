@@ -21,6 +21,7 @@ import { addressFrom, collected, newCommand, timeUpTo, wholeNumber } from "./opt
 import type { Logger } from "../platform/logger.ts";
 import { withDatabaseDefault } from "./in-database.ts";
 import { setAgentFlags } from "./start/engine-flags.ts";
+import { keepTicksFast } from "./start/fast-ticks.ts";
 
 type PassedOn =
   | "keys"
@@ -127,6 +128,7 @@ export async function runAgent(options: AgentOptions, context: CommandContext): 
 
 async function runFor(parent: Parent, options: AgentOptions, context: CommandContext): Promise<ExitCode> {
   setAgentFlags();
+  keepTicksFast();
   const { gossip, electionTimeout, ...given } = options;
   const tuned = {
     ...given,
