@@ -6,7 +6,7 @@ import { QuorateError } from "../core/errors.ts";
 import { microsFromMs, type AgentId, type GroupName, type Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { membersOf } from "../core/members.ts";
-import type { Clock } from "../driver/world.ts";
+import type { Clock, Scheduler } from "../driver/world.ts";
 import { systemClock } from "../platform/clock.ts";
 import type {
   CampaignResult,
@@ -53,9 +53,12 @@ class Listener implements Subscriber {
   }
 }
 
-function hosted(clock: Clock = systemClock): { group: FakeGroup; hub: GroupHub } {
+function hosted(
+  clock: Clock = systemClock,
+  tasks: Scheduler = scheduler,
+): { group: FakeGroup; hub: GroupHub } {
   const group = new FakeGroup();
-  const hub = new GroupHub("main" as GroupName, clock, scheduler);
+  const hub = new GroupHub("main" as GroupName, clock, tasks);
   group.observer = hub;
   hub.attach(group);
   return { group, hub };
@@ -258,7 +261,11 @@ describe("long polls for changes and entries", () => {
 
   test("a waiter without changes gets the applied index on cancel, or with the first entry after a while", async () => {
     const now = { monotonic: 0 as Micros, wall: 0 as Micros };
-    const { group, hub } = hosted({ monotonic: () => now.monotonic, wall: () => now.wall });
+    // No timer fires, so only an entry can wake the waiter.
+    const { group, hub } = hosted(
+      { monotonic: () => now.monotonic, wall: () => now.wall },
+      { soon: setImmediate, at: () => () => {} },
+    );
     const got: ChangesResult[] = [];
     const passed: number[] = [];
     const cancel = hub.changes(
