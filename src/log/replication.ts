@@ -30,11 +30,12 @@ export function replicate(state: LogState, leading: LeaderState): void {
   for (const peer of leading.peers.values()) replicateTo(state, leading, peer);
 }
 
-/** Sends the deferred appends that are due. */
+/** Sends the deferred appends and commit indexes that are due. */
 export function sendDeferred(state: LogState, leading: LeaderState): void {
   if (state.now.monotonic < leading.deferredUntil) return;
   leading.deferredUntil = never;
   replicate(state, leading);
+  for (const peer of leading.peers.values()) sendCommit(state, leading, peer);
 }
 
 /** Callers or a leadership transfer wait for that member, so its appends must not be deferred. */
@@ -45,6 +46,7 @@ export function stopDeferring(state: LogState, id: AgentId): void {
   if (peer === undefined) return;
   beEager(state, peer);
   replicateTo(state, role, peer);
+  sendCommit(state, role, peer);
 }
 
 function replicateTo(state: LogState, leading: LeaderState, peer: Progress): void {
@@ -183,10 +185,11 @@ function noteCommitSent(state: LogState, peer: Progress, reaches: LogIndex): voi
  * Sends a peer the new commit index, unless an append just did. Under load this waits for the next append (`lazy`), to save
  * messages. It is urgent only if the peer forwarded commands that are now committed, since its callers wait.
  */
-function sendCommit(state: LogState, peer: Progress): void {
+function sendCommit(state: LogState, leading: LeaderState, peer: Progress): void {
   const commit = peer.matched < state.commitIndex ? peer.matched : state.commitIndex;
   if (commit <= peer.commitSent) return;
   const channel = peer.forwardedThrough > peer.commitSent ? "urgent" : "lazy";
+  if (channel === "lazy" && deferAppend(state, leading, peer)) return;
   peer.commitSent = commit;
   state.send(peer.id, { kind: "commit", term: state.term, commit }, channel);
 }
@@ -205,7 +208,7 @@ export function advanceCommitIndex(state: LogState, leading: LeaderState): void 
   leading.committedBytes = state.log.bytesThrough(index);
   for (const peer of leading.peers.values()) {
     replicateTo(state, leading, peer);
-    sendCommit(state, peer);
+    sendCommit(state, leading, peer);
   }
 }
 
@@ -227,7 +230,7 @@ export function receiveMatched(
   if (!peer.isSpare) advanceCommitIndex(state, leading);
   replicateTo(state, leading, peer);
   sendEntryToCompare(state, leading, peer);
-  sendCommit(state, peer);
+  sendCommit(state, leading, peer);
   if (leading.transfer?.to === peer.id) sendCampaignNow(state, leading, peer);
 }
 

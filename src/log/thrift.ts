@@ -13,7 +13,7 @@ import type { LeaderState, LogState } from "./state.ts";
 /** A larger batch saves nothing more. */
 const deferredBytesMax = 64 * 1024;
 
-/** True: the peer's next append waits, and the leader wakes when it is due. */
+/** True: the peer's next append or commit index waits, and the leader wakes when it is due. */
 export function deferAppend(state: LogState, leading: LeaderState, peer: Progress): boolean {
   // A peer of another priority may be the preferred successor, which needs the whole log to win.
   if (!peer.isSpare || peer.priority !== state.priority) return false;

@@ -3,10 +3,10 @@ import { describe, expect, test } from "vitest";
 import { logThrift } from "../options.ts";
 import { type ClusterOptions, TestCluster, texts } from "./test-cluster.ts";
 
-/** Returns the number of appends that each follower got. */
-function write(cluster: TestCluster, count: number, text = "x"): number[] {
+/** Returns the number of messages of this kind that each follower got. */
+function write(cluster: TestCluster, count: number, text = "x", kind = "append"): number[] {
   const receivers: string[] = [];
-  cluster.onSent = ({ to, message }) => void (message.kind === "append" && receivers.push(to));
+  cluster.onSent = ({ to, message }) => void (message.kind === kind && receivers.push(to));
   for (let done = 0; done < count; done++) {
     cluster.run(1);
     cluster.propose(cluster.agent(1), text);
@@ -43,6 +43,17 @@ describe("R29: a spare follower", () => {
     expect(lagOf(cluster, 3)).toBeGreaterThan(0);
     cluster.run(10);
     expect(lagOf(cluster, 3)).toBe(0);
+  });
+
+  test("is not woken for the commit index, and knows it 10 ms after its last append", () => {
+    const cluster = busy();
+    const { core } = cluster.agent(3);
+    expect(write(cluster, 30, "x", "commit")).toEqual([30, 0]);
+    // End with a write that it gets at once, and acknowledges after the commit.
+    cluster.run(15);
+    write(cluster, 1);
+    cluster.run(10);
+    expect(core.commitIndex).toBe(cluster.agent(1).core.lastIndex);
   });
 
   test("takes the place of a follower that stalls", () => {

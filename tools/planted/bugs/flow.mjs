@@ -205,4 +205,14 @@ export const flowBugs = [
     test: "src/log/cluster/thrift.test.ts",
     title: "takes the place of a follower that stalls",
   },
+  {
+    pitfall: 22,
+    bug: "a deferred commit index waits for the next heartbeat",
+    file: "src/log/replication.ts",
+    text: "for (const peer of leading.peers.values()) sendCommit(state, leading, peer);",
+    becomes: "",
+    unseen: "it costs time, and nothing else",
+    test: "src/log/cluster/thrift.test.ts",
+    title: "is not woken for the commit index, and knows it 10 ms after its last append",
+  },
 ];
