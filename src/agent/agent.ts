@@ -314,6 +314,11 @@ export class AgentRuntime {
     );
   }
 
+  /** Calls will come from an immediate that waits already. Their turn then follows it directly. */
+  expectCalls(): void {
+    this.#checked.scheduler.expectTasks();
+  }
+
   /** Asks the other members to repair this agent's member of a group. False if no other agent is known. */
   repair(group: GroupName, out: ((removedAt: LogEnd) => void) | undefined): boolean {
     const { logger, asker } = this.#checked;

@@ -102,6 +102,33 @@ describe("the scheduler", () => {
     expect(order).toEqual(["a", "b", "c"]);
   });
 
+  test("an early task overtakes immediates, but not a waiting batch, and can't starve the loop", async () => {
+    const scheduler = new LoopScheduler();
+    const order: string[] = [];
+    await new Promise<void>((resolve) => {
+      setImmediate(() => {
+        order.push("b");
+        scheduler.early(resolve);
+        process.nextTick(() => order.push("c"));
+      });
+      scheduler.early(() => {
+        order.push("a");
+        scheduler.early(() => order.push("d"));
+      });
+      order.push("now");
+    });
+    expect(order).toEqual(["now", "a", "b", "c", "d"]);
+  });
+
+  test("an expected task runs in the same iteration of the event loop", async () => {
+    const scheduler = new LoopScheduler();
+    const order: string[] = [];
+    setImmediate(() => scheduler.soon(() => order.push("expected")));
+    scheduler.expectTasks();
+    await new Promise(setImmediate);
+    expect(order).toEqual(["expected"]);
+  });
+
   test("afterBatch runs after the current batch, or after the next one if none is running", async () => {
     const scheduler = new LoopScheduler();
     const order: string[] = [];

@@ -173,7 +173,7 @@ export class Driver {
     const runner = this.#groups.get(group);
     if (runner === undefined) return;
     this.#inputs.push({ group: runner, from, message });
-    this.#requestTurn();
+    this.#requestEarlyTurn();
   }
 
   /** A pulse of that agent, which belongs to no group. */
@@ -353,6 +353,18 @@ export class Driver {
     this.#o.scheduler.soon(this.#turn);
   }
 
+  /**
+   * For messages and syncs: they come in batches already, and a write waits for each. But if a deadline has passed, we may have
+   * stalled. Then we hear all peers before we take any for silent (D6).
+   */
+  #requestEarlyTurn(): void {
+    if (this.#turnRequested) return;
+    const { scheduler, clock } = this.#o;
+    if (scheduler.early === undefined || this.#earliest <= clock.monotonic()) return this.#requestTurn();
+    this.#turnRequested = true;
+    scheduler.early(this.#turn);
+  }
+
   #readClock(): void {
     const monotonic = this.#o.clock.monotonic();
     assert(monotonic >= this.#now.monotonic, "the monotonic clock never goes back");
@@ -386,7 +398,10 @@ export class Driver {
   // ── the journal, and the end ──
 
   #durable(name: GroupName, through: RecordNumber): void {
-    if (this.#state === "running") this.#groups.get(name)?.durable(through);
+    const group = this.#groups.get(name);
+    if (this.#state !== "running" || group === undefined) return;
+    this.#requestEarlyTurn();
+    group.durable(through);
   }
 
   #fail(thrown: unknown): void {

@@ -344,6 +344,7 @@ export class World {
   readonly told: string[] = [];
   /** Network flushes; the journal counts its own. */
   flushes = 0;
+  earlyTurns = 0;
   flushed: () => void = () => {};
   journal!: TestJournal;
   core!: ScriptedCore;
@@ -364,6 +365,10 @@ export class World {
       clock: { monotonic: () => this.time as Micros, wall: () => (this.time + 1e15) as Micros },
       scheduler: {
         soon: (task) => this.soon.push(task),
+        early: (task) => {
+          this.earlyTurns += 1;
+          this.soon.push(task);
+        },
         at: (at, task) => {
           const timer = { at, task, cancelled: false };
           this.timers.push(timer);

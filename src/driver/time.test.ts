@@ -26,6 +26,17 @@ describe("time", () => {
     expect(world.core.heard).toHaveLength(2);
   });
 
+  it("D6: a message gets an early turn, unless a deadline has passed", () => {
+    const world = new World().host();
+    world.settle();
+    world.say("in time");
+    world.settle();
+    expect(world.earlyTurns).toBe(1);
+    world.time = 9000;
+    world.say("after a stall");
+    expect([world.earlyTurns, world.soon.length]).toEqual([1, 1]);
+  });
+
   it("D5: a deadline that moves later leaves the timer alone; it fires early and is armed again", () => {
     const world = new World().host();
     world.settle();

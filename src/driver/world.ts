@@ -18,6 +18,8 @@ export interface Clock {
 export interface Scheduler {
   /** Runs `task` after the inputs that are already waiting (`setImmediate`), so that one turn takes them all. Never synchronously. */
   soon(task: () => void): void;
+  /** Like `soon`, but may run `task` before other waiting inputs, as soon as the current one is handled. Default: `soon`. */
+  early?(task: () => void): void;
   /** Runs `task` at that monotonic time or later, never synchronously. Returns a function that cancels it. */
   at(instant: Micros, task: () => void): () => void;
 }

@@ -35,7 +35,7 @@ interface Guest {
 export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visitor) => void {
   const callers = new Callers(agent);
   const guests = new Map<Socket, Guest>();
-  const scheduler = new LoopScheduler();
+  const inBatch = batching(agent);
   const options = {
     maxHeaderSize: 16_384,
     headersTimeout: limits.handshakeMsMax,
@@ -66,9 +66,7 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
     response.on("close", () => {
       if (waiting.includes(response)) waiting.splice(waiting.indexOf(response), 1);
     });
-    // We serve the requests of all connections together, after Node has parsed them. Most bodies are complete by then, and their commands
-    // leave as one batch.
-    if (before === undefined) return scheduler.soon(() => serve(request, response, guest));
+    if (before === undefined) return inBatch(() => serve(request, response, guest));
     // Pipelined requests take effect in their order (RFC 9112, section 9.3.2).
     before.once("close", () => {
       if (request.socket.writable) serve(request, response, guest);
@@ -100,6 +98,18 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
     socket.once("close", () => leave(socket));
     socket.allowHalfOpen = true;
     server.emit("connection", socket);
+  };
+}
+
+/**
+ * We serve the requests of all connections together, after Node has parsed them. Most bodies are complete by then. The agent's turn
+ * follows at once, and takes their commands as one batch.
+ */
+function batching(agent: AgentRuntime): (serve: () => void) => void {
+  const scheduler = new LoopScheduler();
+  return (serve) => {
+    scheduler.soon(serve);
+    agent.expectCalls();
   };
 }
 

@@ -17,6 +17,9 @@ export class LoopScheduler implements Scheduler {
   readonly #clock: Clock;
   readonly #timers = new Set<NodeJS.Timeout>();
   readonly #run = (): void => this.#runTasks();
+  readonly #runEarly = (): void => {
+    if (this.#immediate === undefined) this.#runTasks();
+  };
   #tasks = new Queue<() => void>();
   /** Tasks for the end of the current batch, or of the next one if none runs. */
   #afterBatch = new Queue<() => void>();
@@ -33,6 +36,18 @@ export class LoopScheduler implements Scheduler {
   /** All waiting tasks run in one `setImmediate`. Tasks added by these run in the next one. */
   soon(task: () => void): void {
     this.#tasks.push(task);
+    if (this.#immediate === undefined) this.#arm();
+  }
+
+  /** Runs `task` in the next tick, which is sooner and cheaper. Like `soon` if a batch runs or waits, so that I/O can't starve. */
+  early(task: () => void): void {
+    if (this.#isRunning || this.#immediate !== undefined) return this.soon(task);
+    this.#tasks.push(task);
+    process.nextTick(this.#runEarly);
+  }
+
+  /** Reserves the next batch its place in the event loop. Tasks from earlier immediates then run in the same iteration. */
+  expectTasks(): void {
     if (this.#immediate === undefined) this.#arm();
   }
 
