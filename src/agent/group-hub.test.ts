@@ -53,10 +53,7 @@ class Listener implements Subscriber {
   }
 }
 
-function hosted(
-  clock: Clock = systemClock,
-  tasks: Scheduler = scheduler,
-): { group: FakeGroup; hub: GroupHub } {
+function hosted(clock: Clock = systemClock, tasks: Scheduler = scheduler) {
   const group = new FakeGroup();
   const hub = new GroupHub("main" as GroupName, clock, tasks);
   group.observer = hub;
@@ -260,12 +257,8 @@ describe("long polls for changes and entries", () => {
   });
 
   test("a waiter without changes gets the applied index on cancel, or with the first entry after a while", async () => {
-    const now = { monotonic: 0 as Micros, wall: 0 as Micros };
-    // No timer fires, so only an entry can wake the waiter.
-    const { group, hub } = hosted(
-      { monotonic: () => now.monotonic, wall: () => now.wall },
-      { soon: setImmediate, at: () => () => {} },
-    );
+    const clock = { ...systemClock, monotonic: () => 0 as Micros };
+    const { group, hub } = hosted(clock, { soon: setImmediate, at: () => () => {} }); // No timer fires.
     const got: ChangesResult[] = [];
     const passed: number[] = [];
     const cancel = hub.changes(
@@ -284,7 +277,7 @@ describe("long polls for changes and entries", () => {
     expect(passed).toEqual([2]);
     hub.changes(question, 1, (changes) => got.push(changes));
     await turn();
-    now.monotonic = microsFromMs(2000);
+    clock.monotonic = () => microsFromMs(2000);
     await turn();
     expect(got).toEqual([]);
     group.apply(1, 3, answer);
