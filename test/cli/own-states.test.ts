@@ -121,6 +121,16 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
     });
   });
 
+  test("`doctor` checks the journal of the program's agent, and finds no problem", async () => {
+    const { place, run } = setUp();
+    await run("old", async (agent) => {
+      await add(agent);
+      const found = await place.json(["doctor", "--data", "old"]);
+      expect(found).toMatchObject({ problems: 0 });
+      expect(JSON.stringify(found)).toContain("its journal is sound");
+    });
+  });
+
   test("HTTP and `log` go by the kinds of states and by the groups of the folder", async () => {
     const { place, run } = setUp();
     const get = async ({ address }: Running, path: string) => fetch(`http://${address}${path}?group=shop`);

@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import type { Command } from "commander";
 
 import { dataFolderName, findDataFolder } from "../../client/find-socket.ts";
-import { agentFoldersIn, readAgents, type AgentFolder } from "../cluster/cluster-folder.ts";
+import { agentFoldersIn, clusterFileIn, readAgents, type AgentFolder } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
 import { exitCodes, refusal } from "../failure.ts";
 import { unlessInterrupted } from "../interrupts.ts";
@@ -22,7 +22,7 @@ import { probeDisk, diskFindings } from "./disk.ts";
 import { type Finding, Findings, names } from "../../client/diagnosis/findings.ts";
 import { grouped } from "../../platform/grouped.ts";
 import { countsOf, pageLines } from "./printed-findings.ts";
-import { findDataProblem, folderFindings } from "./folder.ts";
+import { embeddedFindings, findDataProblem, folderFindings } from "./folder.ts";
 import { accusationLine, evidenceIn } from "../proofs/evidence.ts";
 import { programFindings, watchClocks, clockFindings } from "./here.ts";
 import { clusterFindings } from "./cluster.ts";
@@ -109,6 +109,10 @@ async function lossFindings(folder: AgentFolder, timeoutMs: number): Promise<rea
   const { id, address, dataFolder, lost, isElsewhere } = folder;
   const found = new Findings(id);
   if (isElsewhere !== true) {
+    // If other folders know its address, `quorate` made it.
+    const mayBeEmbedded = address === "" && !existsSync(clusterFileIn(dataFolder));
+    const running = mayBeEmbedded ? (await queryAgent(placeOf(folder), timeoutMs)).report : undefined;
+    if (running !== undefined) return embeddedFindings({ ...folder, id: running.agent });
     findDataProblem(found, lost);
     return found.list;
   }

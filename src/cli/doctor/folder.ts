@@ -47,6 +47,19 @@ export async function folderFindings(place: FolderPlace, timeoutMs: number): Pro
   return found.list;
 }
 
+/** For a running agent whose folder has no `cluster.json`, like those of `Agent.init`. Its program knows its address and peers. */
+export async function embeddedFindings({ id, dataFolder }: FolderPlace): Promise<readonly Finding[]> {
+  const found = new Findings(id);
+  found.warning(
+    `${dataFolder} has no cluster.json, so \`quorate agent\` can't start it`,
+    "That is right if your own program starts it. Otherwise restore that file.",
+  );
+  checkPermissions(found, dataFolder);
+  checkCredentials(found, id, dataFolder);
+  await checkDisk(found, dataFolder);
+  return found.list;
+}
+
 /** Reports an error about missing or unreadable data. */
 export function findDataProblem(found: Findings, error: unknown, more = ""): void {
   const { code, message, hint } = failureFrom(error);
