@@ -199,7 +199,7 @@ const declared = {
   motionTextBytesMax: 4096, // 4 KiB
   /** state: How long a motion may be open: 30 days. Longer: `BAD_OPTION`. */
   motionMsMax: 2_592_000_000,
-  /** state: Rows of all queues in one state: three per task, and one more for its key and for each task that it waits for. More: `REJECTED`. */
+  /** state: Rows of all queues in one state: three per task, and one more for its key and for each task that it waits for. A queue takes one; after its last worker has died, until queues are listed. More: `REJECTED`. */
   queueRowsMax: 1_000_000,
   /** state: Idle workers of one queue that are told of new tasks. Others ask every ten seconds. */
   queueWaitersMax: 100,
@@ -225,7 +225,7 @@ const declared = {
   kindsOfStateMax: 1024,
 
   // ── snapshots ──
-  /** agent: Applied bytes after which a snapshot is taken and the log compacted. The threshold is at least the last snapshot's size, plus up to half as jitter. */
+  /** agent: Applied bytes after which a snapshot is taken and the log compacted. The threshold is at least the last snapshot's size, plus up to half as jitter. Until then, each sync takes about 150 bytes of memory. */
   snapshotLogBytes: 33_554_432, // 32 MiB
   /** wire, disk: The unit in which a snapshot is written, sent and read. */
   snapshotPieceBytesMax: 262_144, // 256 KiB

@@ -125,7 +125,9 @@ export function queueFace<V extends Json>(client: GroupClient, machine: string):
     get,
     list: async (call) => {
       const read = checkRead(call);
-      return Promise.all((await table.list(read)).map(async (queue) => noticed(table, queue, read)));
+      const all = await table.list(read);
+      if (read.at !== "local") await removeAbandoned(table, all, read);
+      return Promise.all(all.filter(isInUse).map(async (queue) => noticed(table, queue, read)));
     },
     find: async (queue, id, call) => {
       const argument = { name: table.named(queue), id: checkToken(id, "id") };
@@ -211,6 +213,20 @@ async function noticed(table: Table, seen: QueueState, { at, ...wait }: CheckedR
     if (delayed + claimed - queue.delayed - queue.claimed < limits.tasksDuePerCommandMax) break;
   }
   return queue;
+}
+
+function isInUse({ ready, delayed, blocked, claimed, dead, waiting }: QueueState): boolean {
+  return ready + delayed + blocked + claimed + dead + waiting > 0;
+}
+
+/** One listing removes at most this many. */
+const abandonedMax = 100;
+
+/** A worker that died while it waited leaves its empty queue behind, until a command names that queue. */
+async function removeAbandoned(table: Table, all: readonly QueueState[], read: CheckedRead): Promise<void> {
+  const abandoned = all.filter((queue) => !isInUse(queue)).slice(0, abandonedMax);
+  const wait = { timeoutMs: read.timeoutMs / 2, signal: read.signal };
+  await Promise.allSettled(abandoned.map(async ({ name }) => table.commandToRead("look", { name }, wait)));
 }
 
 function checkAfter(after: unknown = []): readonly number[] {

@@ -7,6 +7,8 @@ import { describe, expect, it } from "vitest";
 import { QuorateError } from "../core/errors.ts";
 import { Prng } from "../core/prng.ts";
 import type { Task } from "./held-task.ts";
+import { checkRead } from "./options.ts";
+import { TableClient } from "./table-client.ts";
 import { queueFace, type QueueFace } from "./queue-face.ts";
 import { queueParts, TableMachine } from "../state/index.ts";
 import { type Participant, SmallWorld } from "./test-world.ts";
@@ -319,6 +321,20 @@ describe("a task", () => {
     expect(await during(100, bob.queues.deadLetters("mail"))).toMatchObject([{ value: "a letter" }]);
     expect(await during(100, bob.queues.list())).toMatchObject([{ claimed: 0, dead: 1 }]);
   });
+});
+
+it("a listing removes the empty queue of a worker that died while it waited", async () => {
+  const { small, join, during } = world();
+  const [ann, bob] = [join("ann"), join("bob")];
+  void ann.queues.claim("replies", long);
+  await small.pass(100);
+  expect(await during(100, bob.queues.list())).toMatchObject([{ name: "replies", waiting: 1 }]);
+  ann.isStopped = true;
+  await small.pass(60_000);
+  await during(100, bob.queues.enqueue("mail", "a letter"));
+  expect(await during(100, bob.queues.list())).toMatchObject([{ name: "mail" }]);
+  const rows = new TableClient(bob.client, "queues", { of: "queue" }).list(checkRead(undefined));
+  expect(await during(100, rows)).toMatchObject([{ name: "mail" }]);
 });
 
 describe("many workers", () => {
