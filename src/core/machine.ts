@@ -72,6 +72,8 @@ export interface StateMachine<Command, Answer, Question, Reply> {
   readonly replies: Codec<Reply>;
   /** Changes the state. Throwing rejects the command deterministically: the caller gets `REJECTED`, and the state must be unchanged. */
   apply(command: Command, context: ApplyContext): Answer;
+  /** Whether this answer says that the command was turned down, like a failed comparison. Only for showing the log. */
+  isDeclined?(answer: Answer, command: Command): boolean;
   /**
    * Logged time may have jumped: there is a new leader, or the leader's clock was set. It is `time` now, in the milliseconds
    * of `ApplyContext`. Between two commands without such a call, logged time runs like one machine's monotonic clock. Across

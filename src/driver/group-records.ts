@@ -85,7 +85,8 @@ function* recordsFrom(
 function withEffects({ options }: GroupRunner, { first, last, bytes }: Run): AppliedRun {
   const withoutEffect: LogIndex[] = [];
   for (let index = first; index <= last; index++) {
-    if (!options.state.tookEffect(index)) withoutEffect.push(index);
+    if (!options.state.tookEffect(index) || options.state.wasDeclined?.(index) === true)
+      withoutEffect.push(index);
   }
   return { first, last, bytes, withoutEffect };
 }

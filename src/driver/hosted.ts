@@ -74,6 +74,8 @@ export interface AppliedState {
   query(question: Uint8Array): Uint8Array;
   /** False for an applied entry without effect: a repeated, out-of-order or rejected command. */
   tookEffect(index: LogIndex): boolean;
+  /** True for a command that its machine turned down, like a failed comparison. */
+  wasDeclined?(index: LogIndex): boolean;
   changes(filter: Uint8Array, from: number, changesMax: number): Changes;
   digest(): Uint8Array;
   /** The current state in pieces. Entries applied while they are read do not change them. */

@@ -34,7 +34,7 @@ export interface LoggedCommand {
   readonly names: readonly string[];
   /** The role that a grant sets. `none` is a revocation. */
   readonly role?: string;
-  /** False if it was denied, rejected or a duplicate. After a restart, an agent may remember only the denials. */
+  /** False if it was denied, rejected, a duplicate, or turned down like a failed comparison. After a restart, an agent may remember only the denials. */
   readonly applied: boolean;
 }
 

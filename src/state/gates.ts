@@ -108,6 +108,25 @@ export const gateParts: TableMachineParts = {
     command === "setRule" ||
     command === "removeRule" ||
     (command === "forget" && ruleFor(table, fields.name("name")) !== undefined),
+  declines: {
+    enter: [
+      "argumentsDiffer",
+      "approversDiffer",
+      "alreadyRan",
+      "running",
+      "inDoubt",
+      "refused",
+      "showArguments",
+    ],
+    renew: ["lost"],
+    finish: ["lost"],
+    doubt: ["lost"],
+    withdraw: ["lost"],
+    approve: ["notAsked", "argumentsDiffer"],
+    refuse: [false],
+    forget: [false],
+    resolve: ["running", "noDoubt"],
+  },
   queries: {
     get: (table, fields, clock) => {
       const name = fields.name("name");

@@ -94,6 +94,10 @@ export class MapMachine implements StateMachine<MapCommand, MapAnswer, MapQuesti
     }
   }
 
+  isDeclined({ kind }: MapAnswer): boolean {
+    return kind === "conflict" || kind === "conflicts" || kind === "absent";
+  }
+
   query(question: MapQuestion): MapReply {
     switch (question.kind) {
       case "get": {

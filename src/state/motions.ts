@@ -67,6 +67,11 @@ export const motionParts: TableMachineParts = {
   // Groups under the first rules get this machine when they upgrade.
   since: [2],
   commands: { open, cast, close, forget, look },
+  declines: {
+    open: ["argumentsDiffer"],
+    forget: [false],
+    cast: ["noMotion", "noVoter", "closed", "sign", "badBallot", "stale"],
+  },
   queries: {
     get: (table, fields, clock) => {
       const name = fields.name("name");

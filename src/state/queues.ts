@@ -124,6 +124,14 @@ export const queueParts: TableMachineParts = {
       : [];
     return [name, ...ids.flatMap((id) => findTask(table, name, Number(id))?.queue ?? [])];
   },
+  declines: {
+    extend: ["lost"],
+    acknowledge: ["lost"],
+    giveBack: ["lost"],
+    decline: ["lost"],
+    retry: ["absent"],
+    remove: ["absent"],
+  },
   queries: {
     get: (table, fields, clock) => {
       const name = fields.name("name");

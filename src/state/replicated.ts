@@ -104,6 +104,8 @@ export class ReplicatedState {
   #sessions = new Sessions();
   #requestIds = new RequestIds();
   #skipped = new SkippedEntries();
+  /** Apart, because there may be many: they must not make us forget a repeat. */
+  #declined = new SkippedEntries();
   readonly #cursor = new EnvelopeCursor();
   readonly #context = new EntryContext();
   readonly #hash = emptyHash();
@@ -184,6 +186,11 @@ export class ReplicatedState {
    */
   tookEffect(index: number): boolean {
     return !this.#skipped.has(index) && !this.access.wasDenied(index);
+  }
+
+  /** Whether a machine turned the command down. Remembered within the same limits as in `tookEffect`. */
+  wasDeclined(index: number): boolean {
+    return this.#declined.has(index);
   }
 
   /**
@@ -276,6 +283,7 @@ export class ReplicatedState {
     this.#sessions = sessions;
     this.#requestIds = requestIds;
     this.#skipped = new SkippedEntries();
+    this.#declined = new SkippedEntries();
     this.lackedKind = undefined;
     this.access.changed();
   }
@@ -473,6 +481,7 @@ export class ReplicatedState {
           : commands.decodeAt(bytes, from, to);
       const answer: unknown = machine.apply(command, this.#context);
       named.isUsed = true;
+      if (machine.isDeclined?.(answer, command) === true) this.#declined.add(index);
       if (named.name === accessMachine) this.access.changed();
       const writer = this.#answers.begin("answered", index);
       machine.answers.write(answer, writer);

@@ -29,6 +29,7 @@ export const statementParts: TableMachineParts = {
   version: 1,
   since: [2],
   commands: { attest, revoke, addKey, look },
+  declines: { attest: ["stale"], revoke: [false] },
   queries: {
     explain,
     words: wordsOf,

@@ -63,6 +63,8 @@ export type TableCommand = (table: Table, fields: Fields, context: TableContext)
 export type TableQuery = (table: Table, fields: Fields, clock: TableClock) => Json;
 
 export interface TableMachineParts {
+  /** By command: the answers, or their kinds, that turn it down. */
+  readonly declines?: Readonly<Record<string, readonly (string | false)[]>>;
   readonly version: number;
   /**
    * For each version from 1 on, the number of the common rules (`core/rules.ts`) that introduced it. A group that
@@ -281,6 +283,11 @@ export class TableMachine implements CallMachine {
     // Write the head now, so that the number of rows does not depend on when an agent takes a digest or snapshot.
     if (head.time === 0) this.#writeHead();
     return answer;
+  }
+
+  isDeclined(answer: Json, { name }: MachineCall): boolean {
+    const kinds: readonly unknown[] | undefined = this.parts.declines?.[name];
+    return kinds?.includes((answer as { readonly kind?: Json } | null)?.kind ?? answer) === true;
   }
 
   query({ name, argument }: MachineCall): Json {
