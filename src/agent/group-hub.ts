@@ -31,6 +31,7 @@ import type { Order, OrderResult } from "../driver/orders.ts";
 import type { Clock, Scheduler } from "../driver/world.ts";
 import type { ReadAt } from "../net/requests.ts";
 import { ChangeWaiters } from "./change-waiters.ts";
+import { CommitTimes } from "./commit-times.ts";
 import { GroupBackups, type BackupResult } from "./group-backups.ts";
 import { decodeAnchor, decodeMembers } from "../log/fields.ts";
 import type { LogEnd } from "../log/messages.ts";
@@ -115,6 +116,7 @@ export class GroupHub implements GroupObserver {
   readonly name: GroupName;
   /** The kind of each state, by its name. Undefined for custom machines. */
   readonly kinds: ReadonlyMap<string, StockKind | undefined>;
+  readonly commitTimes: CommitTimes = new CommitTimes();
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   readonly #events: HubEvents;
@@ -240,6 +242,7 @@ export class GroupHub implements GroupObserver {
     if (this.#access !== undefined && this.#access.revision !== this.#accessRevision) this.#accessChanged();
     const session = entrySession(bytes, offset);
     const sequence = entrySequence(bytes, offset);
+    this.commitTimes.applied(session, sequence, this.#clock);
     const routes = this.#subscribers.on(routeOf(session, sequence));
     if (routes === undefined || this.#problem !== undefined) return;
     for (const subscriber of routes) subscriber.answered(session, sequence, answer);
@@ -354,7 +357,9 @@ export class GroupHub implements GroupObserver {
       admitted.push(command);
     }
     const { onlyAsLeader = false, tracked = false } = options;
-    if (admitted.length > 0) this.#hosted.propose(admitted, { onlyAsLeader, tracked });
+    if (admitted.length === 0) return;
+    this.commitTimes.proposed(admitted[0]!, this.#clock);
+    this.#hosted.propose(admitted, { onlyAsLeader, tracked });
   }
 
   /** Holds back a session request from a client without a role until we have caught up: it may just have been granted one. */

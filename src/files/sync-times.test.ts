@@ -40,7 +40,7 @@ test("a waiting callback is called once: at once if a sync is in progress, other
 test("the histogram counts each sync in the first bucket that it fits into", () => {
   const times = new SyncTimes();
   for (const ms of [0.1, 0.2, 1000, 1001]) times.add(ms);
-  const { counts, sumMs } = times.histogram();
+  const { counts, sumMs } = times.histogram;
   expect([counts.length, counts.slice(0, 2), counts.slice(-2), sumMs]).toEqual([13, [1, 1], [1, 1], 2001.3]);
 });
 

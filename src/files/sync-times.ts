@@ -1,5 +1,6 @@
 /** Measures how long the recent syncs of a disk took. */
 import { limits } from "../core/limits.ts";
+import { Histogram } from "../platform/histogram.ts";
 
 export interface SyncReport {
   /** Number of syncs in the report. */
@@ -10,15 +11,6 @@ export interface SyncReport {
   readonly maxMs: number;
 }
 
-/** All syncs since the agent started, by duration. */
-export interface SyncHistogram {
-  /** For each of `syncBoundsMs`, how many took longer than the bound before and at most this one; then how many took longer than all. */
-  readonly counts: readonly number[];
-  readonly sumMs: number;
-}
-
-export const syncBoundsMs: readonly number[] = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 1000];
-
 /** A sync in progress. */
 interface Sync {
   readonly startedAtMs: number;
@@ -28,8 +20,8 @@ export class SyncTimes {
   readonly #times = new Float64Array(limits.syncTimesMax);
   /** In the order of their start. */
   readonly #underWay = new Set<Sync>();
-  readonly #histogram = new Float64Array(syncBoundsMs.length + 1);
-  #sumMs = 0;
+  /** All syncs since the agent started. */
+  readonly histogram: Histogram = new Histogram();
   #count = 0;
   #tell: (() => void) | undefined;
 
@@ -63,14 +55,7 @@ export class SyncTimes {
   add(ms: number): void {
     this.#times[this.#count % this.#times.length] = ms;
     this.#count += 1;
-    this.#sumMs += ms;
-    let at = 0;
-    while (ms > (syncBoundsMs[at] ?? Number.POSITIVE_INFINITY)) at += 1;
-    this.#histogram[at]! += 1;
-  }
-
-  histogram(): SyncHistogram {
-    return { counts: [...this.#histogram], sumMs: this.#sumMs };
+    this.histogram.add(ms);
   }
 
   /** Undefined before the first sync. */

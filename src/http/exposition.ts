@@ -1,4 +1,5 @@
 /** The list of metrics, and Prometheus' text format. */
+import { boundsMs, type Histogram } from "../platform/histogram.ts";
 
 /** By name: the type, and what is measured. `docs/monitoring.md` has the same table. */
 export const metrics = {
@@ -24,6 +25,10 @@ export const metrics = {
   quorate_leader_silence_seconds: ["gauge", "Time since this agent heard from the leader; 0 at the leader."],
   quorate_term: ["gauge", "The term, or the view with pbft."],
   quorate_committed_index: ["gauge", "The last entry that this agent knows to be decided."],
+  quorate_commit_seconds: [
+    "histogram",
+    "How long a command took from its arrival at this agent until it was applied here. Sampled: one command at a time.",
+  ],
   quorate_applied_index: ["gauge", "The last entry in this agent's state."],
   quorate_members: ["gauge", "Members by role. Voters decide, learners only follow."],
   quorate_member_lag_entries: [
@@ -58,15 +63,16 @@ export class Exposition {
     if (value !== undefined) this.#add(name, name, Number(value), labels);
   }
 
-  /** `counts`: observations per bucket, not cumulative. The last bucket has no upper bound. */
-  addHistogram(name: MetricName, bounds: readonly number[], counts: readonly number[], sum: number): void {
+  /** In seconds. */
+  addHistogram(name: MetricName, { counts, sumMs }: Histogram, labels: Labels = {}): void {
     let total = 0;
     for (const [at, count] of counts.entries()) {
       total += count;
-      this.#add(name, `${name}_bucket`, total, { le: String(bounds[at] ?? "+Inf") });
+      const le = at < boundsMs.length ? String(boundsMs[at]! / 1000) : "+Inf";
+      this.#add(name, `${name}_bucket`, total, { ...labels, le });
     }
-    this.#add(name, `${name}_sum`, sum, {});
-    this.#add(name, `${name}_count`, total, {});
+    this.#add(name, `${name}_sum`, sumMs / 1000, labels);
+    this.#add(name, `${name}_count`, total, labels);
   }
 
   #add(metric: MetricName, name: string, value: number, labels: Labels): void {

@@ -1,7 +1,6 @@
 /** Collects the metrics of an agent and its groups. All reads are local: a scrape contacts no other agent. */
 import type { AgentRuntime } from "../agent/agent.ts";
 import type { GroupHub } from "../agent/group-hub.ts";
-import { syncBoundsMs } from "../files/sync-times.ts";
 import { takesPart, type GroupStatus } from "../net/gateway.ts";
 import { programVersion } from "../platform/program-version.ts";
 import type { Backlog } from "../state/index.ts";
@@ -40,9 +39,7 @@ function addAgent(to: Exposition, agent: AgentRuntime): void {
   to.add("quorate_build_info", 1, { agent: agent.id, version: programVersion, node: process.versions.node });
   for (const [protocol, count] of Object.entries(clients)) to.add("quorate_clients", count, { protocol });
   to.add("process_resident_memory_bytes", process.memoryUsage.rss());
-  const { counts, sumMs } = syncTimes.histogram();
-  const bounds = syncBoundsMs.map((ms) => ms / 1000);
-  to.addHistogram("quorate_disk_sync_seconds", bounds, counts, sumMs / 1000);
+  to.addHistogram("quorate_disk_sync_seconds", syncTimes.histogram);
   to.add("quorate_disk_syncing_seconds", syncTimes.syncingMs(performance.now()) / 1000);
 }
 
@@ -57,6 +54,7 @@ function addGroup(to: Exposition, hub: GroupHub, status: GroupStatus): void {
   to.add("quorate_leader_silence_seconds", status.lagMs / 1000, { group });
   to.add("quorate_term", status.term, { group });
   to.add("quorate_committed_index", status.committed, { group });
+  if (hub.commitTimes.sumMs > 0) to.addHistogram("quorate_commit_seconds", hub.commitTimes, { group });
   to.add("quorate_applied_index", status.applied, { group });
   to.add("quorate_members", members.length, { group, role: "voter" });
   to.add("quorate_members", learners.length, { group, role: "learner" });
