@@ -11,6 +11,7 @@ interface Schema {
   readonly anyOf?: readonly Schema[];
   readonly oneOf?: readonly Schema[];
   readonly default?: string;
+  readonly "x-data"?: Schema;
 }
 
 type Content = Readonly<Record<string, { readonly schema: Schema }>>;
@@ -37,10 +38,10 @@ Every request that an agent answers. [The guide](guides/http.md) shows how to be
 
 - Bodies are JSON, sent with \`Content-Type: application/json\`. A name at the end of a path may have slashes; elsewhere write \`%2F\`.
 - \`Authorization: Bearer TOKEN\` proves [a name and a role](guides/access.md).
-- \`Idempotency-Key\` makes a repeated request count once, at any agent. Requests that acquire something ignore it: repeat those with the same \`claim\`.
+- \`Idempotency-Key\` makes a repeated request count once, at any agent. Requests that acquire a lease, an area or a gate ignore it: repeat those with the same \`claim\`.
   So do those for shared values, members, transfers, new tokens, logins and hooks.
-- Requests that stream do so with \`Accept: text/event-stream\`, and go on after \`Last-Event-ID\`. Except for the map and shared
-  values, the events with that id come again. A stream that fails or is denied
+- Requests that stream do so with \`Accept: text/event-stream\`, and go on after \`Last-Event-ID\`. For leases, areas, gates and
+  motions, the events with that id come again. A stream that fails or is denied
   ends with an event \`problem\`. If its client loses a right, the connection is closed without one.
   Without \`from\`, a stream of the map, leases, areas or motions begins with an \`id\` that has no \`data\`. Such ids also follow while a stream is quiet. An id beyond the log gets 400.
   Shared values that resume at another agent, or after its restart, begin with an event \`reset\`: drop the values that you have.
@@ -71,11 +72,12 @@ function sectionOf(
 ): string {
   const { content } = responses[200];
   const [body, answer] = [requestBody?.content, content].map((each) => each?.["application/json"]?.schema);
+  const event = content["text/event-stream"]?.schema["x-data"];
   return [
     `## ${method.toUpperCase()} ${path}\n\n${summary}\n`,
     ...parameters.filter((each) => each.in === "query" && !(each.name in common)).map(parameterLine),
     ...(body === undefined ? [] : [`- Body: ${fieldsOf(body)}`]),
-    `- Answer: ${answer === undefined ? "text" : fieldsOf(answer)}${"text/event-stream" in content ? ", or a stream" : ""}`,
+    `- Answer: ${answer === undefined ? "text" : fieldsOf(answer)}${event ? `, or a stream of ${fieldsOf(event)}` : ""}`,
   ].join("\n");
 }
 

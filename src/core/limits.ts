@@ -311,6 +311,8 @@ const declared = {
   clientUnreadBytesMax: 1_048_576, // 1 MiB
   /** agent: A client that reads no answer for this long is disconnected, if 1 MiB of answers is waiting. */
   clientUnreadMsMax: 60_000,
+  /** agent: Bodies of HTTP requests that are still arriving, together. More: those over 64 KiB get 429. */
+  httpBodiesBytesMax: 67_108_864, // 64 MiB
   /** agent: Answers to commands that were in flight when we stopped reading a slow client. More: it is disconnected. Half of it bounds how many of its commands are in flight. */
   clientAnswersBytesMax: 67_108_864, // 64 MiB
   /** agent: The same for all clients of an agent. More: the client with the most waiting answers is disconnected. */

@@ -255,6 +255,11 @@ function ownKind(space: string, kind: MergedKind<unknown>): ValueKind {
   return { name: `${mergedKindName}:${space}`, lattice: { zero: kind.zero, join }, isState: () => true };
 }
 
+/** What all keys of the space `name` begin with. */
+export function prefixOf(kind: AnySharedKind["kind"], name: string): string {
+  return keyOf(makers[kind].values, name, "");
+}
+
 export function isSharedKind(kind: object): kind is AnySharedKind {
   return "kind" in kind && typeof kind.kind === "string" && Object.hasOwn(makers, kind.kind);
 }
@@ -265,8 +270,8 @@ export function isSharedKind(kind: object): kind is AnySharedKind {
  */
 export function sharedFace(client: FleetClient, kind: AnySharedKind, name: string): object {
   if (kind.kind === "merged") client.learn(ownKind(name, kind));
-  const { values, make } = makers[kind.kind] as Maker<AnySharedKind>;
-  const space = new SharedSpace(client, keyOf(values, name, ""));
+  const { make } = makers[kind.kind] as Maker<AnySharedKind>;
+  const space = new SharedSpace(client, prefixOf(kind.kind, name));
   return Object.freeze({
     ...make(space, kind),
     list: (options: SharedList | undefined) => space.list(options),

@@ -121,6 +121,7 @@ export const accessRoutes: readonly Route[] = [
       return { commands, more: hasMore(), next: at ?? 1 };
     },
     stream: ({ query: { from }, group, signal }) =>
-      eventsOf(group().log.history({ from, follow: true, signal })),
+      eventsOf(group().log.history({ from, follow: true, signal }), "one"),
+    event: logged,
   }),
 ];

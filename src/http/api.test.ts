@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 
 import { collectGarbage } from "../../test/support/collect-garbage.ts";
+import type { LoggedCommand } from "../faces/history.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 import { rawRequest } from "./test-raw-request.ts";
 
@@ -234,4 +235,37 @@ test.each([
   const [method = "", path = ""] = line.split(" ");
   const detail = expect.stringContaining(words) as string;
   expect(await agent.ask(method, path, body, headers)).toMatchObject({ status: 400, detail });
+});
+
+test("a write that takes no body refuses one, and any type but JSON", async () => {
+  expect(await agent.ask("PUT", "/v1/leases/bare", { ttl: "5m" })).toMatchObject({ status: 400 });
+  for (const type of ["text/plain", "application/json-x"])
+    expect(await agent.ask("PUT", "/v1/leases/bare", undefined, { "content-type": type })).toMatchObject({
+      status: 415,
+    });
+  expect(await agent.ask("PUT", "/v1/leases/bare", {})).toMatchObject({ status: 200 });
+});
+
+test("a take that waited gets the same task when it is repeated under its key", async () => {
+  const take = async (key: string) =>
+    agent.ask("POST", "/v1/queues/once/take?wait=10s", undefined, { "idempotency-key": key });
+  const first = take("take 1");
+  await expect
+    .poll(async () => (await agent.ask("GET", "/v1/queues"))["queues"])
+    .toContainEqual(expect.objectContaining({ name: "once", waiting: 1 }));
+  for (const value of [1, 2]) await agent.ask("POST", "/v1/queues/once/tasks", { value });
+  expect(await first).toMatchObject({ task: { value: 1 } });
+  expect(await take("take 1")).toEqual(await first);
+  const { id, token } = (await first)["task"] as { id: number; token: number };
+  await agent.ask("POST", "/v1/queues/once/done", { id, token });
+  expect(await take("take 1")).toMatchObject({ task: { value: 2 } });
+});
+
+test("the log tells the winner of a comparison or a lock from the loser", async () => {
+  const { version } = await agent.ask("PUT", "/v1/map/contested?version=0", 1);
+  await agent.ask("PUT", "/v1/map/contested?version=0", 2);
+  for (const name of ["ann", "bob"]) await agent.ask("PUT", `/v1/leases/contested?as=${name}`);
+  const { commands } = await agent.ask("GET", `/v1/log?from=${String(version)}`);
+  const contested = (commands as LoggedCommand[]).filter(({ names }) => names[0] === "contested");
+  expect(contested.map(({ applied }) => applied)).toEqual([true, false, true, false]);
 });

@@ -1,5 +1,4 @@
 /** Handles one request: finds its route, validates it, runs it, and writes the response. */
-import { isUtf8 } from "node:buffer";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import * as v from "valibot";
@@ -7,10 +6,10 @@ import * as v from "valibot";
 import type { AgentRuntime } from "../agent/agent.ts";
 import { badOption } from "../core/arguments.ts";
 import { notDone } from "../core/errors.ts";
-import { parseJson } from "../core/json-text.ts";
 import { limits } from "../core/limits.ts";
 import { checkRequestId, ordinaryCall } from "../faces/options.ts";
-import { type CallerGroup, type Callers, checkMember, checkState } from "./callers.ts";
+import { checkNoBody, parseBody, readBody } from "./body.ts";
+import { type CallerGroup, type Callers, checkMember, checkState, type SharedKindName } from "./callers.ts";
 import { Progress, sendEvents } from "./event-stream.ts";
 import { HttpError, problemOf } from "./problem.ts";
 import { turnAway } from "./turn-away.ts";
@@ -57,7 +56,10 @@ export async function answer(
     const denied = route.needs && agent.doorkeeper.objectionToAgentUse(client, route.needs);
     if (denied !== undefined) throw deniedError(denied);
     checkEntrance(route, request);
-    const body = route.body && checkedBody(route.body, parseBody(await readBody(request)));
+    const body =
+      route.method === "GET"
+        ? undefined
+        : checkedBody(route.body, await readBody(request, route.body === undefined));
     if (mayWait(route, request, query) && !whileSending(response)) return;
     const isStream = wantsStream(route, request);
     const signal = isStream ? untilAnswered(response, gone) : gone;
@@ -79,7 +81,7 @@ export async function answer(
       },
       groupAs: (name: string) => callers.group(group, client, nameOf(name, proofOf(client)?.name)),
       groupOfAgent: () => callers.group(group, clientIds.agent, agent.id),
-      shared: () => callers.shared(group),
+      shared: (kind: SharedKindName, state?: string) => callers.shared(group, kind, state),
     } as unknown as Request;
     if (isStream) {
       const progress = new Progress(response);
@@ -248,49 +250,11 @@ function checked<Schema extends v.GenericSchema>(
  * The body as sent, plus defaults. Valibot's copy drops keys like `constructor`, so a transaction would neither compare nor
  * write them. The handles validate the values under such keys.
  */
-function checkedBody(schema: v.GenericSchema, body: unknown): unknown {
+function checkedBody(schema: v.GenericSchema | undefined, bytes: Buffer): unknown {
+  if (schema === undefined) return checkNoBody(bytes);
+  const body = parseBody(bytes);
   const copy = checked("The body", schema, body);
   return copy === body || Array.isArray(body) ? body : { ...(copy as object), ...(body as object) };
-}
-
-function readBody(request: IncomingMessage): Buffer | Promise<Buffer> {
-  // A page of another origin can send a form or plain text without a CORS preflight, but not JSON.
-  if (!/^application\/json\b/i.test(request.headers["content-type"] ?? "")) {
-    const hint = "Send Content-Type: application/json. With curl, --json does that.";
-    throw new HttpError("BAD_TYPE", "The content type is not JSON.", hint);
-  }
-  if (request.complete && request.readableLength <= limits.batchBytesMax)
-    return (request.read() as Buffer | null) ?? Buffer.alloc(0);
-  return new Promise((resolve, reject) => {
-    const pieces: Buffer[] = [];
-    let length = 0;
-    const take = (piece: Buffer): void => {
-      length += piece.length;
-      if (length <= limits.batchBytesMax) return void pieces.push(piece);
-      // Destroying the request would close the connection before the client gets the error.
-      request.off("data", take);
-      pieces.length = 0;
-      const hint = "Store large data elsewhere, and its name here.";
-      reject(notDone("TOO_LARGE", `The body has more than ${limits.batchBytesMax} bytes.`, hint));
-    };
-    request.on("data", take).on("error", reject);
-    request.on("end", () => resolve(pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces)));
-  });
-}
-
-function parseBody(bytes: Buffer): unknown {
-  if (!isUtf8(bytes)) throw new HttpError("BAD_REQUEST", "The body is not UTF-8.", "Encode it as UTF-8.");
-  try {
-    // Files that were saved on Windows may begin with a byte order mark.
-    return parseJson(bytes.toString().replace(/^\uFEFF/, ""));
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
-    throw new HttpError(
-      "BAD_REQUEST",
-      `The body is not JSON: ${error.message}.`,
-      bytes.length === 0 ? "Send a body, at least {}." : 'A text needs quotes: "v42".',
-    );
-  }
 }
 
 export function refuse(response: ServerResponse, error: unknown): void {

@@ -19,7 +19,7 @@ import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, reading, waiting } from "./query.ts";
 import { route, type Request, type Route } from "./route.ts";
-import { claim, next, token } from "./shapes.ts";
+import { claim, index, next, token } from "./shapes.ts";
 
 const areas = v.pipe(
   v.array(v.string()),
@@ -88,6 +88,7 @@ export const areaRoutes: readonly Route[] = [
         async (call) => ({ holders: await face.list(area, call) }),
       );
     },
+    event: v.object({ index, ...holder.entries, ended: v.optional(v.literal(true)) }),
     stream: (request) =>
       fromNow(request, (from) => eventsOf(request.group().log.state.areas.watch(request.query.area, from))),
   }),

@@ -9,11 +9,11 @@ import { FleetClient } from "../faces/fleet-client.ts";
 import { GroupClient } from "../faces/group-client.ts";
 import type { LogHandle } from "../faces/log-face.ts";
 import { makeLogHandle } from "../faces/pbft-face.ts";
-import { shared, sharedFace, type SharedFace } from "../faces/shared-kinds.ts";
+import { type AnySharedKind, prefixOf } from "../faces/shared-kinds.ts";
+import { SharedSpace } from "../faces/shared-space.ts";
 import { standardState, type StandardState } from "../faces/state-kinds.ts";
 import { TableClient } from "../faces/table-client.ts";
 import type { HostedMechanism } from "../driver/group-options.ts";
-import { keyOf, lastKind } from "../gossip/index.ts";
 import { HttpError } from "./problem.ts";
 import type { ClientId } from "../state/access.ts";
 import type { GroupHub } from "../agent/group-hub.ts";
@@ -37,9 +37,12 @@ export interface CallerGroup {
   readonly motions: TableClient;
 }
 
+/** A `merged` kind needs its function in the agent's process. */
+export type SharedKindName = Exclude<AnySharedKind["kind"], "merged">;
+
 export interface SharedValues {
   readonly client: FleetClient;
-  readonly values: SharedFace;
+  readonly values: SharedSpace;
   /** The key prefix to add when using `client` directly. */
   readonly space: string;
 }
@@ -126,14 +129,16 @@ export class Callers {
     };
   }
 
-  /** `name`: the group that the values belong to. */
-  shared(name: string): SharedValues {
+  /** `name`: the group that the values belong to. `state`: as in the option `state` of a gossip group. */
+  shared(name: string, kind: SharedKindName, state: string | undefined): SharedValues {
     const { fleet, id } = this.#agent;
     if (fleet === undefined)
       throw new HttpError("NOT_FOUND", `Agent ${id} does not gossip.`, "Start it without `--gossip off`.");
+    if (kind !== "shared" && state === undefined)
+      throw badOption(`A state of ${kind} needs a name.`, "Add one, like ?state=visits.");
     const client = (this.#fleet ??= new FleetClient(fleet));
-    const space = keyOf(lastKind, groupName(name), "");
-    return { client, values: sharedFace(client, shared(), name) as SharedFace, space };
+    const space = prefixOf(kind, state === undefined ? groupName(name) : `${groupName(name)}+${state}`);
+    return { client, values: new SharedSpace(client, space), space };
   }
 
   close(): void {

@@ -116,7 +116,7 @@ test.for([
     const waits = vi.spyOn(TableClient.prototype, "waitForNews");
     onTestFinished(() => waits.mockRestore());
     const ask = async (line: string): Promise<unknown> =>
-      agent.ask(...(line.split(" ") as [string, string]), body);
+      agent.ask(...(line.split(" ") as [string, string]), line.includes("/take") ? {} : body);
     expect(await ask(first)).toMatchObject({ status: 200 });
     // The gate is in doubt by then.
     expect(await ask(`${then}wait=30s`)).toMatchObject({ status: first.includes("gates") ? 409 : 200 });

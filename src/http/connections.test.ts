@@ -163,6 +163,21 @@ test("an oversized body gets 413, even if the client sends all of it before it r
   expect(await agent.ask("PUT", "/v1/map/a", value)).toMatchObject({ status: 413, code: "TOO_LARGE" });
 });
 
+test("unfinished bodies share a limit, which small ones pass, and which is free once their clients have gone", async () => {
+  const agent = await runningAgent();
+  const { batchBytesMax: length, httpBodiesBytesMax } = limits;
+  const head = `PUT /v1/map/a HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: ${length}\r\n\r\n`;
+  const upload = head + " ".repeat(length - 1);
+  const clients = Array.from({ length: httpBodiesBytesMax / length + 1 }, () => new Client(agent, upload));
+  await until(() => clients.some(({ text }) => text.startsWith("HTTP/1.1 429")), "one is refused");
+  expect(await agent.ask("PUT", "/v1/map/a", "x".repeat(60_000))).toMatchObject({ status: 200 });
+  await Promise.all(clients.map(async ({ socket }) => once(socket.end(), "close")));
+  const next = [1, 2, 3].map(() => new Client(agent, upload));
+  await expectHealth(agent);
+  for (const client of next) client.socket.write("7");
+  for (const client of next) await client.reads("HTTP/1.1 200");
+});
+
 test("pipelined requests take effect in their order, also if the client has closed its side", async () => {
   const agent = await runningAgent();
   const head = "/v1/map/a HTTP/1.1\r\nhost: localhost\r\n";

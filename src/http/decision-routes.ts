@@ -9,10 +9,10 @@ import { callOf, eventsOf } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, waiting, whole } from "./query.ts";
 import { route, type Request, type Route } from "./route.ts";
-import { json, next } from "./shapes.ts";
+import { index, json, next } from "./shapes.ts";
 
 const id = v.pipe(v.string(), v.description("The request id: the Idempotency-Key, or a generated one."));
-const index = v.pipe(v.number(), v.description("The log index."));
+const entry = v.object({ index, value: json, proposer: v.string() });
 
 /** The next values, starting at `from`. Without `from`: the oldest values still in the log, without waiting. */
 async function read({
@@ -54,12 +54,13 @@ export const decisionRoutes: readonly Route[] = [
     does: "Reads or streams decided values in log order.",
     query: waiting,
     answer: v.object({
-      entries: v.array(v.object({ index, value: json, proposer: v.string() })),
+      entries: v.array(entry),
       next,
     }),
     run: read,
     stream: ({ query: { from }, group, signal, onProgress }) =>
-      eventsOf(group().log.entries({ from, signal, onProgress })),
+      eventsOf(group().log.entries({ from, signal, onProgress }), "one"),
+    event: entry,
   }),
   route({
     method: "GET",

@@ -151,6 +151,16 @@ test("shared values", async () => {
   expect(await waiting).toMatchObject({ entries: [] });
 });
 
+test.each([
+  ["counters", { kind: "add", amount: 2 }, 4],
+  ["highest", { kind: "raise", to: 7 }, 7],
+  ["sets", { kind: "insert", value: "a" }, ["a"]],
+  ["versions", { kind: "replace", value: "b" }, ["b"]],
+])("shared %s", async (kind, change, value) => {
+  for (let count = 0; count < 2; count++) await call(`POST /v1/shared/{key}?state=${kind}`, ["x"], change);
+  expect(await call(`GET /v1/shared/{key}?state=${kind}&kind=${kind}`, ["x"])).toMatchObject({ value });
+});
+
 test("members", async () => {
   expect(await call("GET /v1/members")).toEqual({ members: [{ id: "a", role: "voter" }], leader: "a" });
   await call("POST /v1/members", [], { members: { a: "voter" } });

@@ -8,7 +8,7 @@ import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting } from "./query.ts";
 import { route, type Route } from "./route.ts";
-import { claim, json, next, token } from "./shapes.ts";
+import { claim, index, json, next, token } from "./shapes.ts";
 import type { GateRule } from "../state/gate-rules.ts";
 
 const gate = v.looseObject({
@@ -81,6 +81,14 @@ export const gateRoutes: readonly Route[] = [
         async (call) => ({ gates: await gates.list(call) }),
       );
     },
+    event: v.object({
+      index,
+      name: v.string(),
+      args: json,
+      by: v.string(),
+      isProven: v.boolean(),
+      missing: v.array(v.string()),
+    }),
     stream: ({ query: { from }, group, signal, onProgress }) =>
       eventsOf(group().log.state.gates.watch({ from, signal, onProgress })),
   }),

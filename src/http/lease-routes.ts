@@ -20,7 +20,7 @@ import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, reading, waiting, whole, withDefault } from "./query.ts";
 import { route, type Request, type Route } from "./route.ts";
-import { claim, next, token } from "./shapes.ts";
+import { claim, index, next, token } from "./shapes.ts";
 
 const lease = {
   name: v.string(),
@@ -162,6 +162,13 @@ export const leaseRoutes: readonly Route[] = [
         async (call) => leases.get(name, call),
       );
     },
+    event: v.object({
+      index,
+      kind: v.picklist(["held", "ended"]),
+      holder: v.string(),
+      token,
+      place: v.number(),
+    }),
     stream: (request) =>
       fromNow(request, (from) => eventsOf(request.group().log.state.leases.watch(request.path.name, from))),
   }),

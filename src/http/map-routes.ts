@@ -8,10 +8,11 @@ import { callOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, reading, waiting, whole, withDefault } from "./query.ts";
 import { route, type Event, type Route } from "./route.ts";
-import { json, next } from "./shapes.ts";
+import { index, json, next } from "./shapes.ts";
 
 const version = v.pipe(v.number(), v.description("The log index of the key's last write."));
 const entry = { key: v.string(), value: json, version };
+const keyChange = v.object({ index, key: v.string(), value: v.optional(json) });
 const expected = optional(whole, "Only if the key has this version. 0 means that the key must not exist.");
 
 async function* events(changes: AsyncIterable<MapChange<Json>>): AsyncIterable<Event> {
@@ -55,6 +56,7 @@ export const mapRoutes: readonly Route[] = [
         async (call) => map.range({ prefix, after, limit, ...call }),
       );
     },
+    event: keyChange,
     stream: (request) =>
       fromNow(request, (from) => events(request.group().log.state.map.watch(request.query.prefix, from))),
   }),
@@ -78,6 +80,7 @@ export const mapRoutes: readonly Route[] = [
         next: found.next,
       });
     },
+    event: keyChange,
     stream: (request) => {
       const { key } = request.path;
       return fromNow(request, (from) => events(of(key, request.group().log.state.map.watch(key, from))));

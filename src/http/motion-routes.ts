@@ -3,13 +3,12 @@ import * as v from "valibot";
 
 import type { ChoiceMotion, NumberMotion } from "../faces/motion-face.ts";
 import { motionTopic, type MotionState } from "../state/index.ts";
-import type { Ballot } from "../voting/index.ts";
 import { askUntil, checkedCall } from "./claims.ts";
 import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { flag, optional, reading, timeOrNone, waiting, withDefault } from "./query.ts";
 import { route, type Route } from "./route.ts";
-import { json, next } from "./shapes.ts";
+import { index, next } from "./shapes.ts";
 
 const names = v.array(v.string());
 const scale = v.strictObject({
@@ -69,7 +68,16 @@ const outcome = v.variant("kind", [
 ]);
 
 const ballot = v.pipe(
-  json,
+  v.union(
+    [
+      v.strictObject({ choice: v.string() }),
+      v.strictObject({ choices: names }),
+      v.strictObject({ ranking: v.array(v.union([v.string(), names])) }),
+      v.strictObject({ number: v.number() }),
+      v.strictObject({ abstain: v.literal(true) }),
+    ],
+    "Give an object with one of choice, choices, ranking, number and abstain",
+  ),
   v.description(
     'Like { "choice": "merge" }, { "choices": ["a", "b"] }, { "ranking": ["a", ["b", "c"]] }, { "number": 5 } or { "abstain": true }.',
   ),
@@ -122,6 +130,7 @@ export const motionRoutes: readonly Route[] = [
         async (call) => ({ motions: await motions.list({ ...call, mine: request.query.mine }) }),
       );
     },
+    event: v.object({ index, ...motion }),
     stream: (request) => fromNow(request, (from) => eventsOf(request.group().log.state.motions.watch(from))),
   }),
   route({
@@ -192,7 +201,7 @@ export const motionRoutes: readonly Route[] = [
       const now = question !== undefined && (await motions.get(name, { timeoutMs: request.timeoutMs }));
       if (now && now.question !== question)
         throw new HttpError("CONFLICT", `The motion ${name} has changed since you read it.`, "GET it again.");
-      const answer = await motions.cast(name, given as Ballot, { ...callOf(request), reason });
+      const answer = await motions.cast(name, given, { ...callOf(request), reason });
       switch (answer.kind) {
         case "counted":
           return { name, counted: true };

@@ -57,9 +57,13 @@ async function firstOf(changes: AsyncIterable<unknown>): Promise<void> {
   }
 }
 
-/** Changes as server-sent events. Several may share an index, so a client that reconnects gets those of its last index again. */
-export async function* eventsOf(changes: AsyncIterable<{ readonly index: number }>): AsyncIterable<Event> {
-  for await (const change of changes) yield { id: String(change.index), data: change };
+/** Changes as server-sent events. If several may share an index, a client that reconnects gets those of its last index again. */
+export async function* eventsOf(
+  changes: AsyncIterable<{ readonly index: number }>,
+  perIndex: "one" | "several" = "several",
+): AsyncIterable<Event> {
+  for await (const change of changes)
+    yield { id: String(change.index + Number(perIndex === "one")), data: change };
 }
 
 /** A stream that begins now unless the query has `from`. It first says where that is, for a client that reconnects before any change. */

@@ -28,6 +28,13 @@ const parameter = (
   return { name, in: place, required, ...(description !== undefined && { description }), schema: rest };
 };
 
+/** OpenAPI 3.1 has no field for the items of a stream. */
+function streamOf({ answer, event = answer }: Route): object {
+  const description =
+    "Server-sent events. `x-data` describes the JSON in `data`. An event `problem` has a Problem instead, and ends the stream.";
+  return { type: "string", description, "x-data": schemaOf(event, "input") };
+}
+
 function operationOf(route: Route): object {
   const { does, path, method, query, body, answer } = route;
   const { properties = {}, required = [] } = schemaOf(v.strictObject({ ...common, ...query }), "input") as {
@@ -65,7 +72,7 @@ function operationOf(route: Route): object {
         description: "Done.",
         content: {
           [route.type ?? "application/json"]: { schema: schemaOf(answer, "input") },
-          ...(route.stream !== undefined && { "text/event-stream": { schema: { type: "string" } } }),
+          ...(route.stream !== undefined && { "text/event-stream": { schema: streamOf(route) } }),
         },
       },
       ...Object.fromEntries(problems),

@@ -1,13 +1,15 @@
 /** Task queues. A worker takes a task, does it, and acknowledges it. */
+import { createHash } from "node:crypto";
 import * as v from "valibot";
 
 import { ordinaryCall } from "../faces/options.ts";
+import type { Answered, Details } from "../faces/table-client.ts";
 import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts";
-import { askedAgain, askUntil, checkedCall, claiming, newClaim, placeMs } from "./claims.ts";
+import { askUntil, checkedCall, claiming, newClaim, placeMs } from "./claims.ts";
 import { atOf, callOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting, whole } from "./query.ts";
-import { route, type Route } from "./route.ts";
+import { route, type Request, type Route } from "./route.ts";
 import { json, next, token } from "./shapes.ts";
 
 const id = v.pipe(v.number(), v.description("The task's id, the same for every attempt."));
@@ -47,6 +49,33 @@ const reports = {
   ],
   back: ["giveBack", "Gives a task back for another attempt."],
 } as const;
+
+const digestOf = (text: string): string => createHash("sha256").update(text).digest("base64url");
+
+/**
+ * A worker that waits asks again and again, and the group repeats its first answer to a request id. So each round has an id of its own,
+ * made from the Idempotency-Key. A retry goes through the same rounds, and finds the task that one of them took.
+ */
+function claimInRounds(
+  request: Pick<Request, "group" | "requestId" | "timeoutMs" | "signal">,
+  argument: Details,
+): () => Promise<Answered<ClaimAnswer>> {
+  const { queues, hub } = request.group();
+  const { requestId: key, ...wait } = checkedCall(request);
+  let round = 0;
+  return async () => {
+    const { appliedIndex } = hub;
+    const requestId = key === "" || round === 0 ? key : digestOf(`${round} ${key}`);
+    round += 1;
+    const { answer, index } = await queues.command<ClaimAnswer>("claim", argument, { ...wait, requestId });
+    if (index > appliedIndex) return { answer, index };
+    // This answer was given before. Its task may have expired since, and there is no reason to wait again.
+    if (answer.kind === "empty") return { answer: { ...answer, dueMs: 0 }, index };
+    const held = { ...argument, id: answer.id, token: answer.token };
+    const renewal = await queues.command<HeldAnswer>("extend", held, { ...wait, requestId: "" });
+    return { answer: renewal.answer.kind === "held" ? answer : { kind: "empty", dueMs: 0 }, index };
+  };
+}
 
 export const queueRoutes: readonly Route[] = [
   route({
@@ -88,8 +117,7 @@ export const queueRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/queues/{name}/take",
-    does: "Claims the next task. `task` is `null` if there is none. A retry takes another task; one whose answer was lost comes back after its ttl.",
-    ignoresKey: true,
+    does: "Claims the next task. `task` is `null` if there is none. A retry with the same Idempotency-Key gets the same task again, unless that is finished or has expired.",
     query: claiming,
     answer: v.object({
       name: v.string(),
@@ -101,7 +129,7 @@ export const queueRoutes: readonly Route[] = [
       const { query, group, signal } = request;
       const table = group().queues;
       const name = table.named(request.path.name);
-      const worker = newClaim(query.claim);
+      const worker = newClaim(query.claim ?? (request.requestId && digestOf(request.requestId)));
       const ttlMs = query.ttl;
       const waitMs = query.wait ?? 0;
       const argument = { name, worker, ttlMs, waitMs: Math.min(waitMs, placeMs) };
@@ -110,7 +138,7 @@ export const queueRoutes: readonly Route[] = [
         answer = await askUntil(
           table,
           queueTopic(name, worker),
-          async () => table.command<ClaimAnswer>("claim", argument, askedAgain(request)),
+          claimInRounds(request, argument),
           (told) => (told.kind === "empty" ? told.dueMs : undefined),
           waitMs,
           signal,
@@ -144,15 +172,16 @@ export const queueRoutes: readonly Route[] = [
           : heldTask,
       answer:
         word === "renew"
-          ? v.object({ name: v.string(), id, ttlMs: v.number() })
-          : v.object({ name: v.string(), id }),
+          ? v.object({ name: v.string(), id, token, ttlMs: v.number() })
+          : v.object({ name: v.string(), id, token }),
       run: async (request) => {
         const table = request.group().queues;
         const name = table.named(request.path.name);
         const details = command === "extend" ? { ttlMs: request.query.ttl } : {};
         const argument = { name, ...request.body, ...details };
         const { answer } = await table.command<HeldAnswer>(command, argument, checkedCall(request));
-        if (answer.kind === "held") return { name, id: request.body.id, ...details };
+        if (answer.kind === "held")
+          return { name, id: request.body.id, token: request.body.token, ...details };
         const hint = "It is finished already, or took too long and went back to the queue. Take another one.";
         throw new HttpError(
           "CONFLICT",

@@ -6,7 +6,7 @@ import type { GenericSchema, InferOutput } from "valibot";
 
 import type { StockKind } from "../platform/stock-machines.ts";
 import type { AgentRuntime } from "../agent/agent.ts";
-import type { CallerGroup, SharedValues } from "./callers.ts";
+import type { CallerGroup, SharedKindName, SharedValues } from "./callers.ts";
 
 type PathParts<Path> = Path extends `${string}{${infer Name}}${infer Rest}` ? Name | PathParts<Rest> : never;
 type Fields = Readonly<Record<string, GenericSchema>>;
@@ -26,7 +26,7 @@ export interface Request<Path = string, Query = unknown, Body = unknown> {
   /** The same group, with all rights. The route must check what its client may see and do. */
   readonly groupOfAgent: () => CallerGroup;
   /** The gossiped values of the group that the query names. Throws `NOT_FOUND`. */
-  readonly shared: () => SharedValues;
+  readonly shared: (kind: SharedKindName, state: string | undefined) => SharedValues;
   readonly timeoutMs: number | undefined;
   /** From `Idempotency-Key`: a command is applied once, whichever agent gets it. */
   readonly requestId: string | undefined;
@@ -75,6 +75,8 @@ interface RouteOf<Path, Query, Body> {
   /** The media type of a text response. Default: JSON. */
   readonly type?: string;
   run(request: Request<Path, Query, Body>): Promise<object | string>;
+  /** The `data` of the stream's events. Default: like `answer`. */
+  readonly event?: GenericSchema;
   /** Serves clients that accept `text/event-stream`, until they disconnect. */
   stream?(request: Request<Path, Query, Body>): AsyncIterable<Event>;
 }

@@ -23,3 +23,5 @@ export const claim: v.GenericSchema<string> = v.pipe(
   v.minLength(1),
   v.description("Your id for what you hold. Needed to renew, finish or release it."),
 );
+
+export const index: v.GenericSchema<number> = v.pipe(v.number(), v.description("The log index."));

@@ -4,7 +4,7 @@ import * as v from "valibot";
 import { unlessEnded } from "../faces/call.ts";
 import type { SharedChange } from "../net/fleet-wire.ts";
 import { HttpError } from "./problem.ts";
-import { flag, optional, time, waiting, withDefault, type Part } from "./query.ts";
+import { flag, optional, time, waiting, withDefault } from "./query.ts";
 import { route, type Event, type Request, type Route } from "./route.ts";
 import { json } from "./shapes.ts";
 
@@ -26,18 +26,32 @@ const version = v.pipe(
 );
 
 const group = withDefault(v.string(), "shared", "The group. Each group has its own shared values.");
-const watching: {
-  readonly from: Part<Mark | undefined>;
-  readonly wait: Part<number>;
-  readonly group: Part<string>;
-} = {
+const state = optional(
+  v.pipe(v.string(), v.regex(/^[^/]+$/, "Give a name without a slash")),
+  "A named state of the group, as in the library. Each kind but `shared` needs one.",
+);
+const kinds = ["shared", "counters", "highest", "sets", "versions"] as const;
+const watching = {
   ...waiting,
   from: optional(mark, "Wait for a change since the response that had this `next`."),
   group,
+  state,
+  kind: withDefault(v.picklist(kinds), "shared", `The kind of the state: ${kinds.join(", ")}.`),
 };
+const keyChange = v.object({ key: v.string(), value: v.optional(json) });
+
+/** The kind of state that each change is for. */
+const changedKinds = {
+  add: "counters",
+  raise: "highest",
+  insert: "sets",
+  remove: "sets",
+  replace: "versions",
+} as const;
 
 const changing = {
   group,
+  state,
   seenBy: withDefault(
     v.picklist(["self", "majority", "all"]),
     "self",
@@ -56,11 +70,11 @@ interface Batch {
 
 /** The changes since `from`. Without `from`, all values come first. */
 async function* changes(
-  { shared, signal }: Watching,
+  { query, shared, signal }: Watching,
   prefix: string,
   from: Mark | undefined,
 ): AsyncIterable<Batch> {
-  const { client, space } = shared();
+  const { client, space } = shared(query.kind, query.state);
   for (let since = from; ;) {
     const call = { timeoutMs: Number.POSITIVE_INFINITY, signal };
     const answer = await unlessEnded(
@@ -122,8 +136,12 @@ export const sharedRoutes: readonly Route[] = [
       const { shared, signal, timeoutMs, query } = request;
       const { prefix } = query;
       const now = await newsOf(request, prefix, () => true);
-      return { entries: await shared().values.list({ prefix, signal, timeoutMs }), next: now };
+      return {
+        entries: await shared(query.kind, query.state).values.list({ prefix, signal, timeoutMs }),
+        next: now,
+      };
     },
+    event: keyChange,
     stream: (request) => events(request, request.query.prefix, () => true),
   }),
   route({
@@ -141,11 +159,16 @@ export const sharedRoutes: readonly Route[] = [
       const { path, query, shared, signal, timeoutMs } = request;
       const { key } = path;
       const now = await newsOf(request, key, (changed) => changed === key);
-      const value = await shared().values.get(key, { after: query.after, signal, timeoutMs });
+      const value = await shared(query.kind, query.state).values.read(key, {
+        after: query.after,
+        signal,
+        timeoutMs,
+      });
       if (value !== undefined) return { key, value, next: now };
       const hint = "Another agent may have it already. GET /v1/shared lists all that this one knows.";
       throw new HttpError("NOT_FOUND", `This agent knows no shared value ${key}.`, hint, { next: now });
     },
+    event: keyChange,
     stream: (request) => events(request, request.path.key, (changed) => changed === request.path.key),
   }),
   route({
@@ -167,8 +190,9 @@ export const sharedRoutes: readonly Route[] = [
     answer: v.object({ key: v.string(), version }),
     run: async ({ path, query, body, shared, signal, timeoutMs }) => {
       const { seenBy, ttl: ttlMs, endsWithAgent } = query;
-      const call = { seenBy, ttlMs, endsWithAgent, signal, timeoutMs };
-      return { key: path.key, version: await shared().values.set(path.key, body, call) };
+      const change = { kind: "set", value: body, ttlMs, endsWithAgent } as const;
+      const { values } = shared("shared", query.state);
+      return { key: path.key, version: await values.change(path.key, change, { seenBy, signal, timeoutMs }) };
     },
   }),
   route({
@@ -181,7 +205,27 @@ export const sharedRoutes: readonly Route[] = [
     answer: v.object({ key: v.string(), version }),
     run: async ({ path, query, shared, signal, timeoutMs }) => {
       const call = { seenBy: query.seenBy, signal, timeoutMs };
-      return { key: path.key, version: await shared().values.delete(path.key, call) };
+      const { values } = shared("shared", query.state);
+      return { key: path.key, version: await values.change(path.key, { kind: "delete" }, call) };
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/v1/shared/{key}",
+    needs: "write",
+    does: "Changes a value that merges. The body's `kind` is `add` for counters, `raise` for highest, `insert` or `remove` for sets, and `replace` for versions.",
+    ignoresKey: true,
+    query: changing,
+    body: v.variant("kind", [
+      v.strictObject({ kind: v.literal("add"), amount: v.number() }),
+      v.strictObject({ kind: v.literal("raise"), to: v.number() }),
+      v.strictObject({ kind: v.picklist(["insert", "remove", "replace"]), value: json }),
+    ]),
+    answer: v.object({ key: v.string(), version }),
+    run: async ({ path, query, body, shared, signal, timeoutMs }) => {
+      const call = { seenBy: query.seenBy, signal, timeoutMs };
+      const { values } = shared(changedKinds[body.kind], query.state);
+      return { key: path.key, version: await values.change(path.key, body, call) };
     },
   }),
 ];

@@ -1,9 +1,11 @@
 /** Goal: a program hears of every change, also when its connection breaks. Method: server-sent events of a running agent, read with `fetch`. */
+import * as v from "valibot";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 
 import { GroupHub } from "../agent/group-hub.ts";
 import { agentId } from "../core/ids.ts";
 import { membersOf } from "../core/members.ts";
+import { routes } from "./routes.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 
 let agent: AgentByHttp;
@@ -29,7 +31,11 @@ async function events(path: string, count: number, after?: string): Promise<read
     text += piece;
     const found = [...text.matchAll(withId)];
     if (found.length < count) continue;
-    return found.map(([, id = "", data = ""]) => ({ id, data: JSON.parse(data) as unknown }));
+    const received = found.map(([, id = "", data = ""]) => ({ id, data: JSON.parse(data) as unknown }));
+    // Events must be as `/v1/openapi.json` describes them.
+    const { event } = routes.find((route) => route.event && path.startsWith(route.path.replace(/{.*/, "")))!;
+    for (const { data } of received) expect(v.parse(event!, data)).toEqual(data);
+    return received;
   }
   throw new Error(`The stream has ended after ${text}`);
 }
@@ -39,7 +45,7 @@ test("decided values come in their order, from the first one on", async () => {
   for (const value of ["one", "two"]) await agent.ask("POST", "/v1/decisions", value);
   const [one, two] = await waiting;
   expect([one, two]).toMatchObject([{ data: { value: "one" } }, { data: { value: "two" } }]);
-  expect(await events("/v1/decisions", 1, two!.id)).toEqual([two]);
+  expect(await events("/v1/decisions", 1, one!.id)).toEqual([two]);
 });
 
 test("a watcher of shared values that comes from another agent, or an earlier run, is told to drop what it knows", async () => {
