@@ -20,6 +20,7 @@ import { abortedError } from "./call.ts";
 import { orderedFor } from "./choice-order.ts";
 import { asGiven, checker, checkSignal, checkTimeoutMs, type Checks } from "./options.ts";
 import { totalOf } from "../voting/ballots.ts";
+import { listenToAbort, stopListeningToAbort } from "./signals.ts";
 
 /** What a voter is asked. `signal` aborts when its time is over, or when the call is aborted. */
 export interface PanelQuestion {
@@ -196,11 +197,9 @@ class Poll {
     const late = new Promise<never>((_, reject) => {
       over.addEventListener("abort", () => reject(new Error("no answer in time")));
     });
-    // We listen to a copy, because Node warns of more than ten listeners. The voter must not get it: Node keeps a copy alive while it has a listener.
-    const copy = signal && AbortSignal.any([signal]);
-    const end = (): void => ending.abort(signal?.reason);
-    copy?.addEventListener("abort", end);
-    if (signal?.aborted === true) end();
+    const listener = { aborted: (): void => ending.abort(signal?.reason) };
+    listenToAbort(signal, listener);
+    if (signal?.aborted === true) listener.aborted();
     try {
       const asked = { question: text, choices: orderedFor(name, text, question.choices), signal: over };
       const ballot = ballotFrom(
@@ -215,7 +214,7 @@ class Poll {
       this.#reasons.set(name, thrownMessage(error));
     } finally {
       clearTimeout(timer);
-      copy?.removeEventListener("abort", end);
+      stopListeningToAbort(signal, listener);
     }
     return { abstain: true };
   }
