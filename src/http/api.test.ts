@@ -1,7 +1,8 @@
 /** Goal: any program can use an agent by HTTP, as safely as by the library. Method: a running agent, and `fetch`. */
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 
 import { collectGarbage } from "../../test/support/collect-garbage.ts";
+import { GroupHub } from "../agent/group-hub.ts";
 import type { LoggedCommand } from "../faces/history.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 import { rawRequest } from "./test-raw-request.ts";
@@ -258,7 +259,9 @@ test("a take that waited gets the same task when it is repeated under its key", 
   expect(await take("take 1")).toEqual(await first);
   const { id, token } = (await first)["task"] as { id: number; token: number };
   await agent.ask("POST", "/v1/queues/once/done", { id, token });
-  expect(await take("take 1")).toMatchObject({ task: { value: 2 } });
+  // The finished task must not come again, even from an agent that lags.
+  const lag = vi.spyOn(GroupHub.prototype, "appliedIndex", "get").mockReturnValue(1);
+  expect(await take("take 1").finally(() => lag.mockRestore())).toMatchObject({ task: { value: 2 } });
 });
 
 test("the log tells the winner of a comparison or a lock from the loser", async () => {

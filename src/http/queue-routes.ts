@@ -68,9 +68,11 @@ function claimInRounds(
     const requestId = key === "" || round === 0 ? key : digestOf(`${round} ${key}`);
     round += 1;
     const { answer, index } = await queues.command<ClaimAnswer>("claim", argument, { ...wait, requestId });
-    if (index > appliedIndex) return { answer, index };
-    // This answer was given before. Its task may have expired since, and there is no reason to wait again.
-    if (answer.kind === "empty") return { answer: { ...answer, dueMs: 0 }, index };
+    if (key === "") return { answer, index };
+    // Don't wait again after an answer that was given before.
+    if (answer.kind === "empty")
+      return { answer: index > appliedIndex ? answer : { ...answer, dueMs: 0 }, index };
+    // The task of a repeated answer may have expired since, and an agent that lags can't tell a repeat. So we always renew.
     const held = { ...argument, id: answer.id, token: answer.token };
     const renewal = await queues.command<HeldAnswer>("extend", held, { ...wait, requestId: "" });
     return { answer: renewal.answer.kind === "held" ? answer : { kind: "empty", dueMs: 0 }, index };
@@ -117,7 +119,7 @@ export const queueRoutes: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/queues/{name}/take",
-    does: "Claims the next task. `task` is `null` if there is none. A retry with the same Idempotency-Key gets the same task again, unless that is finished or has expired.",
+    does: "Claims the next task. `task` is `null` if there is none. A retry with the same query and Idempotency-Key gets the same task again, unless that is finished or has expired. Use a new key for each task.",
     query: claiming,
     answer: v.object({
       name: v.string(),

@@ -165,7 +165,8 @@ export const sharedRoutes: readonly Route[] = [
         timeoutMs,
       });
       if (value !== undefined) return { key, value, next: now };
-      const hint = "Another agent may have it already. GET /v1/shared lists all that this one knows.";
+      const hint =
+        "Another agent may have it already, or it is of another ?kind. GET /v1/shared lists all that this one knows.";
       throw new HttpError("NOT_FOUND", `This agent knows no shared value ${key}.`, hint, { next: now });
     },
     event: keyChange,
@@ -199,7 +200,7 @@ export const sharedRoutes: readonly Route[] = [
     method: "DELETE",
     path: "/v1/shared/{key}",
     needs: "write",
-    does: "Deletes a shared value.",
+    does: "Deletes a value of the kind `shared`. Those of other kinds can't be deleted.",
     ignoresKey: true,
     query: changing,
     answer: v.object({ key: v.string(), version }),
