@@ -49,7 +49,7 @@ export const areaParts: TableMachineParts = {
   version: 1,
   since: [2],
   commands: { acquire, renew, release, evict },
-  declines: { acquire: ["busy", "crowded", "deadlock"], renew: ["lost"], evict: ["lost"] },
+  declines: { acquire: ["busy", "crowded", "deadlock"], renew: ["lost"], release: ["lost"], evict: ["lost"] },
   queries: {
     list: (table, _fields, clock) => ({
       areas: requestsIn(table).flatMap((request) =>

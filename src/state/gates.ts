@@ -125,6 +125,7 @@ export const gateParts: TableMachineParts = {
     approve: ["notAsked", "argumentsDiffer"],
     refuse: [false],
     forget: [false],
+    removeRule: [false],
     resolve: ["running", "noDoubt"],
   },
   queries: {

@@ -96,7 +96,12 @@ export const leaseParts: TableMachineParts = {
   // 2: pauses between sweeps for expired leases; the time of the last renewal is kept.
   since: [1, 2],
   commands: { acquire, renew, release, evict },
-  declines: { acquire: ["busy", "crowded", "otherPlaces"], renew: ["lost"], evict: ["lost"] },
+  declines: {
+    acquire: ["busy", "crowded", "otherPlaces"],
+    renew: ["lost"],
+    release: ["lost"],
+    evict: ["lost"],
+  },
   queries: {
     get: (table, fields, clock) => {
       const name = fields.name("name");

@@ -69,6 +69,7 @@ export const motionParts: TableMachineParts = {
   commands: { open, cast, close, forget, look },
   declines: {
     open: ["argumentsDiffer"],
+    close: [false],
     forget: [false],
     cast: ["noMotion", "noVoter", "closed", "sign", "badBallot", "stale"],
   },

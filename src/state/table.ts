@@ -64,7 +64,7 @@ export type TableQuery = (table: Table, fields: Fields, clock: TableClock) => Js
 
 export interface TableMachineParts {
   /** By command: the answers, or their kinds, that turn it down. */
-  readonly declines?: Readonly<Record<string, readonly (string | false)[]>>;
+  readonly declines?: Readonly<Record<string, readonly Json[]>>;
   readonly version: number;
   /**
    * For each version from 1 on, the number of the common rules (`core/rules.ts`) that introduced it. A group that
