@@ -134,9 +134,9 @@ export class GroupRunner implements HostedGroup, Timed {
     const status = this.core.status();
     const silentMicros = this.host.clock.monotonic() - this.#leaderHeardAt;
     return {
-      ...status,
-      applied: this.applied,
       mechanism: this.options.mechanism,
+      ...status, // Not first: V8 would make new hidden classes for each result.
+      applied: this.applied,
       self: this.host.self,
       // For a hibernating group the driver watches the leader.
       lagMs: status.role === "leader" || status.hibernating ? 0 : Math.max(0, silentMicros / 1000),

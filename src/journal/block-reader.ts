@@ -18,6 +18,8 @@ export function* recoveredRecords(group: Group, from: number): Generator<Uint8Ar
   }
 }
 
+const reusedBytes = 262_144;
+
 /** A part of a segment. */
 interface Stretch {
   readonly segment: Segment;
@@ -31,6 +33,8 @@ export class BlockReader {
   /** The last block. Consecutive runs often share one. */
   #last: { readonly place: BlockPlace; readonly bytes: Uint8Array } | undefined;
   #ahead: Stretch | undefined;
+  /** For single blocks. A thousand groups may each want a few bytes of the same ones. */
+  #reused: Uint8Array | undefined;
 
   constructor(checksum: Checksum) {
     this.#checksum = checksum;
@@ -38,7 +42,8 @@ export class BlockReader {
 
   /** The run's valid records from `from` on. Throws `DATA_CORRUPT` if the block is damaged. */
   *records(run: RunPlace, from: number): Generator<NumberedRecord> {
-    const bytes = this.#blockAt(run.block).subarray(run.at, run.at + run.byteLength);
+    const view = this.#blockAt(run.block).subarray(run.at, run.at + run.byteLength);
+    const bytes = view.buffer === this.#reused?.buffer ? view.slice() : view;
     yield* recordsOf(bytes, run.base, Math.max(run.first, from), run.last);
   }
 
@@ -46,13 +51,20 @@ export class BlockReader {
     if (this.#last?.place === place) return this.#last.bytes;
     let bytes = this.#readAhead(place);
     // The read-ahead buffer may predate the block's write.
-    if (!this.#isValid(place, bytes)) bytes = read(place.segment, place.at, place.length);
+    if (!this.#isValid(place, bytes)) bytes = this.#readAlone(place);
     if (!this.#isValid(place, bytes)) throw damagedBlock(place);
     this.#last = { place, bytes };
     return bytes;
   }
 
-  /** The block, from the read-ahead buffer. Empty if the larger read fails: the block alone may still be readable. */
+  #readAlone({ segment, at, length }: BlockPlace): Uint8Array {
+    if (length > reusedBytes) return read(segment, at, length);
+    this.#last = undefined;
+    const bytes = (this.#reused ??= new Uint8Array(reusedBytes)).subarray(0, length);
+    return bytes.subarray(0, segment.file.read(at, bytes));
+  }
+
+  /** The block, from the read-ahead buffer. Empty if a larger read would not pay, or fails: the block alone may still be readable. */
   #readAhead({ segment, at, length }: BlockPlace): Uint8Array {
     let stretch = this.#ahead;
     const isIn =
@@ -60,6 +72,10 @@ export class BlockReader {
       stretch.from <= at &&
       stretch.from + stretch.bytes.length >= at + length;
     if (stretch === undefined || !isIn) {
+      // The blocks of one group among many are far apart. Reading ahead for each would only feed the garbage collector.
+      const last = this.#last?.place;
+      if (last?.segment !== segment || at < last.at || at - last.at > limits.readAheadBytes / 4)
+        return emptyBytes;
       try {
         stretch = { segment, from: at, bytes: read(segment, at, Math.max(length, limits.readAheadBytes)) };
       } catch (error) {
