@@ -25,7 +25,7 @@ export interface Request<Path = string, Query = unknown, Body = unknown> {
   readonly groupAs: (name: string) => CallerGroup;
   /** The same group, with all rights. The route must check what its client may see and do. */
   readonly groupOfAgent: () => CallerGroup;
-  /** The gossiped values of the group that the query names. Throws `NOT_FOUND`. */
+  /** The gossiped values of the group that the query names. Throws `NOT_FOUND` and `BAD_OPTION`. */
   readonly shared: (kind: SharedKindName, state: string | undefined) => SharedValues;
   readonly timeoutMs: number | undefined;
   /** From `Idempotency-Key`: a command is applied once, whichever agent gets it. */

@@ -18,6 +18,7 @@ export function* recoveredRecords(group: Group, from: number): Generator<Uint8Ar
   }
 }
 
+/** A larger block gets memory of its own. */
 const reusedBytes = 262_144;
 
 /** A part of a segment. */

@@ -15,6 +15,12 @@ test("a lease that was granted and has expired between two calls is asked for ag
   expect(await call()).toMatchObject({ token: 3 });
 });
 
+/** Stays in this turn of the event loop, or timers left by other tests would move to our clock. */
+async function pass(ms: number): Promise<void> {
+  vi.advanceTimersByTime(ms);
+  await new Promise((resolve) => process.nextTick(resolve));
+}
+
 function lineForOneLease() {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
@@ -29,10 +35,10 @@ function lineForOneLease() {
 
 test("two calls that time out together don't release what a third gets", async () => {
   const { lease, grant, call } = lineForOneLease();
-  await Promise.all([call(), call(), vi.advanceTimersByTimeAsync(1000)]);
+  await Promise.all([call(), call(), pass(1000)]);
   grant();
   expect(await call()).toBe(lease);
-  await vi.runAllTimersAsync();
+  await pass(120_000);
   expect(lease.release).not.toHaveBeenCalled();
 });
 
@@ -43,6 +49,6 @@ test.each([1, 2])("%i of two calls are cancelled: only the last gives up the pla
   for (const cancel of cancels.slice(0, count)) cancel.abort();
   grant();
   expect(await Promise.all(calls)).toEqual([undefined, count === 1 ? lease : undefined]);
-  await vi.runAllTimersAsync();
+  await pass(120_000);
   expect(lease.release).toHaveBeenCalledTimes(count - 1);
 });
