@@ -5,7 +5,14 @@ import type { FleetReport } from "../net/fleet-wire.ts";
 import type { FleetClient } from "./fleet-client.ts";
 import { checkCall, checkSignal, type Call } from "./options.ts";
 import type { SharedCall, SharedList, SharedRead, SharedSet, SharedWatch } from "./shared-options.ts";
-import { shared, sharedFace, isSharedKind, type SharedFace, type SharedValue } from "./shared-kinds.ts";
+import {
+  shared,
+  sharedFace,
+  spaceOf,
+  isSharedKind,
+  type SharedFace,
+  type SharedValue,
+} from "./shared-kinds.ts";
 import type { KindsOf, StateKinds } from "./state-kinds.ts";
 import type { FleetStatus, Gossip, SharedFaces, WatchStatusOptions } from "./types.ts";
 
@@ -36,8 +43,7 @@ export class GossipHandle<S = StateKinds> implements Gossip<S> {
     this.#plain = sharedFace(options.client, shared(), options.name) as SharedFace;
     const faces: Record<string, object> = {};
     for (const [name, kind] of Object.entries<object>(options.kinds)) {
-      // Group names have no "+", so no other group can use this space.
-      if (isSharedKind(kind)) faces[name] = sharedFace(options.client, kind, `${options.name}+${name}`);
+      if (isSharedKind(kind)) faces[name] = sharedFace(options.client, kind, spaceOf(options.name, name));
     }
     this.state = Object.freeze(faces) as SharedFaces<S>;
   }

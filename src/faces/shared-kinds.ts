@@ -255,6 +255,11 @@ function ownKind(space: string, kind: MergedKind<unknown>): ValueKind {
   return { name: `${mergedKindName}:${space}`, lattice: { zero: kind.zero, join }, isState: () => true };
 }
 
+/** The space of a group's named state, or of its plain values. Group names have no "+", so no other group can use it. */
+export function spaceOf(group: string, state: string | undefined): string {
+  return state === undefined ? group : `${group}+${state}`;
+}
+
 /** What all keys of the space `name` begin with. */
 export function prefixOf(kind: AnySharedKind["kind"], name: string): string {
   return keyOf(makers[kind].values, name, "");

@@ -9,7 +9,7 @@ import { FleetClient } from "../faces/fleet-client.ts";
 import { GroupClient } from "../faces/group-client.ts";
 import type { LogHandle } from "../faces/log-face.ts";
 import { makeLogHandle } from "../faces/pbft-face.ts";
-import { type AnySharedKind, prefixOf } from "../faces/shared-kinds.ts";
+import { type AnySharedKind, prefixOf, spaceOf } from "../faces/shared-kinds.ts";
 import { SharedSpace } from "../faces/shared-space.ts";
 import { standardState, type StandardState } from "../faces/state-kinds.ts";
 import { TableClient } from "../faces/table-client.ts";
@@ -137,7 +137,7 @@ export class Callers {
     if (kind !== "shared" && state === undefined)
       throw badOption(`A state of ${kind} needs a name.`, "Add one, like ?state=visits.");
     const client = (this.#fleet ??= new FleetClient(fleet));
-    const space = prefixOf(kind, state === undefined ? groupName(name) : `${groupName(name)}+${state}`);
+    const space = prefixOf(kind, spaceOf(groupName(name), state));
     return { client, values: new SharedSpace(client, space), space };
   }
 
