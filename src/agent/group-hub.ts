@@ -60,7 +60,7 @@ import {
 import { encodeRejection } from "../state/answers.ts";
 import type { StockKind } from "../platform/stock-machines.ts";
 import { isForRecord } from "./proofs/seals.ts";
-import { type Subscriber, Subscribers } from "./subscribers.ts";
+import { clientOf, type Subscriber, Subscribers } from "./subscribers.ts";
 import { timeSlice } from "./time-slice.ts";
 import { WatcherBacklog } from "./watcher-backlog.ts";
 
@@ -74,8 +74,7 @@ interface Poll {
 }
 
 /** Callbacks and services of the agent that hosts the group. */
-export interface HubEvents {
-  readonly orders?: OrderOptions;
+export interface HubEvents extends OrderOptions {
   readonly kinds?: GroupHub["kinds"];
   /** False: another replica may have decided more, so we answer no read (E3). */
   readonly isCurrent?: (() => boolean) | undefined;
@@ -150,7 +149,7 @@ export class GroupHub implements GroupObserver {
     this.#events = events;
     this.#backlog = new WatcherBacklog(clock);
     const current = (): HostedGroup | undefined => (this.#closed ? undefined : this.#hosted);
-    this.#orders = new GroupOrders(name, current, scheduler, events.orders ?? {});
+    this.#orders = new GroupOrders(current, scheduler, events);
   }
 
   /** The driver has brought the group up. */
@@ -315,7 +314,7 @@ export class GroupHub implements GroupObserver {
 
   lied(accused: AgentId, evidence: Uint8Array): void {
     const { proofs } = this.#events;
-    if (proofs !== undefined) this.#events.lied?.(proofs.addEvidence(accused, evidence));
+    if (proofs !== undefined) this.#events.lied?.(proofs.lied(accused, evidence));
     this.#tellStatus();
   }
 
@@ -348,7 +347,7 @@ export class GroupHub implements GroupObserver {
     let before: number | undefined;
     for (const given of commands) {
       const isOpen = isOpening(given);
-      const command = isOpen ? openingFor(subscriber.client, given) : given;
+      const command = isOpen ? openingFor(clientOf(subscriber), given) : given;
       const route = routeOfCommand(command);
       if (isOpen ? this.#isKeptOut(subscriber, command, options) : this.#isTurnedAway(subscriber, command))
         continue;
@@ -364,9 +363,9 @@ export class GroupHub implements GroupObserver {
 
   /** Holds back a session request from a client without a role until we have caught up: it may just have been granted one. */
   #isKeptOut(subscriber: Subscriber, opening: Uint8Array, options: ProposeOptions): boolean {
-    if (objectionToSession(this.#access, subscriber.client) === undefined) return false;
+    if (objectionToSession(this.#access, clientOf(subscriber)) === undefined) return false;
     this.catchUp(() => {
-      const why = objectionToSession(this.#access, subscriber.client);
+      const why = objectionToSession(this.#access, clientOf(subscriber));
       if (why === undefined) this.propose(subscriber, [opening], options);
       else subscriber.answered(entrySession(opening, 0), 0, encodeRejection(this.appliedIndex, why));
     });
@@ -375,7 +374,8 @@ export class GroupHub implements GroupObserver {
 
   /** Turns down a command in a session that is not the subscriber's. */
   #isTurnedAway(subscriber: Subscriber, command: Uint8Array): boolean {
-    const fate = this.#access && foreignSession(this.#access, subscriber.client, command, this.appliedIndex);
+    const fate =
+      this.#access && foreignSession(this.#access, clientOf(subscriber), command, this.appliedIndex);
     if (fate === undefined) return false;
     const session = entrySession(command, 0);
     const sequence = entrySequence(command, 0);

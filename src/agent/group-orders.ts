@@ -1,5 +1,5 @@
 /** Handles one group's orders at this agent: membership changes and leadership transfers. */
-import type { Address, AgentId, GroupName } from "../core/ids.ts";
+import type { Address, AgentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { newcomersOf, type MemberChange } from "../core/members.ts";
 import type { HostedGroup } from "../driver/hosted.ts";
@@ -9,37 +9,29 @@ import type { OrderOutcome } from "../net/gateway.ts";
 
 export interface OrderOptions {
   /** Where agents listen, this one included, as far as it knows. */
-  readonly addresses?: () => ReadonlyMap<AgentId, Address>;
+  readonly addresses?: (() => ReadonlyMap<AgentId, Address>) | undefined;
   /**
    * Asks agents for their public keys, and omits those that show none or do not answer. Never rejects. Absent if agents have no
    * keys.
    */
-  readonly askForKeys?: (agents: ReadonlyMap<AgentId, Address>) => Promise<ReadonlyMap<AgentId, Uint8Array>>;
+  readonly askForKeys?:
+    | ((agents: ReadonlyMap<AgentId, Address>) => Promise<ReadonlyMap<AgentId, Uint8Array>>)
+    | undefined;
   /** Whether this agent could reach that address. */
-  readonly isWithinReach?: (address: Address) => boolean;
+  readonly isWithinReach?: ((address: Address) => boolean) | undefined;
   /** Passes an order on to the group's leader, at another agent. */
-  readonly forward?: (
-    group: GroupName,
-    leader: AgentId,
-    order: Order,
-    done: (result: OrderOutcome) => void,
-  ) => void;
+  readonly forward?:
+    | ((leader: AgentId, order: Order, done: (result: OrderOutcome) => void) => void)
+    | undefined;
 }
 
 export class GroupOrders {
-  readonly #group: GroupName;
   readonly #hosted: () => HostedGroup | undefined;
   readonly #scheduler: Scheduler;
   readonly #options: OrderOptions;
 
   /** `hosted` gives the group, or undefined once it has ended here. */
-  constructor(
-    group: GroupName,
-    hosted: () => HostedGroup | undefined,
-    scheduler: Scheduler,
-    options: OrderOptions,
-  ) {
-    this.#group = group;
+  constructor(hosted: () => HostedGroup | undefined, scheduler: Scheduler, options: OrderOptions) {
     this.#hosted = hosted;
     this.#scheduler = scheduler;
     this.#options = options;
@@ -59,7 +51,7 @@ export class GroupOrders {
     this.give(order, (result) => {
       const leader = result.kind === "notLeader" ? result.leader : undefined;
       if (leader === undefined || forward === undefined) done(result);
-      else forward(this.#group, leader, order, done);
+      else forward(leader, order, done);
     });
   }
 

@@ -16,6 +16,8 @@ import {
 import { limits } from "../core/limits.ts";
 import { allMembers, unknownMembers, type Members } from "../core/members.ts";
 import { Driver } from "../driver/driver.ts";
+import type { Order } from "../driver/orders.ts";
+import type { OrderOutcome } from "../net/gateway.ts";
 import type { PartedEvent } from "../driver/hosted.ts";
 import { withTransfers, type MessageCodec } from "../driver/transfer-messages.ts";
 import type { Clock, Network, Scheduler } from "../driver/world.ts";
@@ -68,7 +70,7 @@ export interface WarmState {
 /** How often we store each group's decided index. After a crash, newer decisions may count as undecided. */
 const decidedNotedMs = 2000;
 
-export interface HostingOptions extends OrderOptions {
+export interface HostingOptions extends Omit<OrderOptions, "forward"> {
   readonly self: AgentId;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -97,6 +99,13 @@ export interface HostingOptions extends OrderOptions {
    * to add it again. Without `out`, only asks them to add it. False if no other agent is known.
    */
   readonly repair?: (group: GroupName, out: ((removedAt: LogEnd) => void) | undefined) => boolean;
+  /** Passes an order on to the group's leader, at another agent. */
+  readonly forward?: (
+    group: GroupName,
+    leader: AgentId,
+    order: Order,
+    done: (result: OrderOutcome) => void,
+  ) => void;
   /** What the agent remembers of its groups besides journals and snapshots. Absent: nothing. */
   readonly memory?: GroupMemory;
   /** The number of the rules that its groups began with (`core/rules.ts`). Default: today's. */
@@ -198,7 +207,7 @@ export class Hosting {
         "Put more into each group, or have other agents host the others.",
       );
     }
-    const { clock, scheduler } = this.#options;
+    const { clock, scheduler, addresses, askForKeys, isWithinReach, forward } = this.#options;
     const hub: GroupHub = new GroupHub(group.name, clock, scheduler, {
       closed: () => {
         this.#hubs.delete(group.name);
@@ -207,7 +216,10 @@ export class Hosting {
       led: (leader, term) => this.#log.info(`${group.name}: ${leader} leads in term ${term}`),
       members: (members) => this.#noteMembers(group.name, members),
       decided: (index, members) => this.#options.decided?.(group.name, index, members),
-      orders: this.#options,
+      addresses,
+      askForKeys,
+      isWithinReach,
+      forward: forward?.bind(undefined, group.name),
       kinds: new Map(Object.entries(group.machines).map(([name, machine]) => [name, stockKindOf(machine)])),
       isCurrent: this.#options.isCurrent,
       rulesComing: () => this.#options.rulesComing?.(),

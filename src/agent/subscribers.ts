@@ -3,12 +3,12 @@ import type { Refusal } from "../core/boundary.ts";
 import type { ProgressState } from "../core/decision.ts";
 import type { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
-import type { ClientId } from "../state/access.ts";
+import { type ClientId, clientIds } from "../state/access.ts";
 
 /** A user of the group in this process. */
 export interface Subscriber {
-  /** The user's identity, for access control. */
-  readonly client: ClientId;
+  /** The user's identity, for access control. Default: the agent itself. */
+  readonly client?: ClientId;
   answered(session: number, sequence: number, answer: Uint8Array): void;
   refused(session: number, sequence: number, refusal: Refusal): void;
   /** The progress of a tracked command. Also called if another proposer in this session tracks it. */
@@ -19,6 +19,10 @@ export interface Subscriber {
   statusChanged(): void;
   /** The last call: the group is no longer hosted here. */
   closed(error?: QuorateError): void;
+}
+
+export function clientOf(subscriber: Subscriber): ClientId {
+  return subscriber.client ?? clientIds.agent;
 }
 
 /** Telling a thousand clients at once that we are a candidate would take longer than the election timeout. */

@@ -45,12 +45,10 @@ describe("a hub", () => {
     const group = new FakeGroup("main", a);
     group.members = membersOf([a, c]);
     const hub = new GroupHub("main" as GroupName, systemClock, new LoopScheduler(), {
-      orders: {
-        addresses: () => new Map([[c, at(3)]]),
-        askForKeys: async (agents) => {
-          asked.push(...[...agents].map(([id, address]) => `${id} ${address}`));
-          return new Map([...agents.keys()].filter((id) => id === b).map((id) => [id, key]));
-        },
+      addresses: () => new Map([[c, at(3)]]),
+      askForKeys: async (agents) => {
+        asked.push(...[...agents].map(([id, address]) => `${id} ${address}`));
+        return new Map([...agents.keys()].filter((id) => id === b).map((id) => [id, key]));
       },
       ...events,
     });

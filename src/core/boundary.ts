@@ -225,11 +225,11 @@ export interface LogCore<P extends Protocol> extends JournaledCore<P> {
   changeMembers(change: MemberChange, now: Now, out: Outbox<P>): { kind: "accepted" } | Refusal;
   /**
    * Leader only. Appends an entry of kind `rules` with that payload (`core/rules.ts`). In Byzantine groups, members accept
-   * it only with the signatures of all of them (`signRules`).
+   * it only with the signatures of all of them (`signRules`). Without this method, the group keeps its first rules.
    */
-  changeRules(payload: Uint8Array, now: Now, out: Outbox<P>): { kind: "accepted" } | Refusal;
-  /** Signs the rules that this member can follow. Empty where members trust each other. */
-  signRules(known: Uint8Array): Uint8Array;
+  changeRules?(payload: Uint8Array, now: Now, out: Outbox<P>): { kind: "accepted" } | Refusal;
+  /** Signs the rules that this member can follow. Absent where members trust each other. */
+  signRules?(known: Uint8Array): Uint8Array;
   /** Leader only. Transfers leadership to that voter, or to the best one. Proposals are `busy` until the transfer ends. */
   transferLeadership(to: AgentId | undefined, now: Now, out: Outbox<P>): { kind: "accepted" } | Refusal;
   /**

@@ -365,7 +365,7 @@ export class GroupRunner implements HostedGroup, Timed {
     this.#newRules = undefined;
     // The rest of the log may show that this program can't serve the group. Its rules could then lock out those that can.
     if (this.options.namesKinds === true && this.applying.isReplaying) return this.#rules?.changeRefused();
-    const { kind } = this.feed((now, out) => this.core.changeRules(payload, now, out));
+    const { kind } = this.feed((now, out) => this.core.changeRules!(payload, now, out));
     if (kind !== "accepted") this.#rules?.changeRefused();
   }
 
@@ -574,7 +574,7 @@ export class GroupRunner implements HostedGroup, Timed {
 
   #makeRules(): GroupRules | undefined {
     const { network, self, now } = this.host;
-    const { rules } = this.options.state;
+    const rules = this.core.changeRules && this.options.state.rules;
     if (rules === undefined || rules.known.kinds.size > limits.kindsOfStateMax) return undefined;
     return new GroupRules({
       self,
@@ -585,7 +585,7 @@ export class GroupRunner implements HostedGroup, Timed {
       now: () => now.monotonic,
       status: () => this.core.status(),
       versionOf: (peer) => network.versionOf(peer),
-      sign: (known) => this.core.signRules(known),
+      sign: (known) => this.core.signRules?.(known) ?? new Uint8Array(),
       send: (to, message) => network.send(to, this.name, "stream", message),
       change: (payload) => {
         this.#newRules = payload;

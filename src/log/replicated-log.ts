@@ -3,7 +3,6 @@
  * (R1 and on) are in SPEC.md. The two mechanisms differ only in their {@link Election}.
  */
 import {
-  emptyBytes,
   isSameMembers,
   never,
   type Address,
@@ -204,6 +203,10 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
     return this.#state.log.last;
   }
 
+  get durableIndex(): LogIndex {
+    return this.#state.pending.durableIndex;
+  }
+
   get commitIndex(): LogIndex {
     return this.#state.commitIndex;
   }
@@ -387,10 +390,6 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
     const result = changeRules(state, payload);
     this.#finish();
     return result;
-  }
-
-  signRules(): Uint8Array {
-    return emptyBytes;
   }
 
   transferLeadership(

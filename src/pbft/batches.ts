@@ -88,7 +88,7 @@ export function stampOf(
   isLast: boolean,
 ): Stamp {
   const repeated = repeatedIn(batch.requests, numbers);
-  const startsWithNoop = batch.setsClock || batch.view > term;
+  const opens = batch.setsClock || batch.view > term;
   const hasCommands = batch.requests.some(
     ({ commands }, position) => commands.length > 0 && !repeated.includes(position),
   );
@@ -96,8 +96,8 @@ export function stampOf(
     first: (index + 1) as LogIndex,
     term: Math.max(term, batch.view) as Term,
     time: Math.max(time, batch.time),
-    startsWithNoop,
-    endsWithCheckpoint: isLast && !startsWithNoop && !hasCommands,
+    opens,
+    closes: isLast && !opens && !hasCommands,
     repeated,
   };
 }
@@ -125,11 +125,11 @@ const closing = encodeCommand({ kind: "checkpoint", session: 0, sequence: 0, uns
 
 /** The batch's log entries; undefined if it has none. */
 export function runOfBatch({ requests }: Batch, stamp: Stamp, checksum: RangeChecksum): Run | undefined {
-  const { first, term, time, startsWithNoop, endsWithCheckpoint, repeated } = stamp;
+  const { first, term, time, opens, closes, repeated } = stamp;
   const bytes = concatBytes([
-    ...(startsWithNoop ? [opening] : []),
+    ...(opens ? [opening] : []),
     ...requests.flatMap(({ commands }, position) => (repeated.includes(position) ? [] : [commands])),
-    ...(endsWithCheckpoint ? [closing] : []),
+    ...(closes ? [closing] : []),
   ]);
   if (bytes.length === 0) return undefined;
   let index: number = first;

@@ -143,8 +143,8 @@ const stamp: fc.Arbitrary<Stamp> = fc.record({
   first: fc.integer({ min: 1, max: 2 ** 40 }) as fc.Arbitrary<LogIndex>,
   term: view,
   time: number,
-  startsWithNoop: fc.boolean(),
-  endsWithCheckpoint: fc.boolean(),
+  opens: fc.boolean(),
+  closes: fc.boolean(),
   repeated: fc.uniqueArray(fc.integer({ min: 0, max: 2 }), { maxLength: 3 }),
 });
 

@@ -98,8 +98,8 @@ const stamp: Layout<Stamp> = struct({
   first: index,
   term: view,
   time: uint53,
-  startsWithNoop: boolean,
-  endsWithCheckpoint: boolean,
+  opens: boolean,
+  closes: boolean,
   repeated: list(uint16, limits.requestsPerBatchMax),
 });
 

@@ -266,9 +266,9 @@ export interface Stamp {
   /** Logged time, in microseconds since 1970. */
   readonly time: number;
   /** The first entry is a no-op, because logged time may have jumped. */
-  readonly startsWithNoop: boolean;
+  readonly opens: boolean;
   /** The last entry is an empty checkpoint entry: a checkpoint follows this batch, which has no other entry. */
-  readonly endsWithCheckpoint: boolean;
+  readonly closes: boolean;
   /** Positions of requests that were executed earlier. Their commands are left out. */
   readonly repeated: readonly number[];
 }

@@ -57,6 +57,11 @@ export class LoopScheduler implements Scheduler {
     if (!this.#isRunning && this.#immediate === undefined) this.#arm();
   }
 
+  /** The released name of `afterBatch`. */
+  afterwards(task: () => void): void {
+    this.afterBatch(task);
+  }
+
   at(instant: Micros, task: () => void): () => void {
     let timer: NodeJS.Timeout;
     const arm = (): void => {

@@ -58,4 +58,4 @@ export { traceVersion, type TraceSink } from "./tracing/trace.ts";
 export { productionParts, type Parts, type SimulatedCore } from "./agents/parts.ts";
 export { SimulatedDisk, type DiskFault, type SimulatedDiskOptions } from "./world/disk.ts";
 export { EventQueue } from "./world/event-queue.ts";
-export type { Failure, Failure as ToldFailure } from "./tracing/failure-report.ts";
+export type { Failure, ToldFailure } from "./tracing/failure-report.ts";

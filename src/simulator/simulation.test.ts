@@ -218,6 +218,7 @@ describe("a report", () => {
     const text = lines.join("\n");
     expect(text).toContain("seed       1");
     expect(text).toContain("abc123");
+    expect(text).toContain(`step ${broken.counts.steps}, hash ${broken.hash}`);
     expect(text).toContain("noCrash: No agent fails by itself");
     expect(text).toContain("planted");
     expect(text).toMatch(/agent-2: running, \w+ in term \d+/);

@@ -13,7 +13,7 @@ export function withCore(after: (out: Outbox<LogProtocol>, core: SimulatedCore) 
       const broken = (Object.keys(inputNumbers) as CoreInput[]).map((name) => [
         name,
         (...given: readonly unknown[]): unknown => {
-          const result: unknown = Reflect.apply(core[name], core, given);
+          const result: unknown = Reflect.apply(core[name]!, core, given);
           after(given.at(-1) as Outbox<LogProtocol>, core);
           return result;
         },

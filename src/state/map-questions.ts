@@ -26,9 +26,15 @@ interface Page {
   readonly limit: number;
 }
 
-export type RangeQuestion = KeyRange & Page;
-type OtherQuestion = RangeQuestion | { readonly kind: "size" };
-export type MapQuestion = { readonly kind: "get"; readonly key: Uint8Array } | OtherQuestion;
+export interface RangeQuestion extends Page {
+  readonly kind: "range";
+  readonly range: KeyRange;
+}
+
+export type MapQuestion =
+  | { readonly kind: "get"; readonly key: Uint8Array }
+  | RangeQuestion
+  | { readonly kind: "size" };
 
 export interface MapEntryView {
   readonly key: string;
@@ -59,7 +65,7 @@ const key: Layout<string> = {
 const page = { limit: uint32, after: optional(key) };
 
 const otherQuestions = codecOf(
-  union<OtherQuestion>("a map question", {
+  union<(KeyRange & Page) | { readonly kind: "size" }>("a map question", {
     prefix: [1, struct({ ...page, prefix: key })],
     between: [2, struct({ ...page, from: key, to: optional(key) })],
     size: [3, struct({})],
@@ -69,10 +75,16 @@ const otherQuestions = codecOf(
 export const mapQuestionCodec: Codec<MapQuestion> = {
   write(question, writer) {
     if (question.kind === "get") writer.uint8(codes.get).raw(question.key);
-    else otherQuestions.write(question, writer);
+    else
+      otherQuestions.write(question.kind === "size" ? question : { ...question, ...question.range }, writer);
   },
-  decode: (bytes) =>
-    bytes[0] === codes.get ? { kind: "get", key: partOf(bytes, 1) } : otherQuestions.decode(bytes),
+  decode(bytes) {
+    if (bytes[0] === codes.get) return { kind: "get", key: partOf(bytes, 1) };
+    const question = otherQuestions.decode(bytes);
+    if (question.kind === "size") return question;
+    const { after, limit, ...range } = question;
+    return { kind: "range", range, limit, ...(after !== undefined && { after }) };
+  },
 };
 
 const entry = struct<MapEntryView>({ version: uint53, key: text, value: bytesLayout });
@@ -100,6 +112,6 @@ export const mapReplyCodec: Codec<MapReply> = {
 export const mapQuestions = {
   get: (name: string): Uint8Array => writeKey(new ByteWriter().uint8(codes.get), name).finish(),
   range: (range: KeyRange, options: Partial<Page> = {}): Uint8Array =>
-    encodeWith(mapQuestionCodec, { ...range, limit: limits.mapRangeEntriesMax, ...options }),
+    encodeWith(mapQuestionCodec, { kind: "range", range, limit: limits.mapRangeEntriesMax, ...options }),
   size: (): Uint8Array => encodeWith(mapQuestionCodec, { kind: "size" }),
 } as const;

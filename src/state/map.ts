@@ -105,8 +105,7 @@ export class MapMachine implements StateMachine<MapCommand, MapAnswer, MapQuesti
         if (entry === undefined) return { kind: "absent" };
         return { kind: "found", version: entry.version, value: recordValue(entry.record) };
       }
-      case "prefix":
-      case "between":
+      case "range":
         return this.#range(question);
       case "size":
         return { kind: "size", size: this.#records.size };
@@ -167,8 +166,7 @@ export class MapMachine implements StateMachine<MapCommand, MapAnswer, MapQuesti
     return found;
   }
 
-  #range(range: RangeQuestion): MapReply {
-    const { after, limit } = range;
+  #range({ range, after, limit }: RangeQuestion): MapReply {
     const start = range.kind === "prefix" ? range.prefix : range.from;
     const entriesMax = Math.min(limit, limits.mapRangeEntriesMax);
     const entries: MapEntryView[] = [];

@@ -71,10 +71,9 @@ function rangeOf(question: MapQuestion): readonly string[] | undefined {
   switch (question.kind) {
     case "get":
       return [decodeText(question.key)];
-    case "prefix":
-      return [question.prefix];
-    case "between": {
-      const { from, to = "" } = question;
+    case "range": {
+      if (question.range.kind === "prefix") return [question.range.prefix];
+      const { from, to = "" } = question.range;
       let same = 0;
       while (same < from.length && from[same] === to[same]) same += 1;
       return [from.slice(0, same)];

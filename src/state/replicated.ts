@@ -87,6 +87,8 @@ const sharedAnswerBytesMax = 64;
 const repliesBytes = 16 * 1024;
 
 export class ReplicatedState {
+  /** Kept for released programs. `rules` says which versions are in force. */
+  readonly version: number = 1;
   /** What each client may do, as of the last applied entry. */
   readonly access: Access;
   /**
@@ -271,7 +273,7 @@ export class ReplicatedState {
       if (reader.shouldPause()) yield;
     }
     const requestIds = new RequestIds();
-    for (let count = 0; count < head.requests; count++) {
+    for (let count = 0; count < head.requestIds; count++) {
       requestIds.restore(decode(requestLayout, reader.frame()));
       if (reader.shouldPause()) yield;
     }

@@ -194,7 +194,7 @@ describe("the summary of a snapshot", () => {
     const { state } = summarised();
     for (const pieceBytes of [7, 64, 1 << 20]) {
       const report = runToEnd(inspectingSnapshot(recut(state.snapshot(), pieceBytes)));
-      expect(report).toMatchObject({ applied: 31, sessions: 1, requests: 30 });
+      expect(report).toMatchObject({ applied: 31, sessions: 1, requestIds: 30 });
       expect(report.digest).toEqual(state.digest());
       expect(report.machines.map(({ name }) => name)).toEqual(["map"]);
     }

@@ -59,7 +59,7 @@ export interface SnapshotHead {
   readonly applied: number;
   readonly digest: Uint8Array;
   readonly sessions: number;
-  readonly requests: number;
+  readonly requestIds: number;
   readonly machines: number;
 }
 
@@ -100,7 +100,7 @@ export function readHead(reader: PieceReader): SnapshotHead {
     applied: head.uint53(),
     digest: head.raw(16).slice(),
     sessions: head.uint32(),
-    requests: head.uint32(),
+    requestIds: head.uint32(),
     machines: head.uint32(),
     rules: form === forms.first ? { number: 1 } : readRules(head),
   };
@@ -140,7 +140,7 @@ export interface StateReport extends Omit<SnapshotHead, "machines"> {
 export function* inspectingSnapshot(pieces: Iterable<Uint8Array>): Steps<StateReport> {
   const reader = new PieceReader(pieces);
   const head = readHead(reader);
-  for (let left = head.sessions + head.requests; left > 0; left--) {
+  for (let left = head.sessions + head.requestIds; left > 0; left--) {
     reader.frame();
     if (reader.shouldPause()) yield;
   }

@@ -65,6 +65,7 @@ export function compileAll(folder: string, programs: readonly string[]): string 
   const compiler = join(root, "node_modules/typescript/bin/tsc");
   const { stdout } = spawnSync(process.execPath, [compiler, ...options.split(" "), ...files], {
     cwd: folder,
+    maxBuffer: Number.POSITIVE_INFINITY,
     encoding: "utf8",
   });
   return stdout;

@@ -7,12 +7,14 @@ import { Workplace } from "../cli/harness.ts";
 import { writeDocumented } from "./documented.ts";
 import { packProgram } from "./pack-program.ts";
 import { packStored } from "./pack-stored.ts";
+import { packTypes } from "./pack-types.ts";
 import { releasedFile, releasedPackage, releasedProgram } from "./released-program.ts";
 import { surfaceOf } from "./surface.ts";
 
 const [commit] = process.argv.slice(2);
 if (commit === undefined) throw new Error("Which commit? npx tsx test/released/make.ts COMMIT");
 await packProgram(commit);
+packTypes(commit);
 writeDocumented(commit);
 await packStored(commit);
 await using place = new Workplace(releasedProgram(commit));

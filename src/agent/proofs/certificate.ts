@@ -24,10 +24,10 @@ export function certificateOf(
 /** The request with the command, and the command's offset in it. */
 function findCommand(
   requests: ExecutedRecord["decision"]["batch"]["requests"],
-  { first, startsWithNoop, repeated }: ExecutedRecord["stamp"],
+  { first, opens, repeated }: ExecutedRecord["stamp"],
   index: LogIndex,
 ): { readonly position: number; readonly offset: number } | undefined {
-  let at = first + (startsWithNoop ? 1 : 0);
+  let at = first + (opens ? 1 : 0);
   for (const [position, { commands }] of requests.entries()) {
     if (repeated.includes(position)) continue;
     for (let offset = 0; offset < commands.length; offset += entryLength(commands, offset)) {

@@ -95,7 +95,7 @@ describe("evidence", () => {
     folders.push(folder);
     const proofs = new GroupProofs(roster);
     const words = [word("b", "commit", 1), word("b", "commit", 2)] as const;
-    const first = proofs.addEvidence("b" as AgentId, twice("commit", words));
+    const first = proofs.lied("b" as AgentId, twice("commit", words));
     const path = keepEvidence(folder, "main", first);
     expect(keepEvidence(folder, "main", { ...first, bytes: new Uint8Array(3) })).toBe(path);
     expect(evidenceFilesIn(folder)).toEqual([path]);

@@ -25,7 +25,7 @@ export class GroupProofs {
     return this.#evidence;
   }
 
-  addEvidence(accused: AgentId, evidence: Uint8Array): FoundEvidence {
+  lied(accused: AgentId, evidence: Uint8Array): FoundEvidence {
     const found = { accused, bytes: encodeEvidenceFile(this.roster, evidence) };
     this.#evidence.push(found);
     return found;

@@ -30,7 +30,7 @@ export function summaryOf({ failure, ...result }: SeedResult, replay: string): o
   // Injected faults are for `--shrink`.
   const about = { ...result, misfortunes: undefined, ok: failure === undefined };
   if (failure === undefined) return about;
-  const { invariant, detail, story, agents } = failure;
+  const { invariant, detail, story = [], agents } = failure;
   return { ...about, invariant, detail, story, agents, commit: commitName() ?? null, replay };
 }
 

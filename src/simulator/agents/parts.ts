@@ -30,7 +30,7 @@ export interface Parts {
   readonly openJournal: (options: JournalOptions) => DriverJournal;
   readonly openSnapshots: (options: SnapshotStoreOptions) => DriverSnapshots;
   /** `rules`: the rules version that the group starts with. */
-  readonly createState: (machines: Readonly<Record<string, AnyStateMachine>>, rules: number) => AppliedState;
+  readonly createState: (machines: Readonly<Record<string, AnyStateMachine>>, rules?: number) => AppliedState;
 }
 
 const cores = { raft: RaftCore, paxos: PaxosCore } as const;

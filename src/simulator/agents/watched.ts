@@ -15,7 +15,7 @@ import type { SimulatedCore } from "./parts.ts";
 
 /** The names of a core's inputs: its methods that get an outbox. */
 export type CoreInput = {
-  [Name in keyof LogCore<LogProtocol>]-?: LogCore<LogProtocol>[Name] extends (
+  [Name in keyof LogCore<LogProtocol>]-?: Required<LogCore<LogProtocol>>[Name] extends (
     ...given: infer Given
   ) => unknown
     ? Given extends readonly [...unknown[], Outbox<LogProtocol>]
@@ -101,7 +101,7 @@ export function watchCore(
       return result;
     };
   };
-  const inputs = Object.keys(inputNumbers) as CoreInput[];
+  const inputs = (Object.keys(inputNumbers) as CoreInput[]).filter((input) => input in core);
   return replacing(core, Object.fromEntries(inputs.map((input) => [input, watched(input)])));
 }
 

@@ -3,7 +3,7 @@ import { logIndex, type AgentId } from "../../core/ids.ts";
 import { Prng } from "../../core/prng.ts";
 import { byzantineQuorum } from "../../core/quorum.ts";
 import { RunningHash } from "../tracing/running-hash.ts";
-import { failureOf, type Failure } from "../tracing/failure-report.ts";
+import { failureWithStory, type ToldFailure } from "../tracing/failure-report.ts";
 import { Violation } from "../violation.ts";
 import { ByzantineGroup, wallErrorMax } from "./group.ts";
 import { selectLiars } from "./liars/select-liars.ts";
@@ -46,7 +46,7 @@ export interface ByzantineResult {
   readonly counts: ByzantineCounts;
   /** Covers the outcome of the run. The same seed has the same hash. */
   readonly hash: string;
-  readonly failure?: Failure;
+  readonly failure?: ToldFailure;
 }
 
 /** Limit for convergence, in simulated time. Timeouts may have doubled often, and the next primaries may be liars. */
@@ -80,7 +80,7 @@ export function playGroup(group: ByzantineGroup, seed: number, hardships: () => 
     return resultOf(group, seed, calmMicros);
   } catch (error) {
     const lines = group.members.map((member) => memberLine(member, group.liars.has(member.id)));
-    return { ...resultOf(group, seed, calmMicros), failure: failureOf(error, lines, group.story) };
+    return { ...resultOf(group, seed, calmMicros), failure: failureWithStory(error, lines, group.story) };
   }
 }
 

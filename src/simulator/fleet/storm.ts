@@ -3,7 +3,7 @@ import { Prng } from "../../core/index.ts";
 import { gossipProfiles, type GossipEvent } from "../../gossip/index.ts";
 import { exchangeMs } from "../../gossip/timings.ts";
 import { RunningHash } from "../tracing/running-hash.ts";
-import { failureOf, type Failure } from "../tracing/failure-report.ts";
+import { failureWithStory, type ToldFailure } from "../tracing/failure-report.ts";
 import { Violation } from "../violation.ts";
 import { Fleet, type FleetAgent } from "./fleet.ts";
 import { disagreements, MemberWatch } from "./member-watch.ts";
@@ -36,7 +36,7 @@ export interface FleetResult {
   /** Covers the whole run. The same seed has the same hash. */
   readonly hash: string;
   /** Its `agents` are the first disagreements. */
-  readonly failure?: Failure;
+  readonly failure?: ToldFailure;
 }
 
 /** Limit for agreement. Suspects may have long to refute, and both halves of a fleet may have to find each other first. */
@@ -49,12 +49,12 @@ const quietMs = 15_000;
 
 export function playFleet(choices: FleetChoices): FleetResult {
   const stormy = new StormyFleet(choices);
-  let failure: Failure | undefined;
+  let failure: ToldFailure | undefined;
   try {
     stormy.storm();
     stormy.calm();
   } catch (error) {
-    failure = failureOf(error, stormy.disagreements(), stormy.story);
+    failure = failureWithStory(error, stormy.disagreements(), stormy.story);
   }
   const result = stormy.result();
   stormy.fleet.trace?.end(result.hash, failure);

@@ -5,7 +5,7 @@ import { differences, worldText } from "../option-differences.ts";
 import { plainWorld, type SimulationChoices, type SimulationOptions } from "../options.ts";
 import type { RunCounts, RunResult } from "../simulation.ts";
 import { invariants } from "../violation.ts";
-import type { Failure } from "./failure-report.ts";
+import type { Failure, ToldFailure } from "./failure-report.ts";
 
 /** An agent's state in one line. */
 export function agentLine({ name, condition, core, applied, mirror }: SimulatedAgent): string {
@@ -47,7 +47,7 @@ export function failureLines(
   result: Pick<RunResult, "seed" | "hash"> & {
     readonly counts: Pick<RunCounts, "simulatedSeconds" | "steps">;
   },
-  failure: Pick<Failure, "invariant" | "detail" | "agents"> & Partial<Failure>,
+  failure: Pick<Failure, "invariant" | "detail" | "agents"> & Partial<Failure & ToldFailure>,
   { commit, replay }: { readonly commit: string | undefined; readonly replay: string },
 ): readonly string[] {
   return [

@@ -82,7 +82,7 @@ export class Trace {
     this.write("restore", agent, { index });
   }
 
-  end(hash: string, failure: Failure | undefined): void {
+  end(hash: string, failure: Omit<Failure, "error"> | undefined): void {
     this.write("end", undefined, {
       hash,
       ...(failure && { violated: failure.invariant, detail: failure.detail }),

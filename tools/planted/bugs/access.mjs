@@ -76,7 +76,7 @@ export const accessBugs = [
     ...atAgent,
     bug: "a client says itself who it is",
     file: "src/agent/group-hub.ts",
-    text: "isOpen ? openingFor(subscriber.client, given) : given",
+    text: "isOpen ? openingFor(clientOf(subscriber), given) : given",
     becomes: "given",
     title: "S37: the agent writes who opens a session, whatever the client wrote there",
   },
