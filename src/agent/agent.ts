@@ -4,16 +4,14 @@
  */
 import type { Socket } from "node:net";
 import type { Visitor } from "../net/tls/entrance.ts";
-import { present } from "../core/assert.ts";
 import { notDone } from "../core/errors.ts";
-import { agentId, type Address, type AgentId, type GroupName } from "../core/ids.ts";
+import { agentId, type AgentId, type GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { checkWireVersion, wireVersionMax, type WireVersion } from "../core/wire-version.ts";
 import type { LogEnd } from "../log/messages.ts";
-import { dialAddress, isReachable, parseAddress, type HostPort } from "../platform/address.ts";
+import { parseAddress } from "../platform/address.ts";
 import { checkPlaces, reachedAt, type PlaceOptions, type Places } from "./agent-places.ts";
 import { AgentServer } from "./server/agent-server.ts";
-import { ClientPool } from "../client/client-pool.ts";
 import type { StatusReport } from "../net/client-wire.ts";
 import { type AgentAddress } from "../files/cluster-file.ts";
 import { clusterIdText, firstRulesOf } from "../files/cluster-id.ts";
@@ -25,21 +23,20 @@ import type { GroupHub } from "./group-hub.ts";
 import { GroupMemory } from "../files/group-memory.ts";
 import { checkTuning, type GroupOptions, type GroupTuning } from "../driver/group-options.ts";
 import type { MemberIdentity } from "./hosted-cores.ts";
-import { Hosting, type HostingNetwork, type HostingOptions, type WarmState } from "./hosting.ts";
+import { Hosting, type WarmState } from "./hosting.ts";
+import type { HostingNetwork, HostingOptions } from "./hosting-options.ts";
 import { AgentFleet } from "./gossip/agent-fleet.ts";
 import { FleetLinks } from "./gossip/fleet-links.ts";
 import type { Fleet } from "./gossip/fleet.ts";
 import { beginLife } from "../files/life-file.ts";
 import type { SyncTimes } from "../files/sync-times.ts";
 import type { GossipTuning } from "./gossip/tuning.ts";
-import { Inquiry } from "./inquiry.ts";
 import { LocalGateway } from "./local-gateway.ts";
 import { describeError, withoutErrors, silentLogger, type Logger } from "../platform/logger.ts";
-import { orderAt } from "../client/order-at.ts";
-import { PeerKeys } from "../files/peer-keys.ts";
 import { recoveriesOf } from "../files/recoveries.ts";
 import { keepEvidence } from "../files/evidence-folder.ts";
-import { Repair } from "./repair.ts";
+import { Peers, type PeersOptions } from "./peers.ts";
+import { Reconfiguration } from "./reconfiguration.ts";
 import { LoopScheduler } from "../platform/scheduler.ts";
 import { programVersion } from "../platform/program-version.ts";
 import {
@@ -49,16 +46,11 @@ import {
   prepareSocketPath,
   removeSocket,
 } from "../files/socket-path.ts";
-import { askForKeys, type Asker } from "../net/who-is-there.ts";
-import { TcpNetwork, type NetworkEvents } from "../net/tcp-network.ts";
-import { Whereabouts, type WhereaboutsOptions } from "../net/whereabouts.ts";
+import type { TcpNetwork } from "../net/tcp-network.ts";
 import { type Credentials, ownCredentials } from "../net/tls/credentials.ts";
 import type { ClientId } from "../state/access.ts";
 import { Doorkeeper } from "./doorkeeper.ts";
 import { BrowserCertificate } from "../net/tls/browser-certificate.ts";
-
-/** Connect timeout for forwarding an order to the leader. */
-const forwardMsMax = 1000;
 
 /** Replaces the network that the groups use. `identity`: the key with which it may sign. */
 export type SpeaksThrough = (network: HostingNetwork, identity: MemberIdentity) => HostingNetwork;
@@ -109,13 +101,8 @@ export interface AgentOptions extends GroupTuning, PlaceOptions {
   readonly onFatal?: ((error: Error) => void) | undefined;
 }
 
-interface Checked extends Places {
+interface Checked extends Places, PeersOptions {
   readonly id: AgentId;
-  readonly folder: DataFolder;
-  readonly scheduler: LoopScheduler;
-  readonly logger: Logger;
-  /** The identity with which it asks other agents. */
-  readonly asker: Asker;
 }
 
 export class AgentRuntime {
@@ -123,48 +110,36 @@ export class AgentRuntime {
   readonly doorkeeper: Doorkeeper;
   readonly #options: AgentOptions;
   readonly #checked: Checked;
-  readonly #wireVersionMax: WireVersion;
-  readonly #keys: PeerKeys;
-  readonly #gossip: AgentFleet | undefined;
-  readonly #network: TcpNetwork;
+  readonly #peers: Peers;
+  readonly #reconfiguration: Reconfiguration;
   readonly #hosting: Hosting;
-  readonly #whereabouts: Whereabouts;
-  readonly #fleetLinks: FleetLinks;
-  readonly #inquiry: Inquiry;
+  readonly #gossip: AgentFleet | undefined;
   readonly #server: AgentServer;
-  readonly #repairs = new Set<Repair>();
   #listensOn = "";
   #address = "";
   #closing: Promise<void> | undefined;
 
   /**
-   * Creates all parts, in this order. Nothing listens, dials or hosts a group before `#open`, so a part may refer to later
-   * ones. Throws if the journal or the agent's files can't be opened.
+   * Creates all parts. Nothing listens, dials, hosts a group or calls back before `#open`.
+   * Throws if the journal or the agent's files can't be opened.
    */
   private constructor(options: AgentOptions, checked: Checked) {
     this.id = checked.id;
     this.#options = options;
     this.#checked = checked;
-    this.#wireVersionMax = options.wireVersionMax ?? wireVersionMax;
+    this.#peers = new Peers(checked, () => this.leaderless());
+    this.#reconfiguration = new Reconfiguration(checked.asker, this.#peers, checked.logger);
     this.doorkeeper = new Doorkeeper({
       hubs: () => this.hubs,
-      isAgent: (name) => name === this.id || this.#network.addressOf(name as AgentId) !== undefined,
+      isAgent: (name) => name === this.id || this.#peers.network.addressOf(name as AgentId) !== undefined,
       localAdmin: options.localAdmin,
     });
-    this.#keys = this.#makeKeys();
+    // Before the journal is opened, because bad gossip settings throw.
     this.#gossip = this.#makeGossip();
-    let network: TcpNetwork | undefined;
-    this.#hosting = this.#makeHosting((events) => {
-      network = this.#makeNetwork(events);
-      return network;
-    });
-    this.#network = present(network, "groups are given a network when they are made");
-    this.#whereabouts = this.#makeWhereabouts();
-    this.#fleetLinks = this.#makeFleetLinks();
-    this.#inquiry = this.#makeInquiry();
+    this.#hosting = this.#makeHosting();
     this.#server = this.#makeServer();
     checked.asker.credentials?.onRenewed(() => {
-      this.#network.cutOffAll("this agent has new keys");
+      this.#peers.network.cutOffAll("this agent has new keys");
       this.#gossip?.cutOffAll("this agent has new keys");
     });
   }
@@ -182,7 +157,15 @@ export class AgentRuntime {
     const asker = { self: id, cluster: folder.identity.cluster, credentials };
     let agent: AgentRuntime | undefined;
     try {
-      agent = new AgentRuntime(options, { ...places, id, folder, scheduler, logger, asker });
+      const parts = {
+        id,
+        folder,
+        scheduler,
+        logger,
+        asker,
+        wireVersionMax: options.wireVersionMax ?? wireVersionMax,
+      };
+      agent = new AgentRuntime(options, { ...places, ...parts });
       await agent.#open();
     } catch (error) {
       if (agent === undefined) {
@@ -207,6 +190,7 @@ export class AgentRuntime {
     for (const group of this.#options.groups ?? []) this.host(group);
     this.#listensOn = await this.#server.listen(listen);
     this.#address = reachedAt(this.#checked, parseAddress(this.#listensOn).port);
+    this.#reconfiguration.start(this.#address);
     await this.#listenInFolder();
     folder.watch((loss) => {
       asker.credentials?.refresh();
@@ -214,10 +198,7 @@ export class AgentRuntime {
       // A clean-up job may have removed the socket. If this fails, the next check tries again.
       else if (!isSocketThere(this.socketPath)) this.#listenInFolder().catch(() => {});
     });
-    this.#network.start();
-    for (const at of join) this.#whereabouts.find(at);
-    this.#inquiry.start();
-    for (const repair of this.#repairs) repair.start();
+    this.#peers.start(join);
     const place = { listensOn: this.#listensOn, address: this.#address };
     await this.#gossip?.start(place, beginLife(folder.path, Date.now()), [...join, ...peers.values()]);
   }
@@ -248,7 +229,7 @@ export class AgentRuntime {
 
   /** All agents that it knows, itself included, and where they listen. */
   get agents(): readonly AgentAddress[] {
-    return [{ id: this.id, address: this.address }, ...this.#network.peers];
+    return [{ id: this.id, address: this.address }, ...this.#peers.network.peers];
   }
 
   get groups(): readonly string[] {
@@ -262,7 +243,7 @@ export class AgentRuntime {
 
   /** Per peer: whether its link is up, what waits for it, and what was dropped. */
   get links(): ReturnType<TcpNetwork["status"]> {
-    return this.#network.status();
+    return this.#peers.network.status();
   }
 
   /** The number of client connections, by protocol. */
@@ -314,29 +295,14 @@ export class AgentRuntime {
     );
   }
 
-  /** Calls will come from an immediate that waits already. Their turn then follows it directly. */
+  /** A pending `setImmediate` will submit calls: run the next turn right after it. */
   expectCalls(): void {
     this.#checked.scheduler.expectTasks();
   }
 
   /** Asks the other members to repair this agent's member of a group. False if no other agent is known. */
   repair(group: GroupName, out: ((removedAt: LogEnd) => void) | undefined): boolean {
-    const { logger, asker } = this.#checked;
-    const peers = this.#network.peers.map(({ address }) => address);
-    if (peers.length === 0) return false;
-    const repair = new Repair({
-      ...asker,
-      address: () => this.address,
-      group,
-      peers,
-      logger,
-      ...(out !== undefined && { out }),
-      done: () => this.#repairs.delete(repair),
-    });
-    this.#repairs.add(repair);
-    // Otherwise it starts as soon as the others can reach this agent.
-    if (this.#address !== "") repair.start();
-    return true;
+    return this.#reconfiguration.repair(group, out);
   }
 
   sharesGroupWith(peer: AgentId): boolean {
@@ -361,7 +327,7 @@ export class AgentRuntime {
       ...(syncs !== undefined && { syncs }),
       ...(syncingMs >= limits.syncMsMax && { diskHangsMs: syncingMs }),
       ...(status === undefined ? {} : { status }),
-      wireVersionMax: this.#wireVersionMax,
+      wireVersionMax: this.#checked.wireVersionMax,
       links: this.links.map(({ id, up, version }) => ({ id, up, ...(version !== undefined && { version }) })),
     };
   }
@@ -374,9 +340,9 @@ export class AgentRuntime {
 
   /** Hands over leadership before shutting down. */
   async #leave(): Promise<void> {
-    for (const repair of this.#repairs) repair.close();
+    this.#reconfiguration.close();
     this.#checked.folder.watch(() => {});
-    this.#inquiry.close();
+    this.#peers.stopAsking();
     await Promise.all([this.#hosting.handOver(), this.#gossip?.leave()]);
     await this.#takeDown();
   }
@@ -385,18 +351,16 @@ export class AgentRuntime {
   async #takeDown(): Promise<void> {
     const { folder, scheduler } = this.#checked;
     folder.watch(() => {});
-    for (const repair of this.#repairs) repair.close();
-    this.#inquiry.close();
+    this.#reconfiguration.close();
     this.#gossip?.close();
-    this.#whereabouts.close();
-    this.#network.close();
+    this.#peers.close();
     const closed = this.#server.close();
     await this.#hosting.close();
     await closed;
     scheduler.close();
     // If another agent has taken over the folder, leave its files alone.
     if (folder.loss() === undefined) {
-      this.#keys.flush();
+      this.#peers.keys.flush();
       removeSocket(folder.path, agentSocketName);
     }
     folder.close();
@@ -404,53 +368,7 @@ export class AgentRuntime {
 
   // ── the parts ──
 
-  #makeKeys(): PeerKeys {
-    const { folder, scheduler, logger } = this.#checked;
-    return new PeerKeys(folder.path, {
-      schedule: (task) => scheduler.soon(task),
-      failed: (error) => logger.error(`who the peers are can't be written: ${describeError(error)}`),
-      revoked: (peer) => scheduler.soon(() => this.#network.cutOff(peer)),
-      refused: (peer) => this.#inquiry.refused(peer),
-    });
-  }
-
-  #makeGossip(): AgentFleet | undefined {
-    const { asker, scheduler, logger } = this.#checked;
-    const { gossip: tuning = {} } = this.#options;
-    if (tuning === false || !hasFrame(this.#wireVersionMax, "gossip")) return undefined;
-    return new AgentFleet({
-      ...asker,
-      tuning,
-      clock: systemClock,
-      scheduler,
-      logger,
-      onMembers: (changes) => this.#fleetLinks.take(changes),
-    });
-  }
-
-  #makeNetwork(events: NetworkEvents): TcpNetwork {
-    const { id, peers, folder, logger, asker } = this.#checked;
-    return new TcpNetwork({
-      self: id,
-      cluster: asker.cluster,
-      peers,
-      wireVersionMax: this.#wireVersionMax,
-      logger,
-      key: folder.identity.publicKey,
-      keys: this.#keys,
-      credentials: asker.credentials,
-      events: {
-        ...events,
-        linkChanged: (peer, up) => {
-          events.linkChanged(peer, up);
-          this.#gossip?.fleet?.linkChanged(peer, up);
-          this.#whereabouts.linkChanged(peer, up);
-        },
-      },
-    });
-  }
-
-  #makeHosting(makeNetwork: (events: NetworkEvents) => TcpNetwork): Hosting {
+  #makeHosting(): Hosting {
     const { id, folder, scheduler, logger, asker } = this.#checked;
     const options = this.#options;
     const identity = { cluster: folder.identity.cluster, signer: folder };
@@ -467,35 +385,22 @@ export class AgentRuntime {
       syncTimes: folder.disk.syncTimes,
       journalId: folder.identity.journal,
       identity,
-      keyOf: (peer) => this.#keys.keyOf(peer),
+      keyOf: (peer) => this.#peers.keys.keyOf(peer),
       logger,
       firstRules: firstRulesOf(folder.identity.cluster),
       rulesComing: () => rejectOlderPrograms(folder.path),
       lost: (options.lost ?? []).map((lost) => agentId(lost)),
       network: (events) => {
-        const network = makeNetwork(events);
+        const { network } = this.#peers;
+        network.listen(events);
         return options.speaksThrough?.(network, identity) ?? network;
       },
-      addresses: () => new Map(this.agents.map((agent) => [agent.id, agent.address as Address])),
+      ...this.#reconfiguration.services,
       // A group in a database takes no further members.
-      askForKeys: async (agents) => (options.storage === undefined ? askForKeys(asker, agents) : new Map()),
-      isWithinReach: (address) => isReachable(address, asker.credentials),
-      decided: (group, index, members) => this.#keys.decided(group, index, members),
-      repair: (group, out) => this.repair(group, out),
-      forward: (group, leader, order, done) => {
-        const at = this.#network.addressOf(leader);
-        if (at === undefined) done({ kind: "lost" });
-        else {
-          const leaderAt = { agents: [at], name: id, connectTimeoutMs: forwardMsMax };
-          orderAt(new ClientPool({ ...asker, ...leaderAt }), group, order, done);
-        }
-      },
+      ...(options.storage && { askForKeys: async () => new Map() }),
       accessChanged: (hub) => this.doorkeeper.review(hub),
       memory: new GroupMemory(folder.path),
       lied: (group, found) => keepEvidence(folder.path, group, found),
-      members: (addresses) => {
-        for (const [peer, at] of othersAmong(asker, addresses)) this.#whereabouts.decided(peer, at);
-      },
       onFatal: (error) => {
         logger.error(`agent ${id} stops: ${describeError(error)}`);
         void this.close().catch((failure: unknown) => logger.error(describeError(failure)));
@@ -504,35 +409,29 @@ export class AgentRuntime {
     });
   }
 
-  #makeWhereabouts(): Whereabouts {
-    const { logger, asker } = this.#checked;
-    const objection: WhereaboutsOptions["objection"] = (peer, key) => this.#keys.objection(peer, key);
-    return new Whereabouts({ ...asker, network: this.#network, objection, logger });
-  }
-
-  #makeFleetLinks(): FleetLinks {
-    return new FleetLinks({
-      network: this.#network,
-      whereabouts: this.#whereabouts,
-      thereCount: () => this.#gossip?.fleet?.thereCount ?? 0,
+  #makeGossip(): AgentFleet | undefined {
+    const { asker, scheduler, logger } = this.#checked;
+    const { gossip: tuning = {} } = this.#options;
+    if (tuning === false || !hasFrame(this.#checked.wireVersionMax, "gossip")) return undefined;
+    const { network, whereabouts } = this.#peers;
+    const links = new FleetLinks({
+      network,
+      whereabouts,
+      thereCount: () => this.fleet?.thereCount ?? 0,
       sharesGroupWith: (peer) => this.sharesGroupWith(peer),
-      isReachable: (address) => isReachable(address, this.#checked.asker.credentials),
+      isReachable: (address) => this.#peers.canDial(address),
       hint: (peer, isThere) => this.#hosting.hint(peer, isThere),
     });
-  }
-
-  #makeInquiry(): Inquiry {
-    const { asker } = this.#checked;
-    return new Inquiry({
+    const gossip = new AgentFleet({
       ...asker,
-      groups: () => this.leaderless(),
-      agents: () => this.#network.peers,
-      met: (agents) => {
-        const told = agents.map(({ id, address }) => [id, address] as const);
-        for (const [peer, at] of othersAmong(asker, told)) this.#whereabouts.heard(peer, at);
-      },
-      decided: (group, index, members) => this.#keys.decided(group, index, members),
+      tuning,
+      clock: systemClock,
+      scheduler,
+      logger,
+      onMembers: (changes) => links.take(changes),
     });
+    network.listen({ linkChanged: (peer, up) => gossip.fleet?.linkChanged(peer, up) });
+    return gossip;
   }
 
   #makeServer(): AgentServer {
@@ -542,12 +441,12 @@ export class AgentRuntime {
     return new AgentServer({
       agent: id,
       cluster: asker.cluster,
-      network: this.#network,
+      network: this.#peers.network,
       forBrowsers:
         asker.credentials &&
         new BrowserCertificate(this.#checked.folder.path, asker.credentials, this.#checked.logger),
       credentials: asker.credentials,
-      wireVersionMax: this.#wireVersionMax,
+      wireVersionMax: this.#checked.wireVersionMax,
       logger,
       clients: {
         scheduler,
@@ -565,16 +464,6 @@ export class AgentRuntime {
   async #listenInFolder(): Promise<void> {
     await this.#server.listenAt(prepareSocketPath(this.#checked.folder.path, agentSocketName));
   }
-}
-
-/** The agents that this one can dial, of those in the list. */
-function othersAmong(
-  { self, credentials }: Asker,
-  told: Iterable<readonly [AgentId, string]>,
-): [AgentId, HostPort][] {
-  return [...told].flatMap(([peer, at]) =>
-    peer === self || !isReachable(at, credentials) ? [] : [[peer, dialAddress(at, `address of ${peer}`)]],
-  );
 }
 
 /** The agent's tuning is the default for each group. */

@@ -46,8 +46,9 @@ import {
   type OrderOutcome,
   type ProposeOptions,
 } from "../net/gateway.ts";
+import type { GroupReporter } from "./group-reporter.ts";
 import { statusOf } from "./group-status.ts";
-import type { FoundEvidence, GroupProofs } from "./proofs/group-proofs.ts";
+import type { GroupProofs } from "./proofs/group-proofs.ts";
 import type { Access } from "../state/access.ts";
 import {
   foreignSession,
@@ -73,35 +74,21 @@ interface Poll {
   readonly check: (isOver: () => boolean) => boolean;
 }
 
-/** Callbacks and services of the agent that hosts the group. */
-export interface HubEvents extends OrderOptions {
+/** What a hub needs from the agent that hosts its group. */
+export interface HubServices extends OrderOptions {
   readonly kinds?: GroupHub["kinds"];
   /** False: another replica may have decided more, so we answer no read (E3). */
   readonly isCurrent?: (() => boolean) | undefined;
-  readonly closed?: () => void;
-  /** There is a new leader, or the same leader in a new term. */
-  readonly led?: (leader: string, term: number) => void;
-  /** The members changed, or were just read from the journal. */
-  readonly members?: (members: Members) => void;
-  /** A configuration is committed. After a restart we report the snapshot's configuration, and all later ones. */
-  readonly decided?: (index: LogIndex, members: Members) => void;
-  /** The group is about to store newer rules. */
-  readonly rulesComing?: () => void;
-  /** This agent's state differs from the leader's, although both applied the same entries up to `index`. */
-  readonly diverged?: (index: number) => void;
-  readonly parted?: (event: PartedEvent) => void;
   /** Certificates and evidence, if the group's members sign their messages. */
   readonly proofs?: GroupProofs | undefined;
   /** Signs the reply to a query for a record. */
   readonly seal?: ((question: Uint8Array, reply: Uint8Array) => Uint8Array) | undefined;
-  /** A member of the group is proven to have lied. Called once for each. */
-  readonly lied?: ((found: FoundEvidence) => void) | undefined;
   /** Clients' rights may have changed. Called before any answer from a later state. */
   readonly accessChanged?: (() => void) | undefined;
-  readonly snapshot?: (news: SnapshotNews) => void;
-  /** The group can't go on at this agent. */
-  readonly failed?: (error: QuorateError) => void;
+  readonly closed?: (failure?: QuorateError) => void;
 }
+
+type Reporter = { readonly [Event in keyof GroupReporter]?: GroupReporter[Event] | undefined };
 
 /** After this long, a watcher without changes gets an empty answer that advances its index. */
 const changesToldMs = 1000;
@@ -118,7 +105,8 @@ export class GroupHub implements GroupObserver {
   readonly commitTimes: CommitTimes = new CommitTimes();
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
-  readonly #events: HubEvents;
+  readonly #services: HubServices;
+  readonly #reporter: Reporter;
   readonly #subscribers = new Subscribers((route) => this.#hosted?.untrack(route));
   readonly #polls = new Set<Poll>();
   readonly #watchers = new ChangeWaiters();
@@ -141,15 +129,23 @@ export class GroupHub implements GroupObserver {
   #leaderChanges = 0;
   #closed = false;
 
-  constructor(name: GroupName, clock: Clock, scheduler: Scheduler, events: HubEvents = {}) {
+  /** Released programs pass one object as both `services` and `reporter`. */
+  constructor(
+    name: GroupName,
+    clock: Clock,
+    scheduler: Scheduler,
+    services: HubServices & Reporter = {},
+    reporter: Reporter = services,
+  ) {
     this.name = name;
-    this.kinds = events.kinds ?? new Map();
+    this.kinds = services.kinds ?? new Map();
     this.#clock = clock;
     this.#scheduler = scheduler;
-    this.#events = events;
+    this.#services = services;
+    this.#reporter = reporter;
     this.#backlog = new WatcherBacklog(clock);
     const current = (): HostedGroup | undefined => (this.#closed ? undefined : this.#hosted);
-    this.#orders = new GroupOrders(current, scheduler, events);
+    this.#orders = new GroupOrders(current, scheduler, services);
   }
 
   /** The driver has brought the group up. */
@@ -160,8 +156,8 @@ export class GroupHub implements GroupObserver {
     const { members, committed, decidedMembers, last } = hosted.status();
     this.#lastBefore = last;
     this.#lookForProblem();
-    this.#events.decided?.(committed, decidedMembers);
-    this.#events.members?.(members);
+    this.#reporter.decided?.(committed, decidedMembers);
+    this.#reporter.members?.(members);
   }
 
   /** Cheap, unlike `status`. */
@@ -186,7 +182,7 @@ export class GroupHub implements GroupObserver {
   }
 
   get proofs(): GroupProofs | undefined {
-    return this.#events.proofs;
+    return this.#services.proofs;
   }
 
   get isClosed(): boolean {
@@ -232,7 +228,7 @@ export class GroupHub implements GroupObserver {
 
   applied(bytes: Uint8Array, offset: number, answer: Uint8Array): void {
     if (isMembersEntry(bytes, offset))
-      this.#events.decided?.(entryIndex(bytes, offset), decodeMembers(entryPayload(bytes, offset)));
+      this.#reporter.decided?.(entryIndex(bytes, offset), decodeMembers(entryPayload(bytes, offset)));
     if (this.#polls.size > 0 || this.#watchers.count > 0) {
       this.#backlog.applied(entryLength(bytes, offset));
       this.#schedulePolls();
@@ -251,7 +247,7 @@ export class GroupHub implements GroupObserver {
 
   #accessChanged(): void {
     this.#accessRevision = this.#access?.revision ?? 0;
-    this.#events.accessChanged?.();
+    this.#services.accessChanged?.();
   }
 
   refused(session: number, sequence: number, refusal: Refusal): void {
@@ -276,14 +272,14 @@ export class GroupHub implements GroupObserver {
     const interrupted = led !== "" && led !== this.#led;
     if (led !== "") this.#led = led;
     if (interrupted) this.#leaderChanges += 1;
-    if (interrupted && status.leader !== undefined) this.#events.led?.(status.leader, status.term);
+    if (interrupted && status.leader !== undefined) this.#reporter.led?.(status.leader, status.term);
     this.#subscribers.statusChanged();
     if (this.#subscribers.tellSome()) this.#schedulePolls();
     if (interrupted) for (const subscriber of this.#subscribers.all()) subscriber.interrupted();
   }
 
   membersChanged(members: Members): void {
-    this.#events.members?.(members);
+    this.#reporter.members?.(members);
     this.#tellStatus();
   }
 
@@ -296,37 +292,37 @@ export class GroupHub implements GroupObserver {
   }
 
   snapshotNews(news: SnapshotNews): void {
-    this.#events.snapshot?.(news);
+    this.#reporter.snapshot?.(news);
     if (news.kind !== "received") return;
     const { index, anchor } = news.snapshot;
     const decided = decodeAnchor(anchor);
-    if (decided !== undefined) this.#events.decided?.(index, decided.members);
+    if (decided !== undefined) this.#reporter.decided?.(index, decided.members);
   }
 
   rulesComing(): void {
-    this.#events.rulesComing?.();
+    this.#reporter.rulesComing?.();
   }
 
   failed(error: QuorateError): void {
-    this.#events.failed?.(error);
+    this.#reporter.failed?.(error);
     this.close(error);
   }
 
   lied(accused: AgentId, evidence: Uint8Array): void {
-    const { proofs } = this.#events;
-    if (proofs !== undefined) this.#events.lied?.(proofs.lied(accused, evidence));
+    const { proofs } = this.#services;
+    if (proofs !== undefined) this.#reporter.lied?.(proofs.lied(accused, evidence));
     this.#tellStatus();
   }
 
   diverged(index: LogIndex): void {
     this.#lookForProblem();
-    this.#events.diverged?.(index);
+    this.#reporter.diverged?.(index);
     this.#tellStatus();
   }
 
   parted(event: PartedEvent): void {
     this.#lookForProblem();
-    this.#events.parted?.(event);
+    this.#reporter.parted?.(event);
     this.#tellStatus();
   }
 
@@ -404,7 +400,7 @@ export class GroupHub implements GroupObserver {
 
   query(question: Uint8Array, at: "linearizable" | "local", done: (answer: QueryAnswer) => void): void {
     const hosted = this.#readable;
-    const { seal, isCurrent } = this.#events;
+    const { seal, isCurrent } = this.#services;
     if (hosted === undefined || this.#closed) this.#refuse(done);
     else if (isCurrent?.() === false) this.#refuse(done, "notLeader");
     else if (seal === undefined || !isForRecord(question)) hosted.query(question, at, done);
@@ -462,7 +458,7 @@ export class GroupHub implements GroupObserver {
 
   /** Answers once the entry at `index` is applied, and its record on disk; never synchronously. */
   certificate(index: number, done: (answer: CertificateAnswer) => void): Cancel {
-    const { proofs } = this.#events;
+    const { proofs } = this.#services;
     return this.#poll(() => {
       const earliest = this.#access?.readableFrom ?? 0;
       const held = proofs && this.#hosted?.recordAt(logIndex(Math.max(index, 1)));
@@ -536,7 +532,7 @@ export class GroupHub implements GroupObserver {
   backUp(at: ReadAt, done: (result: BackupResult) => void): Cancel {
     const hosted = at === "local" ? this.#hosted : this.#readable;
     if (hosted === undefined || this.#closed) return this.#refuse(done);
-    if (this.#events.isCurrent?.() === false) return this.#refuse(done, "notLeader");
+    if (this.#services.isCurrent?.() === false) return this.#refuse(done, "notLeader");
     return this.#backups.open(hosted, at, done);
   }
 
@@ -550,7 +546,7 @@ export class GroupHub implements GroupObserver {
     if (this.#closed) return;
     this.#closed = true;
     this.#hosted?.close();
-    this.#events.closed?.();
+    this.#services.closed?.(error);
     this.#polls.clear();
     this.#watchers.clear();
     this.#cancelLook?.();

@@ -4,24 +4,11 @@
  */
 import { badOption, withoutStop } from "../core/arguments.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
-import type { Contradiction } from "../core/boundary.ts";
-import {
-  microsFromMs,
-  type Address,
-  type AgentId,
-  type GroupName,
-  type LogIndex,
-  type Micros,
-} from "../core/ids.ts";
+import { microsFromMs, type AgentId, type GroupName, type Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
-import { allMembers, unknownMembers, type Members } from "../core/members.ts";
+import { unknownMembers } from "../core/members.ts";
 import { Driver } from "../driver/driver.ts";
-import type { Order } from "../driver/orders.ts";
-import type { OrderOutcome } from "../net/gateway.ts";
-import type { PartedEvent } from "../driver/hosted.ts";
-import { withTransfers, type MessageCodec } from "../driver/transfer-messages.ts";
-import type { Clock, Network, Scheduler } from "../driver/world.ts";
-import type { Disk } from "../journal/disk.ts";
+import { withTransfers } from "../driver/transfer-messages.ts";
 import { Journal } from "../journal/journal.ts";
 import { SnapshotStore } from "../journal/snapshots.ts";
 import { logThrift } from "../log/options.ts";
@@ -31,32 +18,17 @@ import { checksum } from "../platform/checksum.ts";
 import { stockKindOf } from "../platform/stock-machines.ts";
 import { unreachedIndexOf } from "../files/cluster-id.ts";
 import { checkGroup, type CheckedGroup, type GroupOptions } from "../driver/group-options.ts";
-import { codecOf, hostCore, type MemberIdentity } from "./hosted-cores.ts";
-import { type HubEvents, GroupHub } from "./group-hub.ts";
-import type { OrderOptions } from "./group-orders.ts";
-import {
-  afterContradiction,
-  afterDivergence,
-  describeContradiction,
-  describeDivergence,
-} from "../net/contradiction.ts";
+import { codecOf, hostCore } from "./hosted-cores.ts";
+import { type HubServices, GroupHub } from "./group-hub.ts";
+import type { HostingNetwork, HostingOptions } from "./hosting-options.ts";
 import { DiskWatch } from "./disk-watch.ts";
-import type { GroupMemory } from "../files/group-memory.ts";
 import { handOver } from "./hand-over.ts";
 import { describeError, silentLogger, type Logger } from "../platform/logger.ts";
-import { noteSnapshot } from "./snapshot-notes.ts";
-import { readEvidence } from "./proofs/evidence.ts";
-import { GroupProofs, type FoundEvidence } from "./proofs/group-proofs.ts";
+import { GroupReporter } from "./group-reporter.ts";
+import { GroupProofs } from "./proofs/group-proofs.ts";
 import { rosterOf } from "../proofs/roster.ts";
 import type { SyncTimes } from "../files/sync-times.ts";
-import type { NetworkEvents } from "../net/tcp-network.ts";
 import { sealed } from "./proofs/seals.ts";
-
-/** A network that sends bytes has to know how a group's messages are encoded; one within a process does not. */
-export interface HostingNetwork extends Network {
-  register?(group: GroupName, codec: MessageCodec): void;
-  unregister?(group: GroupName): void;
-}
 
 /** A state that has entries of its group already. The group must have one voter, and its machines must be those of this state. */
 export interface WarmState {
@@ -69,69 +41,6 @@ export interface WarmState {
 
 /** How often we store each group's decided index. After a crash, newer decisions may count as undecided. */
 const decidedNotedMs = 2000;
-
-export interface HostingOptions extends Omit<OrderOptions, "forward"> {
-  readonly self: AgentId;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  /** Must hold a journal (`beginJournal`). If the journal is missing, we refuse the disk instead of creating a new one. */
-  readonly disk: Disk;
-  /** For snapshots only. */
-  readonly snapshots: Disk;
-  /** 16 bytes that name the journal, so that segments of another one are not taken for its own. */
-  readonly journalId: Uint8Array;
-  /** Smaller segments and blocks than `limits` has, for journals in memory or in a database. */
-  readonly journal?: { readonly segmentBytes: number; readonly blockBytesMax: number };
-  /** For a data folder in a database: true only if it is certain that no other replica has taken over. */
-  readonly isCurrent?: (() => boolean) | undefined;
-  /** Other programs may take over these files. So logs name their kinds of state, and a group that fails ends the agent (E10). */
-  readonly hasStandbys?: boolean;
-  /** All members share this machine's disk and processors. */
-  readonly isOneMachine?: boolean;
-  /** The key with which this agent signs: needed for groups of `pbft`, and for certificates. */
-  readonly identity?: MemberIdentity;
-  /** The public key of another agent, if it is known. */
-  readonly keyOf?: (agent: AgentId) => Uint8Array | undefined;
-  /** Creates the network, which reports incoming messages through `events`. */
-  readonly network: (events: NetworkEvents) => HostingNetwork;
-  /**
-   * Called when this member has lost data. Asks the others to remove it, calls `out` once that is committed, and then asks them
-   * to add it again. Without `out`, only asks them to add it. False if no other agent is known.
-   */
-  readonly repair?: (group: GroupName, out: ((removedAt: LogEnd) => void) | undefined) => boolean;
-  /** Passes an order on to the group's leader, at another agent. */
-  readonly forward?: (
-    group: GroupName,
-    leader: AgentId,
-    order: Order,
-    done: (result: OrderOutcome) => void,
-  ) => void;
-  /** What the agent remembers of its groups besides journals and snapshots. Absent: nothing. */
-  readonly memory?: GroupMemory;
-  /** The number of the rules that its groups began with (`core/rules.ts`). Default: today's. */
-  readonly firstRules?: number;
-  /** Agents that an operator says are lost: newer rules need not wait for them. */
-  readonly lost?: readonly AgentId[];
-  /** A group is about to store rules that the first release does not know. */
-  readonly rulesComing?: () => void;
-  /** A group has decided a change of its members. */
-  readonly decided?: (group: GroupName, index: LogIndex, members: Members) => void;
-  /**
-   * A member of that group is proven to have lied. Returns the path of the evidence, for the log; undefined if it is only in
-   * memory.
-   */
-  readonly lied?: (group: GroupName, found: FoundEvidence) => string | undefined;
-  /** The addresses of a group's members, as the group has decided them. */
-  readonly members?: (addresses: ReadonlyMap<AgentId, Address>) => void;
-  /** The rights of a group's clients may have changed. */
-  readonly accessChanged?: (hub: GroupHub) => void;
-  /** Absent for disks that can't hang or fill up. */
-  readonly syncTimes?: SyncTimes;
-  /** Silent by default. */
-  readonly logger?: Logger;
-  /** The disk failed, an invariant is broken, or `fail` was called: nothing runs any more, and the process should end. Called once. */
-  readonly onFatal: (error: Error) => void;
-}
 
 export class Hosting {
   /** The groups that the journal had at the start. */
@@ -207,35 +116,8 @@ export class Hosting {
         "Put more into each group, or have other agents host the others.",
       );
     }
-    const { clock, scheduler, addresses, askForKeys, isWithinReach, forward } = this.#options;
-    const hub: GroupHub = new GroupHub(group.name, clock, scheduler, {
-      closed: () => {
-        this.#hubs.delete(group.name);
-        this.#network.unregister?.(group.name);
-      },
-      led: (leader, term) => this.#log.info(`${group.name}: ${leader} leads in term ${term}`),
-      members: (members) => this.#noteMembers(group.name, members),
-      decided: (index, members) => this.#options.decided?.(group.name, index, members),
-      addresses,
-      askForKeys,
-      isWithinReach,
-      forward: forward?.bind(undefined, group.name),
-      kinds: new Map(Object.entries(group.machines).map(([name, machine]) => [name, stockKindOf(machine)])),
-      isCurrent: this.#options.isCurrent,
-      rulesComing: () => this.#options.rulesComing?.(),
-      diverged: (index) =>
-        this.#log.error(`${group.name}: ${describeDivergence(this.self, index)}. ${afterDivergence}`),
-      parted: (event) => this.#notePart(group.name, event),
-      proofs: this.#proofsOf(group),
-      seal: this.#sealOf(group, () => hub.status()?.members ?? []),
-      lied: (found) => this.#noteLie(group.name, found),
-      accessChanged: () => this.#options.accessChanged?.(hub),
-      snapshot: (news) => noteSnapshot(this.#log, group.name, news),
-      failed: (error) => {
-        this.#log.error(`${group.name}: ends on this agent: ${error.message} ${error.hint}`);
-        if (this.#options.hasStandbys === true) scheduler.soon(() => this.fail(error));
-      },
-    });
+    const reporter = new GroupReporter(group.name, this.#options);
+    const hub = this.#makeHub(group, reporter);
     this.#network.register?.(group.name, withTransfers(codecOf(group.mechanism)));
     try {
       this.#bringUp(group, hub, undefined, warm);
@@ -249,7 +131,7 @@ export class Hosting {
     this.#hubs.set(group.name, hub);
     this.#noteKinds(hub);
     const stopped = hub.status()?.contradiction;
-    if (stopped !== undefined) this.#tellStopped(group.name, stopped);
+    if (stopped !== undefined) reporter.stopped(stopped);
     return hub;
   }
 
@@ -308,6 +190,29 @@ export class Hosting {
     return this.#closing;
   }
 
+  #makeHub(group: CheckedGroup, reporter: GroupReporter): GroupHub {
+    const { clock, scheduler, addresses, askForKeys, isWithinReach, forward, isCurrent } = this.#options;
+    const services: HubServices = {
+      addresses,
+      askForKeys,
+      isWithinReach,
+      isCurrent,
+      forward: forward?.bind(undefined, group.name),
+      kinds: new Map(Object.entries(group.machines).map(([name, machine]) => [name, stockKindOf(machine)])),
+      proofs: this.#proofsOf(group),
+      seal: this.#sealOf(group, () => hub.status()?.members ?? []),
+      accessChanged: () => this.#options.accessChanged?.(hub),
+      closed: (failure) => {
+        this.#hubs.delete(group.name);
+        this.#network.unregister?.(group.name);
+        if (failure !== undefined && this.#options.hasStandbys === true)
+          scheduler.soon(() => this.fail(failure));
+      },
+    };
+    const hub: GroupHub = new GroupHub(group.name, clock, scheduler, services, reporter);
+    return hub;
+  }
+
   /** True: the others are repairing this member. Until then the group is hosted here and silent. */
   #isRepaired(group: CheckedGroup, hub: GroupHub, error: unknown): boolean {
     // Members of PBFT groups never change, so this one can't be removed and added again.
@@ -317,7 +222,7 @@ export class Hosting {
     if (!(error instanceof QuorateError) || error.code !== "DATA_CORRUPT") return false;
     const begun = this.#options.repair?.(group.name, (removedAt) => {
       if (hub.isClosed) return;
-      this.#log.warn(`${group.name}: this agent is out of the group, and begins anew with an empty memory`);
+      this.#log.warn(`${group.name}: this agent is out of the group, and rejoins with an empty log`);
       this.#bringUp({ ...group, members: unknownMembers }, hub, removedAt);
     });
     if (begun !== true) return false;
@@ -365,25 +270,6 @@ export class Hosting {
     hub.attach(hosted, state.access);
   }
 
-  #notePart(group: GroupName, event: PartedEvent): void {
-    if (event.kind === "contradicted") {
-      this.#options.memory?.stop(group, event.contradiction);
-      this.#tellStopped(group, event.contradiction);
-      return;
-    }
-    const { by, index, term } = event;
-    const decided = `up to entry ${index}, of term ${term}, its decisions differ from this agent's`;
-    this.#log.error(
-      `${group}: ${by} has stopped: ${decided}. Members forgot decisions: remove nothing, and run quorate doctor`,
-    );
-  }
-
-  #tellStopped(group: GroupName, contradiction: Contradiction): void {
-    const what = describeContradiction(this.self, contradiction);
-    const address = this.#options.addresses?.().get(this.self) ?? "<address of this agent>";
-    this.#log.error(`${group}: ${this.self} takes no part any more: ${what}. ${afterContradiction(address)}`);
-  }
-
   #noteKinds({ name, kinds }: GroupHub): void {
     const { memory, scheduler } = this.#options;
     if (memory === undefined) return;
@@ -429,7 +315,7 @@ export class Hosting {
   #sealOf(
     { name: group, mechanism, machines, members: founders }: CheckedGroup,
     voters: () => readonly string[],
-  ): HubEvents["seal"] {
+  ): HubServices["seal"] {
     const { identity, keyOf } = this.#options;
     if (identity === undefined) return undefined;
     const known = (id: AgentId) =>
@@ -444,20 +330,6 @@ export class Hosting {
     return new GroupProofs(rosterOf(identity.cluster, name, members.keys));
   }
 
-  #noteLie(group: GroupName, found: FoundEvidence): void {
-    const { did } = readEvidence(found.bytes);
-    const path = this.#options.lied?.(group, found);
-    const kept = path === undefined ? "" : `; the proof is in ${path}`;
-    this.#log.warn(`${group}: ${found.accused} is proven to have lied: it ${did}${kept}`);
-  }
-
-  #noteMembers(group: GroupName, members: Members): void {
-    this.#options.members?.(members.addresses);
-    const known = allMembers(members);
-    if (known.size === 0) this.#log.info(`${group}: waits to be made a member`);
-    else this.#log.info(`${group}: ${describeMembers(members, this.self)}`);
-  }
-
   #watch(syncTimes: SyncTimes): DiskWatch {
     const { clock, scheduler } = this.#options;
     const disk = {
@@ -467,15 +339,4 @@ export class Hosting {
     };
     return new DiskWatch(clock, scheduler, this.#log, disk, () => void this.handOver());
   }
-}
-
-/** For the log. */
-function describeMembers(members: Members, self: AgentId): string {
-  const { voters, outgoing, learners, next } = members;
-  const parts = [`its voters are ${voters.join(", ")}`];
-  if (outgoing.length > 0) parts.push(`in place of ${outgoing.join(", ")}`);
-  if (learners.length > 0) parts.push(`its learners ${learners.join(", ")}`);
-  if (next.length > 0) parts.push(`its voters to be ${next.join(", ")}`);
-  if (!allMembers(members).has(self)) parts.push(`${self} is not among them`);
-  return parts.join("; ");
 }

@@ -10,7 +10,7 @@ import type { OrderResult } from "../driver/orders.ts";
 import { AgentRuntime } from "./agent.ts";
 import { systemClock } from "../platform/clock.ts";
 import { createDataFolder } from "../files/data-folder.ts";
-import { GroupHub, type HubEvents } from "./group-hub.ts";
+import { GroupHub } from "./group-hub.ts";
 import { LoopScheduler } from "../platform/scheduler.ts";
 import { askForKeys } from "../net/who-is-there.ts";
 
@@ -40,7 +40,10 @@ describe("a hub", () => {
   const asked: string[] = [];
 
   /** The hub of agent a in a group of a and c. Only b answers a request for its key. */
-  function hosted(events: HubEvents = {}): { group: FakeGroup; hub: GroupHub } {
+  function hosted(events: ConstructorParameters<typeof GroupHub>[3] = {}): {
+    group: FakeGroup;
+    hub: GroupHub;
+  } {
     asked.length = 0;
     const group = new FakeGroup("main", a);
     group.members = membersOf([a, c]);

@@ -213,7 +213,7 @@ export class Link {
       this.#complaint = "";
       this.#network.options.logger.info(`the link to ${this.peer} is up`);
     } else this.#complain(reason);
-    this.#network.options.events.linkChanged(this.peer, up);
+    this.#network.linkChanged(this.peer, up);
   }
 
   #complain(reason: string): void {

@@ -49,7 +49,6 @@ export interface TcpNetworkOptions {
   readonly keys?: PeerKeys;
   /** Talk to peers over TLS. */
   readonly credentials?: Credentials | undefined;
-  readonly events: NetworkEvents;
 }
 
 /** How long a `lazy` message waits for another to replace it: short for a reader, yet several appends under load. */
@@ -58,6 +57,7 @@ const pulseFrame = encodeFrame("pulse", "", emptyBytes);
 
 export class TcpNetwork implements Network {
   readonly options: TcpNetworkOptions;
+  readonly #listeners: Partial<NetworkEvents>[] = [];
   readonly #links = new Map<string, Link>();
   readonly #codecs = new Map<string, MessageCodec>();
   /** Links with something to send, each once. */
@@ -123,6 +123,11 @@ export class TcpNetwork implements Network {
 
   unregister(group: GroupName): void {
     this.#codecs.delete(group);
+  }
+
+  /** Call it before `start`, so that no event is missed. */
+  listen(listener: Partial<NetworkEvents>): void {
+    this.#listeners.push(listener);
   }
 
   start(): void {
@@ -283,10 +288,14 @@ export class TcpNetwork implements Network {
     return frame;
   }
 
+  linkChanged(peer: AgentId, up: boolean): void {
+    for (const listener of this.#listeners) listener.linkChanged?.(peer, up);
+  }
+
   /** A peer has sent a frame. Throws `MalformedError` to have the connection closed. */
   arrived(from: AgentId, frame: Frame, version: WireVersion): void {
     if (frame.kind === "pulse" && hasFrame(version, "pulse")) {
-      this.options.events.heard(from);
+      for (const listener of this.#listeners) listener.heard?.(from);
       return;
     }
     if (frame.kind !== "message") throw new MalformedError(`a frame of kind ${frame.kind} from a peer`);
@@ -294,7 +303,7 @@ export class TcpNetwork implements Network {
     // A group that this agent does not host, or not yet: the peer repeats what matters.
     if (codec === undefined || this.#closed) return;
     const message = codec.decodeMessage(frame.head, frame.tail, version);
-    this.options.events.receive(from, frame.group as GroupName, message);
+    for (const listener of this.#listeners) listener.receive?.(from, frame.group as GroupName, message);
   }
 }
 

@@ -45,7 +45,8 @@ export {
   type HostedMechanism,
 } from "../driver/group-options.ts";
 export { clusterIdFrom, clusterIdText } from "../files/cluster-id.ts";
-export { Hosting, type HostingNetwork, type HostingOptions } from "../agent/hosting.ts";
+export { Hosting } from "../agent/hosting.ts";
+export type { HostingNetwork, HostingOptions } from "../agent/hosting-options.ts";
 export { LocalGateway } from "../agent/local-gateway.ts";
 export { describeError, silentLogger, type Logger } from "../platform/logger.ts";
 export {

@@ -61,7 +61,7 @@ describe("a damaged journal", { timeout: 120_000 }, () => {
       while (!log().includes(words)) await place.json(["put", "meanwhile", "1"]);
     };
     await said("neither votes nor acknowledges");
-    await said("begins anew with an empty memory");
+    await said("rejoins with an empty log");
     await said("repaired; this agent votes again");
     const { members } = (await place.json(["members"])) as unknown as {
       members: { id: string; part: string }[];
@@ -96,7 +96,7 @@ describe("a damaged journal", { timeout: 120_000 }, () => {
     rot(join(place.folder, folder, "journal"));
 
     const back = place.start(["agent", "--data", folder, ...steady]);
-    await back.shows(/begins anew with an empty memory/);
+    await back.shows(/rejoins with an empty log/);
     await back.shows(/repaired; this agent votes again/);
     expect(await place.json(["status"])).toMatchObject({ leader });
     await expect(back.end()).resolves.toBe(0);

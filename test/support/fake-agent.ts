@@ -59,12 +59,14 @@ export class FakeAgent {
       logger: this.notes,
       credentials,
       ...(key !== undefined && { key }),
-      events: events ?? {
+    });
+    this.network.listen(
+      events ?? {
         receive: (from, group, message) => this.received.push({ from, group, message }),
         linkChanged: (peer, up) => this.links.push(`${peer} ${up ? "up" : "down"}`),
         heard: (peer) => this.heard.push(peer),
       },
-    });
+    );
     this.network.register("main" as GroupName, logCodec);
     this.server = new AgentServer({
       agent: this.id,

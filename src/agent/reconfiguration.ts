@@ -1,0 +1,84 @@
+/** An agent's part in changes of members: it identifies newcomers, forwards orders to leaders, and has its damaged members replaced. */
+import { ClientPool } from "../client/client-pool.ts";
+import { orderAt } from "../client/order-at.ts";
+import type { Address, GroupName } from "../core/ids.ts";
+import type { LogEnd } from "../log/messages.ts";
+import { askForKeys, type Asker } from "../net/who-is-there.ts";
+import type { Logger } from "../platform/logger.ts";
+import type { MemberServices } from "./hosting-options.ts";
+import type { Peers } from "./peers.ts";
+import { Repair } from "./repair.ts";
+
+/** Connect timeout for forwarding an order to the leader. */
+const forwardMsMax = 1000;
+
+export class Reconfiguration {
+  readonly #asker: Asker;
+  readonly #peers: Peers;
+  readonly #logger: Logger;
+  readonly #repairs = new Set<Repair>();
+  /** Where others reach this agent. Empty before `start`. */
+  #address = "";
+
+  constructor(asker: Asker, peers: Peers, logger: Logger) {
+    this.#asker = asker;
+    this.#peers = peers;
+    this.#logger = logger;
+  }
+
+  /** For the agent's groups. */
+  get services(): MemberServices {
+    const asker = this.#asker;
+    const peers = this.#peers;
+    return {
+      addresses: () => {
+        const agents = [{ id: asker.self, address: this.#address }, ...peers.network.peers];
+        return new Map(agents.map(({ id, address }) => [id, address as Address]));
+      },
+      askForKeys: async (agents) => askForKeys(asker, agents),
+      isWithinReach: (address) => peers.canDial(address),
+      forward: (group, leader, order, done) => {
+        const at = peers.network.addressOf(leader);
+        if (at === undefined) return done({ kind: "lost" });
+        const pool = new ClientPool({
+          ...asker,
+          agents: [at],
+          name: asker.self,
+          connectTimeoutMs: forwardMsMax,
+        });
+        orderAt(pool, group, order, done);
+      },
+      members: (addresses) => peers.learn("decided", addresses),
+      decided: (group, index, members) => peers.keys.decided(group, index, members),
+      repair: (group, out) => this.repair(group, out),
+    };
+  }
+
+  /** Called once others can reach this agent. Repairs wait for that. */
+  start(address: string): void {
+    this.#address = address;
+    for (const repair of this.#repairs) repair.start();
+  }
+
+  /** See `MemberServices.repair`. */
+  repair(group: GroupName, out: ((removedAt: LogEnd) => void) | undefined): boolean {
+    const peers = this.#peers.network.peers.map(({ address }) => address);
+    if (peers.length === 0) return false;
+    const repair = new Repair({
+      ...this.#asker,
+      address: () => this.#address,
+      group,
+      peers,
+      logger: this.#logger,
+      ...(out !== undefined && { out }),
+      done: () => this.#repairs.delete(repair),
+    });
+    this.#repairs.add(repair);
+    if (this.#address !== "") repair.start();
+    return true;
+  }
+
+  close(): void {
+    for (const repair of this.#repairs) repair.close();
+  }
+}
