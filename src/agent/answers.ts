@@ -1,7 +1,6 @@
 /** The handlers for the requests of `net/requests.ts`, at an agent that hosts the group. */
-import type { Answers, Questions } from "../net/requests.ts";
+import type { HubRequest, Answers, Questions } from "../net/requests.ts";
 import type { Cancel } from "../net/gateway.ts";
-import type { GatewayRequest } from "../net/asking-gateway.ts";
 import type { GroupHub } from "./group-hub.ts";
 import { type ClientId, questionOf } from "../state/access.ts";
 import { type GuardedRequest, objectionToRequest } from "./group-guard.ts";
@@ -15,7 +14,7 @@ export type Answer<Kind extends keyof Questions> = (
   client: ClientId,
 ) => Cancel | undefined;
 
-export const answers: { readonly [Kind in GatewayRequest]: Answer<Kind> } = {
+export const answers: { readonly [Kind in HubRequest]: Answer<Kind> } = {
   query: (hub, { question, at }, settle, _goOn, client) => {
     hub.query(questionOf(client, question), at, settle);
     return undefined;

@@ -1,24 +1,14 @@
 /** Enforces a group's roles where its state can't: on sessions, and on requests that never enter the log. */
+import { assert } from "../core/assert.ts";
 import type { Refusal } from "../core/boundary.ts";
 import { encodeCommand, entryKind, entrySequence, entrySession } from "../core/entry.ts";
 import { encodeText } from "../core/text.ts";
-import type { Questions } from "../net/requests.ts";
+import { type Questions, requests } from "../net/requests.ts";
 import { type Access, type ClientId, clientIds, objectionTo } from "../state/access.ts";
 import { encodeAnswer } from "../state/index.ts";
-import type { Need } from "../state/needs.ts";
 
 /** Requests about a group, except for its status, which every client may see. */
 export type GuardedRequest = Exclude<keyof Questions, "status" | "fleet">;
-
-/** The log and backups hold everything, so a role that is limited to prefixes reads neither. */
-const needs: Readonly<Record<Exclude<GuardedRequest, "query" | "changes">, Need>> = {
-  entries: { role: "read" },
-  certificate: { role: "read" },
-  backup: { role: "read" },
-  backupPiece: { role: "read" },
-  campaign: { role: "admin" },
-  order: { role: "admin" },
-};
 
 /** Why the client may not make this request, judged by the state applied at this agent. */
 export function objectionToRequest(
@@ -32,7 +22,10 @@ export function objectionToRequest(
     return access.objectionToRead(client, "question", (question as Questions["query"]).question);
   if (kind === "changes")
     return access.objectionToRead(client, "filter", (question as Questions["changes"]).filter);
-  return objectionTo(access.rightsOf(client), needs[kind]);
+  const { needs } = requests[kind];
+  assert(needs !== "varies", "a question whose need varies has a check of its own");
+  // The log and backups hold everything, so a role that is limited to prefixes reads neither.
+  return needs === "nothing" ? undefined : objectionTo(access.rightsOf(client), { role: needs });
 }
 
 /** The `openSession` command with the client's verified identity, which replaces whatever the client wrote there. */

@@ -16,8 +16,8 @@ import {
   type ProposeOptions,
   type StatusResult,
 } from "../net/gateway.ts";
-import { AskingGateway, type GatewayRequest, type Results } from "../net/asking-gateway.ts";
-import type { Questions } from "../net/requests.ts";
+import { AskingGateway, type Results } from "../net/asking-gateway.ts";
+import type { HubRequest, Questions } from "../net/requests.ts";
 import { answers, ifAllowed, type Answer } from "./answers.ts";
 import type { GroupHub } from "./group-hub.ts";
 import type { Subscriber } from "./subscribers.ts";
@@ -65,7 +65,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
     if (!this.#closed) this.#hub.propose(this, commands, options);
   }
 
-  ask<Kind extends GatewayRequest>(
+  ask<Kind extends HubRequest>(
     kind: Kind,
     question: Questions[Kind],
     done: (result: Results[Kind]) => void,

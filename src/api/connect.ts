@@ -10,7 +10,7 @@ import {
   runningSocketsIn,
   strangersNotice,
 } from "../client/find-socket.ts";
-import type { Gateway } from "../net/gateway.ts";
+import type { AskingGateway } from "../net/asking-gateway.ts";
 import type { FleetGateway } from "../net/fleet-gateway.ts";
 import type { RemoteFleet } from "../client/remote-fleet.ts";
 import { Attempts, type Attempt } from "../faces/attempts.ts";
@@ -70,7 +70,7 @@ export type FleetAccess = Pick<GossipHandleOptions<StateKinds>, "report"> & {
 
 /** What a log handle needs from its host. */
 export interface LogAccess extends Pick<PbftHandleOptions<StateKinds>, "isMember" | "proofs"> {
-  readonly gateway: Gateway;
+  readonly gateway: AskingGateway;
   readonly proposer: string;
   readonly signer?: Signer | undefined;
 }

@@ -14,7 +14,7 @@ import { answerIndex } from "../state/index.ts";
 import { BackOff } from "../platform/back-off.ts";
 import type { ClientLink, LinkFailure, LinkUser } from "./client-link.ts";
 import type { ClientPool } from "./client-pool.ts";
-import { AskingGateway, type GatewayRequest, type Results } from "../net/asking-gateway.ts";
+import { AskingGateway, type Results } from "../net/asking-gateway.ts";
 import type { StatusReport } from "../net/client-wire.ts";
 import { problemOf } from "../net/contradiction.ts";
 import { orderAt } from "./order-at.ts";
@@ -31,7 +31,14 @@ import {
   type QueryResult,
   type StatusResult,
 } from "../net/gateway.ts";
-import { requests, type Answers, type Questions, type ReadAt, type RequestKind } from "../net/requests.ts";
+import {
+  type HubRequest,
+  requests,
+  type Answers,
+  type Questions,
+  type ReadAt,
+  type RequestKind,
+} from "../net/requests.ts";
 import { deniedStart } from "../state/access.ts";
 
 /** Retry delay if the leader can't be reached. */
@@ -120,7 +127,7 @@ export class RemoteGateway extends AskingGateway {
     });
   }
 
-  ask<Kind extends GatewayRequest>(
+  ask<Kind extends HubRequest>(
     kind: Kind,
     question: Questions[Kind],
     done: (result: Results[Kind]) => void,
@@ -429,7 +436,7 @@ export class RemoteGateway extends AskingGateway {
 }
 
 /** The result for a request that got no answer. */
-function unanswered(kind: GatewayRequest, failure: LinkFailure | undefined): Results[GatewayRequest] {
+function unanswered(kind: HubRequest, failure: LinkFailure | undefined): Results[HubRequest] {
   if (typeof failure === "object") return { kind: "lost", denied: deniedError(failure.denied) };
   if (failure === "notInVersion") return { kind: "tooOld" };
   if (failure === "overloaded" && kind === "query") return { kind: "refused", refusal: tooManyRequests };

@@ -10,7 +10,7 @@ import { ClientPool } from "../client/client-pool.ts";
 import { createDataFolder } from "../files/data-folder.ts";
 import { GroupClient } from "./group-client.ts";
 import { LogHandle } from "./log-face.ts";
-import type { Gateway } from "../net/gateway.ts";
+import type { AskingGateway } from "../net/asking-gateway.ts";
 import {
   decodeAnswer,
   encodeCommandEnvelope,
@@ -37,10 +37,10 @@ async function startAgent(dataDir: string): Promise<AgentRuntime> {
 
 /** Proposes commands one by one, each after the previous one is applied, so that the test controls the log. */
 class Scribe {
-  readonly #gateway: Gateway;
+  readonly #gateway: AskingGateway;
   #waits: { readonly key: string; readonly done: (answer: Answer) => void } | undefined;
 
-  constructor(gateway: Gateway) {
+  constructor(gateway: AskingGateway) {
     this.#gateway = gateway;
     gateway.listen({
       answered: (session, sequence, bytes) => {
@@ -84,7 +84,7 @@ class Scribe {
 /**
  * Writes every sequence of commands that network faults can cause. Returns the kinds of the answers, entry by entry.
  */
-async function writeLog(gateway: Gateway): Promise<string[]> {
+async function writeLog(gateway: AskingGateway): Promise<string[]> {
   const scribe = new Scribe(gateway);
   const one = await scribe.open(101);
   const two = await scribe.open(102);
@@ -122,7 +122,7 @@ async function read(log: LogHandle<Record<string, never>>, from?: number): Promi
 }
 
 /** Reads all values, then checks that reading from each index gives the same values from there on. */
-async function readFromEverywhere(gateway: Gateway): Promise<Found[]> {
+async function readFromEverywhere(gateway: AskingGateway): Promise<Found[]> {
   const client = new GroupClient({ gateway, proposer: "reader" });
   toClose.push(client);
   const log = new LogHandle({ client, name: "main", mechanism: "raft", kinds: {}, isMember: false });

@@ -4,7 +4,8 @@
  */
 import type { QuorateError } from "../core/errors.ts";
 import { NumberTable } from "../core/number-table.ts";
-import type { Gateway, GatewayListener } from "../net/gateway.ts";
+import type { GatewayListener } from "../net/gateway.ts";
+import type { AskingGateway } from "../net/asking-gateway.ts";
 import { closedError } from "./call.ts";
 import { nodeFaceClock, type FaceClock, type FaceTimer } from "../platform/face-clock.ts";
 import { LastSeen } from "./last-seen.ts";
@@ -17,7 +18,7 @@ import { newSigner, type Signer } from "../platform/cryptography.ts";
 const closingMsMax = 1000;
 
 export interface GroupClientOptions {
-  readonly gateway: Gateway;
+  readonly gateway: AskingGateway;
   readonly proposer: string;
   /** Signs statements and ballots. Default: a key that lasts as long as this client. */
   readonly signer?: Signer | undefined;
@@ -32,7 +33,7 @@ export interface GroupClientOptions {
 
 export class GroupClient {
   readonly weak: WeakRef<GroupClient> = new WeakRef(this);
-  readonly gateway: Gateway;
+  readonly gateway: AskingGateway;
   readonly proposer: string;
   readonly clock: FaceClock;
   readonly waiters: Waiters;

@@ -107,7 +107,7 @@ async function certificateAt(client: GroupClient, index: number, wait: CheckedWa
   const { gateway, questions } = client;
   return questions.attempt((attempt: Attempt<Uint8Array>) => {
     attempt.whenLate = () => lateError(questions.noAnswer(attempt.refusal), index, gateway.status()?.applied);
-    return gateway.certificate(index, (result) => settle(attempt, index, result));
+    return gateway.ask("certificate", { index }, (result) => settle(attempt, index, result));
   }, wait);
 }
 

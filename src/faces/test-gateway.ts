@@ -5,7 +5,7 @@ import { entryKind, entryPayload, entrySequence, entrySession, entryUnsettled } 
 import type { QuorateError } from "../core/errors.ts";
 import { groupName, type GroupName } from "../core/ids.ts";
 import type { Order } from "../driver/orders.ts";
-import { AskingGateway, type GatewayRequest, type Results } from "../net/asking-gateway.ts";
+import { AskingGateway, type Results } from "../net/asking-gateway.ts";
 import type {
   CampaignResult,
   ChangesResult,
@@ -17,7 +17,7 @@ import type {
   QueryResult,
   StatusResult,
 } from "../net/gateway.ts";
-import type { Questions } from "../net/requests.ts";
+import type { HubRequest, Questions } from "../net/requests.ts";
 import { decodeCommandEnvelope, encodeAnswer, type AnswerStatus } from "../state/index.ts";
 
 /** The commands of one `propose` call that have not arrived yet. */
@@ -85,7 +85,7 @@ export class FakeGateway extends AskingGateway {
   }
 
   /** Requests wait until the test answers them. */
-  ask<Kind extends GatewayRequest>(
+  ask<Kind extends HubRequest>(
     kind: Kind,
     question: Questions[Kind],
     done: (result: Results[Kind]) => void,

@@ -15,25 +15,25 @@ import type {
   Gateway,
   GatewayListener,
   GroupStatus,
+  Lost,
   NowResult,
   OrderOutcome,
   ProposeOptions,
   QueryResult,
   StatusResult,
 } from "./gateway.ts";
-import type { Questions } from "./requests.ts";
+import type { Answers, HubRequest, Questions } from "./requests.ts";
+
+/** Every agent knows these questions. For the others, its program may be too old. */
+type FirstRequest = "query" | "changes" | "entries" | "campaign";
 
 /** What a caller is told: the agent's answer, or that none came. */
-export interface Results {
-  readonly query: QueryResult;
-  readonly changes: ChangesResult;
-  readonly entries: EntriesResult;
-  readonly certificate: CertificateResult;
-  readonly campaign: CampaignResult;
-  readonly order: OrderOutcome;
-}
-
-export type GatewayRequest = keyof Results;
+export type Results = {
+  readonly [Kind in HubRequest]:
+    | Answers[Kind]
+    | Lost
+    | (Kind extends FirstRequest ? never : { readonly kind: "tooOld" });
+};
 
 export abstract class AskingGateway implements Gateway {
   protected readonly listeners: Set<GatewayListener> = new Set();
@@ -46,7 +46,7 @@ export abstract class AskingGateway implements Gateway {
   abstract close(): void;
 
   /** `done` is called at most once, later, and never after a cancel. */
-  abstract ask<Kind extends GatewayRequest>(
+  abstract ask<Kind extends HubRequest>(
     kind: Kind,
     question: Questions[Kind],
     done: (result: Results[Kind]) => void,
@@ -72,6 +72,8 @@ export abstract class AskingGateway implements Gateway {
   interrupted(): void {
     for (const listener of this.listeners) listener.interrupted();
   }
+
+  // ── released shorthands for `ask`; a new question needs none ──
 
   query(question: Uint8Array, at: "linearizable" | "local", done: (result: QueryResult) => void): Cancel {
     return this.ask("query", { question, at }, done);

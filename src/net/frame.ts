@@ -23,9 +23,10 @@ import { encodeText } from "../core/text.ts";
 import { wireVersionMax, type WireVersion } from "../core/wire-version.ts";
 import type { Layout } from "../log/layout.ts";
 import { checksumRange } from "../platform/checksum.ts";
+import { type RequestKind, requests } from "./requests.ts";
 
-/** What a frame is. The numbers are on the wire: never change one. */
-export const frameKinds = {
+/** The frames besides those of `requests.ts`. The numbers are on the wire: never change one. */
+const otherFrames = {
   // both ways, on every connection
   hello: 1,
   welcome: 2,
@@ -38,53 +39,36 @@ export const frameKinds = {
   gossip: 18,
   // client to agent
   propose: 32,
-  query: 33,
-  changes: 34,
-  entries: 35,
-  campaign: 36,
-  status: 37,
   cancel: 38,
-  order: 39,
-  backup: 40,
-  backupPiece: 41,
-  certificate: 42,
-  fleet: 43,
   // agent to client
   answers: 48,
   refusals: 49,
-  queryAnswer: 50,
-  changesAnswer: 51,
-  entriesAnswer: 52,
-  campaignAnswer: 53,
-  statusAnswer: 54,
   failed: 55,
   progress: 56,
-  orderAnswer: 57,
-  backupAnswer: 58,
-  backupPieceAnswer: 59,
-  certificateAnswer: 60,
-  fleetAnswer: 61,
 } as const;
 
-export type FrameKind = keyof typeof frameKinds;
+export type FrameKind = keyof typeof otherFrames | RequestKind | `${RequestKind}Answer`;
+
+const requestFrames = Object.entries(requests).flatMap(([kind, { frames, since }]) => [
+  { kind, number: frames[0], since },
+  { kind: `${kind}Answer`, number: frames[1], since },
+]);
+
+export const frameKinds = {
+  ...otherFrames,
+  ...Object.fromEntries(requestFrames.map(({ kind, number }) => [kind, number])),
+} as Readonly<Record<FrameKind, number>>;
 
 /**
- * The wire version that added each kind; 1 if it is not listed. One line each; `docs/wire.md` has the
- * same table, and a test compares them. A frame that the other side's version does not have is not sent to it.
+ * The wire version that added each kind; 1 if it is not listed. `docs/wire.md` has the same table, and a test compares them. We
+ * send no frame that the other side's version lacks.
  */
 export const frameAddedIn: Readonly<Partial<Record<FrameKind, WireVersion>>> = {
-  order: 2,
-  orderAnswer: 2,
-  backup: 2,
-  backupPiece: 2,
-  backupAnswer: 2,
-  backupPieceAnswer: 2,
-  certificate: 2,
-  certificateAnswer: 2,
   pulse: 2,
   gossip: 2,
-  fleet: 2,
-  fleetAnswer: 2,
+  ...Object.fromEntries(
+    requestFrames.flatMap(({ kind, since }) => (since === undefined ? [] : [[kind, since]])),
+  ),
 };
 
 export function hasFrame(version: WireVersion, kind: FrameKind): boolean {

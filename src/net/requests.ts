@@ -1,6 +1,6 @@
 /**
- * The table of all questions that a client may ask an agent. To add one, add its types, a row here, its two frames in `frame.ts`,
- * and the line in `agent/answers.ts` that answers it.
+ * The table of all questions that a client may ask an agent. Frames, access checks and `AskingGateway.ask` follow from it. To add a
+ * question, add a row here and its handler in `agent/answers.ts`.
  */
 import type { Refusal } from "../core/boundary.ts";
 import { ByteReader, emptyBytes } from "../core/bytes.ts";
@@ -48,44 +48,21 @@ export type BackupAnswer =
   /** The agent could not write the snapshot. */
   | { readonly kind: "failed"; readonly why: string };
 
-export interface Questions {
-  readonly query: { readonly question: Uint8Array; readonly at: ReadAt };
-  readonly changes: { readonly filter: Uint8Array; readonly from: number };
-  readonly entries: { readonly from: number };
-  readonly certificate: { readonly index: number };
-  readonly campaign: undefined;
-  readonly order: Order;
-  /** Whether to subscribe to status changes. */
-  readonly status: boolean;
-  readonly backup: ReadAt;
-  /** The number of a piece of the backup that this connection opened last. */
-  readonly backupPiece: number;
-  /** About no group. */
-  readonly fleet: FleetRequest;
-}
-
 type Answered<T> = Exclude<T, { readonly kind: "lost" }>;
 /** One form of an answer, without the kind that says which one it is. */
 type Form<T, Kind> = Omit<Extract<T, { readonly kind: Kind }>, "kind">;
 
-export interface Answers {
-  readonly query: Answered<QueryResult>;
-  readonly changes: Changes;
-  readonly entries: Answered<EntriesResult>;
-  readonly certificate: CertificateAnswer;
-  readonly campaign: Answered<CampaignResult>;
-  readonly order: OrderResult;
-  readonly status: StatusReport;
-  readonly backup: BackupAnswer;
-  /** Null: the backup is not open any more, or the piece can't be read as it was written. */
-  readonly backupPiece: SnapshotPiece | null;
-  readonly fleet: FleetAnswer;
-}
+/** Who answers: the group's hub, or the client's connection. Only the hub also answers callers in the agent's process. */
+type Answerer = "hub" | "connection";
 
-/** Also the name of the frame that asks; the answer's frame has `Answer` behind it. */
-export type RequestKind = keyof Questions;
-
-interface Row<Question, Answer> {
+interface Row<Question, Answer, By extends Answerer = "hub"> {
+  /** The frame kinds of question and answer. They are on the wire: never change one. */
+  readonly frames: readonly [number, number];
+  /** The wire version that added them. Default: 1. */
+  readonly since?: WireVersion;
+  readonly by: By;
+  /** The role that a client needs for the whole group. `varies`: it depends on the question. */
+  readonly needs: "nothing" | "read" | "admin" | "varies";
   /** If the agent is gone, the client asks the next one. Only for questions that change nothing. */
   readonly repeats: boolean;
   /** While a client does not read its answers, the agent defers the question and retries it later. */
@@ -94,7 +71,30 @@ interface Row<Question, Answer> {
   readonly answer: Layout<Answer>;
 }
 
-type Requests = { readonly [Kind in RequestKind]: Row<Questions[Kind], Answers[Kind]> };
+interface Table {
+  query: Row<{ readonly question: Uint8Array; readonly at: ReadAt }, Answered<QueryResult>>;
+  changes: Row<{ readonly filter: Uint8Array; readonly from: number }, Changes>;
+  entries: Row<{ readonly from: number }, Answered<EntriesResult>>;
+  certificate: Row<{ readonly index: number }, CertificateAnswer>;
+  campaign: Row<undefined, Answered<CampaignResult>>;
+  order: Row<Order, OrderResult>;
+  /** True: also subscribe to status changes. */
+  status: Row<boolean, StatusReport, "connection">;
+  backup: Row<ReadAt, BackupAnswer, "connection">;
+  /** A piece of the backup that this connection opened last. Null: the backup is closed, or the piece is damaged. */
+  backupPiece: Row<number, SnapshotPiece | null, "connection">;
+  /** Not about a group. */
+  fleet: Row<FleetRequest, FleetAnswer, "connection">;
+}
+
+/** Also the name of the frame that asks; the answer's frame has `Answer` behind it. */
+export type RequestKind = keyof Table;
+export type HubRequest = {
+  [Kind in RequestKind]: Table[Kind]["by"] extends "hub" ? Kind : never;
+}[RequestKind];
+export type Questions = { readonly [Kind in RequestKind]: ReturnType<Table[Kind]["question"]["read"]> };
+export type Answers = { readonly [Kind in RequestKind]: ReturnType<Table[Kind]["answer"]["read"]> };
+type Requests = { readonly [Kind in RequestKind]: Row<Questions[Kind], Answers[Kind], Table[Kind]["by"]> };
 
 /** Everything up to the end, without its length. */
 const rest: Layout<Uint8Array> = {
@@ -165,7 +165,7 @@ const addresses = byAgent(
 );
 
 /** Empty: the leader chooses. */
-const heir: Layout<AgentId | undefined> = {
+const successor: Layout<AgentId | undefined> = {
   write: (to, head) => head.text(to ?? ""),
   read(head) {
     const to = head.text();
@@ -192,7 +192,7 @@ const order: Layout<Order> = union("an order", {
       }),
     }),
   ],
-  transfer: [2, struct({ to: heir })],
+  transfer: [2, struct({ to: successor })],
 });
 
 function acceptedOr(refusal: Layout<Refusal>): Layout<OrderResult> {
@@ -205,6 +205,7 @@ function acceptedOr(refusal: Layout<Refusal>): Layout<OrderResult> {
   };
 }
 
+// oxlint-disable-next-line max-lines-per-function -- one table
 function requestsFor(version: WireVersion): Requests {
   const refusal: Layout<Refusal> = {
     write: (value, head) => writeRefusal(head, value, version),
@@ -213,24 +214,37 @@ function requestsFor(version: WireVersion): Requests {
   const refused = struct<{ readonly refusal: Refusal }>({ refusal });
   return {
     query: {
+      frames: [33, 50],
+      by: "hub",
+      needs: "varies",
       repeats: true,
       mayWait: true,
       question: struct({ at: readAt, question: rest }),
       answer: union("an answer", { reply: [0, struct({ bytes: rest })], refused: [1, refused] }),
     },
     changes: {
+      frames: [34, 51],
+      by: "hub",
+      needs: "varies",
       repeats: true,
       mayWait: true,
       question: struct({ from: uint53, filter: rest }),
       answer: union("an answer", { changes: [0, changes], compacted: [1, compacted] }),
     },
     entries: {
+      frames: [35, 52],
+      by: "hub",
+      needs: "read",
       repeats: true,
       mayWait: true,
       question: struct({ from: uint53 }),
       answer: union("an answer", { entries: [0, entries], compacted: [1, compacted] }),
     },
     certificate: {
+      frames: [42, 60],
+      since: 2,
+      by: "hub",
+      needs: "read",
       repeats: false,
       mayWait: true,
       question: struct({ index: uint53 }),
@@ -243,19 +257,38 @@ function requestsFor(version: WireVersion): Requests {
       }),
     },
     campaign: {
+      frames: [36, 53],
+      by: "hub",
+      needs: "admin",
       repeats: false,
       mayWait: false,
       question: constant(undefined),
       answer: union("an answer", { over: [0, struct({ leading: boolean })], refused: [1, refused] }),
     },
     order: {
+      frames: [39, 57],
+      since: 2,
+      by: "hub",
+      needs: "admin",
       repeats: false,
       mayWait: false,
       question: order,
       answer: acceptedOr(refusal),
     },
-    status: { repeats: true, mayWait: false, question: boolean, answer: statusReport },
+    status: {
+      frames: [37, 54],
+      by: "connection",
+      needs: "nothing",
+      repeats: true,
+      mayWait: false,
+      question: boolean,
+      answer: statusReport,
+    },
     backup: {
+      frames: [40, 58],
+      since: 2,
+      by: "connection",
+      needs: "read",
       repeats: false,
       mayWait: false,
       question: readAt,
@@ -267,13 +300,26 @@ function requestsFor(version: WireVersion): Requests {
       }),
     },
     backupPiece: {
+      frames: [41, 59],
+      since: 2,
+      by: "connection",
+      needs: "read",
       repeats: false,
       mayWait: true,
       question: uint32,
       answer: pieceOrNone,
     },
     // Only some fleet requests change something, so both sides decide per request.
-    fleet: { repeats: false, mayWait: false, question: fleetRequest, answer: fleetAnswer },
+    fleet: {
+      frames: [43, 61],
+      since: 2,
+      by: "connection",
+      needs: "varies",
+      repeats: false,
+      mayWait: false,
+      question: fleetRequest,
+      answer: fleetAnswer,
+    },
   };
 }
 
