@@ -4,7 +4,7 @@
  */
 import { Prng } from "../src/core/index.ts";
 import { gossipProfiles } from "../src/gossip/index.ts";
-import { Fleet } from "../src/simulator/fleet/fleet.ts";
+import { SimulatedFleet } from "../src/simulator/fleet/fleet.ts";
 import {
   crashes,
   falseFailures,
@@ -157,7 +157,7 @@ function measureBudget(progress: Progress): { readonly row: Row; readonly isOver
   const [before, begun] = [megabytes(), process.cpuUsage()];
   let most = 0;
   progress(`gossip: ${count} agents begin`);
-  const fleet = new Fleet({ seed: 1, count, timings });
+  const fleet = new SimulatedFleet({ seed: 1, count, timings });
   for (let second = 1; second <= 60; second++) {
     if (second % 10 === 0) progress(`gossip: ${count} agents, ${second}/60 s`);
     fleet.run(second * 1000);

@@ -1,7 +1,7 @@
 /** What the comparisons of the planner with the simulator and with real agents have in common. */
 import type { Prng } from "../src/core/prng.ts";
 import { type Measured, plan, type Stakes } from "../src/planner/index.ts";
-import type { Choice, Judgement } from "../src/planner/stakes.ts";
+import type { PlanChoice, Judgement } from "../src/planner/stakes.ts";
 
 /** By the name of a figure: what was predicted, and what was found. */
 export type Compared = Record<string, readonly [predicted: number, found: number]>;
@@ -14,7 +14,7 @@ export type Opinions = "voting" | "attestation";
 /** It takes 4 of 5. */
 export const judgement: Judgement = { wrong: 3, missed: 1, voters: 5, errorRate: 0.2, together: 0.3 };
 
-export function planned(stakes: Partial<Stakes>, measured: Measured): Choice {
+export function planned(stakes: Partial<Stakes>, measured: Measured): PlanChoice {
   const answer = plan({ disagreement: Infinity, delayPerSecond: 1, ...stakes }, measured);
   if (answer.kind === "plan") return answer;
   throw new Error(answer.because.join(" "));
@@ -48,7 +48,7 @@ export function drawYeses(proposal: number, prng: Prng): readonly boolean[] {
 }
 
 /** `passed`: by the number of the proposal. */
-export function risksBeside({ risks }: Choice, passed: readonly boolean[]): Compared {
+export function risksBeside({ risks }: PlanChoice, passed: readonly boolean[]): Compared {
   const percent = (rest: number): number =>
     (200 * passed.filter((isPassed, number) => isPassed && number % 2 === rest).length) / passed.length;
   return { "wrong %": [100 * risks.wrong!, percent(1)], "missed %": [100 * risks.missed!, 100 - percent(0)] };

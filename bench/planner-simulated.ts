@@ -15,10 +15,10 @@ import {
   pbftMessages,
   pbftWrite,
 } from "../src/planner/latency.ts";
-import { type Choice, type Stakes, usualMeasured } from "../src/planner/stakes.ts";
+import { type PlanChoice, type Stakes, usualMeasured } from "../src/planner/stakes.ts";
 import { ByzantineGroup } from "../src/simulator/byzantine/group.ts";
 import type { SimulatedClient } from "../src/simulator/clients/client.ts";
-import { Fleet } from "../src/simulator/fleet/fleet.ts";
+import { SimulatedFleet } from "../src/simulator/fleet/fleet.ts";
 import { about, keyOf as signingKeyOf, verdictOf } from "../src/simulator/holders/certificates.ts";
 import { plainWorld } from "../src/simulator/options.ts";
 import { valueText } from "../src/simulator/scenarios/local-clients.ts";
@@ -53,7 +53,7 @@ class Trial {
     this.measured = { ...measured, verifyMs: 0 };
   }
 
-  play({ mechanism, members, threshold }: Choice, script: () => Script<Compared>): Compared {
+  play({ mechanism, members, threshold }: PlanChoice, script: () => Script<Compared>): Compared {
     const { roundTripMs, syncMs } = this.measured;
     let compared: Compared = {};
     const options = {
@@ -87,7 +87,7 @@ class Trial {
   }
 
   /** Times with the calls of each step at once, and messages with all calls apart. */
-  *compare(choice: Choice, count: number, decision: (number: number) => Steps<Call>): Script<Compared> {
+  *compare(choice: PlanChoice, count: number, decision: (number: number) => Steps<Call>): Script<Compared> {
     const [times, counted] = [[] as number[], Math.min(count, 100)];
     // Clients open their sessions.
     yield pass(1);
@@ -252,7 +252,7 @@ export function simulatedPbft(members: number, count: number): Compared {
 export function simulatedGossip(agents: number, count: number): Compared {
   const timings = gossipProfiles.lan;
   let [messages, stale] = [0, 0];
-  const fleet = new Fleet({
+  const fleet = new SimulatedFleet({
     seed: 1,
     count: agents,
     timings,

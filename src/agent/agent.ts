@@ -28,7 +28,7 @@ import type { HostingNetwork, HostingOptions } from "./hosting-options.ts";
 import { AgentFleet } from "./gossip/agent-fleet.ts";
 import { FleetLinks } from "./gossip/fleet-links.ts";
 import type { Fleet } from "./gossip/fleet.ts";
-import { beginLife } from "../files/life-file.ts";
+import { nextGeneration } from "../files/life-file.ts";
 import type { SyncTimes } from "../files/sync-times.ts";
 import type { GossipTuning } from "./gossip/tuning.ts";
 import { LocalGateway } from "./local-gateway.ts";
@@ -42,14 +42,14 @@ import { programVersion } from "../platform/program-version.ts";
 import {
   agentSocketName,
   findSocketPath,
-  isSocketThere,
+  socketExists,
   prepareSocketPath,
   removeSocket,
 } from "../files/socket-path.ts";
 import type { TcpNetwork } from "../net/tcp-network.ts";
 import { type Credentials, ownCredentials } from "../net/tls/credentials.ts";
 import type { ClientId } from "../state/access.ts";
-import { Doorkeeper } from "./doorkeeper.ts";
+import { ClientGuard } from "./doorkeeper.ts";
 import { BrowserCertificate } from "../net/tls/browser-certificate.ts";
 
 /** Replaces the network that the groups use. `identity`: the key with which it may sign. */
@@ -101,15 +101,15 @@ export interface AgentOptions extends GroupTuning, PlaceOptions {
   readonly onFatal?: ((error: Error) => void) | undefined;
 }
 
-interface Checked extends Places, PeersOptions {
+interface AgentContext extends Places, PeersOptions {
   readonly id: AgentId;
 }
 
 export class AgentRuntime {
   readonly id: AgentId;
-  readonly doorkeeper: Doorkeeper;
+  readonly clientGuard: ClientGuard;
   readonly #options: AgentOptions;
-  readonly #checked: Checked;
+  readonly #checked: AgentContext;
   readonly #peers: Peers;
   readonly #reconfiguration: Reconfiguration;
   readonly #hosting: Hosting;
@@ -123,13 +123,13 @@ export class AgentRuntime {
    * Creates all parts. Nothing listens, dials, hosts a group or calls back before `#open`.
    * Throws if the journal or the agent's files can't be opened.
    */
-  private constructor(options: AgentOptions, checked: Checked) {
+  private constructor(options: AgentOptions, checked: AgentContext) {
     this.id = checked.id;
     this.#options = options;
     this.#checked = checked;
     this.#peers = new Peers(checked, () => this.leaderless());
     this.#reconfiguration = new Reconfiguration(checked.asker, this.#peers, checked.logger);
-    this.doorkeeper = new Doorkeeper({
+    this.clientGuard = new ClientGuard({
       hubs: () => this.hubs,
       isAgent: (name) => name === this.id || this.#peers.network.addressOf(name as AgentId) !== undefined,
       localAdmin: options.localAdmin,
@@ -196,11 +196,11 @@ export class AgentRuntime {
       asker.credentials?.refresh();
       if (loss !== undefined) this.#hosting.fail(loss);
       // A clean-up job may have removed the socket. If this fails, the next check tries again.
-      else if (!isSocketThere(this.socketPath)) this.#listenInFolder().catch(() => {});
+      else if (!socketExists(this.socketPath)) this.#listenInFolder().catch(() => {});
     });
     this.#peers.start(join);
     const place = { listensOn: this.#listensOn, address: this.#address };
-    await this.#gossip?.start(place, beginLife(folder.path, Date.now()), [...join, ...peers.values()]);
+    await this.#gossip?.start(place, nextGeneration(folder.path, Date.now()), [...join, ...peers.values()]);
   }
 
   /** Where others reach it, with the actual port. */
@@ -398,7 +398,7 @@ export class AgentRuntime {
       ...this.#reconfiguration.services,
       // A group in a database takes no further members.
       ...(options.storage && { askForKeys: async () => new Map() }),
-      accessChanged: (hub) => this.doorkeeper.review(hub),
+      accessChanged: (hub) => this.clientGuard.review(hub),
       memory: new GroupMemory(folder.path),
       lied: (group, found) => keepEvidence(folder.path, group, found),
       onFatal: (error) => {
@@ -413,10 +413,10 @@ export class AgentRuntime {
     const { asker, scheduler, logger } = this.#checked;
     const { gossip: tuning = {} } = this.#options;
     if (tuning === false || !hasFrame(this.#checked.wireVersionMax, "gossip")) return undefined;
-    const { network, whereabouts } = this.#peers;
+    const { network, locator } = this.#peers;
     const links = new FleetLinks({
       network,
-      whereabouts,
+      locator,
       thereCount: () => this.fleet?.thereCount ?? 0,
       sharesGroupWith: (peer) => this.sharesGroupWith(peer),
       isReachable: (address) => this.#peers.canDial(address),
@@ -450,7 +450,7 @@ export class AgentRuntime {
       logger,
       clients: {
         scheduler,
-        doorkeeper: this.doorkeeper,
+        clientGuard: this.clientGuard,
         hub: (group) => this.hub(group),
         report: (hub) => this.report(hub),
         fleet: () => gossip?.fleet,

@@ -3,24 +3,24 @@ import type { HubRequest, Answers, Questions } from "../net/requests.ts";
 import type { Cancel } from "../net/gateway.ts";
 import type { GroupHub } from "./group-hub.ts";
 import { type ClientId, questionOf } from "../state/access.ts";
-import { type GuardedRequest, objectionToRequest } from "./group-guard.ts";
+import { type GuardedRequest, whyRequestDenied } from "./group-guard.ts";
 
-/** Returns a cancel function, if there is one. `goOn` records where to resume if the request is deferred and restarted. */
-export type Answer<Kind extends keyof Questions> = (
+/** Returns a cancel function, if there is one. `resume` records where to resume if the request is deferred and restarted. */
+export type RequestHandler<Kind extends keyof Questions> = (
   hub: GroupHub,
   question: Questions[Kind],
   settle: (answer: Answers[Kind]) => void,
-  goOn: (question: Questions[Kind]) => void,
+  resume: (question: Questions[Kind]) => void,
   client: ClientId,
 ) => Cancel | undefined;
 
-export const answers: { readonly [Kind in HubRequest]: Answer<Kind> } = {
-  query: (hub, { question, at }, settle, _goOn, client) => {
+export const answers: { readonly [Kind in HubRequest]: RequestHandler<Kind> } = {
+  query: (hub, { question, at }, settle, _resume, client) => {
     hub.query(questionOf(client, question), at, settle);
     return undefined;
   },
-  changes: (hub, { filter, from }, settle, goOn) =>
-    hub.changes(filter, from, settle, (through) => goOn({ filter, from: through + 1 })),
+  changes: (hub, { filter, from }, settle, resume) =>
+    hub.changes(filter, from, settle, (through) => resume({ filter, from: through + 1 })),
   entries: (hub, { from }, settle) => hub.entries(from, settle),
   certificate: (hub, { index }, settle) => hub.certificate(index, settle),
   campaign: (hub, _, settle) =>
@@ -42,13 +42,13 @@ export function ifAllowed<Kind extends GuardedRequest>(
   begin: () => Cancel | undefined,
   deny: (why: string) => void,
 ): Cancel | undefined {
-  if (objectionToRequest(hub.access, client, kind, question) === undefined) return begin();
+  if (whyRequestDenied(hub.access, client, kind, question) === undefined) return begin();
   let isCancelled = false;
   let cancel: Cancel | undefined;
   // The right may have been granted a moment ago, through another agent.
   hub.catchUp(() => {
     if (isCancelled) return;
-    const why = objectionToRequest(hub.access, client, kind, question);
+    const why = whyRequestDenied(hub.access, client, kind, question);
     if (why === undefined) cancel = begin();
     else deny(why);
   });

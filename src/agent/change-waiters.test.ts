@@ -6,9 +6,9 @@ import { ChangeHistory } from "../state/change-history.ts";
 import { encodeQuestion } from "../state/envelope.ts";
 import { mapCommands } from "../state/map-codec.ts";
 import { encodeMapFilter } from "../state/map-record.ts";
-import { ChangeWaiters, type Watched } from "./change-waiters.ts";
+import { ChangeWaiters, type WatchedState } from "./change-waiters.ts";
 
-class State implements Watched {
+class State implements WatchedState {
   applied = 0;
   readonly histories: Record<string, ChangeHistory> = {
     map: new ChangeHistory(50),

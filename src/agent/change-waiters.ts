@@ -8,7 +8,7 @@ import type { Cancel } from "../net/gateway.ts";
 import { changedKey } from "../state/index.ts";
 
 /** The state whose changes are waited for. */
-export interface Watched {
+export interface WatchedState {
   readonly applied: number;
   changes(filter: Uint8Array, from: number, changesMax: number): Changes;
 }
@@ -90,7 +90,7 @@ export class ChangeWaiters {
   }
 
   /** Answers the waiters that have a change or are due, until `isOver`. `now`: in the unit of `dueAt`. True: some are left. */
-  look(state: Watched, now: number, isOver: () => boolean): boolean {
+  look(state: WatchedState, now: number, isOver: () => boolean): boolean {
     const { applied } = state;
     for (const machine of this.#machines.values()) {
       for (const waiters of concerned(machine, state))
@@ -143,7 +143,7 @@ export class ChangeWaiters {
 }
 
 /** The waiters, grouped by prefix, that the changes since the last check may concern. */
-function concerned({ name, byStart, lengths, through }: Machine, state: Watched): Iterable<Set<Waiter>> {
+function concerned({ name, byStart, lengths, through }: Machine, state: WatchedState): Iterable<Set<Waiter>> {
   if (through === undefined || through >= state.applied) return [];
   if (byStart.size <= fewStarts)
     return [...byStart.values()].filter(([first]) => isNews(state.changes(first!.filter, through + 1, 1)));

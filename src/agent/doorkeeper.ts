@@ -11,14 +11,14 @@ import {
   clientIds,
   deniedStart,
   firstRights,
-  objectionTo,
+  whyDenied,
   proofOf,
   type Rights,
 } from "../state/access.ts";
 import type { ClientRole } from "../state/grants.ts";
 import type { GroupHub } from "./group-hub.ts";
 
-export interface DoorkeeperOptions {
+export interface ClientGuardOptions {
   readonly hubs: () => readonly GroupHub[];
   /** Whether this is the id of this agent or of one that it knows. */
   readonly isAgent: (name: string) => boolean;
@@ -42,12 +42,12 @@ interface Guest {
 /** For an unknown token we ask the groups with roles, and at most this many others: there may be thousands. */
 const otherGroupsMax = 16;
 
-export class Doorkeeper {
-  readonly #options: DoorkeeperOptions;
+export class ClientGuard {
+  readonly #options: ClientGuardOptions;
   readonly #guests = new Set<Guest>();
   readonly #withGrants = new Set<GroupHub>();
 
-  constructor(options: DoorkeeperOptions) {
+  constructor(options: ClientGuardOptions) {
     this.#options = options;
   }
 
@@ -79,14 +79,14 @@ export class Doorkeeper {
    * Why the client may not use what belongs to no group: shared values and metrics. A token needs the role in its own group, other
    * clients in every group.
    */
-  objectionToAgentUse(client: ClientId, role: ClientRole): string | undefined {
+  whyAgentUseDenied(client: ClientId, role: ClientRole): string | undefined {
     const all = this.#groups.map((hub) => rightsIn(hub, client));
     const isEnough = (rights: Rights): boolean => allows(rights, { role });
     const deciding =
       proofOf(client)?.tokenHash === undefined
         ? all.find((rights) => !isEnough(rights))
         : (all.find(isEnough) ?? all.find((rights) => rights.role !== "none") ?? firstRights(client));
-    return deciding && objectionTo(deciding, { role });
+    return deciding && whyDenied(deciding, { role });
   }
 
   /** Calls `close` once a group takes a right from the client, before this agent answers from any later state. */

@@ -4,14 +4,14 @@ import type { Refusal } from "../core/boundary.ts";
 import { encodeCommand, entryKind, entrySequence, entrySession } from "../core/entry.ts";
 import { encodeText } from "../core/text.ts";
 import { type Questions, requests } from "../net/requests.ts";
-import { type Access, type ClientId, clientIds, objectionTo } from "../state/access.ts";
+import { type Access, type ClientId, clientIds, whyDenied } from "../state/access.ts";
 import { encodeAnswer } from "../state/index.ts";
 
 /** Requests about a group, except for its status, which every client may see. */
 export type GuardedRequest = Exclude<keyof Questions, "status" | "fleet">;
 
 /** Why the client may not make this request, judged by the state applied at this agent. */
-export function objectionToRequest(
+export function whyRequestDenied(
   access: Access | undefined,
   client: ClientId,
   kind: GuardedRequest,
@@ -19,13 +19,13 @@ export function objectionToRequest(
 ): string | undefined {
   if (access === undefined || client === clientIds.agent) return undefined;
   if (kind === "query")
-    return access.objectionToRead(client, "question", (question as Questions["query"]).question);
+    return access.whyReadDenied(client, "question", (question as Questions["query"]).question);
   if (kind === "changes")
-    return access.objectionToRead(client, "filter", (question as Questions["changes"]).filter);
+    return access.whyReadDenied(client, "filter", (question as Questions["changes"]).filter);
   const { needs } = requests[kind];
   assert(needs !== "varies", "a question whose need varies has a check of its own");
   // The log and backups hold everything, so a role that is limited to prefixes reads neither.
-  return needs === "nothing" ? undefined : objectionTo(access.rightsOf(client), { role: needs });
+  return needs === "nothing" ? undefined : whyDenied(access.rightsOf(client), { role: needs });
 }
 
 /** The `openSession` command with the client's verified identity, which replaces whatever the client wrote there. */
@@ -60,8 +60,8 @@ export function foreignSession(
 }
 
 /** Why the client gets no session: without a role it could not use one, and its sessions might evict those of others. */
-export function objectionToSession(access: Access | undefined, client: ClientId): string | undefined {
-  return access && objectionTo(access.rightsOf(client), { role: "read", names: [] });
+export function whySessionDenied(access: Access | undefined, client: ClientId): string | undefined {
+  return access && whyDenied(access.rightsOf(client), { role: "read", names: [] });
 }
 
 /** The key that routes an answer to its sender. Nonces are negated, so that they never collide with a session. */

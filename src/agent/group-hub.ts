@@ -26,7 +26,13 @@ import {
 import { limits } from "../core/limits.ts";
 import type { Changes } from "../core/machine.ts";
 import { allMembers, type Members } from "../core/members.ts";
-import type { GroupObserver, HostedGroup, PartedEvent, QueryAnswer, SnapshotNews } from "../driver/hosted.ts";
+import type {
+  GroupObserver,
+  HostedGroup,
+  ContradictionEvent,
+  QueryAnswer,
+  SnapshotNews,
+} from "../driver/hosted.ts";
 import type { Order, OrderResult } from "../driver/orders.ts";
 import type { Clock, Scheduler } from "../driver/world.ts";
 import type { ReadAt } from "../net/requests.ts";
@@ -53,7 +59,7 @@ import type { Access } from "../state/access.ts";
 import {
   foreignSession,
   isOpening,
-  objectionToSession,
+  whySessionDenied,
   openingFor,
   routeOf,
   routeOfCommand,
@@ -69,7 +75,7 @@ export type LocalEntries =
   | { readonly kind: "entries"; readonly bytes: Uint8Array; readonly withoutEffect: readonly LogIndex[] }
   | { readonly kind: "compacted"; readonly earliest: number };
 
-interface Poll {
+interface LongPoll {
   /** True once it is answered. `isOver`: whether costly work must wait for the next turn. */
   readonly check: (isOver: () => boolean) => boolean;
 }
@@ -108,7 +114,7 @@ export class GroupHub implements GroupObserver {
   readonly #services: HubServices;
   readonly #reporter: Reporter;
   readonly #subscribers = new Subscribers((route) => this.#hosted?.untrack(route));
-  readonly #polls = new Set<Poll>();
+  readonly #polls = new Set<LongPoll>();
   readonly #watchers = new ChangeWaiters();
   readonly #backlog: WatcherBacklog;
   readonly #backups = new GroupBackups();
@@ -124,7 +130,7 @@ export class GroupHub implements GroupObserver {
   #problem: QuorateError | undefined;
   #lastBefore = Number.POSITIVE_INFINITY;
   #pollsScheduled = false;
-  #cancelLook: Cancel | undefined;
+  #cancelCheck: Cancel | undefined;
   #led = "";
   #leaderChanges = 0;
   #closed = false;
@@ -155,7 +161,7 @@ export class GroupHub implements GroupObserver {
     this.#accessChanged();
     const { members, committed, decidedMembers, last } = hosted.status();
     this.#lastBefore = last;
-    this.#lookForProblem();
+    this.#updateProblem();
     this.#reporter.decided?.(committed, decidedMembers);
     this.#reporter.members?.(members);
   }
@@ -265,7 +271,7 @@ export class GroupHub implements GroupObserver {
     const status = this.#hosted?.status();
     if (status === undefined || this.#closed) return;
     // A state that differs from the leader's matters only while another agent leads.
-    if (status.divergedAt !== undefined) this.#lookForProblem();
+    if (status.divergedAt !== undefined) this.#updateProblem();
     // Synchronously: a campaign must see every role that this agent takes.
     this.#checkPolls();
     const led = status.leader === undefined ? "" : `${status.term} ${status.leader}`;
@@ -286,7 +292,7 @@ export class GroupHub implements GroupObserver {
   /** The restored state may include unanswered commands. Their proposers retry, and get the stored answers. */
   restored(): void {
     this.#accessChanged();
-    this.#lookForProblem();
+    this.#updateProblem();
     if (this.#polls.size > 0 || this.#watchers.count > 0) this.#schedulePolls();
     for (const subscriber of this.#subscribers.all()) subscriber.interrupted();
   }
@@ -315,14 +321,14 @@ export class GroupHub implements GroupObserver {
   }
 
   diverged(index: LogIndex): void {
-    this.#lookForProblem();
+    this.#updateProblem();
     this.#reporter.diverged?.(index);
     this.#tellStatus();
   }
 
-  parted(event: PartedEvent): void {
-    this.#lookForProblem();
-    this.#reporter.parted?.(event);
+  contradicted(event: ContradictionEvent): void {
+    this.#updateProblem();
+    this.#reporter.contradicted?.(event);
     this.#tellStatus();
   }
 
@@ -359,9 +365,9 @@ export class GroupHub implements GroupObserver {
 
   /** Holds back a session request from a client without a role until we have caught up: it may just have been granted one. */
   #isKeptOut(subscriber: Subscriber, opening: Uint8Array, options: ProposeOptions): boolean {
-    if (objectionToSession(this.#access, clientOf(subscriber)) === undefined) return false;
+    if (whySessionDenied(this.#access, clientOf(subscriber)) === undefined) return false;
     this.catchUp(() => {
-      const why = objectionToSession(this.#access, clientOf(subscriber));
+      const why = whySessionDenied(this.#access, clientOf(subscriber));
       if (why === undefined) this.propose(subscriber, [opening], options);
       else subscriber.answered(entrySession(opening, 0), 0, encodeRejection(this.appliedIndex, why));
     });
@@ -415,7 +421,7 @@ export class GroupHub implements GroupObserver {
     return this.#problem === undefined ? this.#hosted : undefined;
   }
 
-  #lookForProblem(): void {
+  #updateProblem(): void {
     const status = this.status();
     this.#problem = status && problemOf(status);
   }
@@ -549,14 +555,14 @@ export class GroupHub implements GroupObserver {
     this.#services.closed?.(error);
     this.#polls.clear();
     this.#watchers.clear();
-    this.#cancelLook?.();
+    this.#cancelCheck?.();
     this.#subscribers.close(error);
   }
 
   // ── inside ──
 
-  #poll(check: Poll["check"]): Cancel {
-    const poll: Poll = { check };
+  #poll(check: LongPoll["check"]): Cancel {
+    const poll: LongPoll = { check };
     this.#polls.add(poll);
     this.#schedulePolls();
     return () => this.#polls.delete(poll);
@@ -575,8 +581,8 @@ export class GroupHub implements GroupObserver {
       state !== undefined && this.#watchers.look(state, this.#clock.monotonic(), timeSlice(this.#clock));
     // The group may be quiet by the time that a watcher is due.
     if (state !== undefined && this.#watchers.hasEarly)
-      this.#cancelLook ??= this.#after(changesToldMs, () => {
-        this.#cancelLook = undefined;
+      this.#cancelCheck ??= this.#after(changesToldMs, () => {
+        this.#cancelCheck = undefined;
         this.#schedulePolls();
       });
     const slice = timeSlice(this.#clock);

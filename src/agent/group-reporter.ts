@@ -3,7 +3,7 @@ import type { Contradiction } from "../core/boundary.ts";
 import type { QuorateError } from "../core/errors.ts";
 import type { AgentId, GroupName, LogIndex } from "../core/ids.ts";
 import { allMembers, type Members } from "../core/members.ts";
-import type { PartedEvent, SnapshotNews } from "../driver/hosted.ts";
+import type { ContradictionEvent, SnapshotNews } from "../driver/hosted.ts";
 import {
   afterContradiction,
   afterDivergence,
@@ -54,7 +54,7 @@ export class GroupReporter {
   }
 
   /** Two members have decided different entries. */
-  parted(event: PartedEvent): void {
+  contradicted(event: ContradictionEvent): void {
     if (event.kind === "contradicted") {
       this.#agent.memory?.stop(this.#group, event.contradiction);
       this.stopped(event.contradiction);

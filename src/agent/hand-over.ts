@@ -6,7 +6,7 @@ import type { GroupHub } from "./group-hub.ts";
 import { clientIds } from "../state/access.ts";
 
 /** How often we poll for an abandoned transfer: no event reports that. */
-const lookMs = 10;
+const checkIntervalMs = 10;
 
 /**
  * Hands one group over, if this agent leads it. Calls `done` once, asynchronously: when another agent leads, when none can take
@@ -19,18 +19,18 @@ export function handOver(hub: GroupHub, clock: Clock, scheduler: Scheduler, done
   }
   const inMs = (ms: number): Micros => (clock.monotonic() + microsFromMs(ms)) as Micros;
   let isOver = false;
-  let stopLooking = (): void => {};
+  let stopChecking = (): void => {};
   const end = (): void => {
     if (isOver) return;
     isOver = true;
     leave();
-    stopLooking();
+    stopChecking();
     stopWaiting();
     done();
   };
   const look = (): void => {
     if (isHandedOver(hub)) end();
-    else stopLooking = scheduler.at(inMs(lookMs), look);
+    else stopChecking = scheduler.at(inMs(checkIntervalMs), look);
   };
   const leave = hub.subscribe({
     client: clientIds.agent,

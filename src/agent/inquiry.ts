@@ -24,7 +24,7 @@ export interface InquiryOptions extends Asker {
 }
 
 /** Interval between checks. An election is usually over within it. */
-const lookMs = 2000;
+const checkIntervalMs = 2000;
 /** Backoff between snapshot requests, which cost other agents work. */
 const snapshotWaitMs = { min: 2000, max: 600_000 };
 const snapshotMsMax = 5000;
@@ -46,7 +46,7 @@ export class Inquiry {
   /** Starts the periodic checks. */
   start(): void {
     if (this.#end.signal.aborted) return;
-    this.#timer = setTimeout(() => void this.#look().finally(() => this.start()), lookMs).unref();
+    this.#timer = setTimeout(() => void this.#check().finally(() => this.start()), checkIntervalMs).unref();
   }
 
   /** That peer showed another key than the one it is known by. */
@@ -61,7 +61,7 @@ export class Inquiry {
     this.#pool?.close();
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const groups = this.#options.groups();
     if (groups.length === 0) return;
     await this.#askWhoIsThere();

@@ -18,7 +18,7 @@ import {
 } from "../net/gateway.ts";
 import { AskingGateway, type Results } from "../net/asking-gateway.ts";
 import type { HubRequest, Questions } from "../net/requests.ts";
-import { answers, ifAllowed, type Answer } from "./answers.ts";
+import { answers, ifAllowed, type RequestHandler } from "./answers.ts";
 import type { GroupHub } from "./group-hub.ts";
 import type { Subscriber } from "./subscribers.ts";
 import { type ClientId, clientIds } from "../state/access.ts";
@@ -70,7 +70,7 @@ export class LocalGateway extends AskingGateway implements Subscriber {
     question: Questions[Kind],
     done: (result: Results[Kind]) => void,
   ): Cancel {
-    const answer = answers[kind] as Answer<Kind>;
+    const answer = answers[kind] as RequestHandler<Kind>;
     return this.#call<Results[Kind]>(done, (settle) => {
       const begin = (): Cancel | undefined => answer(this.#hub, question, settle, () => {}, this.client);
       return ifAllowed(this.#hub, this.client, kind, question, begin, (why) => settle(denial(why)));

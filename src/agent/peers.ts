@@ -4,7 +4,7 @@ import type { WireVersion } from "../core/wire-version.ts";
 import type { DataFolder } from "../files/data-folder.ts";
 import { PeerKeys } from "../files/peer-keys.ts";
 import { TcpNetwork } from "../net/tcp-network.ts";
-import { Whereabouts } from "../net/whereabouts.ts";
+import { PeerLocator } from "../net/whereabouts.ts";
 import type { Asker } from "../net/who-is-there.ts";
 import { dialAddress, isReachable, type HostPort } from "../platform/address.ts";
 import { describeError, type Logger } from "../platform/logger.ts";
@@ -25,7 +25,7 @@ export interface PeersOptions {
 export class Peers {
   readonly keys: PeerKeys;
   readonly network: TcpNetwork;
-  readonly whereabouts: Whereabouts;
+  readonly locator: PeerLocator;
   readonly #asker: Asker;
   readonly #inquiry: Inquiry;
 
@@ -51,13 +51,13 @@ export class Peers {
     });
     this.keys = keys;
     this.network = network;
-    this.whereabouts = new Whereabouts({
+    this.locator = new PeerLocator({
       ...asker,
       network,
       logger,
       objection: (peer, key) => keys.objection(peer, key),
     });
-    network.listen({ linkChanged: (peer, up) => this.whereabouts.linkChanged(peer, up) });
+    network.listen({ linkChanged: (peer, up) => this.locator.linkChanged(peer, up) });
     this.#inquiry = new Inquiry({
       ...asker,
       groups: leaderless,
@@ -74,7 +74,7 @@ export class Peers {
   /** Dials the known peers, and the agents at the addresses in `join`. */
   start(join: readonly HostPort[]): void {
     this.network.start();
-    for (const at of join) this.whereabouts.find(at);
+    for (const at of join) this.locator.find(at);
     this.#inquiry.start();
   }
 
@@ -82,7 +82,7 @@ export class Peers {
   learn(source: "decided" | "heard", addresses: Iterable<readonly [AgentId, string]>): void {
     for (const [peer, at] of addresses) {
       if (peer !== this.#asker.self && this.canDial(at))
-        this.whereabouts[source](peer, dialAddress(at, `address of ${peer}`));
+        this.locator[source](peer, dialAddress(at, `address of ${peer}`));
     }
   }
 
@@ -97,7 +97,7 @@ export class Peers {
 
   close(): void {
     this.stopAsking();
-    this.whereabouts.close();
+    this.locator.close();
     this.network.close();
   }
 }

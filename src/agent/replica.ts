@@ -26,11 +26,11 @@ import { Relay } from "./relay.ts";
 import { Standby } from "./standby.ts";
 import type { MakeGroup, WarmGroup } from "./warm-group.ts";
 
-const lookMs = 150;
+const checkIntervalMs = 150;
 /** With this little of the lease left, the writer has missed a renewal by 200 ms, and a standby starts to prefetch. */
 const readEarlyMs = 900;
 const warnAgainMs = 60_000;
-const roomLookMs = 1000;
+const roomCheckMs = 1000;
 /** Loading a state blocks the process, so it can't renew the lease. We extend the lease for that time, by this much per MB. */
 const readMsPerMegabyte = 40;
 
@@ -53,7 +53,7 @@ export class Replica {
   #firstLoad: Promise<void> | undefined;
   /** When it last logged that a load failed. */
   #warnedAtMs = -Infinity;
-  #isLooking = false;
+  #isChecking = false;
   #running: Promise<void> = Promise.resolve();
   /** Ends this replica's turn as the active one. */
   #end: (error?: Error) => void = () => {};
@@ -111,7 +111,7 @@ export class Replica {
     this.#closing.abort();
     this.#end();
     // A database that hangs must not hold up the end.
-    if (this.#isLooking) await this.#engine.close();
+    if (this.#isChecking) await this.#engine.close();
     return this.#running;
   }
 
@@ -133,7 +133,7 @@ export class Replica {
         else failure = error;
       });
       const { leftMs } = this.#watch;
-      const pauseMs = leftMs > 0 ? Math.min(lookMs, Math.ceil(leftMs)) : lookMs;
+      const pauseMs = leftMs > 0 ? Math.min(checkIntervalMs, Math.ceil(leftMs)) : checkIntervalMs;
       // oxlint-disable-next-line no-await-in-loop -- and a pause between them
       if (failure === undefined) await sleep(pauseMs, undefined, { signal }).catch(() => {});
     }
@@ -159,7 +159,7 @@ export class Replica {
       });
       if (this.#closing.signal.aborted) return;
     }
-    const head = await this.#look();
+    const head = await this.#check();
     if (this.#closing.signal.aborted) return;
     const hasKeys = this.credentials !== undefined;
     if (head?.hasKeys === true && !hasKeys)
@@ -200,15 +200,15 @@ export class Replica {
     }
   }
 
-  async #look(): Promise<Head | undefined> {
-    this.#isLooking = true;
+  async #check(): Promise<Head | undefined> {
+    this.#isChecking = true;
     try {
       return await this.#watch.look();
     } catch (error) {
       if (this.#closing.signal.aborted) return undefined;
       throw error;
     } finally {
-      this.#isLooking = false;
+      this.#isChecking = false;
     }
   }
 
@@ -333,7 +333,7 @@ export class Replica {
 async function storageOf(files: StoredFiles, warn: (what: string) => void): Promise<Storage & Disposable> {
   const { writer } = files;
   let limit = Infinity;
-  const timer = setInterval(() => void look(), roomLookMs).unref();
+  const timer = setInterval(() => void look(), roomCheckMs).unref();
   const look = async (): Promise<void> => {
     const { writtenBytes } = writer;
     const room = await writer.engine.room().catch(() => limit - writtenBytes);

@@ -11,7 +11,7 @@ import type { Steps } from "../core/steps.ts";
 import type { GroupOptions } from "../driver/group-options.ts";
 import { firstRulesOf } from "../files/cluster-id.ts";
 import { recoveredRecords } from "../journal/block-reader.ts";
-import type { Group } from "../journal/group.ts";
+import type { JournalGroup } from "../journal/group.ts";
 import type { SnapshotReader } from "../journal/snapshot-reader.ts";
 import { decodeAnchor } from "../log/fields.ts";
 import type { LogEnd } from "../log/messages.ts";
@@ -72,7 +72,7 @@ export class WarmGroup implements WarmState {
   }
 
   /** Whether these are all the records that we have not read. Undefined: the group has none yet. */
-  continuesIn(records: Group | undefined): boolean {
+  continuesIn(records: JournalGroup | undefined): boolean {
     return records === undefined || records.index.holds(this.#nextRecord, records.last);
   }
 
@@ -80,7 +80,7 @@ export class WarmGroup implements WarmState {
    * Applies the new entries, one in each step. It stops at a gap: a later load brings the missing entries, or a snapshot. `snapshots`: the
    * indexes at which we note the digest for `adopt`.
    */
-  *applying(records: Group | undefined, snapshots: readonly LogIndex[]): Steps<void> {
+  *applying(records: JournalGroup | undefined, snapshots: readonly LogIndex[]): Steps<void> {
     for (const index of this.#marks.keys()) if (!snapshots.includes(index)) this.#marks.delete(index);
     this.#mark(snapshots);
     if (records === undefined) return;

@@ -65,7 +65,7 @@ const sharedOptions = [
 /** The group that each member belongs to, by network. */
 export type GroupsOf<Group> = WeakMap<MemoryNetwork, Map<AgentId, Group>>;
 
-interface Place {
+interface InProcessCluster {
   readonly network: MemoryNetwork;
   readonly members: readonly AgentId[];
 }
@@ -75,7 +75,7 @@ interface Place {
  * Throws what `checkSame` throws where a member belongs to a group already.
  */
 export function findOrMake<
-  Options extends Place,
+  Options extends InProcessCluster,
   Group extends { checkSame(member: AgentId, options: Options): void },
 >(groupsOf: GroupsOf<Group>, options: Options, make: (onGone: () => void) => Group): Group {
   const { network, members } = options;

@@ -5,12 +5,12 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 
 import {
-  type Content,
+  type StatementContent,
   contentOf,
   type JsonObject,
   readEnvelope,
   sign,
-  type Signed,
+  type SignedEnvelope,
 } from "../attestation/dsse.ts";
 import { wordOf } from "../attestation/numbered.ts";
 import { statementContent } from "../attestation/verdict.ts";
@@ -43,7 +43,7 @@ async function group(mechanism: "raft" | "pbft" = "raft") {
   return { ann, bob, cyd, bot, certificate, keys: await ann.statements.keys() };
 }
 
-function signed(by: string, number: number, signer: Signer, more: object = {}): Signed {
+function signed(by: string, number: number, signer: Signer, more: object = {}): SignedEnvelope {
   return sign(statementContent({ ...about, verdict: "affirm", evidence: [], ...more }, by, number), signer);
 }
 
@@ -51,7 +51,7 @@ function signed(by: string, number: number, signer: Signer, more: object = {}): 
 function forged(
   bytes: Uint8Array,
   keys: Uint8Array,
-  change: (content: Content) => Partial<Content>,
+  change: (content: StatementContent) => Partial<StatementContent>,
   clients: Json = {},
 ): string {
   const liar = newSigner();
@@ -69,7 +69,7 @@ function forged(
 
 const setting =
   (fields: JsonObject) =>
-  ({ predicate }: Content) => ({ predicate: { ...predicate, ...fields } });
+  ({ predicate }: StatementContent) => ({ predicate: { ...predicate, ...fields } });
 
 describe("statements", () => {
   test("S49: are certified once they meet a policy, denials included, and verify in Node and in browsers", async () => {
@@ -184,7 +184,8 @@ describe("statements", () => {
     await Promise.all([ann.statements.add(a), bob.statements.add(b)]);
     const bytes = await certificate();
     const known = { ann: [a.key], bob: [b.key] };
-    const having = (...words: Signed[][]) => setting({ statements: words.map((each) => ({ signed: each })) });
+    const having = (...words: SignedEnvelope[][]) =>
+      setting({ statements: words.map((each) => ({ signed: each })) });
     expect(forged(bytes, keys, having([a], [b]), known)).toBe("valid");
     const lies = [
       [having([a]), "still needs"],
@@ -319,7 +320,7 @@ describe("a motion with signed ballots", () => {
     expect(forged(bytes, keys, setting({ outcome: { kind: "chosen", choice: "no" } }))).toContain(
       "another outcome",
     );
-    const stranger = ({ subject, predicate }: Content) => {
+    const stranger = ({ subject, predicate }: StatementContent) => {
       const own = wordOf(
         sign(ballotContent(subject, { voter: "eve", ballot: { choice: "no" } }, 1), newSigner()),
       );

@@ -24,10 +24,14 @@ export type Subject = { readonly name: string; readonly sha256: string };
 export type JsonObject = { readonly [field: string]: Json };
 
 /** What an in-toto statement says. `type` is the end of one of our predicate types. */
-export type Content = { readonly subject: Subject; readonly type: string; readonly predicate: JsonObject };
+export type StatementContent = {
+  readonly subject: Subject;
+  readonly type: string;
+  readonly predicate: JsonObject;
+};
 
 /** An envelope with one signature, and the public key that made it, in base64url. */
-export type Signed = { readonly key: string; readonly envelope: Envelope };
+export type SignedEnvelope = { readonly key: string; readonly envelope: Envelope };
 
 export interface SigningKey {
   readonly publicKey: Uint8Array;
@@ -46,7 +50,7 @@ export function signedBytes(type: string, payload: Uint8Array): Uint8Array {
 }
 
 /** Equal contents give equal payloads, so the signatures of several agents can be merged. */
-export function sign({ subject, type, predicate }: Content, signer: SigningKey): Signed {
+export function sign({ subject, type, predicate }: StatementContent, signer: SigningKey): SignedEnvelope {
   const statement = {
     _type: statementType,
     subject: [descriptorOf(subject)],
@@ -85,7 +89,7 @@ export function signatureOf(
 }
 
 /** Checks that the key has signed the envelope. */
-export function readSigned(verifierOf: VerifierOf, given: Json | undefined): Signed {
+export function readSigned(verifierOf: VerifierOf, given: Json | undefined): SignedEnvelope {
   const fields = objectIn("what is signed", given);
   const key = fromBase64("the key", fields["key"]);
   const envelope = readEnvelope(fields["envelope"]);
@@ -95,7 +99,7 @@ export function readSigned(verifierOf: VerifierOf, given: Json | undefined): Sig
 }
 
 /** Checks no signature. */
-export function contentOf({ payload }: Envelope): Content {
+export function contentOf({ payload }: Envelope): StatementContent {
   const { _type, subject, predicateType, predicate } = objectIn(
     "its payload",
     strictJson(fromBase64("its payload", payload)),

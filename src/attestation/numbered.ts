@@ -6,21 +6,25 @@ import type { VerifierOf } from "../core/cryptography.ts";
 import { MalformedError } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
 import {
-  type Content,
+  type StatementContent,
   contentOf,
   listIn,
   objectIn,
   readSigned,
-  type Signed,
+  type SignedEnvelope,
   textIn,
   wholeIn,
 } from "./dsse.ts";
 
 /** The latest statement or ballot of one name. `signed` has two if they contradict each other. */
-export type LastWord = { readonly by: string; readonly number: number; readonly signed: readonly Signed[] };
+export type LastWord = {
+  readonly by: string;
+  readonly number: number;
+  readonly signed: readonly SignedEnvelope[];
+};
 
 /** The name and the number in what was signed. Throws `MalformedError`. */
-export function wordOf(signed: Signed): LastWord {
+export function wordOf(signed: SignedEnvelope): LastWord {
   const { by, number } = contentOf(signed.envelope).predicate;
   return { by: textIn("by", by), number: wholeIn("number", number), signed: [signed] };
 }
@@ -42,7 +46,7 @@ export function withWord(before: LastWord | undefined, word: LastWord): LastWord
 export function readWords(
   verifierOf: VerifierOf,
   given: readonly Json[],
-  isMeant: (content: Content) => boolean,
+  isMeant: (content: StatementContent) => boolean,
 ): readonly LastWord[] {
   const owners = new Map<string, string>();
   const words = given.map((each) => {

@@ -3,12 +3,12 @@ import { fromBase64 } from "../core/byte-text.ts";
 import type { VerifierOf } from "../core/cryptography.ts";
 import { limits, MalformedError } from "../core/index.ts";
 import {
-  type Content,
+  type StatementContent,
   contentOf,
   descriptorOf,
   listIn,
   sha256Of,
-  type Signed,
+  type SignedEnvelope,
   type Subject,
   subjectIn,
   textIn,
@@ -32,7 +32,7 @@ export function statementContent(
   { subject, evidence, ...rest }: Statement,
   by: string,
   number: number,
-): Content {
+): StatementContent {
   return {
     subject,
     type: "statement",
@@ -41,7 +41,7 @@ export function statementContent(
 }
 
 /** Throws `MalformedError`. */
-export function readStatement({ subject, type, predicate }: Content): Statement {
+export function readStatement({ subject, type, predicate }: StatementContent): Statement {
   const { says, verdict, reason, evidence = [], expiresAtMs } = predicate;
   if (type !== "statement") throw new MalformedError("it is no statement");
   if (verdict !== "affirm" && verdict !== "deny")
@@ -57,7 +57,7 @@ export function readStatement({ subject, type, predicate }: Content): Statement 
 }
 
 /** The SHA-256 of its payload. */
-export function idOf(verifierOf: VerifierOf, { envelope }: Signed): string {
+export function idOf(verifierOf: VerifierOf, { envelope }: SignedEnvelope): string {
   return sha256Of(verifierOf, fromBase64("its payload", envelope.payload));
 }
 

@@ -24,7 +24,7 @@ export interface Source {
 
 const retryMs = 10_000;
 /** How often to check the wall clock, so that a backup follows soon after the machine wakes up. */
-const lookMs = 60_000;
+const checkIntervalMs = 60_000;
 /** Errors that are retried even at the start. Any other is the user's mistake, and the user is still there to see it. */
 const passing: ReadonlySet<string> = new Set(["CANNOT_CONNECT", "NO_QUORUM", "TIMEOUT", "OVERLOADED"]);
 
@@ -125,6 +125,6 @@ class Series {
 async function untilClock(atMs: number, signal: AbortSignal): Promise<void> {
   while (!signal.aborted && Date.now() < atMs) {
     // oxlint-disable-next-line no-await-in-loop -- one look after the other
-    await setTimeout(Math.min(atMs - Date.now(), lookMs), undefined, { signal }).catch(() => {});
+    await setTimeout(Math.min(atMs - Date.now(), checkIntervalMs), undefined, { signal }).catch(() => {});
   }
 }

@@ -18,12 +18,15 @@ export function completionCommand(context: CommandContext): Command {
 }
 
 /** A command as it may be typed, with aliases, and the words that may follow it: first commands, then options. */
-interface Place {
+interface CompletionNode {
   readonly lines: readonly string[];
   readonly next: string;
 }
 
-function placesIn(command: Command, lines: readonly string[]): readonly [Place, ...Place[]] {
+function placesIn(
+  command: Command,
+  lines: readonly string[],
+): readonly [CompletionNode, ...CompletionNode[]] {
   const help = command.createHelp();
   const inner = help.visibleCommands(command);
   // `quorate members` is `quorate members list`, so it takes the same options.
@@ -42,7 +45,7 @@ function placesIn(command: Command, lines: readonly string[]): readonly [Place, 
 }
 
 /** Also works in zsh, through `bashcompinit`. */
-function bashScript([program, ...places]: readonly [Place, ...Place[]]): string {
+function bashScript([program, ...places]: readonly [CompletionNode, ...CompletionNode[]]): string {
   const cases = places.map(
     ({ lines, next }) =>
       `      ${lines.map((line) => `"${line}"`).join("|")}) line="$line $word" next="${next}" ;;`,
@@ -67,7 +70,7 @@ ${cases.join("\n")}
 complete -o default -F _quorate quorate`;
 }
 
-function fishScript([program, ...places]: readonly [Place, ...Place[]]): string {
+function fishScript([program, ...places]: readonly [CompletionNode, ...CompletionNode[]]): string {
   const cases = places.map(
     ({ lines, next }) =>
       `      case ${lines.map((line) => `"${line}"`).join(" ")}\n        set line "$line $word"; set next ${next}`,

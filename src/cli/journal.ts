@@ -93,10 +93,10 @@ async function checkAll(data: string, tell: Tell): Promise<(CheckedJournal | Los
   return checked;
 }
 
-type Place = Pick<AgentFolder, "dataFolder" | "lost">;
+type JournalFolder = Pick<AgentFolder, "dataFolder" | "lost">;
 
 /** Also agents whose folder is missing. Journals can be checked even if the folders don't belong together. */
-function placesIn(data: string): readonly Place[] {
+function placesIn(data: string): readonly JournalFolder[] {
   try {
     return readAgents(data) ?? [];
   } catch (error) {
@@ -105,7 +105,7 @@ function placesIn(data: string): readonly Place[] {
   }
 }
 
-async function tryCheck({ dataFolder, lost }: Place): Promise<CheckedJournal | Lost> {
+async function tryCheck({ dataFolder, lost }: JournalFolder): Promise<CheckedJournal | Lost> {
   try {
     if (lost !== undefined && !isAgentFolder(dataFolder)) throw lost;
     return await checkJournal(dataFolder);

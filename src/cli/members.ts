@@ -16,20 +16,20 @@ import { withProgress } from "./progress.ts";
 import { count } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
 import { deniedError } from "../net/gateway.ts";
-import { objectionTo } from "../state/access.ts";
+import { whyDenied } from "../state/access.ts";
 
 /** A member's current part in the group, as shown to people. */
-type Part = "voter" | "learner" | "joining" | "leaving";
+type ShownRole = "voter" | "learner" | "joining" | "leaving";
 
 interface Member {
   readonly id: string;
-  readonly part: Part;
+  readonly part: ShownRole;
   readonly leads: boolean;
   /** The last log index that the leader knows it to have. */
   readonly matched: number | undefined;
 }
 
-interface Change {
+interface MembersRequest {
   readonly members: MemberRoles;
   /** Addresses of the agents that are new to the group. */
   readonly addresses: Readonly<Record<string, string>>;
@@ -151,7 +151,7 @@ function roleCommand(
 function changing<Given extends readonly unknown[]>(
   context: CommandContext,
   command: Command,
-  read: (...given: Given) => Change,
+  read: (...given: Given) => MembersRequest,
 ): Command {
   // Catching up takes longer than a usual call.
   return context.act(withConnection(command, "60s"), async (...given: Given) => {
@@ -164,7 +164,7 @@ function changing<Given extends readonly unknown[]>(
     let { addresses } = change;
     if (here.length > 0) {
       // Otherwise we would leave agents running that never become members.
-      const denied = objectionTo(await rightsIn(group), { role: "admin" });
+      const denied = whyDenied(await rightsIn(group), { role: "admin" });
       if (denied !== undefined) throw deniedError(denied);
       const at = { folder: clusterFolder(options.data), reach: reachOf(options) };
       const started = await startNewcomers({ ids: here, members: known, ...at }, context);
@@ -207,7 +207,7 @@ async function statusOf({ log, call }: OpenLog): Promise<Status> {
 function membersIn(status: Status): Member[] {
   const { members, outgoing = [], learners, next = [], leader, peers, self, last } = status;
   const ids = [...new Set([...members, ...outgoing, ...learners])];
-  const partOf = (id: string): Part => {
+  const partOf = (id: string): ShownRole => {
     if (members.includes(id)) return next.length > 0 && !next.includes(id) ? "leaving" : "voter";
     if (outgoing.includes(id)) return "leaving";
     return next.includes(id) ? "joining" : "learner";
@@ -217,7 +217,7 @@ function membersIn(status: Status): Member[] {
   return ids.map((id) => ({ id, part: partOf(id), leads: id === leader, matched: matchedOf(id) }));
 }
 
-function show(status: Status, context: CommandContext, change?: Pick<Change, "done" | "next">): void {
+function show(status: Status, context: CommandContext, change?: Pick<MembersRequest, "done" | "next">): void {
   const members = membersIn(status);
   const { paint } = context.printers.out;
   const rows = members.map(({ id, part, leads, matched }) => [

@@ -27,10 +27,10 @@ interface RecordOptions {
   readonly fail: (line: number, what: string, hint: string) => Error;
 }
 
-type Records = Generator<FileRecord, void, undefined>;
+type FileRecords = Generator<FileRecord, void, undefined>;
 
 /** Throws the error of `fail` for a bad line, and `TOO_LARGE` if too much would be in memory. */
-export function* recordsIn(given: Iterable<string>, options: RecordOptions): Records {
+export function* recordsIn(given: Iterable<string>, options: RecordOptions): FileRecords {
   const lines = withoutFences(given);
   let line = 0;
   let isArray: boolean | undefined;
@@ -111,7 +111,7 @@ function depthOf(text: string): number {
   return bare.replaceAll(/[^[{]/g, "").length - bare.replaceAll(/[^\]}]/g, "").length;
 }
 
-function* rowsOf(lines: readonly string[], firstLine: number, options: RecordOptions): Records {
+function* rowsOf(lines: readonly string[], firstLine: number, options: RecordOptions): FileRecords {
   const { fail, isHeader = (cells) => cells.filter((cell) => cell.trim() !== "").length > 1 } = options;
   // Skip a title: it would keep Papa from detecting the delimiter.
   const top = lines.findIndex((line) => /[,;|\t]/.test(line));

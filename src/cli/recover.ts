@@ -94,7 +94,7 @@ also the other survivors: quorate init --join, quorate members add.`,
 }
 
 type Group = RecoveredByForce["groups"][number];
-type Place = Pick<AgentView, "id" | "address">;
+type AgentLocation = Pick<AgentView, "id" | "address">;
 type Survivor = Pick<RecoveredByForce, "agent" | "groups">;
 
 /** Advice if no other member answers. They may still be intact, which can't be seen from here. */
@@ -111,7 +111,7 @@ function startInstead(data: string): string {
 async function answeringMembers(
   data: string,
   { agent, groups }: Survivor,
-): Promise<{ readonly others: readonly Place[]; readonly unasked: readonly string[] }> {
+): Promise<{ readonly others: readonly AgentLocation[]; readonly unasked: readonly string[] }> {
   const credentials = credentialsFor(undefined, data);
   const decided = groups.flatMap(({ before }) => [...before.members.addresses]);
   const addresses = new Map<string, string>([
@@ -133,7 +133,7 @@ async function answeringMembers(
 }
 
 /** Whether a group has a quorum once this agent runs, too. */
-function hasQuorum({ agent, groups }: Survivor, others: readonly Place[]): boolean {
+function hasQuorum({ agent, groups }: Survivor, others: readonly AgentLocation[]): boolean {
   const there = new Set<string>([agent, ...others.map(({ id }) => id)]);
   return groups.some(({ before }) => {
     const { voters, quorums } = before.members;

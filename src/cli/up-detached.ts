@@ -61,7 +61,7 @@ async function startDetached(context: CommandContext, options: ClusterOptions): 
   await tellServed(context, options.folder, { leader: found.leader, started, movedTo: running.movedTo });
 }
 
-interface Served {
+interface StartResult {
   readonly leader: string;
   readonly started: readonly string[];
   readonly movedTo: string | undefined;
@@ -70,7 +70,7 @@ interface Served {
 async function tellServed(
   context: CommandContext,
   folder: string,
-  { leader, started, movedTo }: Served,
+  { leader, started, movedTo }: StartResult,
 ): Promise<void> {
   const all = readClusterFolder(folder) ?? [];
   const places = all.filter(({ file }) => file !== undefined);

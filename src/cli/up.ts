@@ -101,14 +101,14 @@ async function show(running: RunningCluster, startedAtMs: number, context: Comma
   const print = new UpPrinter(running, context);
   print.started();
   cluster.onChange = () => print.changed();
-  const stopLooking = watchAgents(cluster, running.folder);
+  const stopChecking = watchAgents(cluster, running.folder);
   try {
     await Promise.all([
       waitForLeader(running, startedAtMs, print, context),
       running.until(context.interrupts),
     ]);
   } finally {
-    stopLooking();
+    stopChecking();
     cluster.onChange = () => {};
     print.ending();
   }

@@ -19,7 +19,7 @@ import {
   readProgress,
   readRefusals,
   statusReport,
-  type Failure,
+  type RequestFailure,
   type StatusReport,
 } from "../net/client-wire.ts";
 import type { Connection, ConnectionHandler, FrameSource } from "../net/connection.ts";
@@ -46,7 +46,7 @@ export interface LinkUser {
 }
 
 /** `notInVersion`: not sent, because the agent's wire version lacks this request. `unreadable`: the answer was malformed. */
-export type LinkFailure = Failure | "notInVersion" | "unreadable";
+export type LinkFailure = RequestFailure | "notInVersion" | "unreadable";
 
 interface Request<Kind extends RequestKind = RequestKind> {
   readonly kind: Kind;

@@ -39,7 +39,7 @@ export interface LinkWatcher {
   lost(error: QuorateError): void;
 }
 
-interface Shared {
+interface SharedLink {
   readonly link: ClientLink;
   readonly watchers: Set<LinkWatcher>;
 }
@@ -52,7 +52,7 @@ export class ClientPool {
   readonly pin: boolean;
   readonly retryMsMax: number | undefined;
   readonly #options: ClientOptions;
-  readonly #links = new Map<string, Shared>();
+  readonly #links = new Map<string, SharedLink>();
   readonly #gateways = new Set<RemoteGateway | RemoteFleet>();
   readonly #learnt = new Map<string, string>();
   #others: readonly string[] = [];
@@ -193,7 +193,7 @@ export class ClientPool {
     this.#links.clear();
   }
 
-  #dial(target: string): Shared {
+  #dial(target: string): SharedLink {
     this.#options.credentials?.refresh();
     const { agents, cluster, isMeant } = this.#options;
     // A reported address may have passed to another cluster, such as that of the next project on this machine.
@@ -219,7 +219,7 @@ export class ClientPool {
         for (const watcher of left) watcher.lost(isGiven ? error : unlessForeign(error));
       },
     });
-    const shared: Shared = { link, watchers };
+    const shared: SharedLink = { link, watchers };
     this.#links.set(target, shared);
     return shared;
   }

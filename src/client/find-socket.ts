@@ -4,7 +4,7 @@ import { join, relative, resolve } from "node:path";
 import { QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
 import { allowed, isPresent } from "../files/access.ts";
-import { agentSocketName, findSocketPath, isSocketThere } from "../files/socket-path.ts";
+import { agentSocketName, findSocketPath, socketExists } from "../files/socket-path.ts";
 import { Credentials, credentialsFileName } from "../net/tls/credentials.ts";
 import { projectAt, withParents } from "./project.ts";
 import { isDatabaseUrl } from "../database/url.ts";
@@ -104,7 +104,7 @@ export function credentialsIn(folder: string): Credentials | undefined {
 export function agentSocketsIn(folder: string): readonly string[] {
   return placesIn(folder)
     .map((place) => findSocketPath(place, agentSocketName))
-    .filter(isSocketThere);
+    .filter(socketExists);
 }
 
 /** Where agents' data may be: the folder itself, and those in it. */

@@ -51,7 +51,7 @@ export class MemberOrder {
       if (result.kind === "accepted") {
         this.begun = true;
         if (this.#seenAtRest !== undefined) done({ kind: "decided", seen: this.#seenAtRest });
-        else this.#look(done);
+        else this.#check(done);
         return;
       }
       this.#seenAtRest = undefined;
@@ -63,7 +63,7 @@ export class MemberOrder {
     });
   }
 
-  #look(done: (step: MemberOrderStep) => void): void {
+  #check(done: (step: MemberOrderStep) => void): void {
     this.#cancel = this.#gateway.refreshStatus((result) => {
       const isAtRest = result.kind === "status" && isDone(result.status, this.#change);
       this.#seenAtRest = isAtRest ? result.status : undefined;

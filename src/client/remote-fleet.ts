@@ -8,7 +8,7 @@ import { isTooLong, type FleetAnswer, type FleetRequest } from "../net/fleet-wir
 import type { FleetDone, FleetGateway } from "../net/fleet-gateway.ts";
 import { deniedStart } from "../state/access.ts";
 
-interface Asked {
+interface FleetCall {
   readonly request: FleetRequest;
   /** Whether the request may be retried at another agent if this one is lost before it answers. */
   readonly repeats: boolean;
@@ -19,7 +19,7 @@ interface Asked {
 
 export class RemoteFleet implements FleetGateway {
   readonly #pool: ClientPool;
-  readonly #waiting = new Set<Asked>();
+  readonly #waiting = new Set<FleetCall>();
   #link: ClientLink | undefined;
   /** Releases the current agent, or stops the search for one. Undefined if there is neither. */
   #leave: Cancel | undefined;
@@ -36,7 +36,7 @@ export class RemoteFleet implements FleetGateway {
       const immediate = setImmediate(() => done({ kind: closed ? "closed" : "full" }, closed?.error));
       return () => clearImmediate(immediate);
     }
-    const asked: Asked = { request, repeats: isHarmlessTwice(request), done, cancel: undefined };
+    const asked: FleetCall = { request, repeats: isHarmlessTwice(request), done, cancel: undefined };
     this.#waiting.add(asked);
     if (this.#link !== undefined) this.#send(this.#link, asked);
     else if (this.#leave === undefined) this.#seek();
@@ -59,7 +59,7 @@ export class RemoteFleet implements FleetGateway {
     for (const { done } of waiting) done(answer, this.#closed?.error);
   }
 
-  #send(link: ClientLink, asked: Asked): void {
+  #send(link: ClientLink, asked: FleetCall): void {
     asked.cancel = link.ask("fleet", "", asked.request, (told, failure) => {
       asked.cancel = undefined;
       const answer = told ?? answerFor(failure);

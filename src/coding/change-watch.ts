@@ -13,7 +13,7 @@ interface ToolCall {
   readonly areas: readonly string[] | undefined;
 }
 
-export interface Change {
+export interface AreaEdit {
   readonly area: string;
   /** Undefined unless exactly one session ran a shell at that time. */
   readonly by: string | undefined;
@@ -47,7 +47,7 @@ export class ChangeWatch {
   }
 
   /** Passes on what has changed since the last look. `ended`: the id of a call that is over. */
-  look(ended: string, handle: (changes: readonly Change[]) => Promise<void>): Promise<void> {
+  look(ended: string, handle: (changes: readonly AreaEdit[]) => Promise<void>): Promise<void> {
     const begun = this.#looksBegun;
     const look = this.#looking.then(async () => {
       // A look that began after this call has handled its changes. So hooks that queue up share one run of git.
@@ -84,7 +84,7 @@ export class ChangeWatch {
     return notes;
   }
 
-  #changeOf(path: string, { changedMs }: FileStamp, isFirstLook: boolean): Change | undefined {
+  #changeOf(path: string, { changedMs }: FileStamp, isFirstLook: boolean): AreaEdit | undefined {
     const area = this.tree.areaOf(path);
     const calls = [...this.#calls.values()];
     if (area === undefined || calls.some(({ areas }) => areas?.includes(area))) return undefined;

@@ -9,7 +9,7 @@ import { holderLine } from "../faces/who.ts";
 import { oneLine } from "../platform/one-line.ts";
 import { anyOverlap } from "../state/area-names.ts";
 import type { AreaAnswer, AreaHolder } from "../state/areas.ts";
-import { type Change, ChangeWatch } from "./change-watch.ts";
+import { type AreaEdit, ChangeWatch } from "./change-watch.ts";
 import { edited, editing, editMs, endCleanEdits, inOtherWorktrees, surplusEdits } from "./edits.ts";
 import { editedFiles, type HookEvent, notesFor, refusal } from "./hook-event.ts";
 import { takeName } from "./session-name.ts";
@@ -137,7 +137,7 @@ class HookSession {
     return notesFor(this.#call.event, watch.takeNotes(this.#name));
   }
 
-  async #handleChanges(changes: readonly Change[]): Promise<void> {
+  async #handleChanges(changes: readonly AreaEdit[]): Promise<void> {
     const unknown = changes.filter(({ by }) => by === undefined).map(({ area }) => area);
     if (unknown.length > 0)
       this.#watch.tell(

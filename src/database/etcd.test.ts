@@ -1,7 +1,7 @@
 /** etcd's URLs, timeouts and messages. Calls are mocked here: `test/integration` has a real etcd. */
 import { afterEach, expect, test, vi } from "vitest";
 import { Finder } from "./finder.ts";
-import { GrpcClient, Received } from "./grpc.ts";
+import { GrpcClient, ProtobufMessage } from "./grpc.ts";
 import { openEngine } from "./url.ts";
 
 afterEach(() => void vi.restoreAllMocks());
@@ -17,7 +17,7 @@ test("a list of hosts may have blanks on both sides of a comma", async () => {
 });
 
 test("a login soon leaves a silent member, and waits long only for the last one", async () => {
-  const call = vi.spyOn(GrpcClient.prototype, "call").mockResolvedValue(new Received(Buffer.alloc(0)));
+  const call = vi.spyOn(GrpcClient.prototype, "call").mockResolvedValue(new ProtobufMessage(Buffer.alloc(0)));
   call.mockRejectedValueOnce(timedOut);
   await headAt(`etcd://ann:secret@${members}`);
   const logins = call.mock.calls.filter(([, method]) => method.endsWith("Authenticate"));
@@ -25,7 +25,7 @@ test("a login soon leaves a silent member, and waits long only for the last one"
 });
 
 test("a call that timed out is followed by a new login, since a restored etcd never answers an old token", async () => {
-  const call = vi.spyOn(GrpcClient.prototype, "call").mockResolvedValue(new Received(Buffer.alloc(0)));
+  const call = vi.spyOn(GrpcClient.prototype, "call").mockResolvedValue(new ProtobufMessage(Buffer.alloc(0)));
   const engine = await openEngine(`etcd://ann:secret@${members}`);
   await engine.head();
   call.mockClear().mockRejectedValueOnce(timedOut);
@@ -55,7 +55,7 @@ test("a failure names each member that was tried, until one answers", async () =
   const engine = await openEngine(`etcd://${members}`);
   call.mockRejectedValueOnce(timedOut);
   await expect(engine.head()).rejects.toThrow(/:1: no answer in time.*no leader; \S+:2: refused/);
-  call.mockResolvedValueOnce(new Received(Buffer.alloc(0)));
+  call.mockResolvedValueOnce(new ProtobufMessage(Buffer.alloc(0)));
   await engine.head();
   await expect(engine.head()).rejects.toThrow(/:1: refused; \S+:2: refused/);
 });

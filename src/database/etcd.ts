@@ -6,7 +6,7 @@ import { badOption, reading, thrownMessage } from "../core/arguments.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
 import { canonicalJson } from "../core/json.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
-import { GrpcClient, type Message, Received } from "./grpc.ts";
+import { GrpcClient, type Message, ProtobufMessage } from "./grpc.ts";
 import { type DatabaseUrl, readKeyFile } from "./url.ts";
 
 /** etcd's default `--quota-backend-bytes`. */
@@ -147,9 +147,9 @@ export class Etcd implements Engine {
     return `${this.#prefix}parts/${key.map((number) => String(number).padStart(16, "0")).join("/")}`;
   }
 
-  #within(message: Received, field: number): readonly Received[] {
+  #within(message: ProtobufMessage, field: number): readonly ProtobufMessage[] {
     try {
-      return message.all(field).map((bytes) => new Received(bytes));
+      return message.all(field).map((bytes) => new ProtobufMessage(bytes));
     } catch (error) {
       throw notDone(
         "CANNOT_CONNECT",
@@ -166,7 +166,7 @@ export class Etcd implements Engine {
     body: Message,
     timeoutMs?: number,
     left: number = this.#members.length,
-  ): Promise<Received> {
+  ): Promise<ProtobufMessage> {
     // A login may be slow, since etcd hashes the password. Wait for it if no other member is left.
     const loginMs = left <= 1 ? answerMs.most : undefined;
     return this.#call(path, body, timeoutMs, loginMs).catch(async (error: QuorateError) => {
@@ -180,7 +180,7 @@ export class Etcd implements Engine {
     body: Message,
     timeoutMs: number = this.#answerMs,
     loginMs: number = this.#answerMs,
-  ): Promise<Received> {
+  ): Promise<ProtobufMessage> {
     const [turn, hadToken] = [this.#turn, this.#token !== undefined];
     try {
       if (this.#login !== undefined)
@@ -219,7 +219,7 @@ export class Etcd implements Engine {
     }
   }
 
-  async #post(path: string, body: Message, timeoutMs: number): Promise<Received> {
+  async #post(path: string, body: Message, timeoutMs: number): Promise<ProtobufMessage> {
     const member = this.#members[this.#turn % this.#members.length]!;
     const metadata = this.#token === undefined ? {} : { token: this.#token };
     return this.#client
@@ -251,7 +251,7 @@ export class Etcd implements Engine {
   }
 }
 
-function partIn(found: Received): Part {
+function partIn(found: ProtobufMessage): Part {
   const [file = 0, part = 0] = found.bytes(keyValue.key).toString().split("/").slice(-2).map(Number);
   const bytes = found.bytes(keyValue.value);
   return {

@@ -6,12 +6,12 @@ import { openEngine } from "./url.ts";
 import { HeadWatch } from "./watch.ts";
 
 /** We also poll while all is well, to notice if the database is rolled back. */
-const lookMs = 5000;
-const takeoverLookMs = 150;
-const renewalLookMs = 50;
+const checkIntervalMs = 5000;
+const takeoverCheckMs = 150;
+const renewalCheckMs = 50;
 const provenMs = 500;
 /** The least leaves time to connect, so that a short wait does not hide the real error. The most is a timer's limit. */
-const firstLookMs = { least: 1000, most: 2 ** 31 - 1 };
+const firstCheckMs = { least: 1000, most: 2 ** 31 - 1 };
 
 /**
  * The last writer that this process has seen at work, and until when that counts. A command opens twice, and need wait only once.
@@ -26,8 +26,8 @@ export class Finder {
   onDiverged: (error: QuorateError) => void = () => {};
   readonly #engine: Engine;
   readonly #watch: HeadWatch;
-  readonly #timer = setInterval(() => this.refresh(), lookMs).unref();
-  #isLooking = false;
+  readonly #timer = setInterval(() => this.refresh(), checkIntervalMs).unref();
+  #isChecking = false;
   #firstGeneration = 0;
   #generation = 0;
 
@@ -70,14 +70,14 @@ export class Finder {
       const mayRenew = isServed && !watch.isFree;
       if (!mayRenew && performance.now() >= endsAtMs)
         throw notDone("CANNOT_CONNECT", `No replica of ${name} is active.`, hint);
-      const pauseMs = mayRenew ? renewalLookMs : takeoverLookMs;
+      const pauseMs = mayRenew ? renewalCheckMs : takeoverCheckMs;
       try {
         // oxlint-disable-next-line no-await-in-loop -- polls
         head = await sleep(pauseMs, undefined, { signal }).then(async () => watch.look());
       } catch (error) {
         // An outage of the database is often the reason for a takeover.
         const isOutage = (error as QuorateError).code === "CANNOT_CONNECT";
-        if (!isOutage || performance.now() + takeoverLookMs >= endsAtMs) throw error;
+        if (!isOutage || performance.now() + takeoverCheckMs >= endsAtMs) throw error;
       }
     }
     throw notDone("DATA_MISSING", `${name} has no data folder yet.`, hint);
@@ -97,20 +97,20 @@ export class Finder {
         this.refresh();
         if (this.address !== address)
           reject(notDone("CANNOT_CONNECT", `${address} is no longer active.`, "Try again."));
-      }, takeoverLookMs).unref();
+      }, takeoverCheckMs).unref();
     });
     return Promise.race([attempt, moved]).finally(() => clearInterval(timer));
   }
 
   /** Reads the head again, unless a read is in flight. */
   refresh(): void {
-    if (this.#isLooking) return;
-    this.#isLooking = true;
+    if (this.#isChecking) return;
+    this.#isChecking = true;
     void this.#watch
       .look()
       .then((head) => this.#note(head))
       .catch((error: QuorateError) => void (error.code === "DIVERGED" && this.onDiverged(error)))
-      .finally(() => (this.#isLooking = false));
+      .finally(() => (this.#isChecking = false));
   }
 
   #note(head: Head | undefined): void {
@@ -127,7 +127,7 @@ export class Finder {
 
 /** Settles as `look` does. Rejects after `waitMs`, where 0 sets no limit, or when the signal aborts. */
 async function inTime<T>(look: Promise<T>, name: string, waitMs: number, signal?: AbortSignal): Promise<T> {
-  const { least, most } = firstLookMs;
+  const { least, most } = firstCheckMs;
   const limitMs = waitMs > 0 ? Math.min(Math.max(waitMs, least), most) : most;
   const over = new AbortController();
   const either = AbortSignal.any(signal === undefined ? [over.signal] : [over.signal, signal]);

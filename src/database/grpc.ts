@@ -14,7 +14,7 @@ export interface Message {
 }
 
 /** A message that has arrived. Fields with their default value are absent. */
-export class Received {
+export class ProtobufMessage {
   readonly #fields: (readonly [field: number, value: number | Buffer])[] = [];
 
   constructor(bytes: Buffer) {
@@ -71,7 +71,7 @@ export class GrpcClient {
       timeoutMs,
       metadata,
     }: { readonly timeoutMs: number; readonly metadata: Readonly<Record<string, string>> },
-  ): Promise<Received> {
+  ): Promise<ProtobufMessage> {
     if (this.#isClosed) throw new Error("the client is closed");
     const session = this.#take(origin);
     const headers = {
@@ -94,7 +94,7 @@ export class GrpcClient {
       const state = this.#sessions.get(session);
       if (state !== undefined) state.isBusy = false;
       session.unref();
-      return new Received(body.subarray(prefixBytes));
+      return new ProtobufMessage(body.subarray(prefixBytes));
     } catch (error) {
       this.#end(session);
       const { code, cause } = error as NodeJS.ErrnoException;

@@ -23,7 +23,7 @@ const partOverheadBytes = 200;
 
 type Amendment = Partial<Pick<Head, "address" | "leaseMs" | "generation" | "stopped">>;
 
-type Change =
+type PartWrite =
   | { readonly kind: "put"; readonly part: Part }
   | { readonly kind: "delete"; readonly first: PartKey; readonly last: PartKey }
   | { readonly kind: "amend"; readonly fields: Amendment }
@@ -37,7 +37,7 @@ export class Writer {
   readonly lost: Promise<QuorateError>;
   /** Bytes put so far, with overhead. */
   writtenBytes = 0;
-  readonly #changes = new Queue<Change>();
+  readonly #changes = new Queue<PartWrite>();
   readonly #renewal: NodeJS.Timeout;
   #head: Head;
   /** End of the lease, on a clock that runs on during suspend. */

@@ -22,7 +22,7 @@ import type { HostedGroup, HostOptions, LogProtocol } from "./hosted.ts";
 import { Queue } from "../core/queue.ts";
 import { restoringState } from "./restoring.ts";
 import { runToEnd } from "../core/steps.ts";
-import { LeaderSearches, type Search } from "./leader-searches.ts";
+import { LeaderSearches, type LeaderSearch } from "./leader-searches.ts";
 import { Slots } from "./slots.ts";
 import type { Clock, DriverJournal, DriverSnapshots, JournalCallbacks, Network, Scheduler } from "./world.ts";
 
@@ -40,7 +40,7 @@ export interface DriverOptions {
 }
 
 /** The driver's services, shared by all its groups. */
-export interface GroupHost {
+export interface DriverServices {
   readonly self: AgentId;
   readonly now: Now;
   readClock(): void;
@@ -83,7 +83,7 @@ export class Driver {
   readonly #o: DriverOptions;
   readonly #journal: DriverJournal;
   readonly #snapshots: DriverSnapshots;
-  readonly #host: GroupHost;
+  readonly #host: DriverServices;
   readonly #groups = new Map<GroupName, GroupRunner>();
   readonly #deadlines = new DeadlineHeap<GroupRunner>();
   readonly #inputs = new Queue<Input>();
@@ -91,7 +91,7 @@ export class Driver {
   readonly #pulse: Pulse<GroupRunner>;
   readonly #searches = new LeaderSearches();
   /** Groups whose core was not woken yet, with their entries in the search queue. */
-  readonly #notStarted = new Map<GroupRunner, Search>();
+  readonly #notStarted = new Map<GroupRunner, LeaderSearch>();
   /** Groups to visit in the next turn, each once. */
   #scheduled = new Queue<GroupRunner>();
   #current = new Queue<GroupRunner>();
@@ -421,7 +421,7 @@ export class Driver {
     this.#groups.clear();
   }
 
-  #makeHost(): GroupHost {
+  #makeHost(): DriverServices {
     return {
       self: this.self,
       now: this.#now,

@@ -74,9 +74,9 @@ export interface GroupOptions extends GroupTuning, QuorumOptions {
 }
 
 /** Checked options, with defaults. */
-type Checked<Options> = { readonly [Name in keyof Options]-?: Exclude<Options[Name], undefined> };
-export type Timings = Checked<GroupTimings>;
-export type Tuning = Checked<GroupTuning>;
+type WithDefaults<Options> = { readonly [Name in keyof Options]-?: Exclude<Options[Name], undefined> };
+export type Timings = WithDefaults<GroupTimings>;
+export type Tuning = WithDefaults<GroupTuning>;
 
 export interface CheckedGroup extends Tuning {
   readonly name: GroupName;

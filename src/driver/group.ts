@@ -30,7 +30,7 @@ import { limits } from "../core/limits.ts";
 import { Queue } from "../core/queue.ts";
 import type { SnapshotFound } from "../journal/snapshots.ts";
 import { Applying } from "./applying.ts";
-import type { GroupHost } from "./driver.ts";
+import type { DriverServices } from "./driver.ts";
 import type { Timed } from "./heap.ts";
 import type {
   AppliedEntries,
@@ -64,7 +64,7 @@ export class GroupRunner implements HostedGroup, Timed {
   isScheduled = false;
   role: Role;
   leader: AgentId | undefined;
-  readonly host: GroupHost;
+  readonly host: DriverServices;
   readonly options: HostOptions<LogProtocol>;
   readonly core: LogCore<LogProtocol>;
   readonly applying: Applying;
@@ -97,7 +97,7 @@ export class GroupRunner implements HostedGroup, Timed {
   readonly #refuseNotLeader = (command: Uint8Array): void => this.#refuse(command, this.#notLeader());
 
   constructor(
-    host: GroupHost,
+    host: DriverServices,
     options: HostOptions<LogProtocol>,
     core: LogCore<LogProtocol>,
     next: RecordNumber,
@@ -534,7 +534,7 @@ export class GroupRunner implements HostedGroup, Timed {
         return;
       case "contradicted":
       case "objected":
-        this.options.observer.parted?.(event);
+        this.options.observer.contradicted?.(event);
         return;
       case "rules":
         this.options.observer.rulesComing?.();

@@ -24,7 +24,7 @@ import type { Order, OrderResult } from "./orders.ts";
 import type { ArrivalNews } from "./snapshot-receiver.ts";
 
 /** Members have different histories of their group. */
-export type PartedEvent =
+export type ContradictionEvent =
   /** The leader lacks entries that are decided here. This member has stopped, answers no peer, and keeps its data. */
   | { readonly kind: "contradicted"; readonly contradiction: Contradiction }
   /** That member has stopped because this leader lacks entries that are decided there. The last one has this `index` and `term`. */
@@ -50,7 +50,7 @@ export type LogEvent =
   | { readonly kind: "rules" }
   /** The configuration in force has changed; it may not be committed yet. */
   | { readonly kind: "members"; readonly members: Members }
-  | PartedEvent
+  | ContradictionEvent
   /** A member signed contradictory messages. `evidence` proves it. */
   | { readonly kind: "lied"; readonly accused: AgentId; readonly evidence: Uint8Array };
 
@@ -133,7 +133,7 @@ export interface GroupObserver {
   /** A member signed contradictory messages. Reported once per pair and process. Absent if members do not sign. */
   lied?(accused: AgentId, evidence: Uint8Array): void;
   /** An alarm: members have different histories. */
-  parted?(event: PartedEvent): void;
+  contradicted?(event: ContradictionEvent): void;
   /** An alarm: after the same entries up to `index`, this agent's state differs from the leader's. */
   diverged(index: LogIndex): void;
 }

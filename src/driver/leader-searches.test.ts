@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import type { Hibernation } from "../core/boundary.ts";
 import { agentId, microsFromMs, never, type AgentId, type Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
-import { LeaderSearches, type Search } from "./leader-searches.ts";
+import { LeaderSearches, type LeaderSearch } from "./leader-searches.ts";
 
 const asleep: Hibernation = { present: [], pulseInterval: 1 as Micros, silence: 1 as Micros };
 const [a, b] = [agentId("a"), agentId("b")];
@@ -29,7 +29,7 @@ function crowd(count: number, lost?: AgentId) {
       order.push(group);
       return true;
     };
-    const search: Search = { group, lost, begin };
+    const search: LeaderSearch = { group, lost, begin };
     searches.add(search, at(0));
     return search;
   });

@@ -10,7 +10,7 @@ import { microsFromMs, never, type AgentId, type Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { Queue } from "../core/queue.ts";
 
-export interface Search {
+export interface LeaderSearch {
   readonly group: { readonly leader: AgentId | undefined; readonly hibernation: Hibernation | undefined };
   /** The leader that was lost. */
   readonly lost: AgentId | undefined;
@@ -19,7 +19,7 @@ export interface Search {
 }
 
 interface RunningSearch {
-  readonly search: Search;
+  readonly search: LeaderSearch;
   /** Its hibernation state before the search. */
   readonly before: Hibernation | undefined;
   readonly since: Micros;
@@ -40,15 +40,15 @@ const searchMicrosMaxIfBusy = 5 * searchMicrosMax;
 const checkMicros = microsFromMs(50);
 
 export class LeaderSearches {
-  readonly #waiting = new Queue<Search>();
+  readonly #waiting = new Queue<LeaderSearch>();
   /** Waiting searches that go first. Those that start in another way before their turn are skipped. */
-  readonly #prioritized = new Set<Search>();
+  readonly #prioritized = new Set<LeaderSearch>();
   #running: RunningSearch[] = [];
   #runningMax = runningMaxMin;
   #busyUntil = 0 as Micros;
   #checkAt = never;
 
-  add(search: Search, now: Micros): void {
+  add(search: LeaderSearch, now: Micros): void {
     // An earlier success says little about the load now.
     if (this.#running.length === 0) this.#runningMax = runningMaxMin;
     this.#waiting.push(search);
@@ -56,7 +56,7 @@ export class LeaderSearches {
   }
 
   /** The group is needed: start it before the other waiting ones. */
-  prioritize(search: Search): void {
+  prioritize(search: LeaderSearch): void {
     this.#prioritized.add(search);
   }
 
@@ -87,7 +87,7 @@ export class LeaderSearches {
     return this.#prioritized.size > 0 || this.#waiting.count > 0;
   }
 
-  #next(): Search {
+  #next(): LeaderSearch {
     for (const search of this.#prioritized) {
       this.#prioritized.delete(search);
       return search;

@@ -8,7 +8,7 @@ import type { LogIndex, RecordNumber } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { GroupObserver } from "./hosted.ts";
 
-interface Tracked {
+interface TrackedCommand {
   readonly session: number;
   readonly sequence: number;
   /** The last state reported; `decided` once tracking has ended. */
@@ -17,8 +17,8 @@ interface Tracked {
 }
 
 /** A tracked entry in a record that may not be on disk yet. */
-interface Written {
-  readonly tracked: Tracked;
+interface TrackedEntry {
+  readonly tracked: TrackedCommand;
   readonly index: LogIndex;
   readonly record: RecordNumber;
 }
@@ -27,10 +27,10 @@ export class Tracking {
   readonly #observer: Pick<GroupObserver, "progressed">;
   readonly #trackedMax: number;
   /** Session → sequence → command. */
-  readonly #sessions = new Map<number, Map<number, Tracked>>();
+  readonly #sessions = new Map<number, Map<number, TrackedCommand>>();
   #count = 0;
   /** In log order, which is also the order of the records. */
-  readonly #written: Written[] = [];
+  readonly #written: TrackedEntry[] = [];
 
   constructor(observer: Pick<GroupObserver, "progressed">, trackedMax: number = limits.trackedCommandsMax) {
     this.#observer = observer;
@@ -48,7 +48,7 @@ export class Tracking {
       if (this.#count >= this.#trackedMax) return;
       const session = entrySession(command, 0);
       const sequence = entrySequence(command, 0);
-      const ofSession = this.#sessions.get(session) ?? new Map<number, Tracked>();
+      const ofSession = this.#sessions.get(session) ?? new Map<number, TrackedCommand>();
       if (ofSession.has(sequence)) continue;
       this.#sessions.set(session, ofSession);
       ofSession.set(sequence, { session, sequence, state: "pending", isWritten: false });
@@ -135,11 +135,11 @@ export class Tracking {
     }
   }
 
-  #find(session: number, sequence: number): Tracked | undefined {
+  #find(session: number, sequence: number): TrackedCommand | undefined {
     return this.#sessions.get(session)?.get(sequence);
   }
 
-  #report(tracked: Tracked, state: ProgressState): void {
+  #report(tracked: TrackedCommand, state: ProgressState): void {
     if (!canFollow(tracked.state, state)) return;
     tracked.state = state;
     this.#observer.progressed(tracked.session, tracked.sequence, state);

@@ -8,7 +8,7 @@
 import { asNotDone, closedError, unansweredError } from "./call.ts";
 import { checkTtlMs } from "./keep-alive.ts";
 import { checkSignal, checkTimeoutMs, optional, ordinaryCall, type CheckedCall } from "./options.ts";
-import type { Answered, Details, TableClient } from "./table-client.ts";
+import type { IndexedAnswer, Details, TableClient } from "./table-client.ts";
 
 interface ClaimChecks {
   readonly ttlMs: (ttlMs: unknown) => number;
@@ -65,7 +65,10 @@ export class Claim {
   }
 
   /** Sends a request for the claim. `askedAtMs` is when it was sent. Rejects with `TIMEOUT` after the deadline. */
-  async ask<T>(command: string, details: Details): Promise<Answered<T> & { readonly askedAtMs: number }> {
+  async ask<T>(
+    command: string,
+    details: Details,
+  ): Promise<IndexedAnswer<T> & { readonly askedAtMs: number }> {
     if (this.#isClosing) throw closedError();
     const askedAtMs = this.table.client.clock.passedMs();
     const timeoutMs = Number.isFinite(this.#deadlineMs) ? this.leftMs : this.answerTimeoutMs;
@@ -77,7 +80,7 @@ export class Claim {
   }
 
   /** Sends a command about this claim. */
-  send<T>(command: string, details: Details, call: CheckedCall = ordinaryCall): Promise<Answered<T>> {
+  send<T>(command: string, details: Details, call: CheckedCall = ordinaryCall): Promise<IndexedAnswer<T>> {
     return this.table.commandWithClaim<T>(command, { name: this.name, claim: this.id, ...details }, call);
   }
 

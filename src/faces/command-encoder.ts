@@ -10,9 +10,9 @@ import type { Command } from "./pending-command.ts";
  */
 const writer = new ByteWriter(64 * 1024);
 
-type Encoded<Content> = Pick<Command<unknown, Content>, "machine" | "write">;
+type Encodable<Content> = Pick<Command<unknown, Content>, "machine" | "write">;
 
-const filler: Encoded<undefined> = { machine: "", write: () => {} };
+const filler: Encodable<undefined> = { machine: "", write: () => {} };
 
 /**
  * Encodes one client's commands, except for the header, which is written when the command gets its place in a session.
@@ -30,7 +30,7 @@ export class CommandEncoder {
    * Returns an entry whose header is zero. Throws what `write` throws, and `BAD_NAME` or `TOO_LARGE` for a name that
    * can't be used.
    */
-  encode<Content>(command: Encoded<Content>, content: Content, requestId: string): Uint8Array {
+  encode<Content>(command: Encodable<Content>, content: Content, requestId: string): Uint8Array {
     const prefix = this.#prefix(command.machine);
     const id = requestId === "" ? emptyBytes : encodeText(requestId);
     // An earlier `write` may have thrown halfway.

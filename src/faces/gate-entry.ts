@@ -16,10 +16,10 @@ import { asNotDone } from "./call.ts";
 import type { Claim } from "./claim.ts";
 import { clockTickMs } from "./keep-alive.ts";
 import { checkName, checkWhole } from "./options.ts";
-import type { Answered, Details } from "./table-client.ts";
+import type { IndexedAnswer, Details } from "./table-client.ts";
 
 /** While we wait for approvals, we ask again this often, in case a notification was lost. */
-const lookMs = 60_000;
+const checkIntervalMs = 60_000;
 
 /** `needed` is not checked yet. */
 interface Approval {
@@ -30,11 +30,11 @@ interface Approval {
 type Answer = Exclude<EnterAnswer, { readonly kind: "showArguments" }>;
 
 /** Makes the function that sends `enter` for one call. The arguments stay out of the log unless somebody has to approve them. */
-export function entering<Sent extends Answered<EnterAnswer>>(
+export function entering<Sent extends IndexedAnswer<EnterAnswer>>(
   args: Json,
   approval: Approval,
   send: (details: Details) => Promise<Sent>,
-): () => Promise<Sent & Answered<Answer>> {
+): () => Promise<Sent & IndexedAnswer<Answer>> {
   let details: Details = {
     hash: hashOf(args),
     ...approvalOf(approval, args),
@@ -48,12 +48,12 @@ export function entering<Sent extends Answered<EnterAnswer>>(
       return ask();
     }
     details = { ...details, corrects: false };
-    return sent as Sent & Answered<Answer>;
+    return sent as Sent & IndexedAnswer<Answer>;
   };
 }
 
 /** The answer that ended the wait, and when we had asked for it. */
-interface Entered {
+interface EnterResult {
   readonly answer: Exclude<Answer, { readonly kind: "running" }>;
   readonly askedAtMs: number;
 }
@@ -61,9 +61,9 @@ interface Entered {
 /** Waits while another client runs the action, and for approvals unless `whenAsked` is `return`. */
 export async function enter(
   claim: Claim,
-  ask: () => Promise<Answered<Answer> & { readonly askedAtMs: number }>,
+  ask: () => Promise<IndexedAnswer<Answer> & { readonly askedAtMs: number }>,
   whenAsked: "wait" | "return" | undefined,
-): Promise<Entered> {
+): Promise<EnterResult> {
   const { name, signal, table } = claim;
   let waitsFor = "";
   try {
@@ -76,7 +76,7 @@ export async function enter(
         answer.kind === "running"
           ? Math.min(answer.remainingMs + 1, clockTickMs)
           : answer.kind === "asking"
-            ? lookMs
+            ? checkIntervalMs
             : clockTickMs;
       const timeoutMs = Math.min(untilMs, claim.leftMs);
       await table.waitForNews(gateTopic(name), index, { timeoutMs, signal });
@@ -107,13 +107,13 @@ export function hashOf(args: Json): string {
     .digest("hex");
 }
 
-type Waiting = Extract<EnterAnswer, { readonly kind: "asking" | "running" | "uncertified" }>;
+type BlockedAnswer = Extract<EnterAnswer, { readonly kind: "asking" | "running" | "uncertified" }>;
 
-export function isWaiting(answer: EnterAnswer): answer is Waiting {
+export function isWaiting(answer: EnterAnswer): answer is BlockedAnswer {
   return answer.kind === "asking" || answer.kind === "running" || answer.kind === "uncertified";
 }
 
-function waitedFor(answer: Waiting): string {
+function waitedFor(answer: BlockedAnswer): string {
   if (answer.kind === "uncertified") return `waits for statements, and ${answer.because}`;
   if (answer.kind === "running") return `is being run by ${answer.by}`;
   const { given, needed } = answer.approvals;

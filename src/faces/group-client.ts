@@ -9,7 +9,7 @@ import type { AskingGateway } from "../net/asking-gateway.ts";
 import { closedError } from "./call.ts";
 import { nodeFaceClock, type FaceClock, type FaceTimer } from "../platform/face-clock.ts";
 import { LastSeen } from "./last-seen.ts";
-import { Questions } from "./questions.ts";
+import { QuestionSender } from "./questions.ts";
 import { SessionClient } from "./session-client.ts";
 import { Waiters } from "./waiters.ts";
 import { newSigner, type Signer } from "../platform/cryptography.ts";
@@ -38,7 +38,7 @@ export class GroupClient {
   readonly clock: FaceClock;
   readonly waiters: Waiters;
   readonly session: SessionClient;
-  readonly questions: Questions;
+  readonly questions: QuestionSender;
   readonly lastSeen: LastSeen = new LastSeen();
   readonly hasOwnKey: boolean;
   /** All of its `newRequestId`s begin with this. */
@@ -65,7 +65,7 @@ export class GroupClient {
     this.hasOwnKey = options.signer !== undefined;
     const { gateway, clock, waiters, lastSeen, proposer } = this;
     this.session = new SessionClient({ gateway, clock, waiters, lastSeen, proposer });
-    this.questions = new Questions(gateway, clock, waiters, lastSeen);
+    this.questions = new QuestionSender(gateway, clock, waiters, lastSeen);
     this.requestPrefix = clock.unique();
     this.#onClose = options.onClose ?? (() => {});
     this.#stopListening = gateway.listen(listenerFor(this.weak, this.session, this.#listeners));

@@ -66,7 +66,7 @@ function checkReason(reason: unknown): string {
 export type ClaimedTask = Extract<ClaimAnswer, { readonly kind: "task" }>;
 
 /** A claimed task, with its queue and the time of the claim. */
-export interface Claim {
+export interface TaskGrant {
   readonly queue: string;
   readonly ttlMs: number;
   /** When the claim was sent, not when its answer came. */
@@ -88,7 +88,7 @@ export class HeldTask<V extends Json> implements Task<V> {
   /** Request id of an acknowledgement whose outcome is unknown, for the next try. */
   #requestId = "";
 
-  constructor(table: TableClient, { queue, ttlMs, askedAtMs, answer }: Claim) {
+  constructor(table: TableClient, { queue, ttlMs, askedAtMs, answer }: TaskGrant) {
     const { id, value, key, attempt, token } = answer;
     this.id = id;
     // The user chose `V` for the queue's values, so we trust that the stored value is of that type.

@@ -109,9 +109,9 @@ export class History {
     return { commands, next };
   }
 
-  #decode({ bytes, withoutEffect }: Run): { readonly found: readonly Found[]; readonly next: number } {
+  #decode({ bytes, withoutEffect }: Run): { readonly found: readonly CommandEntry[]; readonly next: number } {
     const skipped = new Set(withoutEffect);
-    const found: Found[] = [];
+    const found: CommandEntry[] = [];
     let index = 0;
     for (let offset = 0; offset < bytes.length; offset += entryLength(bytes, offset)) {
       index = entryIndex(bytes, offset);
@@ -153,7 +153,7 @@ function wayOf(client: ClientId): Pick<LoggedCommand, "via" | "proven"> {
 }
 
 type What = Pick<LoggedCommand, "proposer" | "state" | "command" | "names" | "role">;
-type Found = Pick<LoggedCommand, "index" | "timeMs" | "applied"> & {
+type CommandEntry = Pick<LoggedCommand, "index" | "timeMs" | "applied"> & {
   readonly session: number;
   readonly what: What;
 };

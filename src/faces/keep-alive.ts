@@ -33,7 +33,7 @@ const ttlMsDefault = 10_000;
 export const ttlMsMin = 100;
 
 /** How often we check the clock, and so how soon the signal aborts after a sleep. */
-const lookMs = 500;
+const checkIntervalMs = 500;
 /** If this long passed between two checks, the machine slept or the process was paused. */
 const sleepMsMin = 2000;
 
@@ -71,7 +71,7 @@ export class KeepAlive {
     this.#clock = client.clock;
     this.#lookedAtMs = this.#clock.passedMs();
     this.#renewed(options.askedAtMs, options.firstTtlMs);
-    this.#look();
+    this.#check();
     if (giveBack !== undefined && !this.isOver) this.#cancelGiveBack = client.beforeClosing(giveBack);
   }
 
@@ -140,15 +140,15 @@ export class KeepAlive {
   }
 
   /** Checks whether it has expired or must be renewed, and sets the timer for the next check. */
-  #look(): void {
+  #check(): void {
     const nowMs = this.#clock.passedMs();
     this.#endIfLate(nowMs);
     this.#lookedAtMs = nowMs;
     if (this.#endedBecause !== undefined) return;
     if (this.#renewAtMs <= nowMs) void this.#renew();
-    const nextMs = Math.min(this.#certainUntilMs, this.#renewAtMs, nowMs + lookMs);
+    const nextMs = Math.min(this.#certainUntilMs, this.#renewAtMs, nowMs + checkIntervalMs);
     this.#timer?.clear();
-    this.#timer = this.#clock.after(nextMs - nowMs, () => this.#look());
+    this.#timer = this.#clock.after(nextMs - nowMs, () => this.#check());
   }
 
   async #renew(): Promise<void> {
@@ -167,6 +167,6 @@ export class KeepAlive {
       // Retry after any other error, as long as there is time.
       this.#renewAtMs = this.#clock.passedMs() + ttlMs / 20;
     }
-    if (!this.isOver) this.#look();
+    if (!this.isOver) this.#check();
   }
 }

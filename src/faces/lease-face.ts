@@ -26,7 +26,7 @@ import {
   type WatchOptions,
   type ReadCall,
 } from "./options.ts";
-import { type Answered, TableClient } from "./table-client.ts";
+import { type IndexedAnswer, TableClient } from "./table-client.ts";
 import { LeaseLine } from "./lease-line.ts";
 
 /**
@@ -96,8 +96,8 @@ const checkLeaseOptions = checker("a lease", "{ ttlMs: 10_000, timeoutMs: 30_000
   places: (places = 1) => checkWhole("places", places, 1, limits.leasePlacesMax),
 } satisfies Checks<LeaseOptions>);
 
-type Reply = { readonly kind: "held"; readonly lease: Lease } | BusyLease | Waiting;
-type Waiting = Omit<BusyLease, "kind"> & {
+type Reply = { readonly kind: "held"; readonly lease: Lease } | BusyLease | InLine;
+type InLine = Omit<BusyLease, "kind"> & {
   readonly kind: "waiting";
   readonly index: number;
   readonly askedAtMs: number;
@@ -135,7 +135,7 @@ export function tooManyLeases(): QuorateError {
   );
 }
 
-type Asked = Answered<AcquireAnswer> & { readonly askedAtMs: number };
+type AcquireResult = IndexedAnswer<AcquireAnswer> & { readonly askedAtMs: number };
 
 /** One call of `acquire` or `tryAcquire`, until the lease is granted or the caller stops waiting. */
 class Acquisition {
@@ -162,7 +162,7 @@ class Acquisition {
 
   async #wait(lines: Map<string, LeaseLine>): Promise<Lease> {
     const claim = this.#claim;
-    let busy: Waiting | undefined;
+    let busy: InLine | undefined;
     let line: LeaseLine | undefined;
     try {
       for (;;) {
@@ -195,12 +195,12 @@ class Acquisition {
     return { kind: "busy", holder, untilMs, remainingMs };
   }
 
-  #ask(waitMs: number): Promise<Asked> {
+  #ask(waitMs: number): Promise<AcquireResult> {
     return this.#claim.ask("acquire", { ttlMs: this.#claim.ttlMs, places: this.#places, waitMs });
   }
 
   /** Undefined: the answer took so long that the lease may have expired. Throws for every answer but `held`, `busy` and `waiting`. */
-  #replyIn({ answer, index, askedAtMs }: Asked): Reply | undefined {
+  #replyIn({ answer, index, askedAtMs }: AcquireResult): Reply | undefined {
     const claim = this.#claim;
     const places = this.#places;
     switch (answer.kind) {
@@ -229,7 +229,7 @@ class Acquisition {
    * Waits until the lease is granted, its holder expires, or we must ask again to keep our place in line. The notification of a
    * grant is enough: we then hold the lease for `waitMs`, counted from our last request.
    */
-  async #waitIn(line: LeaseLine, waiting: Waiting): Promise<Lease | undefined> {
+  async #waitIn(line: LeaseLine, waiting: InLine): Promise<Lease | undefined> {
     const claim = this.#claim;
     const waitMs = this.#waitMs;
     const news = await line.wait(claim, waiting, waitMs / 3);
@@ -245,7 +245,7 @@ function endOf({ holders }: LeaseState): number {
   return Math.min(...holders.map(({ untilMs }) => untilMs));
 }
 
-function stillBusy(name: string, { holder, remainingMs }: Waiting): QuorateError {
+function stillBusy(name: string, { holder, remainingMs }: InLine): QuorateError {
   const message = `The lease ${shown(name)} is still held by ${holder}.`;
   const hint = `Its time is over in ${Math.ceil(remainingMs / 1000)} s unless it is renewed: wait longer with timeoutMs, or try again.`;
   return new QuorateError("TIMEOUT", message, { outcome: "notDone", hint });

@@ -9,10 +9,10 @@ import type { Attempt } from "./attempts.ts";
 import { unansweredError } from "./call.ts";
 import type { Claim } from "./claim.ts";
 import { clockTickMs } from "./keep-alive.ts";
-import { endsTheWait, type TableClient, type Told } from "./table-client.ts";
+import { endsTheWait, type TableClient, type TableNews } from "./table-client.ts";
 
 /** The group's answer to a caller in line. */
-export interface Place {
+export interface LineAnswer {
   readonly index: number;
   /** Time until the holder's lease expires. */
   readonly remainingMs: number;
@@ -32,7 +32,7 @@ export class LeaseLine {
   /** The callers without a request in flight, in the order of their last answers. */
   readonly #asleep = new Map<string, Attempt<void>>();
   /** Grants to this client that have not ended. One may arrive before its caller waits for it. */
-  readonly #grants = new Map<string, Told<LeaseNews>>();
+  readonly #grants = new Map<string, TableNews<LeaseNews>>();
   #stopWatching: (() => void) | undefined;
   #timer: FaceTimer | undefined;
   #dueAtMs = Number.POSITIVE_INFINITY;
@@ -47,7 +47,11 @@ export class LeaseLine {
   }
 
   /** Resolves to the claim's grant, or to undefined when the caller must ask again: within `waitMs` at the latest. */
-  async wait(claim: Claim, { index, remainingMs }: Place, waitMs: number): Promise<LeaseNews | undefined> {
+  async wait(
+    claim: Claim,
+    { index, remainingMs }: LineAnswer,
+    waitMs: number,
+  ): Promise<LeaseNews | undefined> {
     const { clock, questions } = this.#table.client;
     const topic = leaseTopic(this.#name, claim.id);
     const grant = (): LeaseNews | undefined => {
@@ -87,7 +91,7 @@ export class LeaseLine {
 
   #watch(after: number): () => void {
     const topics = leaseTopic(this.#name) + this.#table.client.requestPrefix;
-    const heard = (all: readonly Told<LeaseNews>[]): void => {
+    const heard = (all: readonly TableNews<LeaseNews>[]): void => {
       for (const told of all) {
         if (told.news.kind === "held") this.#grants.set(told.topic, told);
         else this.#grants.delete(told.topic);

@@ -31,7 +31,7 @@ import { writeBytes } from "./pending-command.ts";
 import { transferLeadership } from "./transfer-leader.ts";
 import { changeMembers, checkMemberChange, type MemberOptions, type MemberRoles } from "./member-changes.ts";
 import type { Attempt } from "./attempts.ts";
-import type { Questions } from "./questions.ts";
+import type { QuestionSender } from "./questions.ts";
 import { makeFaces, type Faces, type KindsOf } from "./state-kinds.ts";
 import { statusChanges, unknownStatus } from "./status-board.ts";
 import { stream, type Pull } from "./stream.ts";
@@ -237,7 +237,7 @@ export class LogHandle<S> implements Log<S> {
 
 /** What the group knows of a request id. */
 export function learn(
-  questions: Questions,
+  questions: QuestionSender,
   id: string,
   { timeoutMs, signal }: CheckedWait,
 ): Promise<Learned> {

@@ -172,7 +172,7 @@ export function mapFace<V extends Json>(client: GroupClient, machine: string): M
     put: (key, value, call) => run(put, () => ({ key, json: checkedJson(value) }), call),
     delete: (key, call) => run(remove, () => key, call),
     cas: (key, version, value, call) => {
-      const content = (): Swapped => {
+      const content = (): CasArguments => {
         return { key, expectedVersion: checkVersion(key, version), json: checkedJson(value) };
       };
       return run(cas, content, call);
@@ -189,20 +189,20 @@ export function mapFace<V extends Json>(client: GroupClient, machine: string): M
 
 // ── what is written ──
 
-interface Written {
+interface PutArguments {
   readonly key: string;
   readonly json: Json;
 }
 
-interface Swapped extends Written {
+interface CasArguments extends PutArguments {
   readonly expectedVersion: number;
 }
 
-function writePut(writer: ByteWriter, { key, json }: Written): void {
+function writePut(writer: ByteWriter, { key, json }: PutArguments): void {
   writeJson(writeMapCommand.put(writer, key), json);
 }
 
-function writeCas(writer: ByteWriter, { key, expectedVersion, json }: Swapped): void {
+function writeCas(writer: ByteWriter, { key, expectedVersion, json }: CasArguments): void {
   writeJson(writeMapCommand.cas(writer, key, expectedVersion), json);
 }
 

@@ -37,11 +37,11 @@ export type TransactAnswer<V> =
   /** Nothing was written. */
   | {
       readonly kind: "conflict";
-      /** The keys that had another version than expected. */ readonly found: readonly Found<V>[];
+      /** The keys that had another version than expected. */ readonly found: readonly KeyConflict<V>[];
     };
 
 /** A key whose version was not the expected one. */
-export interface Found<V> {
+export interface KeyConflict<V> {
   readonly key: string;
   /** 0 if the key is absent. */
   readonly version: number;

@@ -68,7 +68,7 @@ export type Checks<T> = { readonly [Name in keyof T & string]-?: Check };
 
 type EachCheck<Each> = { readonly [Name in keyof Each]: Check };
 
-type Checked<Each extends EachCheck<Each>> = { readonly [Name in keyof Each]: ReturnType<Each[Name]> };
+type CheckedOptions<Each extends EachCheck<Each>> = { readonly [Name in keyof Each]: ReturnType<Each[Name]> };
 
 /**
  * Makes the function that reads and checks the options of `of`. `like` is an example of such options, for error messages.
@@ -77,7 +77,7 @@ export function checker<Each extends EachCheck<Each>>(
   of: string,
   like: string,
   checks: Each,
-): (options: unknown) => Checked<Each> {
+): (options: unknown) => CheckedOptions<Each> {
   const each = Object.entries<Check>(checks);
   const names = Object.fromEntries(each.map(([name]) => [name, true] as const));
   const list: OptionList<Record<string, unknown>> = { of, noun: "option", like, names };
@@ -85,7 +85,7 @@ export function checker<Each extends EachCheck<Each>>(
     // `readOptions` returns a new object, so we can overwrite its values with the checked ones.
     const checked: Record<string, unknown> = readOptions(list, options);
     for (const [name, check] of each) checked[name] = check(checked[name], name);
-    return checked as Checked<Each>;
+    return checked as CheckedOptions<Each>;
   };
 }
 

@@ -27,7 +27,7 @@ export interface Question<T> {
   readonly isOnlyAsked?: true;
 }
 
-export class Questions extends Attempts {
+export class QuestionSender extends Attempts {
   readonly #gateway: Gateway;
   readonly #lastSeen: LastSeen;
 

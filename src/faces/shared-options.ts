@@ -12,10 +12,10 @@ import {
   type Checks,
 } from "./options.ts";
 
-type Wait = Pick<Call, "signal" | "timeoutMs">;
+type WaitOptions = Pick<Call, "signal" | "timeoutMs">;
 
 /** Options of a call that changes a shared value. */
-export interface SharedCall extends Wait {
+export interface SharedCall extends WaitOptions {
   /**
    * How many agents must have the change before the call resolves: only the agent that was called (`self`, the
    * default), a `majority`, or `all` that are alive. On time-out the call rejects, but the change still spreads.
@@ -32,7 +32,7 @@ export interface SharedSet extends SharedCall {
 }
 
 /** Options of a read of a shared value. */
-export interface SharedRead extends Wait {
+export interface SharedRead extends WaitOptions {
   /** Wait until the agent has this change: a version that `set`, `add` or another change resolved to, on any agent. */
   readonly after?: string | undefined;
 }

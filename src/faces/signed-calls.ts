@@ -1,6 +1,6 @@
 /** Shared by the handles of statements, motions and gates: signing, and fetching records that an agent has signed. */
 import { randomInt } from "node:crypto";
-import { type Content, sign, type Signed } from "../attestation/dsse.ts";
+import { type StatementContent, sign, type SignedEnvelope } from "../attestation/dsse.ts";
 import { encodeText } from "../core/text.ts";
 import type { Json } from "../core/json.ts";
 import { recordQuery } from "../state/sealed-records.ts";
@@ -16,8 +16,8 @@ const numbersPerMs = 1000;
  */
 export async function sendNumbered<Answer extends { readonly kind: string }>(
   client: GroupClient,
-  content: (number: number) => Content,
-  send: (signed: Signed) => Promise<Answer | { readonly kind: "stale"; readonly number: number }>,
+  content: (number: number) => StatementContent,
+  send: (signed: SignedEnvelope) => Promise<Answer | { readonly kind: "stale"; readonly number: number }>,
 ): Promise<Answer> {
   for (;;) {
     client.lastNumber = Math.max(client.lastNumber + 1, Date.now() * numbersPerMs) + randomInt(numbersPerMs);

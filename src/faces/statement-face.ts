@@ -1,5 +1,12 @@
 /** The handle of statements: clients sign findings about a subject, and a certificate proves that enough of them did. */
-import { contentOf, hashIn, readEnvelope, sign, type Signed, type Subject } from "../attestation/dsse.ts";
+import {
+  contentOf,
+  hashIn,
+  readEnvelope,
+  sign,
+  type SignedEnvelope,
+  type Subject,
+} from "../attestation/dsse.ts";
 import { type Policy, readPolicy } from "../attestation/policy.ts";
 import { type About, readStatement, type Statement, statementContent } from "../attestation/verdict.ts";
 import { badOption, isList, isRecord, shown } from "../core/arguments.ts";
@@ -47,7 +54,7 @@ export interface StatementFace {
   affirm(about: About, options?: StatementOptions): Promise<{ readonly id: string }>;
   deny(about: About, reason: string, options?: StatementOptions): Promise<{ readonly id: string }>;
   /** Stores a statement that another program has signed in this client's name: see `docs/certificates.md`. */
-  add(signed: Signed, call?: Call): Promise<AttestAnswer>;
+  add(signed: SignedEnvelope, call?: Call): Promise<AttestAnswer>;
   /** Permanently revokes a statement of this client. Resolves to false if it is not this name's current one. */
   revoke(id: string, reason: string, call?: Call): Promise<boolean>;
   /** The status of each name in the policy, and what is missing to meet it. */

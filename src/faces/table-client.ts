@@ -29,12 +29,12 @@ import type { Command } from "./pending-command.ts";
 import type { Attempt } from "./attempts.ts";
 
 /** A command's answer, and the log index at which it was applied. */
-export interface Answered<T> {
+export interface IndexedAnswer<T> {
   readonly answer: T;
   readonly index: number;
 }
 
-export interface Told<News> {
+export interface TableNews<News> {
   readonly topic: string;
   readonly index: number;
   readonly news: News;
@@ -45,7 +45,7 @@ export type Details = Readonly<Record<string, Json>>;
 type Page<T> = Readonly<Record<string, string | readonly T[]>>;
 
 /** Describes the rows of a table. */
-export interface Rows<Row> {
+export interface RowFormat<Row> {
   readonly of: "area" | "gate" | "grant" | "lease" | "motion" | "queue" | "statement";
   /** When the row is due to change by itself (a holder expires, a motion closes), in milliseconds since 1970. Default: never. */
   endOf?(row: Row): number;
@@ -53,15 +53,15 @@ export interface Rows<Row> {
 
 export class TableClient<Row extends object = object> {
   readonly client: GroupClient;
-  readonly rows: Rows<Row>;
+  readonly rows: RowFormat<Row>;
   readonly #machine: string;
-  readonly #command: Command<Answered<unknown>, MachineCall>;
+  readonly #command: Command<IndexedAnswer<unknown>, MachineCall>;
 
-  constructor(client: GroupClient, machine: string, rows: Rows<Row>) {
+  constructor(client: GroupClient, machine: string, rows: RowFormat<Row>) {
     this.client = client;
     this.rows = rows;
     this.#machine = machine;
-    const decode = (bytes: Uint8Array, index: number): Answered<unknown> => {
+    const decode = (bytes: Uint8Array, index: number): IndexedAnswer<unknown> => {
       return { answer: decodeResult(bytes), index };
     };
     this.#command = { machine, write: writeCall, decode };
@@ -78,16 +78,16 @@ export class TableClient<Row extends object = object> {
     return (await this.command<T>(command, argument, call)).answer;
   }
 
-  command<T>(name: string, argument: Json, call: CheckedCall): Promise<Answered<T>> {
+  command<T>(name: string, argument: Json, call: CheckedCall): Promise<IndexedAnswer<T>> {
     const answered = this.client.session.run(this.#command, { name, argument }, call);
-    return answered as Promise<Answered<T>>;
+    return answered as Promise<IndexedAnswer<T>>;
   }
 
   /**
    * Like `command`, for an idempotent command, such as one that names the caller's claim. It is also retried after its session
    * has expired.
    */
-  commandWithClaim<T>(name: string, argument: Json, call: CheckedCall): Promise<Answered<T>> {
+  commandWithClaim<T>(name: string, argument: Json, call: CheckedCall): Promise<IndexedAnswer<T>> {
     const { clock } = this.client;
     const askedAtMs = clock.nowMs();
     return this.command<T>(name, argument, call).catch((error: unknown) => {
@@ -103,7 +103,7 @@ export class TableClient<Row extends object = object> {
     name: string,
     argument: Json,
     { timeoutMs, signal }: CheckedWait,
-  ): Promise<Answered<T>> {
+  ): Promise<IndexedAnswer<T>> {
     try {
       return await this.commandWithClaim<T>(name, argument, { timeoutMs, signal, requestId: "" });
     } catch (error) {
@@ -181,7 +181,7 @@ export class TableClient<Row extends object = object> {
   follow<News>(
     topic: string,
     after: number,
-    heard: (all: readonly Told<News>[]) => void,
+    heard: (all: readonly TableNews<News>[]) => void,
     failed: (error: QuorateError) => void,
   ): Cancel {
     let running: Attempt<void> | undefined;
@@ -228,7 +228,7 @@ export function endsTheWait({ code }: QuorateError): boolean {
   return code === "ABORTED" || code === "CLOSED" || code === "DENIED";
 }
 
-function toldIn<News>({ index, bytes }: MachineChange): Told<News> {
+function toldIn<News>({ index, bytes }: MachineChange): TableNews<News> {
   const { key, value = emptyBytes } = decodeMapChange(bytes);
   return { topic: key, index, news: decodeJson(value) as News };
 }

@@ -2,7 +2,7 @@
 import { QuorateError } from "../core/errors.ts";
 import type { Cancel } from "../net/gateway.ts";
 import { type ClaimAnswer, type Json, type QueueState, queueTopic } from "../state/index.ts";
-import { workerLookMs } from "../state/task-queue.ts";
+import { workerCheckMs } from "../state/task-queue.ts";
 import { closedError } from "./call.ts";
 import { checkTaskTtlMs, type ClaimedTask, HeldTask } from "./held-task.ts";
 import { clockTickMs } from "./keep-alive.ts";
@@ -29,7 +29,7 @@ export interface ClaimOptions {
 export type OnWait = (stop: () => void) => Cancel;
 
 /** The group offers no task to a waiting worker that it has not heard from for this long. */
-const waitMsMax = 3 * workerLookMs;
+const waitMsMax = 3 * workerCheckMs;
 const answerTimeoutMsDefault = 1000;
 
 const checkClaim = checker("claim", "{ timeoutMs: 30_000 }", {
@@ -105,13 +105,13 @@ export class TaskClaim<V extends Json> {
     }
   }
 
-  /** Waits for a task or the deadline. Asks when notified, when a delayed task is due, and at least every `workerLookMs`. */
+  /** Waits for a task or the deadline. Asks when notified, when a delayed task is due, and at least every `workerCheckMs`. */
   async #wait(signal: AbortSignal, waits: () => Cancel | undefined): Promise<HeldTask<V> | undefined> {
     const { clock } = this.#table.client;
     const { name, worker, ttlMs } = this.#argument;
     const deadlineMs = this.#deadlineMs;
     // Nobody tells us of another worker's claim. Its TTL is likely ours, so we look often enough to see when it ends.
-    const pauseMs = Math.min(workerLookMs, Math.max(ttlMs, clockTickMs));
+    const pauseMs = Math.min(workerCheckMs, Math.max(ttlMs, clockTickMs));
     for (let isFirst = true; ; isFirst = false) {
       const leftMs = deadlineMs - clock.nowMs();
       if (leftMs <= 0 && !isFirst) return undefined;

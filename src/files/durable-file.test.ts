@@ -18,7 +18,7 @@ import { sample, write } from "./backup/test-backups.ts";
 import { createDataFolder, moveToCluster, readIdentity, requireJournal, readKey } from "./data-folder.ts";
 import { writeFileDurably } from "./durable-file.ts";
 import { GroupMemory } from "./group-memory.ts";
-import { beginLife } from "./life-file.ts";
+import { nextGeneration } from "./life-file.ts";
 import { membersAfterChanges, PeerKeys } from "./peer-keys.ts";
 import { evidenceFilesIn, keepEvidence } from "./evidence-folder.ts";
 
@@ -135,13 +135,13 @@ describe.runIf(process.platform !== "win32")("a power failure at any system call
   test("the number of a start is written, which is not synced: then there is an earlier one, or none", () => {
     const folder = temporaryFolder();
     const calls = recorded(folder, () => {
-      for (const nowMs of [5000, 6000]) beginLife(folder, nowMs);
+      for (const nowMs of [5000, 6000]) nextGeneration(folder, nowMs);
     });
     for (let count = 0; count <= calls.length; count++) {
       for (let seed = 1; seed <= 6; seed++) {
         const copy = join(folder, `${count} ${seed}`);
         new ReplayedFiles(calls.slice(0, count)).crash(seed).writeTo(copy);
-        expect([1, 5001, 6001]).toContain(beginLife(copy, 1));
+        expect([1, 5001, 6001]).toContain(nextGeneration(copy, 1));
       }
     }
   });

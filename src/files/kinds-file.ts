@@ -10,7 +10,7 @@ import { stockKinds, stockMachine } from "../platform/stock-machines.ts";
 import { readOrEmpty } from "./cluster-file.ts";
 import { writeFileDurably } from "./durable-file.ts";
 
-export type Machines = Readonly<Record<string, AnyStateMachine>>;
+export type MachinesByName = Readonly<Record<string, AnyStateMachine>>;
 /** By name: a built-in kind, `custom`, or null if two programs disagreed. */
 type Kinds = Readonly<Record<string, string | null>>;
 
@@ -28,7 +28,7 @@ export class KindsFile {
   }
 
   /** Empty machines for the group's states of built-in kinds. Undefined if the group was never recorded. */
-  machinesOf(group: GroupName, of: "last program" | "all programs"): Machines | undefined {
+  machinesOf(group: GroupName, of: "last program" | "all programs"): MachinesByName | undefined {
     const kinds = this.#groups.get(group);
     if (kinds === undefined) return undefined;
     const known = Object.entries(kinds).flatMap(([name, recorded]) =>

@@ -8,9 +8,9 @@ import { join } from "node:path";
 const fileName = "life.json";
 
 /** Returns the number for a new start, and stores it. */
-export function beginLife(dataDir: string, nowMs: number): number {
+export function nextGeneration(dataDir: string, nowMs: number): number {
   const path = join(dataDir, fileName);
-  const life = Math.max(nowMs, lastLife(path) + 1);
+  const life = Math.max(nowMs, lastGeneration(path) + 1);
   // Written without a sync, which would take longer than the rest of the start. If a power failure loses it, the time of day
   // is still enough.
   writeFileSync(path, `${JSON.stringify({ life })}\n`);
@@ -18,7 +18,7 @@ export function beginLife(dataDir: string, nowMs: number): number {
 }
 
 /** 0 if unknown. Peers then tell this agent which number it must exceed. */
-function lastLife(path: string): number {
+function lastGeneration(path: string): number {
   try {
     const { life } = JSON.parse(readFileSync(path, "utf8")) as { life?: unknown };
     return Number.isSafeInteger(life) ? (life as number) : 0;

@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import {
-  isSocketThere,
+  socketExists,
   findSocketPath,
   prepareSocketPath,
   removeSocket,
@@ -42,7 +42,7 @@ export class LockSocket {
 
   /** Recreates the socket if its file was deleted, for example by a cleanup job. */
   async keep(): Promise<void> {
-    if (isSocketThere(this.#path)) return;
+    if (socketExists(this.#path)) return;
     // Close the old one first, because closing deletes the file.
     this.#server.close();
     this.#path = prepareSocketPath(this.#folder, this.name);

@@ -18,7 +18,7 @@ import { recoveredLog, storedLog, storedState, withJournal } from "./backup/stor
 import { clusterIdText, firstRulesOf, newClusterId, unreachedIndexOf } from "./cluster-id.ts";
 import { DataFolder, moveToCluster } from "./data-folder.ts";
 import { clearStoppedGroups } from "./group-memory.ts";
-import { KindsFile, type Machines } from "./kinds-file.ts";
+import { KindsFile, type MachinesByName } from "./kinds-file.ts";
 import { forgetPeers } from "./peer-keys.ts";
 import { addRecovery, unmovedGroups } from "./recoveries.ts";
 
@@ -72,7 +72,7 @@ export async function recoverByForce(dataDir: string, wallMs: number): Promise<R
 export async function completeRecovery(
   dataDir: string,
   wallMs: number,
-  own: ReadonlyMap<GroupName, Machines>,
+  own: ReadonlyMap<GroupName, MachinesByName>,
 ): Promise<void> {
   using folder = await DataFolder.open(dataDir);
   const { agent, cluster } = folder.identity;
@@ -96,7 +96,11 @@ async function storeBases(
   folder: DataFolder,
   journal: Journal,
   groups: RecoveredByForce["groups"],
-  { wallMs, cluster, own }: { wallMs: number; cluster: Uint8Array; own?: ReadonlyMap<GroupName, Machines> },
+  {
+    wallMs,
+    cluster,
+    own,
+  }: { wallMs: number; cluster: Uint8Array; own?: ReadonlyMap<GroupName, MachinesByName> },
 ): Promise<Bases> {
   const kinds = new KindsFile(folder.path);
   const baseOf = async (
@@ -127,7 +131,7 @@ async function stateWithoutProgram(
   folder: DataFolder,
   group: GroupName,
   log: WholeLog,
-  recorded: Machines | undefined,
+  recorded: MachinesByName | undefined,
 ): Promise<ReplicatedState | undefined> {
   const isGuess = recorded === undefined;
   // Under the first rules a snapshot holds unused machines too, and the log does not tell which the program has.

@@ -73,7 +73,7 @@ export function findSocketPath(folder: string, name: string): string {
 }
 
 /** Whether the socket's file exists. Named pipes of Windows are not visible as files, so there only connecting can tell. */
-export function isSocketThere(path: string): boolean {
+export function socketExists(path: string): boolean {
   return path.startsWith(pipePrefix) || existsSync(path);
 }
 

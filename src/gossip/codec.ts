@@ -19,7 +19,7 @@ import {
   uint32,
   uint53,
   union,
-  type Fields,
+  type FieldLayouts,
   type Layout,
 } from "../log/layout.ts";
 import type { Accusation, Card, Doubt } from "./claims.ts";
@@ -79,7 +79,12 @@ const agedDoubt: Layout<AgedDoubt> = {
 
 // ── ledgers ──
 
-const versionFields: Fields<Version> = { writer: name, generation: uint53, through: uint53, floor: uint53 };
+const versionFields: FieldLayouts<Version> = {
+  writer: name,
+  generation: uint53,
+  through: uint53,
+  floor: uint53,
+};
 const version = checked(struct<Version>(versionFields), checkVersion);
 
 function checkVersion({ floor, through }: Version): void {

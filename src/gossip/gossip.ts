@@ -17,7 +17,7 @@ import { pushAll } from "../core/push-all.ts";
 import { cardOf, isThere, type Card, type Claim, type MemberState } from "./claims.ts";
 import { deltaBytes, rumourBytes } from "./codec.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
-import { Health } from "./health.ts";
+import { LocalHealth } from "./health.ts";
 import { guarded, stockKinds, type Kind } from "./kinds.ts";
 import type { Ledger, Version } from "./ledger.ts";
 import { Membership } from "./membership.ts";
@@ -61,7 +61,7 @@ const receiptsAskedMax = 16;
 export class Gossip implements Core<GossipProtocol> {
   readonly membership: Membership;
   readonly values: Values;
-  readonly health: Health = new Health();
+  readonly health: LocalHealth = new LocalHealth();
   readonly #options: GossipOptions;
   readonly #sender: Sender;
   readonly #probing: Probing;

@@ -1,9 +1,9 @@
 /** Goal: the local health score works as in Lifeguard. Method: the published test vector of memberlist. */
 import { expect, test } from "vitest";
-import { Health } from "./health.ts";
+import { LocalHealth } from "./health.ts";
 
 test("the score stays between 0 and 7, and each point extends a timeout by its original length", () => {
-  const health = new Health();
+  const health = new LocalHealth();
   const changes = [0, -1, -10, 1, -1, 10, -1, -1, -1, -1, -1, -1, -1, -1];
   const scores = changes.map((points) => {
     health.change(points);

@@ -4,7 +4,7 @@ import { limits } from "../core/index.ts";
  * Lifeguard's local health multiplier. A slow agent processes answers late, and would suspect healthy members. So each
  * point extends the time that it waits for an answer by the original timeout. 0 is healthy.
  */
-export class Health {
+export class LocalHealth {
   score: number = 0;
 
   /** Positive after a sign that this agent is slow, negative after a success. */

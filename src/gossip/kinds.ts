@@ -69,9 +69,9 @@ export const maximumKind: Kind<number | null> = {
 // ── a counter that goes up and down ──
 
 /** By writer: the sums of what it added and of what it subtracted. Both only grow. */
-export type Tallies = Readonly<Record<string, readonly [added: number, taken: number]>>;
+export type CounterSums = Readonly<Record<string, readonly [added: number, taken: number]>>;
 
-export const counterKind: Kind<Tallies> = {
+export const counterKind: Kind<CounterSums> = {
   name: "count",
   lattice: {
     zero: {},
@@ -91,7 +91,7 @@ export const counterKind: Kind<Tallies> = {
   read: countOf,
 };
 
-export function countOf(tallies: Tallies): number {
+export function countOf(tallies: CounterSums): number {
   let count = 0;
   for (const [added, taken] of Object.values(tallies)) count += added - taken;
   // Each writer's tally is finite, but their sum may overflow, and JSON has no infinity.
@@ -99,7 +99,7 @@ export function countOf(tallies: Tallies): number {
 }
 
 /** The writer's new state after it added `amount`, which may be negative. */
-export function counted(tallies: Tallies, writer: string, amount: number): Tallies {
+export function counted(tallies: CounterSums, writer: string, amount: number): CounterSums {
   const [added, taken] = tallies[writer] ?? [0, 0];
   const now = amount >= 0 ? ([added + amount, taken] as const) : ([added, taken - amount] as const);
   return { ...tallies, [writer]: now };

@@ -34,7 +34,7 @@ export interface Delta extends Version {
 }
 
 /** The changed keys. `gap`: the delta starts after the end of our copy, or relies on withdrawals that we missed. */
-export type Applied = readonly string[] | "known" | "gap";
+export type DeltaResult = readonly string[] | "known" | "gap";
 
 export class Ledger implements Version {
   readonly writer: AgentId;
@@ -107,7 +107,7 @@ export class Ledger implements Version {
   }
 
   /** Applies a delta completely or not at all. */
-  apply(delta: Delta): Applied {
+  apply(delta: Delta): DeltaResult {
     if (delta.through <= this.through && delta.floor <= this.floor) return "known";
     const isWhole = delta.from === 0;
     if (!isWhole && (delta.from > this.through || delta.floor > this.through)) return "gap";

@@ -1,6 +1,6 @@
 /** This agent's own ledger and its copies of all others. */
 import { limits, type AgentId } from "../core/index.ts";
-import { Ledger, type Applied, type Delta, type Version } from "./ledger.ts";
+import { Ledger, type DeltaResult, type Delta, type Version } from "./ledger.ts";
 import { leafOf, VersionTree } from "./version-tree.ts";
 
 export class Ledgers {
@@ -46,7 +46,7 @@ export class Ledgers {
     return result;
   }
 
-  apply(delta: Delta): Applied {
+  apply(delta: Delta): DeltaResult {
     const ledger = this.open(delta.writer, delta.generation);
     return ledger === undefined ? "known" : this.update(ledger, () => ledger.apply(delta));
   }

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { agentId, createOutbox, Prng, type Address } from "../core/index.ts";
 import { cardOf, compareIncarnations, outranks, type Card, type Claim } from "./claims.ts";
-import { Health } from "./health.ts";
+import { LocalHealth } from "./health.ts";
 import { Membership } from "./membership.ts";
 import type { Exchange, GossipMessage, MemberChange } from "./messages.ts";
 import { Sender } from "./sender.ts";
@@ -18,7 +18,7 @@ class Table extends Sender {
   readonly told: Claim[] = [];
   readonly reminded: string[] = [];
   readonly changes: MemberChange[] = [];
-  readonly health = new Health();
+  readonly health = new LocalHealth();
   readonly membership: Membership;
   seconds = 0;
 

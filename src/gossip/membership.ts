@@ -12,9 +12,9 @@ import {
   type Incarnation,
   type MemberState,
 } from "./claims.ts";
-import type { Health } from "./health.ts";
+import type { LocalHealth } from "./health.ts";
 import type { AgedDoubt, Exchange, MemberChange } from "./messages.ts";
-import { Roster } from "./roster.ts";
+import { MemberTable } from "./roster.ts";
 import type { Sender } from "./sender.ts";
 import { Suspicion, suspicionBounds } from "./suspicion.ts";
 import type { Names } from "./names.ts";
@@ -30,7 +30,7 @@ interface DoubtTimes {
 export interface MembershipOptions {
   readonly card: Card;
   readonly timings: GossipTimings;
-  readonly health: Health;
+  readonly health: LocalHealth;
   readonly sender: Sender;
   readonly names?: Names | undefined;
 }
@@ -47,7 +47,7 @@ const nameConflictsMax = 2;
 const conflictPauseMs = 10_000;
 
 export class Membership {
-  readonly roster: Roster;
+  readonly roster: MemberTable;
   readonly #options: MembershipOptions;
   readonly #doubted = new Map<AgentId, DoubtTimes>();
   /** Tombstones: the last incarnation of each forgotten member. Only a newer one brings it back (G5). */
@@ -66,7 +66,7 @@ export class Membership {
   constructor(options: MembershipOptions) {
     this.#options = options;
     this.card = options.card;
-    this.roster = new Roster(options.names);
+    this.roster = new MemberTable(options.names);
   }
 
   /** Members that are alive or suspect, this agent included. */

@@ -5,7 +5,7 @@
  */
 import { limits, never, type Address, type AgentId, type Micros, type Prng } from "../core/index.ts";
 import { cardOf, isThere, type Incarnation, type MemberState } from "./claims.ts";
-import type { Health } from "./health.ts";
+import type { LocalHealth } from "./health.ts";
 import type { Membership } from "./membership.ts";
 import type { MemberChange } from "./messages.ts";
 import { RoundRobin } from "./round-robin.ts";
@@ -34,7 +34,7 @@ interface RelayedProbe {
 export interface ProbingOptions {
   readonly membership: Membership;
   readonly timings: GossipTimings;
-  readonly health: Health;
+  readonly health: LocalHealth;
   readonly random: Prng;
   readonly sender: Sender;
   readonly versions: () => number;

@@ -3,7 +3,7 @@ import type { AgentId } from "../core/index.ts";
 
 export type SeenBy = "majority" | "all";
 
-interface Wanted {
+interface ReceiptGoal {
   readonly sequence: number;
   readonly by: SeenBy;
 }
@@ -14,7 +14,7 @@ const settledAtOnceMax = 512;
 export class Receipts {
   /** By member: its copy of our ledger reaches this sequence. */
   readonly #through = new Map<AgentId, number>();
-  #wanted: Wanted[] = [];
+  #wanted: ReceiptGoal[] = [];
 
   get isWaiting(): boolean {
     return this.#wanted.length > 0;
@@ -44,12 +44,12 @@ export class Receipts {
   }
 
   /** Returns and removes the waits that are over. `others`: live members without this agent. */
-  settle(others: readonly AgentId[]): readonly Wanted[] {
+  settle(others: readonly AgentId[]): readonly ReceiptGoal[] {
     const reached = others.map((member) => this.throughOf(member) ?? 0).toSorted((a, b) => b - a);
     const all = reached.at(-1) ?? Number.POSITIVE_INFINITY;
     // This agent has its own writes, so half of the others complete a majority.
     const majority = reached[Math.ceil(others.length / 2) - 1] ?? all;
-    const isOver = ({ sequence, by }: Wanted): boolean => sequence <= (by === "all" ? all : majority);
+    const isOver = ({ sequence, by }: ReceiptGoal): boolean => sequence <= (by === "all" ? all : majority);
     // Prefer the newest, because they imply the earlier ones.
     const settled = new Set(this.#wanted.filter(isOver).slice(-settledAtOnceMax));
     if (settled.size > 0) this.#wanted = this.#wanted.filter((wanted) => !settled.has(wanted));

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { Prng } from "../core/index.ts";
 import { isThere, type MemberState } from "./claims.ts";
 import { Names } from "./names.ts";
-import { Roster } from "./roster.ts";
+import { MemberTable } from "./roster.ts";
 import { aCard, accuse } from "./test-members.ts";
 
 const state = (name: string, kind: MemberState["kind"]): MemberState => {
@@ -23,7 +23,7 @@ describe("a roster", () => {
       fc.property(fc.array(change, { maxLength: 60 }), (changes) => {
         const names = new Names();
         const pairs = [0, 1].map(() => ({
-          roster: new Roster(names),
+          roster: new MemberTable(names),
           plain: new Map<string, MemberState>(),
         }));
         for (const { roster: which, name, kind } of changes) {
@@ -51,7 +51,7 @@ describe("a roster", () => {
   });
 
   test("pitfall 61: picks members with equal probability, and all that fit if there are not enough", () => {
-    const [roster, random] = [new Roster(), new Prng(3)];
+    const [roster, random] = [new MemberTable(), new Prng(3)];
     const names = Array.from({ length: 40 }, (_, place) => `n${place}`);
     for (const name of names) roster.set(state(name, name < "n2" ? "alive" : "dead"));
     const fitting = names.filter((name) => name < "n2");

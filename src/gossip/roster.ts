@@ -7,7 +7,7 @@ import { RoundRobin } from "./round-robin.ts";
 /** Random picks before we go through all places in random order. */
 const triesMax = 8;
 
-export class Roster {
+export class MemberTable {
   readonly #names: Names;
   /** Indexed by the number of the member's name ({@link Names}); undefined where this agent knows no such member. */
   readonly #places: (MemberState | undefined)[] = [];

@@ -53,7 +53,7 @@ const copiedLifePrefix = "life:";
 const clockReportMicros = 60_000_000;
 const clockReportsMax = 16;
 
-interface Joined {
+interface MergedState {
   /** Of the key's kind. Undefined if the kind is unknown here, or no ledger has a valid state. */
   state: unknown;
   /** Ledgers with an entry for the key. */
@@ -65,7 +65,7 @@ export class Values {
   readonly clock: HybridClock = new HybridClock();
   readonly #options: ValuesOptions;
   readonly #kinds = new Map<string, Kind>();
-  readonly #joined = new Map<string, Joined>();
+  readonly #joined = new Map<string, MergedState>();
   /** By key: when our own entry, or the record of its withdrawal, stopped being needed. */
   readonly #redundantSince = new Map<string, Micros>();
   /** By writer: when we last reported its clock. */
@@ -280,12 +280,12 @@ export class Values {
     }
   }
 
-  #joinSources(key: string, joined: Joined): void {
+  #joinSources(key: string, joined: MergedState): void {
     joined.state = undefined;
     for (const source of joined.sources) this.#joinOne(joined, this.kindOf(key), source.get(key)?.content);
   }
 
-  #joinOne(joined: Joined, kind: Kind | undefined, content: Uint8Array | undefined): unknown {
+  #joinOne(joined: MergedState, kind: Kind | undefined, content: Uint8Array | undefined): unknown {
     const state = kind && this.#stateIn(kind, content);
     if (kind === undefined || state === undefined) return undefined;
     joined.state = joined.state === undefined ? state : kind.lattice.join(joined.state, state);

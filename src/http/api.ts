@@ -10,7 +10,7 @@ import { limits } from "../core/limits.ts";
 import { checkRequestId, ordinaryCall } from "../faces/options.ts";
 import { checkNoBody, parseBody, readBody } from "./body.ts";
 import { type CallerGroup, type Callers, checkMember, checkState, type SharedKindName } from "./callers.ts";
-import { Progress, sendEvents } from "./event-stream.ts";
+import { ProgressSender, sendEvents } from "./event-stream.ts";
 import { HttpError, problemOf } from "./problem.ts";
 import { turnAway } from "./turn-away.ts";
 import { common } from "./query.ts";
@@ -53,7 +53,7 @@ export async function answer(
     const query = queryOf(row, search, lastEvent);
     const { group, as, timeout } = query;
     const proposer = nameOf(as, proofOf(client)?.name);
-    const denied = route.needs && agent.doorkeeper.objectionToAgentUse(client, route.needs);
+    const denied = route.needs && agent.clientGuard.whyAgentUseDenied(client, route.needs);
     if (denied !== undefined) throw deniedError(denied);
     checkEntrance(route, request);
     const body =
@@ -84,7 +84,7 @@ export async function answer(
       shared: (kind: SharedKindName, state?: string) => callers.shared(group, kind, state),
     } as unknown as Request;
     if (isStream) {
-      const progress = new Progress(response);
+      const progress = new ProgressSender(response);
       const events = route.stream!(Object.assign(call, { onProgress: progress.reached }));
       await checkResumed(used, lastEvent, timeout);
       await sendEvents(response, events, signal, progress, () => used && checkMember(agent, used.hub));

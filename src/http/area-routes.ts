@@ -37,14 +37,14 @@ const holder = v.object({
   remainingMs: v.number(),
 });
 
-interface Held {
+interface AreasBody {
   readonly areas: readonly string[];
   readonly claim: string;
   readonly token: number;
   readonly ttlMs: number;
 }
 
-async function acquire(request: Request<"", typeof claiming, typeof wanted>): Promise<Held> {
+async function acquire(request: Request<"", typeof claiming, typeof wanted>): Promise<AreasBody> {
   const { query, body, group, signal } = request;
   const table = group().areas;
   const own = { areas: checkAreas(body.areas), claim: newClaim(query.claim), ttlMs: query.ttl };

@@ -10,16 +10,16 @@ import { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { clockTickMs, ttlMsMin } from "../faces/keep-alive.ts";
 import { ordinaryCall, type CheckedCall, type CheckedRead } from "../faces/options.ts";
-import type { Answered, Details, TableClient } from "../faces/table-client.ts";
+import type { IndexedAnswer, Details, TableClient } from "../faces/table-client.ts";
 import type { RenewAnswer } from "../state/index.ts";
-import { optional, time, timeOrNone, withDefault, type Part } from "./query.ts";
+import { optional, time, timeOrNone, withDefault, type QueryParameter } from "./query.ts";
 import type { Event } from "./route.ts";
 import { claim } from "./shapes.ts";
 
 export const claiming: {
-  readonly claim: Part<string | undefined>;
-  readonly ttl: Part<number>;
-  readonly wait: Part<number | undefined>;
+  readonly claim: QueryParameter<string | undefined>;
+  readonly ttl: QueryParameter<number>;
+  readonly wait: QueryParameter<number | undefined>;
 } = {
   claim: optional(
     claim,
@@ -59,19 +59,19 @@ export async function releaseIfUnheard<T>(
   }
 }
 
-interface Asked {
+interface ClaimRequest {
   readonly timeoutMs: number | undefined;
   readonly requestId: string | undefined;
   readonly signal: AbortSignal;
 }
 
-export function checkedCall(request: Asked): CheckedCall {
+export function checkedCall(request: ClaimRequest): CheckedCall {
   const { timeoutMs = ordinaryCall.timeoutMs, requestId = "", signal } = request;
   return { timeoutMs, requestId, signal };
 }
 
 /** For `askUntil`: under one request id, the group would give its first answer each time. */
-export function askedAgain(request: Asked): CheckedCall {
+export function askedAgain(request: ClaimRequest): CheckedCall {
   return { ...checkedCall(request), requestId: "" };
 }
 
@@ -82,7 +82,7 @@ export function askedAgain(request: Asked): CheckedCall {
 export async function askUntil<Answer>(
   table: TableClient,
   topic: string,
-  ask: () => Promise<Answered<Answer>>,
+  ask: () => Promise<IndexedAnswer<Answer>>,
   dueMsOf: (answer: Answer) => number | undefined,
   waitMs: number,
   signal: AbortSignal,

@@ -13,7 +13,7 @@ const unreadMsMax = 30_000;
 const progressMs = 500;
 
 /** Sends ids without data while a stream is quiet. Otherwise it would resume at an index whose history is gone. */
-export class Progress {
+export class ProgressSender {
   /** The last id that the client was sent. */
   sent = -1;
   readonly #response: ServerResponse;
@@ -44,7 +44,7 @@ export async function sendEvents(
   response: ServerResponse,
   events: AsyncIterable<Event>,
   signal: AbortSignal,
-  progress: Progress,
+  progress: ProgressSender,
   check: () => void,
 ): Promise<void> {
   check();

@@ -22,14 +22,14 @@ export interface MemberRow {
   readonly disk: string;
 }
 
-export interface Health {
+export interface HealthReport {
   readonly leader?: string;
   readonly members: readonly MemberRow[];
   /** Problems first, then warnings. */
   readonly findings: readonly Finding[];
 }
 
-export async function healthOf(agent: AgentRuntime, group: string): Promise<Health> {
+export async function healthOf(agent: AgentRuntime, group: string): Promise<HealthReport> {
   const own = { ...remotePlace(agent.id, agent.address, agent.credentials), target: agent.socketPath };
   const views = await queryAgents([own], answerMsMax, { group });
   const committed = newestOf(views, group)?.committed ?? 0;

@@ -38,9 +38,9 @@ const query = {
     "Only renew: 409 if the lease was lost. Without it, an expired lease is acquired again under a new token, though others may have held it in between.",
   ),
 };
-type Asked = Request<"/v1/leases/{name}", typeof query>;
+type LeaseRequest = Request<"/v1/leases/{name}", typeof query>;
 
-interface Held {
+interface LeaseBody {
   readonly name: string;
   readonly claim: string;
   readonly token: number;
@@ -48,10 +48,10 @@ interface Held {
   readonly ttlMs: number;
 }
 
-type Renewal = Omit<Held, "place">;
+type Renewal = Omit<LeaseBody, "place">;
 
 function renewed(
-  { group }: Asked,
+  { group }: LeaseRequest,
   { name, claim: own, token: known, ttlMs }: Renewal,
   call: CheckedCall,
 ): Promise<(LeaseHolder & { readonly places: number }) | undefined> {
@@ -70,7 +70,7 @@ function renewed(
 
 /** Whether the token belongs to a claim that was just renewed, and not to another place. Only `acquire` tells a claim's token. */
 async function isOwn(
-  { group }: Asked,
+  { group }: LeaseRequest,
   { token: known, ...own }: Renewal,
   places: number,
   call: CheckedCall,
@@ -82,7 +82,7 @@ async function isOwn(
   return answer.kind === "held" && answer.token === known;
 }
 
-async function renew(request: Asked, own: Renewal): Promise<Held> {
+async function renew(request: LeaseRequest, own: Renewal): Promise<LeaseBody> {
   const call = askedAgain(request);
   const held = await renewed(request, own, call);
   if (held !== undefined && (await isOwn(request, own, held.places, call)))
@@ -91,7 +91,7 @@ async function renew(request: Asked, own: Renewal): Promise<Held> {
   throw notDone("LEASE_LOST", `The lease ${own.name} is not held under this claim and token.`, hint);
 }
 
-async function acquire(request: Asked): Promise<Held> {
+async function acquire(request: LeaseRequest): Promise<LeaseBody> {
   const { path, query: asked, group, signal } = request;
   const table = group().leases;
   const name = table.named(path.name);

@@ -5,20 +5,20 @@ import { WatchStart } from "../faces/watch-start.ts";
 import type { CallerGroup } from "./callers.ts";
 import type { Event } from "./route.ts";
 
-interface Asked {
+interface NewsRequest {
   readonly timeoutMs: number | undefined;
   readonly requestId: string | undefined;
   readonly signal: AbortSignal;
 }
 
-interface Waiting extends Asked {
+interface LongPollRequest extends NewsRequest {
   readonly query: { readonly from?: number | undefined; readonly wait: number; readonly local: boolean };
   readonly group: () => CallerGroup;
   readonly within: (ms: number) => AbortSignal;
   readonly onProgress?: WatchOptions["onProgress"];
 }
 
-export function callOf({ timeoutMs, requestId, signal }: Asked): Call {
+export function callOf({ timeoutMs, requestId, signal }: NewsRequest): Call {
   // With the default timeout a call ends within seconds, so omit the signal: its listeners keep the garbage collector busy.
   return { timeoutMs, requestId, signal: timeoutMs === undefined ? undefined : signal };
 }
@@ -32,7 +32,7 @@ export function atOf({ query }: { readonly query: { readonly local: boolean } })
  * where to resume: every later change has at least that index.
  */
 export async function readWithNews<T extends object>(
-  request: Waiting,
+  request: LongPollRequest,
   changes: (options: WatchOptions) => AsyncIterable<unknown>,
   read: (call: ReadCall) => Promise<T>,
 ): Promise<T & { readonly next: number }> {
@@ -68,7 +68,7 @@ export async function* eventsOf(
 
 /** A stream that begins now unless the query has `from`. It first says where that is, for a client that reconnects before any change. */
 export function fromNow(
-  { query: { from }, group, signal, onProgress }: Waiting,
+  { query: { from }, group, signal, onProgress }: LongPollRequest,
   watch: (options: WatchOptions) => AsyncIterable<Event>,
 ): AsyncIterable<Event> {
   // This throws if the request is wrong, before the response has a status.

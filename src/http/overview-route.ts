@@ -4,17 +4,17 @@ import * as v from "valibot";
 import { orderedFor } from "../faces/choice-order.ts";
 import type { OwnRights } from "../faces/access-face.ts";
 import { deniedError } from "../net/gateway.ts";
-import { allows, objectionTo } from "../state/access.ts";
-import { type Health, healthOf } from "./group-health.ts";
-import { type Rows, rowsIn, shownGate, type ShownGate } from "./overview.ts";
+import { allows, whyDenied } from "../state/access.ts";
+import { type HealthReport, healthOf } from "./group-health.ts";
+import { type OverviewRows, rowsIn, shownGate, type ShownGate } from "./overview.ts";
 import { optional, whole, withDefault } from "./query.ts";
 import { route, type Route } from "./route.ts";
 
-type Lists = Omit<Rows, "isCurrent">;
+type Lists = Omit<OverviewRows, "isCurrent">;
 /** The first rows of a list, and how many match the search. */
-export type Part<Row> = { readonly rows: readonly Row[]; readonly total: number };
+export type ListHead<Row> = { readonly rows: readonly Row[]; readonly total: number };
 
-export type Overview = { readonly [List in keyof Lists]: Part<Lists[List][number]> } & {
+export type Overview = { readonly [List in keyof Lists]: ListHead<Lists[List][number]> } & {
   readonly agent: string;
   readonly timeMs: number;
   readonly me: OwnRights;
@@ -22,11 +22,11 @@ export type Overview = { readonly [List in keyof Lists]: Part<Lists[List][number
   /** The gate that the query names; null if there is none. */
   readonly gate: ShownGate | null;
   /** Null while the agent asks the members for the first time. */
-  readonly health: Health | null;
+  readonly health: HealthReport | null;
 };
 
 /** Caches the result of some work for all requests, and runs the work only once at a time. */
-class Shared<T> {
+class CachedWork<T> {
   #running: Promise<T> | undefined;
   #done: { value: T; index: number; atMs: number; tookMs: number } | undefined;
 
@@ -55,7 +55,10 @@ class Shared<T> {
 const freshMs = 1500;
 const rowsMax = 5000;
 const partCharactersMax = 1_000_000;
-const byHub = new WeakMap<object, { readonly rows: Shared<Rows>; readonly health: Shared<Health> }>();
+const byHub = new WeakMap<
+  object,
+  { readonly rows: CachedWork<OverviewRows>; readonly health: CachedWork<HealthReport> }
+>();
 
 const part = v.object({ rows: v.array(v.looseObject({ name: v.string() })), total: v.number() });
 
@@ -72,9 +75,12 @@ export const overviewRoute: Route = route({
   run: async ({ query, agent, group, groupOfAgent }): Promise<Overview> => {
     const { log, client, hub } = group();
     const me = await log.access.me({ at: "local" });
-    const objection = objectionTo(me, { role: "read", names: [] });
+    const objection = whyDenied(me, { role: "read", names: [] });
     if (objection !== undefined) throw deniedError(objection);
-    const shared = byHub.get(hub) ?? { rows: new Shared<Rows>(), health: new Shared<Health>() };
+    const shared = byHub.get(hub) ?? {
+      rows: new CachedWork<OverviewRows>(),
+      health: new CachedWork<HealthReport>(),
+    };
     byHub.set(hub, shared);
     // A member that hangs must not hold up the rest.
     shared.health.get(async () => healthOf(agent, log.name), 0).catch(() => {});
@@ -84,7 +90,7 @@ export const overviewRoute: Route = route({
     const search = query.search.trim().toLowerCase();
     const shown = <Row extends { readonly name: string; readonly kind?: string }>(
       rows: readonly Row[],
-    ): Part<Row> => {
+    ): ListHead<Row> => {
       const found = rows.filter(
         (row) =>
           // A role with prefixes sees no areas, as everywhere.

@@ -32,7 +32,7 @@ export interface ActivityRow {
   readonly waits: string;
 }
 
-export interface Rows {
+export interface OverviewRows {
   readonly approvals: readonly ShownGate[];
   readonly motions: readonly MotionState[];
   readonly doubts: readonly ShownGate[];
@@ -47,7 +47,7 @@ const groupAnswerMs = 1500;
 const queuesMax = 100;
 const valueCharactersMax = 300;
 
-export async function rowsIn(group: CallerGroup): Promise<Rows> {
+export async function rowsIn(group: CallerGroup): Promise<OverviewRows> {
   try {
     if (group.hub.status()?.leader !== undefined) return await read(group, { timeoutMs: groupAnswerMs });
   } catch (error) {
@@ -59,7 +59,7 @@ export async function rowsIn(group: CallerGroup): Promise<Rows> {
 async function read(
   { hub, log: { state }, gates, queues: tasks }: CallerGroup,
   call: ReadCall,
-): Promise<Rows> {
+): Promise<OverviewRows> {
   const orNone = <Kind extends StockKind>(kind: Kind) =>
     hasState(hub, kind) ? state[kind] : { list: async () => [] };
   const [unfinished, motions, { areas, locks, queues }] = await Promise.all([

@@ -6,7 +6,7 @@ import { limits } from "../core/limits.ts";
 import { timeFrom } from "../core/time-text.ts";
 
 /** A query parameter that parses to `T`. */
-export type Part<T> = v.GenericSchema<string | undefined, T>;
+export type QueryParameter<T> = v.GenericSchema<string | undefined, T>;
 
 export const whole: v.GenericSchema<string, number> = v.pipe(
   v.string(),
@@ -42,7 +42,10 @@ const waitTime = v.pipe(
   atMostADay,
 );
 
-export function optional<T>(schema: v.GenericSchema<string, T>, description: string): Part<T | undefined> {
+export function optional<T>(
+  schema: v.GenericSchema<string, T>,
+  description: string,
+): QueryParameter<T | undefined> {
   return v.pipe(v.optional(schema), v.description(description));
 }
 
@@ -50,15 +53,15 @@ export function withDefault<T>(
   schema: v.GenericSchema<string, T>,
   byDefault: string,
   description: string,
-): Part<T> {
+): QueryParameter<T> {
   return v.pipe(v.optional(schema, byDefault), v.description(description));
 }
 
 /** What every route takes. */
 export const common: {
-  readonly group: Part<string>;
-  readonly as: Part<string | undefined>;
-  readonly timeout: Part<number | undefined>;
+  readonly group: QueryParameter<string>;
+  readonly as: QueryParameter<string | undefined>;
+  readonly timeout: QueryParameter<number | undefined>;
 } = {
   group: withDefault(v.string(), groupDefault, "The group."),
   as: optional(
@@ -76,11 +79,14 @@ export const common: {
 };
 
 /** For routes that support long polling: `?from=INDEX&wait=30s`. */
-export const waiting: { readonly from: Part<number | undefined>; readonly wait: Part<number> } = {
+export const waiting: {
+  readonly from: QueryParameter<number | undefined>;
+  readonly wait: QueryParameter<number>;
+} = {
   from: optional(whole, "Wait for a change since the response that had this `next`."),
   wait: withDefault(waitTime, "30s", "With `from`: how long to wait for a change."),
 };
 
-export const reading: { readonly local: Part<boolean> } = {
+export const reading: { readonly local: QueryParameter<boolean> } = {
   local: withDefault(flag, "false", "Read this agent's own copy, which may be stale."),
 };

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import * as v from "valibot";
 
 import { ordinaryCall } from "../faces/options.ts";
-import type { Answered, Details } from "../faces/table-client.ts";
+import type { IndexedAnswer, Details } from "../faces/table-client.ts";
 import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts";
 import { askUntil, checkedCall, claiming, newClaim, placeMs } from "./claims.ts";
 import { atOf, callOf, readWithNews } from "./news.ts";
@@ -59,7 +59,7 @@ const digestOf = (text: string): string => createHash("sha256").update(text).dig
 function claimInRounds(
   request: Pick<Request, "group" | "requestId" | "timeoutMs" | "signal">,
   argument: Details,
-): () => Promise<Answered<ClaimAnswer>> {
+): () => Promise<IndexedAnswer<ClaimAnswer>> {
   const { queues, hub } = request.group();
   const { requestId: key, ...wait } = checkedCall(request);
   let round = 0;

@@ -9,7 +9,7 @@ import type { AgentRuntime } from "../agent/agent.ts";
 import type { CallerGroup, SharedKindName, SharedValues } from "./callers.ts";
 
 type PathParts<Path> = Path extends `${string}{${infer Name}}${infer Rest}` ? Name | PathParts<Rest> : never;
-type Fields = Readonly<Record<string, GenericSchema>>;
+type FieldSchemas = Readonly<Record<string, GenericSchema>>;
 
 /** A request that has passed all checks. */
 export interface Request<Path = string, Query = unknown, Body = unknown> {
@@ -81,12 +81,12 @@ interface RouteOf<Path, Query, Body> {
   stream?(request: Request<Path, Query, Body>): AsyncIterable<Event>;
 }
 
-export type Route = RouteOf<string, Fields | undefined, GenericSchema | undefined>;
+export type Route = RouteOf<string, FieldSchemas | undefined, GenericSchema | undefined>;
 
 /** Lets the compiler check a route's handler against its path, query and body. */
 export function route<
   const Path extends string,
-  Query extends Fields = Readonly<Record<never, never>>,
+  Query extends FieldSchemas = Readonly<Record<never, never>>,
   Body extends GenericSchema | undefined = undefined,
 >(definition: RouteOf<Path, Query, Body>): Route {
   return definition;

@@ -125,7 +125,7 @@ function tooManyClients(): QuorateError {
 function identify(
   request: IncomingMessage,
   visitor: Visitor,
-  { doorkeeper }: AgentRuntime,
+  { clientGuard }: AgentRuntime,
 ): ClientId | Error | Promise<ClientId | Error> {
   const { authorization } = request.headers;
   if (visitor.needsToken === true && isBeforeLogin(request)) return clientIds.stranger;
@@ -144,7 +144,7 @@ function identify(
       return notDone(code, `The agent refuses: ${message}.`, code === "DENIED" ? useHttps : hint);
     return token === undefined ? client : badToken(message);
   };
-  const client = doorkeeper.identify(visitor, { token });
+  const client = clientGuard.identify(visitor, { token });
   return client instanceof Promise ? client.then(worded) : worded(client);
 }
 
@@ -165,7 +165,7 @@ function watch(
   { clients, waiting }: Guest,
   client: ClientId,
   socket: Socket,
-  { doorkeeper }: AgentRuntime,
+  { clientGuard }: AgentRuntime,
 ): void {
   if (clients.has(client)) return;
   // No earlier client has a request in progress, so stop watching them.
@@ -175,7 +175,7 @@ function watch(
   }
   clients.set(
     client,
-    doorkeeper.watch(client, () => socket.destroy()),
+    clientGuard.watch(client, () => socket.destroy()),
   );
 }
 

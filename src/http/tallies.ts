@@ -17,18 +17,18 @@ import type { MetricName } from "./exposition.ts";
 const pagesMax = 4;
 
 /** The part of a `GroupHub` that we use. */
-type Asked = Pick<GroupHub, "query" | "kinds">;
+type TallySource = Pick<GroupHub, "query" | "kinds">;
 type Count = readonly [MetricName, count: number, machine: string];
 type Page<Row> = { readonly next?: string } & Readonly<Record<string, readonly Row[]>>;
 
 /** The names of the group's states of this kind. */
-export function statesOf({ kinds }: Asked, kind: string): readonly string[] {
+export function statesOf({ kinds }: TallySource, kind: string): readonly string[] {
   return [...kinds.keys()].filter((name) => kinds.get(name) === kind);
 }
 
 /** Undefined if the group has no such state, or does not answer. */
 export async function askTable<Reply>(
-  hub: Asked,
+  hub: TallySource,
   machine: string,
   query: string,
   argument: Json,
@@ -58,7 +58,7 @@ class Tally<Row> {
   }
 
   /** The counts of the last complete pass. During the first pass, the counts so far. */
-  async count(hub: Asked): Promise<readonly Count[]> {
+  async count(hub: TallySource): Promise<readonly Count[]> {
     for (let pages = 0; pages < pagesMax; pages++) {
       const argument = this.#after === undefined ? {} : { after: this.#after };
       const page = await askTable<Page<Row>>(hub, this.#machine, "list", argument);
@@ -102,11 +102,11 @@ const tallyOf = {
 
 /** The tallies of one group. */
 export class Tallies {
-  readonly #hub: Asked;
+  readonly #hub: TallySource;
   readonly #tables: readonly Pick<Tally<unknown>, "count">[];
   #counting: Promise<readonly Count[]> | undefined;
 
-  constructor(hub: Asked) {
+  constructor(hub: TallySource) {
     this.#hub = hub;
     this.#tables = Object.entries(tallyOf).flatMap(([kind, make]) =>
       statesOf(hub, kind).map((machine) => make(machine)),

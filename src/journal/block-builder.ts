@@ -5,12 +5,12 @@ import type { Checksum } from "../core/checksum.ts";
 import { limits } from "../core/limits.ts";
 import { runHeaderBytes } from "./body.ts";
 import { alignToSector, blockHeaderBytes, sealBlock, type BlockHeader } from "./format.ts";
-import type { Group } from "./group.ts";
+import type { JournalGroup } from "./group.ts";
 import type { Segment } from "./segment.ts";
 
 /** Consecutive records of one group in the current block. */
 export interface BuiltRun {
-  readonly group: Group;
+  readonly group: JournalGroup;
   readonly first: number;
   /** Copied forward from an older segment, with the original numbers. */
   readonly copied: boolean;
@@ -45,11 +45,11 @@ export class BlockBuilder {
   }
 
   /** Whether a record of this length fits, even if it begins a run. */
-  fits(group: Group, recordBytes: number): boolean {
+  fits(group: JournalGroup, recordBytes: number): boolean {
     return this.byteLength + runHeaderBytes(group) + 4 + recordBytes <= this.#bytesMax;
   }
 
-  add(group: Group, number: number, copied: boolean, record: Encoded, recordBytes: number): void {
+  add(group: JournalGroup, number: number, copied: boolean, record: Encoded, recordBytes: number): void {
     const run = this.#runFor(group, number, copied);
     run.count += 1;
     run.byteLength += 4 + recordBytes;
@@ -95,7 +95,7 @@ export class BlockBuilder {
     this.runs = [];
   }
 
-  #runFor(group: Group, number: number, copied: boolean): BuiltRun {
+  #runFor(group: JournalGroup, number: number, copied: boolean): BuiltRun {
     const open = this.runs.at(-1);
     if (open !== undefined && open.group === group && open.copied === copied) {
       if (open.first + open.count === number) return open;

@@ -6,12 +6,12 @@ import { limits } from "../core/limits.ts";
 import { recordsOf, type NumberedRecord } from "./body.ts";
 import { DiskError } from "./disk.ts";
 import { examineBlock } from "./format.ts";
-import type { Group } from "./group.ts";
+import type { JournalGroup } from "./group.ts";
 import type { BlockPlace, RunPlace } from "./run-index.ts";
 import type { Segment } from "./segment.ts";
 
 /** A group's records right after recovery has checked all blocks. Reads only the runs, not whole blocks that many groups share. */
-export function* recoveredRecords(group: Group, from: number): Generator<Uint8Array> {
+export function* recoveredRecords(group: JournalGroup, from: number): Generator<Uint8Array> {
   for (const { block, ...run } of group.index.from(from)) {
     const bytes = read(block.segment, block.at + run.at, run.byteLength);
     for (const record of recordsOf(bytes, run.base, Math.max(run.first, from), run.last)) yield record.bytes;

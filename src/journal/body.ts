@@ -5,7 +5,7 @@ import type { GroupName, RecordNumber } from "../core/ids.ts";
 import { encodeText } from "../core/text.ts";
 import { boolean, decode, encode, list, struct, uint32, uint53, type Layout } from "../log/layout.ts";
 import { blockHeaderBytes, type BlockHeader } from "./format.ts";
-import type { Group } from "./group.ts";
+import type { JournalGroup } from "./group.ts";
 
 /** The header before a run's records. */
 interface RunHeader {
@@ -53,12 +53,12 @@ const directoryLine = struct<DirectoryLine>({ name, damaged: boolean, needed: ui
 const directoryLayout = list(directoryLine, 0xffff_ffff, uint32);
 
 /** Bytes before the first record of a run of this group, and of its line in a directory. */
-export function runHeaderBytes(group: Group): number {
+export function runHeaderBytes(group: JournalGroup): number {
   return group.name.length + 18;
 }
 
 /** A directory of all groups with records, as of the end of the block that is being written. */
-export function encodeDirectory(groups: Iterable<Group>): Uint8Array {
+export function encodeDirectory(groups: Iterable<JournalGroup>): Uint8Array {
   const lines = [...groups].filter(({ written }) => written > 0);
   return encode(
     directoryLayout,

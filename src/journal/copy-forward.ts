@@ -4,7 +4,7 @@ import { limits } from "../core/limits.ts";
 import type { Steps } from "../core/steps.ts";
 import { BlockReader } from "./block-reader.ts";
 import type { NumberedRecord } from "./body.ts";
-import type { Group } from "./group.ts";
+import type { JournalGroup } from "./group.ts";
 import type { RunPlace } from "./run-index.ts";
 import type { Segment } from "./segment.ts";
 
@@ -23,10 +23,10 @@ export function isWorthCopying(segment: Segment, roomBytes: number): boolean {
  */
 export function* copyingForward(
   segment: Segment,
-  groups: Iterable<Group>,
+  groups: Iterable<JournalGroup>,
   checksum: Checksum,
   bytesMax: number,
-  copy: (group: Group, record: NumberedRecord) => void,
+  copy: (group: JournalGroup, record: NumberedRecord) => void,
 ): Steps<void> {
   // Copy a segment only once: then its records exist elsewhere. If one can't be read, another attempt won't help.
   segment.copiedForward = true;
@@ -49,9 +49,9 @@ export function* copyingForward(
 
 function* neededRecords(
   segment: Segment,
-  groups: Iterable<Group>,
+  groups: Iterable<JournalGroup>,
   reader: BlockReader,
-): Generator<{ readonly group: Group; readonly run: RunPlace; readonly record: NumberedRecord }> {
+): Generator<{ readonly group: JournalGroup; readonly run: RunPlace; readonly record: NumberedRecord }> {
   for (const group of groups) {
     for (const run of group.index.within(segment)) {
       for (const record of reader.records(run, group.needed)) yield { group, run, record };

@@ -19,13 +19,13 @@ import {
   temporaryFileName,
 } from "./format.ts";
 import { BlockBuilder } from "./block-builder.ts";
-import { Group } from "./group.ts";
+import { JournalGroup } from "./group.ts";
 
 const id = Uint8Array.from({ length: 16 }, (_, at) => at);
 
 /** A complete block of one group's records. */
 function block(segment: number, number: number, records: readonly Uint8Array[]): Uint8Array {
-  const group = new Group(groupName("a"));
+  const group = new JournalGroup(groupName("a"));
   const gather = new BlockBuilder(64 * 1024);
   for (const [at, record] of records.entries()) {
     gather.add(group, at + 1, false, { head: record, tail: [] }, record.byteLength);
@@ -162,7 +162,7 @@ describe("checksums", () => {
 
 describe("the contents of a block", () => {
   const text = fc.uint8Array({ maxLength: 40 });
-  const groups = ["a", "b", "a-long-group-name.0123456789"].map((name) => new Group(groupName(name)));
+  const groups = ["a", "b", "a-long-group-name.0123456789"].map((name) => new JournalGroup(groupName(name)));
   const append = fc.record({ group: fc.nat(groups.length - 1), copied: fc.boolean(), record: text });
 
   it("are the same after encoding and decoding", () => {
@@ -172,7 +172,7 @@ describe("the contents of a block", () => {
         fc.boolean(),
         (appends, withDirectory) => {
           const gather = new BlockBuilder(64 * 1024);
-          const numbers = new Map<Group, number>();
+          const numbers = new Map<JournalGroup, number>();
           const expected: string[] = [];
           for (const { group: which, copied, record } of appends) {
             const group = groups[which]!;
@@ -219,7 +219,7 @@ describe("the contents of a block", () => {
 
   it("have one run for consecutive records of a group", () => {
     const gather = new BlockBuilder(4096);
-    const [a, b] = groups as [Group, Group];
+    const [a, b] = groups as [JournalGroup, JournalGroup];
     const record = { head: Uint8Array.of(1), tail: [] };
     for (const [group, number] of [
       [a, 1],
@@ -237,7 +237,7 @@ describe("the contents of a block", () => {
 
   it("have no data of the previous block in a reused buffer", () => {
     const gather = new BlockBuilder(64 * 1024);
-    const [a] = groups as [Group];
+    const [a] = groups as [JournalGroup];
     gather.add(a, 1, false, { head: new Uint8Array(9000).fill(7), tail: [] }, 9000);
     gather.finish(undefined);
     gather.clear();

@@ -2,7 +2,7 @@ import { groupName, type GroupName } from "../core/ids.ts";
 import { RunIndex } from "./run-index.ts";
 
 /** The journal's data about one group. */
-export class Group {
+export class JournalGroup {
   readonly name: GroupName;
   readonly index: RunIndex = new RunIndex();
   // Invariant: needed − 1 <= durable <= written <= last.

@@ -11,7 +11,7 @@ import { copyingForward, isWorthCopying } from "./copy-forward.ts";
 import type { Disk } from "./disk.ts";
 import { blockHeaderBytes, journalIdBytes } from "./format.ts";
 import { BlockBuilder, type BuiltRun } from "./block-builder.ts";
-import { Group } from "./group.ts";
+import { JournalGroup } from "./group.ts";
 import { inspectJournal, type JournalReport } from "./inspect.ts";
 import { BlockReader, recoveredRecords } from "./block-reader.ts";
 import type { SegmentStore } from "./segments.ts";
@@ -67,7 +67,7 @@ export interface JournalStatus {
 
 export class Journal {
   readonly #o: Required<JournalOptions>;
-  readonly #groups: Map<GroupName, Group>;
+  readonly #groups: Map<GroupName, JournalGroup>;
   /** Groups whose names are lost: any unknown name may be one of them. */
   readonly #groupsLost: number;
   readonly #store: SegmentStore;
@@ -240,15 +240,15 @@ export class Journal {
     this.#closeIfIdle();
   }
 
-  #newGroup(name: GroupName): Group {
+  #newGroup(name: GroupName): JournalGroup {
     assert(this.#groupsLost === 0, "J8: an unknown group appends nothing while groups are lost");
-    const group = new Group(name);
+    const group = new JournalGroup(name);
     this.#groups.set(name, group);
     return group;
   }
 
   /** Adds a record to the last block, or to a new one if it does not fit. */
-  #add(group: Group, number: number, copied: boolean, record: Encoded): void {
+  #add(group: JournalGroup, number: number, copied: boolean, record: Encoded): void {
     let recordBytes = record.head.length;
     for (const part of record.tail) recordBytes += part.length;
     assert(
@@ -391,7 +391,7 @@ export class Journal {
     const segment = kept.find((one) => one !== active && isWorthCopying(one, room));
     if (segment === undefined) return;
     const bytesMax = Math.min(limits.pieceBytesMax, this.#o.blockBytesMax);
-    const copy = (group: Group, { number, bytes }: NumberedRecord): void =>
+    const copy = (group: JournalGroup, { number, bytes }: NumberedRecord): void =>
       this.#add(group, number, true, { head: bytes, tail: [] });
     this.#copying = copyingForward(segment, this.#groups.values(), this.#o.checksum, bytesMax, copy);
     this.#copyPiece();

@@ -6,7 +6,7 @@ import type { Segment } from "./segment.ts";
  * A place without a valid block. A block is written only after the one before it was synced, so only the last one can be
  * unsynced. So a place is `torn` if no block number is missing after it, and `corrupt` otherwise.
  */
-export interface Finding {
+export interface BadBlock {
   readonly segment: Segment;
   readonly offset: number;
   readonly decision: "torn" | "corrupt";
@@ -17,11 +17,11 @@ export interface OrderedBlocks {
   readonly blocks: readonly BlockScan[];
   /** Positions in `blocks` before which block numbers are missing. */
   readonly gaps: readonly number[];
-  readonly findings: readonly Finding[];
+  readonly findings: readonly BadBlock[];
 }
 
 /** A place without a valid block. Only the next valid block tells what it means. */
-interface InvalidPlace extends Omit<Finding, "decision"> {
+interface InvalidPlace extends Omit<BadBlock, "decision"> {
   readonly isBlank: boolean;
   /** Rises with each segment that is missing before this one. */
   readonly segmentsMissing: number;
@@ -31,7 +31,7 @@ interface InvalidPlace extends Omit<Finding, "decision"> {
 export function orderBlocks(scans: readonly SegmentScan[]): OrderedBlocks {
   const blocks: BlockScan[] = [];
   const gaps: number[] = [];
-  const findings: Finding[] = [];
+  const findings: BadBlock[] = [];
   let unclear: InvalidPlace[] = [];
   for (const [position, { segment, entries }] of scans.entries()) {
     const segmentsMissing = segment.number - position;

@@ -2,14 +2,14 @@
 import type { Checksum } from "../core/checksum.ts";
 import type { GroupName } from "../core/ids.ts";
 import type { Disk } from "./disk.ts";
-import { Group } from "./group.ts";
+import { JournalGroup } from "./group.ts";
 import { orderBlocks, type OrderedBlocks } from "./order-blocks.ts";
 import { scanSegments, type SegmentScan } from "./scan.ts";
 
 export interface RecoveredJournal extends OrderedBlocks {
   /** In order of their numbers, with open files. */
   readonly scans: readonly SegmentScan[];
-  readonly groups: Map<GroupName, Group>;
+  readonly groups: Map<GroupName, JournalGroup>;
   /** Groups that the journal once had, but whose names are lost. */
   readonly groupsLost: number;
 }
@@ -26,11 +26,11 @@ export function recoverJournal(
 ): RecoveredJournal {
   const scans = scanSegments(disk, id, checksum, fromSegment);
   const found = orderBlocks(scans);
-  const groups = new Map<GroupName, Group>();
+  const groups = new Map<GroupName, JournalGroup>();
   /** For each group, the position of the last block that proves its last record number. */
-  const told = new Map<Group, number>();
-  const groupUpTo = (name: GroupName, last: number): Group => {
-    const group = groups.get(name) ?? new Group(name);
+  const told = new Map<JournalGroup, number>();
+  const groupUpTo = (name: GroupName, last: number): JournalGroup => {
+    const group = groups.get(name) ?? new JournalGroup(name);
     groups.set(name, group);
     group.last = Math.max(group.last, last);
     group.written = group.last;

@@ -6,7 +6,7 @@ import { encodeDirectory, recordsOf } from "./body.ts";
 import { isDiskFull } from "./disk.ts";
 import { isTemporaryName } from "./format.ts";
 import { BlockBuilder } from "./block-builder.ts";
-import type { Group } from "./group.ts";
+import type { JournalGroup } from "./group.ts";
 import { recoverJournal, type RecoveredJournal } from "./recovery.ts";
 import type { BlockScan } from "./scan.ts";
 import { SegmentStore, type SegmentStoreOptions } from "./segments.ts";
@@ -18,7 +18,7 @@ export interface StartOptions extends SegmentStoreOptions {
 
 export interface StartedJournal {
   readonly store: SegmentStore;
-  readonly groups: Map<GroupName, Group>;
+  readonly groups: Map<GroupName, JournalGroup>;
   readonly groupsLost: number;
   readonly blockNumber: number;
 }
@@ -73,7 +73,7 @@ function refuseIfLost(found: RecoveredJournal): void {
 }
 
 /** Copies the last valid block's records. After a failed sync they may be only in the page cache, and no later sync writes them. */
-function copyBlock(block: BlockScan, groups: Map<GroupName, Group>, builder: BlockBuilder): void {
+function copyBlock(block: BlockScan, groups: Map<GroupName, JournalGroup>, builder: BlockBuilder): void {
   for (const run of block.body.runs) {
     const bytes = new Uint8Array(run.byteLength);
     block.segment.file.read(block.offset + run.at, bytes);

@@ -32,7 +32,7 @@ import {
   uint53,
   uint8,
   union,
-  type Fields,
+  type FieldLayouts,
   type FieldWriter,
   type Layout,
 } from "./layout.ts";
@@ -97,7 +97,7 @@ export const quorums: Layout<QuorumSizes | undefined> = {
 
 type Founders = Pick<Members, "voters" | "outgoing" | "learners">;
 
-const founders: Fields<Founders> = {
+const founders: FieldLayouts<Founders> = {
   voters: agents(limits.votersMax),
   outgoing: agents(limits.votersMax),
   learners: agents(limits.learnersMax),

@@ -135,12 +135,12 @@ export function pair<T>(layout: Layout<T>): Layout<readonly [T, T]> {
   };
 }
 
-export type Fields<T> = {
+export type FieldLayouts<T> = {
   readonly [K in keyof T]-?: Layout<object extends Pick<T, K> ? T[K] | undefined : T[K]>;
 };
 
 /** The fields in the order in which they are given. */
-export function struct<T extends object>(fields: Fields<NoInfer<T>>): Layout<T> {
+export function struct<T extends object>(fields: FieldLayouts<NoInfer<T>>): Layout<T> {
   const layouts = Object.entries(fields) as [keyof T, Layout<T[keyof T] | undefined>][];
   return {
     write(value, head, tail) {

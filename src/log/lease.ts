@@ -61,7 +61,7 @@ export interface Pledge {
   readonly duration: Micros;
 }
 
-export interface Lease {
+export interface ReadLease {
   /** When each of the last rounds was sent, by `round % roundsMax`. */
   readonly leftAt: Now[];
   /** The leader has asked a successor to campaign, so pledges may be broken. */

@@ -25,7 +25,7 @@ import {
 } from "../core/index.ts";
 import { Configurations } from "./configurations.ts";
 import { LeaderClock } from "./leader-clock.ts";
-import type { Lease } from "./lease.ts";
+import type { ReadLease } from "./lease.ts";
 import { MemberState } from "./member-state.ts";
 import type {
   Append,
@@ -151,7 +151,7 @@ export class LeaderState {
   readonly clock: LeaderClock;
   /** The highest priority among the other available voters at the last beat. */
   nextPriority = 0;
-  readonly lease: Lease = { leftAt: [], isRevoked: false };
+  readonly lease: ReadLease = { leftAt: [], isRevoked: false };
   transfer: Transfer | undefined;
   /** Its removal is committed, and it has tried to transfer leadership. */
   isSteppingDown = false;

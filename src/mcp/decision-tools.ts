@@ -8,13 +8,13 @@ import { NothingDone } from "../faces/gate-hold.ts";
 import type { MotionState } from "../faces/motion-face.ts";
 import { typedBallot } from "../faces/typed-ballot.ts";
 import type { Json } from "../state/index.ts";
-import { type OpenGate, type Session, ttlMs } from "./session.ts";
+import { type OpenGate, type ToolSession, ttlMs } from "./session.ts";
 import { text, tool, type Tool, type ToolContext } from "./tool.ts";
 import { oneLine } from "../platform/one-line.ts";
 
 /** Resolves to the gate once the model may act, or to the reason why it may not. The action lasts until `end`. */
 function begin(
-  session: Session,
+  session: ToolSession,
   name: string,
   args: Json,
   { waitMs, cancelled }: ToolContext,

@@ -5,7 +5,7 @@ import type { ToolContext } from "./tool.ts";
 /** A model that does not ask again within this time loses its place. */
 const keptMs = 60_000;
 
-interface Place<Held> {
+interface PendingGrant<Held> {
   readonly granted: Promise<Held>;
   readonly leave: () => void;
   /** The calls that wait now. Only the last one may give up the place. */
@@ -14,7 +14,7 @@ interface Place<Held> {
 }
 
 export class Line<Held extends Lease> {
-  readonly #places = new Map<string, Place<Held>>();
+  readonly #places = new Map<string, PendingGrant<Held>>();
 
   has(key: string): boolean {
     return this.#places.has(key);
@@ -59,11 +59,11 @@ export class Line<Held extends Lease> {
   }
 
   /** False if the place was removed before: its lease may be in use, and the key may have a new place. */
-  #remove(key: string, place: Place<Held>): boolean {
+  #remove(key: string, place: PendingGrant<Held>): boolean {
     return this.#places.get(key) === place && this.#places.delete(key);
   }
 
-  #join(key: string, acquire: (signal: AbortSignal) => Promise<Held>): Place<Held> {
+  #join(key: string, acquire: (signal: AbortSignal) => Promise<Held>): PendingGrant<Held> {
     const left = new AbortController();
     const granted = acquire(left.signal);
     // The next call, if any, gets the error.
@@ -74,7 +74,7 @@ export class Line<Held extends Lease> {
       left.abort();
       granted.then(async (held) => held.release()).catch(() => {});
     };
-    const place: Place<Held> = { granted, leave, calls: 0 };
+    const place: PendingGrant<Held> = { granted, leave, calls: 0 };
     this.#places.set(key, place);
     return place;
   }

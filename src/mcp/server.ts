@@ -10,7 +10,7 @@ import { programVersion } from "../platform/program-version.ts";
 import { Timer } from "../platform/timer.ts";
 import { gateTools, voteTools } from "./decision-tools.ts";
 import { McpServer, serveStdio } from "./sdk.ts";
-import { type Open, Session } from "./session.ts";
+import { type Open, ToolSession } from "./session.ts";
 import type { Tool } from "./tool.ts";
 import { workTools } from "./work-tools.ts";
 import { processExists } from "../platform/process-exists.ts";
@@ -31,14 +31,14 @@ const instructions =
   "Other agents work on this project at the same time. Call who before you plan, and take_area before you edit. If an area is taken, tell the user by whom, and choose other work.";
 
 /** A host may exit without closing our stdin, so we also poll for the parent process. */
-const parentLookMs = 1000;
+const parentCheckMs = 1000;
 /** If a call takes this long, its agent may have died. */
 const restartAfterMs = 1000;
 
 /** Runs the calls of one model. Connects only at the first call, so that listing the tools is fast. */
-export class Caller {
+export class ToolRunner {
   readonly #options: McpOptions;
-  #session: Promise<Session> | undefined;
+  #session: Promise<ToolSession> | undefined;
   #id: string | undefined;
   #idle: Timer | undefined;
   /** What the model has lost and has not been told about yet. */
@@ -119,13 +119,13 @@ export class Caller {
     const timer: Timer = (this.#idle = new Timer(afterMs, () => void look(timer)));
   }
 
-  async #open(): Promise<Session> {
+  async #open(): Promise<ToolSession> {
     const { open, kind } = this.#options;
     // Codex sends the session id with each call; Claude Code sets it in the environment.
     const inClaude = kind === "claude" ? process.env["CLAUDE_CODE_SESSION_ID"] : undefined;
     const id = (this.#id ??= inClaude ?? randomUUID());
     const pid = inClaude === undefined ? undefined : process.ppid;
-    const opening = (this.#session ??= Session.open(open, { kind, id, side: "server", pid }));
+    const opening = (this.#session ??= ToolSession.open(open, { kind, id, side: "server", pid }));
     const session = await opening.catch(async (error: unknown) => {
       if (this.#session === opening) this.#session = undefined;
       throw error;
@@ -161,7 +161,7 @@ function schemaOf({ input }: Tool) {
 
 /** Resolves once the host is gone or `signal` aborts, and everything is released. */
 export async function serveMcp(options: McpOptions): Promise<void> {
-  const caller = new Caller(options);
+  const caller = new ToolRunner(options);
   const tools = [...workTools, ...gateTools, ...(options.hasVotes ? voteTools : [])];
   const handle = serveStdio(() => {
     const server = new McpServer({ name: "quorate", version: programVersion }, { instructions });
@@ -198,7 +198,7 @@ function hostGone(signal: AbortSignal): Promise<void> {
     const looking = setInterval(
       // On Windows a process keeps the id of a parent that has ended.
       () => (processExists(parent) && process.ppid === parent ? undefined : end()),
-      parentLookMs,
+      parentCheckMs,
     );
     process.stdin.once("end", end).once("close", end);
     // Without this listener the process would exit at once, and its leases would stay until they expire.

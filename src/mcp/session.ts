@@ -29,7 +29,7 @@ interface HeldName {
   readonly areas: AreaFace;
 }
 
-export class Session {
+export class ToolSession {
   readonly name: string;
   readonly state: Faces<StandardState>;
   /** By the request that took them. */
@@ -56,7 +56,7 @@ export class Session {
     this.#connections = connections;
   }
 
-  static async open(open: Open, id: SessionId): Promise<Session> {
+  static async open(open: Open, id: SessionId): Promise<ToolSession> {
     const logs = new Map<string, Awaited<ReturnType<Open>>>();
     const logOf = async (name: string): Promise<Log<StandardState>> => {
       if (!logs.has(name)) logs.set(name, await open(name));
@@ -72,7 +72,7 @@ export class Session {
           return tried.kind === "held" ? { lease: tried.lease, key, areas } : undefined;
         },
       });
-      return new Session(name, await logOf(name), held, [...logs.values()].toReversed());
+      return new ToolSession(name, await logOf(name), held, [...logs.values()].toReversed());
     } catch (error) {
       await Promise.all(Array.from(logs.values(), async (each) => each[Symbol.asyncDispose]()));
       throw error;

@@ -1,11 +1,11 @@
 /** One row of the table of tools. */
 import * as v from "valibot";
 
-import type { Session } from "./session.ts";
+import type { ToolSession } from "./session.ts";
 import type { Worktree } from "../coding/worktree.ts";
 
 export interface ToolContext {
-  readonly session: Session;
+  readonly session: ToolSession;
   readonly tree: Worktree;
   /** How long a call may wait: hosts cut calls off after a minute or less. */
   readonly waitMs: number;

@@ -18,7 +18,7 @@ import { taskRequestId } from "../coding/task-id.ts";
 
 /** More would fill the model's context. */
 const linesMax = 60;
-const gitLookMs = 2000;
+const gitCheckMs = 2000;
 /** The model never gets this answer, so it must not be left with what the call took. */
 const wasCancelled = "Cancelled.";
 
@@ -82,7 +82,7 @@ export const workTools: readonly Tool[] = [
       const endEdits = async () => endCleanEdits(face, tree, await inTheWay());
       const acquire = async (signal: AbortSignal): Promise<AreaLease> => {
         // We are not notified of commits, so poll git.
-        const looking = setInterval(() => void endEdits().catch(() => {}), gitLookMs);
+        const looking = setInterval(() => void endEdits().catch(() => {}), gitCheckMs);
         return face.acquire(wanted, { ...options, signal }).finally(() => clearInterval(looking));
       };
       await endEdits();

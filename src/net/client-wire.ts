@@ -157,9 +157,9 @@ function isAgent(value: unknown): boolean {
 /** Why a request failed. Request number 0 stands for commands. */
 export const failures = ["unknownGroup", "overloaded", "closed"] as const;
 /** Or why the client's role does not allow it. Only groups with roles say that. */
-export type Failure = (typeof failures)[number] | { readonly denied: string };
+export type RequestFailure = (typeof failures)[number] | { readonly denied: string };
 const failureKind = oneOf("a failure", [...failures, "denied"] as const);
-export const failureLayout: Layout<Failure> = {
+export const failureLayout: Layout<RequestFailure> = {
   write(failure, head, pieces) {
     failureKind.write(typeof failure === "string" ? failure : "denied", head, pieces);
     if (typeof failure !== "string") head.text(failure.denied);

@@ -29,7 +29,7 @@ const keepAlive = {
 } as const;
 
 /** How to handle a connection that the peer dialled. */
-export interface Accepted {
+export interface InboundHandlers {
   readonly handler: ConnectionHandler;
   readonly source: FrameSource;
 }
@@ -115,7 +115,7 @@ export class Link {
   }
 
   /** The peer dialled. Its newest connection replaces an older one, which it has given up. */
-  accept(connection: Connection, role: PeerRole, version: WireVersion): Accepted {
+  accept(connection: Connection, role: PeerRole, version: WireVersion): InboundHandlers {
     const lane = this.#lanes[role];
     const before = lane.open;
     const handler = this.#opened(lane, role, connection, version);

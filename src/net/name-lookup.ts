@@ -5,11 +5,13 @@
 import { promises, type LookupAddress, type LookupOptions } from "node:dns";
 import type { LookupFunction } from "node:net";
 
-type Found = LookupAddress | LookupAddress[];
+type LookupResult = LookupAddress | LookupAddress[];
 
 /** For the `lookup` option of a socket. */
-export function inTurn(lookup: (host: string, options: LookupOptions) => Promise<Found>): LookupFunction {
-  const underWay = new Map<string, Promise<Found>>();
+export function inTurn(
+  lookup: (host: string, options: LookupOptions) => Promise<LookupResult>,
+): LookupFunction {
+  const underWay = new Map<string, Promise<LookupResult>>();
   let last: Promise<unknown> = Promise.resolve();
   return (host, options, done) => {
     const question = JSON.stringify([host, options]);

@@ -48,14 +48,14 @@ export type BackupAnswer =
   /** The agent could not write the snapshot. */
   | { readonly kind: "failed"; readonly why: string };
 
-type Answered<T> = Exclude<T, { readonly kind: "lost" }>;
+type NotLost<T> = Exclude<T, { readonly kind: "lost" }>;
 /** One form of an answer, without the kind that says which one it is. */
 type Form<T, Kind> = Omit<Extract<T, { readonly kind: Kind }>, "kind">;
 
 /** Who answers: the group's hub, or the client's connection. Only the hub also answers callers in the agent's process. */
 type Answerer = "hub" | "connection";
 
-interface Row<Question, Answer, By extends Answerer = "hub"> {
+interface RequestRow<Question, Answer, By extends Answerer = "hub"> {
   /** The frame kinds of question and answer. They are on the wire: never change one. */
   readonly frames: readonly [number, number];
   /** The wire version that added them. Default: 1. */
@@ -71,30 +71,34 @@ interface Row<Question, Answer, By extends Answerer = "hub"> {
   readonly answer: Layout<Answer>;
 }
 
-interface Table {
-  query: Row<{ readonly question: Uint8Array; readonly at: ReadAt }, Answered<QueryResult>>;
-  changes: Row<{ readonly filter: Uint8Array; readonly from: number }, Changes>;
-  entries: Row<{ readonly from: number }, Answered<EntriesResult>>;
-  certificate: Row<{ readonly index: number }, CertificateAnswer>;
-  campaign: Row<undefined, Answered<CampaignResult>>;
-  order: Row<Order, OrderResult>;
+interface RequestTable {
+  query: RequestRow<{ readonly question: Uint8Array; readonly at: ReadAt }, NotLost<QueryResult>>;
+  changes: RequestRow<{ readonly filter: Uint8Array; readonly from: number }, Changes>;
+  entries: RequestRow<{ readonly from: number }, NotLost<EntriesResult>>;
+  certificate: RequestRow<{ readonly index: number }, CertificateAnswer>;
+  campaign: RequestRow<undefined, NotLost<CampaignResult>>;
+  order: RequestRow<Order, OrderResult>;
   /** True: also subscribe to status changes. */
-  status: Row<boolean, StatusReport, "connection">;
-  backup: Row<ReadAt, BackupAnswer, "connection">;
+  status: RequestRow<boolean, StatusReport, "connection">;
+  backup: RequestRow<ReadAt, BackupAnswer, "connection">;
   /** A piece of the backup that this connection opened last. Null: the backup is closed, or the piece is damaged. */
-  backupPiece: Row<number, SnapshotPiece | null, "connection">;
+  backupPiece: RequestRow<number, SnapshotPiece | null, "connection">;
   /** Not about a group. */
-  fleet: Row<FleetRequest, FleetAnswer, "connection">;
+  fleet: RequestRow<FleetRequest, FleetAnswer, "connection">;
 }
 
 /** Also the name of the frame that asks; the answer's frame has `Answer` behind it. */
-export type RequestKind = keyof Table;
+export type RequestKind = keyof RequestTable;
 export type HubRequest = {
-  [Kind in RequestKind]: Table[Kind]["by"] extends "hub" ? Kind : never;
+  [Kind in RequestKind]: RequestTable[Kind]["by"] extends "hub" ? Kind : never;
 }[RequestKind];
-export type Questions = { readonly [Kind in RequestKind]: ReturnType<Table[Kind]["question"]["read"]> };
-export type Answers = { readonly [Kind in RequestKind]: ReturnType<Table[Kind]["answer"]["read"]> };
-type Requests = { readonly [Kind in RequestKind]: Row<Questions[Kind], Answers[Kind], Table[Kind]["by"]> };
+export type Questions = {
+  readonly [Kind in RequestKind]: ReturnType<RequestTable[Kind]["question"]["read"]>;
+};
+export type Answers = { readonly [Kind in RequestKind]: ReturnType<RequestTable[Kind]["answer"]["read"]> };
+type Requests = {
+  readonly [Kind in RequestKind]: RequestRow<Questions[Kind], Answers[Kind], RequestTable[Kind]["by"]>;
+};
 
 /** Everything up to the end, without its length. */
 const rest: Layout<Uint8Array> = {

@@ -13,7 +13,7 @@ import { firstRulesOf } from "../files/cluster-id.ts";
 import type { Connection } from "./connection.ts";
 import { encodeFrame, hasFrame, type Frame, type OutgoingFrame } from "./frame.ts";
 import type { Hello } from "./handshake.ts";
-import { Link, type Accepted, type PeerRole } from "./link.ts";
+import { Link, type InboundHandlers, type PeerRole } from "./link.ts";
 import type { Logger } from "../platform/logger.ts";
 import type { PeerKeys } from "../files/peer-keys.ts";
 import type { Credentials } from "./tls/credentials.ts";
@@ -207,7 +207,7 @@ export class TcpNetwork implements Network {
   }
 
   /** A peer that dialled and was welcomed. */
-  accept(peer: string, role: PeerRole, connection: Connection, version: WireVersion): Accepted {
+  accept(peer: string, role: PeerRole, connection: Connection, version: WireVersion): InboundHandlers {
     const link = present(this.#links.get(peer), "a peer is checked before it is welcomed");
     return link.accept(connection, role, version);
   }

@@ -9,7 +9,7 @@ import { freePort, until } from "../../test/support/runtime.ts";
 import { QuorateError } from "../core/errors.ts";
 import type { AgentId } from "../core/ids.ts";
 import { parseAddress } from "../platform/address.ts";
-import { Whereabouts } from "./whereabouts.ts";
+import { PeerLocator } from "./whereabouts.ts";
 
 const at = (port: number) => parseAddress(`127.0.0.1:${port}`);
 const other = "agent_2" as AgentId;
@@ -25,7 +25,7 @@ async function follower(
   id: string,
   peers: Readonly<Record<string, number>>,
   isImpostor = false,
-): Promise<{ agent: FakeAgent; whereabouts: Whereabouts }> {
+): Promise<{ agent: FakeAgent; locator: PeerLocator }> {
   const agent: FakeAgent = new FakeAgent(id, await freePort(), peers, testCluster, undefined, {
     key,
     events: {
@@ -33,11 +33,11 @@ async function follower(
       heard: () => {},
       linkChanged: (peer, up) => {
         agent.links.push(`${peer} ${up ? "up" : "down"}`);
-        whereabouts.linkChanged(peer, up);
+        locator.linkChanged(peer, up);
       },
     },
   });
-  const whereabouts = new Whereabouts({
+  const locator = new PeerLocator({
     self: agent.id,
     cluster: testCluster,
     network: agent.network,
@@ -47,26 +47,26 @@ async function follower(
         ? new QuorateError("DENIED", "It is somebody else.", { outcome: "notDone", hint: "" })
         : undefined,
   });
-  onTestFinished(() => whereabouts.close());
+  onTestFinished(() => locator.close());
   await agent.start();
-  return { agent, whereabouts };
+  return { agent, locator };
 }
 
 test("a peer that does not answer is found where somebody says that it is", async () => {
-  const { agent, whereabouts } = await follower("agent_1", { agent_2: await freePort() });
+  const { agent, locator } = await follower("agent_1", { agent_2: await freePort() });
   const moved = await aPeer(other, { agent_1: agent.port });
-  whereabouts.heard(other, at(await freePort()));
-  whereabouts.heard(other, at(moved.port));
+  locator.heard(other, at(await freePort()));
+  locator.heard(other, at(moved.port));
   await until(() => agent.links.includes("agent_2 up"), "they are linked");
   expect(agent.network.addressOf(other)).toBe(moved.address);
 });
 
 test("a peer stays where it answers, and is found at the other place once it does not", async () => {
   const before = await aPeer(other, { agent_1: 1 });
-  const { agent, whereabouts } = await follower("agent_1", { agent_2: before.port });
+  const { agent, locator } = await follower("agent_1", { agent_2: before.port });
   const after = await aPeer(other, { agent_1: agent.port });
   await until(() => agent.links.includes("agent_2 up"), "they are linked");
-  whereabouts.heard(other, at(after.port));
+  locator.heard(other, at(after.port));
   expect(agent.network.addressOf(other)).toBe(before.address);
   await before.close();
   await until(() => agent.network.addressOf(other) === after.address, "it is looked for there");
@@ -76,32 +76,32 @@ test("a peer stays where it answers, and is found at the other place once it doe
 
 test("an agent that shows another key is not accepted as the peer", async () => {
   const known = await freePort();
-  const { agent, whereabouts } = await follower("agent_1", { agent_2: known }, true);
+  const { agent, locator } = await follower("agent_1", { agent_2: known }, true);
   const impostor = await aPeer(other, { agent_1: agent.port });
-  whereabouts.heard(other, at(impostor.port));
+  locator.heard(other, at(impostor.port));
   await until(() => agent.notes.count("says that it is agent_2: It is somebody else.") > 0, "a complaint");
   expect(agent.network.addressOf(other)).toBe(`127.0.0.1:${known}`);
 });
 
 test("an agent that shows no key is not accepted as the peer", async () => {
-  const { agent, whereabouts } = await follower("agent_1", { agent_2: await freePort() });
+  const { agent, locator } = await follower("agent_1", { agent_2: await freePort() });
   const [silent, moved] = [
     await new FakeAgent(other, await freePort(), { agent_1: 1 }).start(),
     await aPeer(other, { agent_1: agent.port }),
   ];
-  whereabouts.heard(other, at(silent.port));
-  whereabouts.heard(other, at(moved.port));
+  locator.heard(other, at(silent.port));
+  locator.heard(other, at(moved.port));
   await until(() => agent.links.includes("agent_2 up"), "they are linked");
   expect(agent.network.addressOf(other)).toBe(moved.address);
 });
 
 test("two peers that have swapped addresses are both found", async () => {
   const [one, two] = [await freePort(), await freePort()];
-  const { agent, whereabouts } = await follower("agent_1", { agent_2: one, agent_3: two });
+  const { agent, locator } = await follower("agent_1", { agent_2: one, agent_3: two });
   await aPeer("agent_3", { agent_1: agent.port }, one);
   await aPeer("agent_2", { agent_1: agent.port }, two);
-  whereabouts.heard(other, at(two));
-  whereabouts.heard("agent_3" as AgentId, at(one));
+  locator.heard(other, at(two));
+  locator.heard("agent_3" as AgentId, at(one));
   await until(() => agent.links.length === 2, "both are linked");
   expect(agent.network.peers).toEqual([
     { id: "agent_2", address: `127.0.0.1:${two}` },
@@ -110,10 +110,10 @@ test("two peers that have swapped addresses are both found", async () => {
 });
 
 test("the new address of a peer that dials us is learned, and its link stays", async () => {
-  const { agent, whereabouts } = await follower("agent_3", { agent_2: await freePort() });
+  const { agent, locator } = await follower("agent_3", { agent_2: await freePort() });
   const moved = await aPeer(other, { agent_3: agent.port });
   await until(() => agent.links.includes("agent_2 up"), "they are linked");
-  whereabouts.heard(other, at(moved.port));
+  locator.heard(other, at(moved.port));
   await until(() => agent.network.addressOf(other) === moved.address, "its address is known");
   expect(agent.network.isUp(other)).toBe(true);
   expect(agent.links).toEqual(["agent_2 up"]);
@@ -121,9 +121,9 @@ test("the new address of a peer that dials us is learned, and its link stays", a
 
 test("the group's address for a peer is tried first, and the previous one is remembered", async () => {
   const port = await freePort();
-  const { agent, whereabouts } = await follower("agent_1", { agent_2: port });
+  const { agent, locator } = await follower("agent_1", { agent_2: port });
   const outdated = await freePort();
-  whereabouts.decided(other, at(outdated));
+  locator.decided(other, at(outdated));
   expect(agent.network.addressOf(other)).toBe(`127.0.0.1:${outdated}`);
   await aPeer(other, { agent_1: agent.port }, port);
   await until(() => agent.links.includes("agent_2 up"), "it is found where it was");
@@ -131,30 +131,30 @@ test("the group's address for a peer is tried first, and the previous one is rem
 
 test("a linked peer moves to the group's address only once it answers there", async () => {
   const inside = await aPeer(other, { agent_1: 1 });
-  const { agent, whereabouts } = await follower("agent_1", { agent_2: inside.port });
+  const { agent, locator } = await follower("agent_1", { agent_2: inside.port });
   await until(() => agent.links.includes("agent_2 up"), "they are linked");
   const outside = await freePort();
-  whereabouts.decided(other, at(outside));
+  locator.decided(other, at(outside));
   expect(agent.network.addressOf(other)).toBe(inside.address);
   await aPeer(other, { agent_1: agent.port }, outside);
-  whereabouts.decided(other, at(outside));
+  locator.decided(other, at(outside));
   await until(() => agent.network.addressOf(other) === `127.0.0.1:${outside}`, "it is told so");
   await until(() => agent.network.isUp(other), "and linked there");
 });
 
 /** Has `agent` look at these ports; the agents that it finds become its peers. */
-function seek(agent: FakeAgent, ports: readonly number[]): Whereabouts {
+function seek(agent: FakeAgent, ports: readonly number[]): PeerLocator {
   const { id: self, network, notes: logger } = agent;
-  const whereabouts = new Whereabouts({
+  const locator = new PeerLocator({
     self,
     cluster: testCluster,
     network,
     logger,
     objection: () => undefined,
   });
-  onTestFinished(() => whereabouts.close());
-  for (const port of ports) whereabouts.find(at(port));
-  return whereabouts;
+  onTestFinished(() => locator.close());
+  for (const port of ports) locator.find(at(port));
+  return locator;
 }
 
 test("agents that were given only addresses find each other, whichever starts first", async () => {

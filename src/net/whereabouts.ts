@@ -11,9 +11,9 @@ import { BackOff } from "../platform/back-off.ts";
 import { endsWithin } from "../platform/ends-within.ts";
 import type { Logger } from "../platform/logger.ts";
 import type { TcpNetwork } from "./tcp-network.ts";
-import { askWhoIsThere, type Asker } from "./who-is-there.ts";
+import { identifyPeer, type Asker } from "./who-is-there.ts";
 
-export interface WhereaboutsOptions extends Asker {
+export interface PeerLocatorOptions extends Asker {
   readonly network: TcpNetwork;
   /** Why this key is not accepted for this peer; undefined if it is. */
   readonly objection: (peer: AgentId, key: Uint8Array | undefined) => QuorateError | undefined;
@@ -26,7 +26,7 @@ const answerMsMax = 2000;
 const retryMs = { min: 1000, max: 30_000 };
 
 /** The reported addresses of one peer, other than the one that the network dials. */
-interface Search {
+interface PeerSearch {
   readonly places: Map<string, HostPort>;
   readonly backOff: BackOff;
   isUnderWay: boolean;
@@ -35,12 +35,12 @@ interface Search {
   complaint: string;
 }
 
-export class Whereabouts {
-  readonly #options: WhereaboutsOptions;
-  readonly #searches = new Map<AgentId, Search>();
+export class PeerLocator {
+  readonly #options: PeerLocatorOptions;
+  readonly #searches = new Map<AgentId, PeerSearch>();
   readonly #end = new AbortController();
 
-  constructor(options: WhereaboutsOptions) {
+  constructor(options: PeerLocatorOptions) {
     this.#options = options;
   }
 
@@ -168,8 +168,8 @@ export class Whereabouts {
     return !(told instanceof QuorateError) && told.agent === peer && this.#hasShown(peer, told.key, at);
   }
 
-  async #ask(at: HostPort, withinMs: number): ReturnType<typeof askWhoIsThere> {
-    return askWhoIsThere(this.#options, at, "", endsWithin(this.#end.signal, withinMs));
+  async #ask(at: HostPort, withinMs: number): ReturnType<typeof identifyPeer> {
+    return identifyPeer(this.#options, at, "", endsWithin(this.#end.signal, withinMs));
   }
 
   #hasShown(peer: AgentId, key: Uint8Array | undefined, at: HostPort): boolean {

@@ -16,7 +16,7 @@ export interface Asker {
 }
 
 /** `expected`: the agent that should be there; empty: any. Resolves to the reason if it does not answer, or once `signal` aborts. */
-export async function askWhoIsThere(
+export async function identifyPeer(
   { self, cluster, credentials }: Asker,
   to: HostPort,
   expected: AgentId | "",
@@ -50,7 +50,7 @@ export async function askForKeys(
 ): Promise<ReadonlyMap<AgentId, Uint8Array>> {
   const keys = new Map<AgentId, Uint8Array>();
   const ask = async ([id, address]: readonly [AgentId, Address]): Promise<void> => {
-    const told = await askWhoIsThere(asker, dialAddress(address, `address of ${id}`), id);
+    const told = await identifyPeer(asker, dialAddress(address, `address of ${id}`), id);
     if ("key" in told) keys.set(id, told.key);
   };
   await Promise.all([...agents].map(ask));

@@ -1,7 +1,7 @@
 /** The agents of one moment in a ring, with their links and the messages on their way. */
 import { html } from "./html.js";
 
-/** @typedef {import("../simulator/stories/index.js").AgentView} AgentView */
+/** @typedef {import("../simulator/stories/index.js").AgentFrame} AgentView */
 /** @typedef {import("../simulator/stories/index.js").Film} Film */
 /** @typedef {readonly [x: number, y: number]} Point */
 

@@ -102,7 +102,7 @@ class Picture {
     return top + (this.names.indexOf(name) + 0.5) * this.rowHeight;
   }
 
-  /** One bar for each stretch with the same role and term. @param {string} name @param {readonly import("../simulator/stories/index.js").AgentView[]} views @param {number} until */
+  /** One bar for each stretch with the same role and term. @param {string} name @param {readonly import("../simulator/stories/index.js").AgentFrame[]} views @param {number} until */
   row(name, views, until) {
     const starts = views.filter((view, at) =>
       ["condition", "role", "term"].some(

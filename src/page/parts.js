@@ -61,7 +61,7 @@ export function button(label, about, question, look = "") {
   </button>`;
 }
 
-/** @template Row @param {import("../http/overview-route.ts").Part<Row>} part @param {(row: Row) => unknown} draw */
+/** @template Row @param {import("../http/overview-route.ts").ListHead<Row>} part @param {(row: Row) => unknown} draw */
 export function list({ rows, total }, draw) {
   if (total === 0) return undefined;
   const more = () => {

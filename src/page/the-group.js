@@ -15,7 +15,7 @@ export function sentence({ what, toDo = "" }) {
   return html`${text(what)}. ${text(toDo)}`;
 }
 
-/** @param {import("../http/group-health.ts").Health} health */
+/** @param {import("../http/group-health.ts").HealthReport} health */
 function report({ leader, members, findings }) {
   const rows = members.map(
     ({ id, role, behind, disk }) =>

@@ -5,12 +5,12 @@
  */
 import { equalBytes, type RecordNumber, type Sequence } from "../core/index.ts";
 import { reportConflictingVotes, sendConflictingPrePrepare } from "./equivocation.ts";
-import type { Commit, Decision, Place, Prepare, SequenceVote } from "./messages.ts";
+import type { Commit, Decision, ReplicaIndex, Prepare, SequenceVote } from "./messages.ts";
 import { persist } from "./records.ts";
 import type { Slot } from "./slots.ts";
 import { primaryOf, type PbftState } from "./state.ts";
 
-export function receivePrepare(state: PbftState, from: Place, message: Prepare): void {
+export function receivePrepare(state: PbftState, from: ReplicaIndex, message: Prepare): void {
   const { view, sequence } = message;
   // The primary's vote is its pre-prepare, so it can't vote again with a prepare (B4).
   if (!state.isInWindow(sequence) || primaryOf(state, view) === from) return;
@@ -19,12 +19,12 @@ export function receivePrepare(state: PbftState, from: Place, message: Prepare):
   checkPrepared(state, slot);
 }
 
-export function receiveCommit(state: PbftState, from: Place, message: Commit): void {
+export function receiveCommit(state: PbftState, from: ReplicaIndex, message: Commit): void {
   if (state.isInWindow(message.sequence)) checkDecided(state, takeVote(state, from, message));
 }
 
 /** Counts a vote, and reports a member that has voted for another batch. */
-function takeVote(state: PbftState, from: Place, message: Prepare | Commit): Slot {
+function takeVote(state: PbftState, from: ReplicaIndex, message: Prepare | Commit): Slot {
   const { kind, view, sequence, digest, signature } = message;
   const slot = state.slot(sequence);
   const vote = { view, digest, signature, isChecked: false };
@@ -112,7 +112,7 @@ export function isSignedBy(
   { members }: Pick<PbftState, "members">,
   signatures: Decision["commits"],
   needed: number,
-  isRight: (place: Place, signature: Uint8Array) => boolean,
+  isRight: (place: ReplicaIndex, signature: Uint8Array) => boolean,
 ): boolean {
   const places = new Set(signatures.map(({ place }) => place));
   if (places.size !== signatures.length || places.size < needed) return false;

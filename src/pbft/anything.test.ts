@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Sequence, Term } from "../core/index.ts";
 import { nullBatch } from "./batches.ts";
-import type { Batch, Place } from "./messages.ts";
+import type { Batch, ReplicaIndex } from "./messages.ts";
 import { TestMember, type AnyMessage } from "./test-member.ts";
 import { promisesOf } from "./test-promises.ts";
 import { status } from "./test-messages.ts";
@@ -22,7 +22,7 @@ const step = fc.record({
 });
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
-const liars: readonly Place[] = [0, 2, 3];
+const liars: readonly ReplicaIndex[] = [0, 2, 3];
 
 /** What the faulty peer of a step sends about its batch. */
 const lies: readonly ((member: TestMember, batch: Batch, step: Step) => AnyMessage)[] = [
@@ -59,7 +59,7 @@ const lies: readonly ((member: TestMember, batch: Batch, step: Step) => AnyMessa
 /** A view change with the batch prepared in the previous view. */
 function viewChange(
   { messages }: TestMember,
-  place: Place,
+  place: ReplicaIndex,
   batch: Batch,
   one: Step,
 ): ReturnType<typeof messages.viewChange> {

@@ -18,7 +18,7 @@ import {
   type Sequence,
   type Term,
 } from "../core/index.ts";
-import type { Batch, Place, Request, Stamp } from "./messages.ts";
+import type { Batch, ReplicaIndex, Request, Stamp } from "./messages.ts";
 import type { RequestNumbers } from "./request-numbers.ts";
 
 /** Fills the numbers for which nothing can have been decided when a view starts. */
@@ -54,7 +54,7 @@ export class Digests {
 }
 
 export interface NamedRequest {
-  readonly proposer: Place;
+  readonly proposer: ReplicaIndex;
   readonly number: number;
   readonly digest: Uint8Array;
 }

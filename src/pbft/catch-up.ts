@@ -7,7 +7,7 @@ import { equalBytes, limits, microsFromMs, never, type Micros, type Sequence } f
 import { isProven } from "./agreement.ts";
 import { voteOn } from "./checkpoints.ts";
 import { execute, executeDecided } from "./execution.ts";
-import type { BatchRequest, Decision, PbftRecord, Place, Status } from "./messages.ts";
+import type { BatchRequest, Decision, PbftRecord, ReplicaIndex, Status } from "./messages.ts";
 import type { Slot } from "./slots.ts";
 import { broadcastOldestRequest } from "./proposals.ts";
 import { ownSnapshotVote } from "./snapshots.ts";
@@ -76,7 +76,7 @@ export function receiveStatus(state: PbftState, peer: Peer, status: Status): voi
 
 // ── helping others ──
 
-function sendMissing(state: PbftState, to: Place, status: Status): void {
+function sendMissing(state: PbftState, to: ReplicaIndex, status: Status): void {
   sendViewState(state, to, status);
   for (const slot of state.slots.values()) {
     if (slot.sequence > status.executed && slot.sequence > state.executed) resendVotes(state, to, slot);
@@ -93,7 +93,7 @@ function sendMissing(state: PbftState, to: Place, status: Status): void {
   if (vote !== undefined) state.sendOnceDurable(to, vote, "urgent");
 }
 
-function sendViewState(state: PbftState, to: Place, status: Status): void {
+function sendViewState(state: PbftState, to: ReplicaIndex, status: Status): void {
   const { view, isActive, newView, change } = state.currentView;
   const isThere = status.view > view || (status.view === view && status.isActive);
   if (isThere) return;
@@ -105,7 +105,7 @@ function sendViewState(state: PbftState, to: Place, status: Status): void {
 }
 
 /** Resends the same bytes as the first time (B2). */
-function resendVotes(state: PbftState, to: Place, slot: Slot): void {
+function resendVotes(state: PbftState, to: ReplicaIndex, slot: Slot): void {
   const { sequence, accepted, votes } = slot;
   const { view, place } = state;
   if (accepted?.view !== view) return;
@@ -121,7 +121,11 @@ function resendVotes(state: PbftState, to: Place, slot: Slot): void {
   }
 }
 
-export function receiveBatchRequest(state: PbftState, from: Place, { sequence, digest }: BatchRequest): void {
+export function receiveBatchRequest(
+  state: PbftState,
+  from: ReplicaIndex,
+  { sequence, digest }: BatchRequest,
+): void {
   const batch = state.slots
     .get(sequence)
     ?.batches.find((known) => equalBytes(state.digests.ofBatch(known), digest));
@@ -140,7 +144,7 @@ function askForDecisions(state: PbftState): void {
   state.send(next.place, { kind: "decisionsRequest", after: state.executed }, "urgent");
 }
 
-export function receiveDecisionsRequest(state: PbftState, from: Place, after: Sequence): void {
+export function receiveDecisionsRequest(state: PbftState, from: ReplicaIndex, after: Sequence): void {
   if (after >= state.executed) return;
   const decisions: Decision[] = [];
   for (let sequence = after + 1; sequence <= state.executed; sequence++) {
@@ -153,7 +157,7 @@ export function receiveDecisionsRequest(state: PbftState, from: Place, after: Se
 }
 
 /** Reads decisions from the journal, or offers a snapshot if the journal no longer has them. */
-function recallDecisions(state: PbftState, from: Place, after: Sequence): void {
+function recallDecisions(state: PbftState, from: ReplicaIndex, after: Sequence): void {
   const { recalls } = state;
   const record = state.executedRecord(after + 1);
   if (record === undefined) {
@@ -179,7 +183,7 @@ export function recalled(state: PbftState, ticket: number, records: readonly Pbf
 }
 
 /** Sends as many as fit into a message, but at least one. */
-function sendDecisions(state: PbftState, to: Place, decisions: readonly Decision[]): void {
+function sendDecisions(state: PbftState, to: ReplicaIndex, decisions: readonly Decision[]): void {
   let bytes = 0;
   let count = 0;
   for (const { batch } of decisions) {
@@ -191,7 +195,7 @@ function sendDecisions(state: PbftState, to: Place, decisions: readonly Decision
 }
 
 /** Offers a snapshot to a member that needs decisions from before our log. */
-function offerSnapshot(state: PbftState, to: Place): void {
+function offerSnapshot(state: PbftState, to: ReplicaIndex): void {
   const { content, proof } = state.provenBase ?? state.base;
   if (proof === undefined) return;
   state.send(to, { kind: "snapshotNews", proof }, "urgent");

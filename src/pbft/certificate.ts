@@ -14,7 +14,7 @@ import { isSignedBy } from "./agreement.ts";
 import { batchDigest, type NamedRequest } from "./batches.ts";
 import type { VerificationContext } from "./evidence.ts";
 import { certificateLayout } from "./fields.ts";
-import type { Batch, Decision, Place, Signed } from "./messages.ts";
+import type { Batch, Decision, ReplicaIndex, Signed } from "./messages.ts";
 import { statement } from "./statements.ts";
 
 export interface Certificate {
@@ -58,7 +58,7 @@ export function signersOf(
   context: VerificationContext,
   quorum: number,
   certificate: Certificate,
-): readonly Place[] | undefined {
+): readonly ReplicaIndex[] | undefined {
   const { sequence, view, commits, batch, requests, position, commands } = certificate;
   const { group, members, cryptography } = context;
   const own = cryptography.hash([commands]);

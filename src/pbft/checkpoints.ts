@@ -7,7 +7,7 @@ import { assert, ByteWriter, equalBytes, type LogIndex, type Sequence, type Term
 import { isSignedBy } from "./agreement.ts";
 import { isCheckpoint } from "./batches.ts";
 import { encodeContent } from "./fields.ts";
-import type { CheckpointProof, Place, StateVote } from "./messages.ts";
+import type { CheckpointProof, ReplicaIndex, StateVote } from "./messages.ts";
 import { isSnapshotDue, planRelease, persist } from "./records.ts";
 import type { OwnCheckpoint, PbftState } from "./state.ts";
 
@@ -54,7 +54,7 @@ export function resumeCheckpoint(state: PbftState): void {
   checkpointReached(state, content.index, snapshot.digest);
 }
 
-export function receiveCheckpoint(state: PbftState, from: Place, vote: StateVote<"checkpoint">): void {
+export function receiveCheckpoint(state: PbftState, from: ReplicaIndex, vote: StateVote<"checkpoint">): void {
   const { sequence } = vote;
   if (!state.isInWindow(sequence) || !isCheckpoint(sequence, state.limits.checkpointSequences)) return;
   addVote(state, from, vote);
@@ -71,7 +71,7 @@ export function voteOn<K extends StateVote["kind"]>(
   return { kind, sequence, digest, signature: state.sign(kind, noView, sequence, digest) };
 }
 
-export function addVote(state: PbftState, place: Place, vote: StateVote): void {
+export function addVote(state: PbftState, place: ReplicaIndex, vote: StateVote): void {
   const { kind, sequence, digest, signature } = vote;
   const votes = state.stateVotes[kind].get(sequence) ?? state.votesOn(kind, sequence);
   state.stateVotes[kind].set(sequence, votes);

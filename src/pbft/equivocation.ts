@@ -1,7 +1,7 @@
 /** Reports members that signed contradicting statements, each only once between restarts: one proof is enough. */
 import { equalBytes, type Sequence, type Term } from "../core/index.ts";
 import { encodeEvidence, type Evidence, type SignedStatement, type UniqueStatementKind } from "./evidence.ts";
-import type { Place, PrePrepare } from "./messages.ts";
+import type { ReplicaIndex, PrePrepare } from "./messages.ts";
 import type { Slot } from "./slots.ts";
 import { primaryOf, type PbftState } from "./state.ts";
 import type { Vote } from "./votes.ts";
@@ -16,7 +16,7 @@ function reportLie(state: PbftState, evidence: Evidence): void {
 
 export function reportConflictingVotes(
   state: PbftState,
-  place: Place,
+  place: ReplicaIndex,
   said: UniqueStatementKind,
   sequence: Sequence,
   votes: readonly [Vote, Vote],
@@ -53,7 +53,7 @@ export function detectConflictingPrePrepare(
 /** Sends our pre-prepare to a member that voted for another batch, so that it can prove the primary's equivocation. */
 export function sendConflictingPrePrepare(
   state: PbftState,
-  to: Place,
+  to: ReplicaIndex,
   { sequence, accepted }: Slot,
   { view, digest }: { readonly view: Term; readonly digest: Uint8Array },
 ): void {

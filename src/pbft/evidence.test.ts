@@ -13,7 +13,7 @@ import {
   type Evidence,
   type SignedStatement,
 } from "./evidence.ts";
-import type { Batch, Decision, NewView, Place, SignedViewChange } from "./messages.ts";
+import type { Batch, Decision, NewView, ReplicaIndex, SignedViewChange } from "./messages.ts";
 import { groupDigest } from "./statements.ts";
 import { TestMember, type AnyMessage } from "./test-member.ts";
 import { cluster, group, MessageFactory } from "./test-messages.ts";
@@ -36,7 +36,7 @@ function findLiars(
   began: readonly NewView[],
 ): readonly Evidence[] {
   const [first, last] = decisions.toSorted((one, other) => one.view - other.view) as [Decision, Decision];
-  const statementsOf = (decision: Decision): Map<Place, SignedStatement> => {
+  const statementsOf = (decision: Decision): Map<ReplicaIndex, SignedStatement> => {
     const { sequence, commits } = decision;
     const digest = digestOf(decision);
     return new Map(commits.map(({ place, signature }) => [place, { sequence, digest, signature }]));
@@ -67,7 +67,7 @@ function findLiars(
 }
 
 /** The members that it reports, with the evidence. */
-function accusedBy(member: TestMember): readonly Place[] {
+function accusedBy(member: TestMember): readonly ReplicaIndex[] {
   return member.events.flatMap((event) => {
     if (event.kind !== "lied") return [];
     const evidence = decodeEvidence(event.evidence);
@@ -78,10 +78,10 @@ function accusedBy(member: TestMember): readonly Place[] {
 }
 
 describe("a member reports", () => {
-  type Heard = readonly (readonly [from: Place, message: AnyMessage])[];
+  type Heard = readonly (readonly [from: ReplicaIndex, message: AnyMessage])[];
   const lies: Record<
     string,
-    { liar: Place; heard: (messages: MessageFactory, one: Batch, other: Batch) => Heard }
+    { liar: ReplicaIndex; heard: (messages: MessageFactory, one: Batch, other: Batch) => Heard }
   > = {
     "a primary that proposes two batches for one number": {
       liar: 0,
@@ -218,7 +218,7 @@ describe("a proof", () => {
 describe("when more than f members are faulty and two batches are decided for one number", () => {
   interface History {
     readonly messages: MessageFactory;
-    readonly liars: readonly Place[];
+    readonly liars: readonly ReplicaIndex[];
     readonly decisions: readonly [Decision, Decision];
     /** Members whose view changes started the view of the second decision. */
     readonly changes: readonly SignedViewChange[];
@@ -248,7 +248,7 @@ describe("when more than f members are faulty and two batches are decided for on
     return { messages, liars, decisions, changes };
   }
 
-  const named = ({ messages, decisions, changes }: History, view: number): readonly Place[] => {
+  const named = ({ messages, decisions, changes }: History, view: number): readonly ReplicaIndex[] => {
     const began = view === 1 ? [] : [messages.newView(view, changes)];
     const digestOf = ({ batch }: Decision): Uint8Array => messages.digests.ofBatch(batch);
     return findLiars(contextOf(messages), decisions, digestOf, began).map(({ place }) => place);

@@ -6,7 +6,7 @@
 import { equalBytes, type Cryptography, type Sequence, type Term } from "../core/index.ts";
 import { decode, encode } from "../log/layout.ts";
 import { encodeViewChange, evidenceLayout } from "./fields.ts";
-import type { Place, ViewChange } from "./messages.ts";
+import type { ReplicaIndex, ViewChange } from "./messages.ts";
 import type { PbftMember } from "./options.ts";
 import { statement, type uniqueStatementKinds } from "./statements.ts";
 
@@ -22,7 +22,7 @@ export interface SignedStatement {
 /** The member signed two different statements of one kind for the same view and number. */
 export interface ConflictingStatements {
   readonly kind: "twoWords";
-  readonly place: Place;
+  readonly place: ReplicaIndex;
   readonly said: UniqueStatementKind;
   /** For a request: the proposer's place. */
   readonly view: Term;
@@ -32,7 +32,7 @@ export interface ConflictingStatements {
 /** The member committed to a batch, but its view change omits it, so the new view may have decided another. */
 export interface OmittedCommit {
   readonly kind: "forgotten";
-  readonly place: Place;
+  readonly place: ReplicaIndex;
   readonly view: Term;
   readonly commit: SignedStatement;
   readonly change: ViewChange;

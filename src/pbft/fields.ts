@@ -25,7 +25,7 @@ import {
   uint53,
   uint8,
   union,
-  type Fields,
+  type FieldLayouts,
   type Layout,
 } from "../log/layout.ts";
 import { index } from "../log/fields.ts";
@@ -146,7 +146,7 @@ export const preparedProof: Layout<PreparedProof> = struct({
 });
 
 /** What the signature covers. */
-const unsignedChange: Fields<Omit<ViewChange, "kind" | "signature">> = {
+const unsignedChange: FieldLayouts<Omit<ViewChange, "kind" | "signature">> = {
   view,
   stable: checkpointProof,
   prepared: list(preparedProof, preparedMax),
@@ -163,7 +163,7 @@ export function encodeViewChange(change: Omit<ViewChange, "signature">): Uint8Ar
 }
 
 /** What the signature covers. */
-const unsignedNewView: Fields<Omit<NewView, "kind" | "signature">> = {
+const unsignedNewView: FieldLayouts<Omit<NewView, "kind" | "signature">> = {
   view,
   changes: byPlace(struct<SignedViewChange>({ place: uint8, change: viewChange })),
   proposed: list(signature, preparedMax),

@@ -10,10 +10,10 @@ import type { AgentId, LogIndex, Protocol, Run, Sequence, Term } from "../core/i
 import type { LogEvent } from "../log/messages.ts";
 
 /** A member's position in the group's sorted list of members. */
-export type Place = number;
+export type ReplicaIndex = number;
 
 export interface Signed {
-  readonly place: Place;
+  readonly place: ReplicaIndex;
   /** Ed25519, 64 bytes, over the bytes that `statements.ts` defines. */
   readonly signature: Uint8Array;
 }
@@ -22,7 +22,7 @@ export interface Signed {
 
 /** Commands that one member proposes together, under one signature. */
 export interface Request {
-  readonly proposer: Place;
+  readonly proposer: ReplicaIndex;
   /** Unique for this proposer, also after a restart. Executed at most once. */
   readonly number: number;
   /** Concatenated output of `encodeCommand`. Empty for a request that only orders a read. */
@@ -146,7 +146,7 @@ export interface ViewChange {
 }
 
 export interface SignedViewChange {
-  readonly place: Place;
+  readonly place: ReplicaIndex;
   readonly change: ViewChange;
 }
 

@@ -20,7 +20,7 @@ import { nullBatch } from "./batches.ts";
 import type { Batch, PrePrepare, Request } from "./messages.ts";
 import { persist } from "./records.ts";
 import { areSigned, bringsRules } from "./rules.ts";
-import type { Accepted } from "./slots.ts";
+import type { AcceptedBatch } from "./slots.ts";
 import { primaryOf, type PbftState } from "./state.ts";
 
 const clockDifference = microsFromMs(limits.clockDifferenceMsMax);
@@ -76,7 +76,7 @@ function stamped(state: PbftState, requests: readonly Request[]): Batch {
 // ── all members ──
 
 /** Accepts a batch and votes for it. This member accepts no other batch for this number in this view (B2). */
-function accept(state: PbftState, sequence: Sequence, accepted: Omit<Accepted, "record">): void {
+function accept(state: PbftState, sequence: Sequence, accepted: Omit<AcceptedBatch, "record">): void {
   const { view, batch, digest, proposed } = accepted;
   if (bringsRules(batch)) state.out.events.push({ kind: "rules" });
   const record = persist(state, { kind: "accepted", view, sequence, batch, proposed });

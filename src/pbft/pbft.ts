@@ -46,7 +46,7 @@ import {
   resumeCheckpoint,
 } from "./checkpoints.ts";
 import { executeDecided } from "./execution.ts";
-import type { PbftMessage, PbftPromise, PbftProtocol, PbftRecord, Place } from "./messages.ts";
+import type { PbftMessage, PbftPromise, PbftProtocol, PbftRecord, ReplicaIndex } from "./messages.ts";
 import type { PbftOptions } from "./options.ts";
 import { order, receiveBatch, receivePrePrepare } from "./ordering.ts";
 import {
@@ -83,7 +83,7 @@ import {
   resumeView,
 } from "./view-change.ts";
 
-type Handler<M> = (state: PbftState, from: Place, message: M) => void;
+type Handler<M> = (state: PbftState, from: ReplicaIndex, message: M) => void;
 
 const handlers: { readonly [M in PbftMessage | PbftPromise as M["kind"]]: Handler<M> } = {
   request: (state, from, { request }) => receiveRequest(state, from, request),

@@ -14,7 +14,7 @@ import {
   type Micros,
   type Refusal,
 } from "../core/index.ts";
-import type { Place, Request } from "./messages.ts";
+import type { ReplicaIndex, Request } from "./messages.ts";
 import { isAuthentic } from "./ordering.ts";
 import { persistView } from "./records.ts";
 import type { WaitingRequest } from "./requests.ts";
@@ -146,7 +146,7 @@ export function broadcastOldestRequest(state: PbftState): void {
 
 // ── requests of other members ──
 
-export function receiveRequest(state: PbftState, from: Place, request: Request): void {
+export function receiveRequest(state: PbftState, from: ReplicaIndex, request: Request): void {
   const { proposer, number, commands } = request;
   const { requests, numbers } = state;
   if (proposer === state.place || numbers[proposer]?.has(number) !== false) return;

@@ -5,7 +5,7 @@
  */
 import { describe, expect, test } from "vitest";
 import { byzantineQuorum } from "../core/index.ts";
-import type { Batch, Place } from "./messages.ts";
+import type { Batch, ReplicaIndex } from "./messages.ts";
 import { TestMember } from "./test-member.ts";
 import { MessageFactory } from "./test-messages.ts";
 
@@ -48,8 +48,8 @@ describe("a primary that proposes two batches for one number", () => {
   /** The first members are faulty. `told`: which of the two batches each of the others gets. */
   function split(
     count: number,
-    liars: readonly Place[],
-    told: (place: Place) => 0 | 1,
+    liars: readonly ReplicaIndex[],
+    told: (place: ReplicaIndex) => 0 | 1,
   ): readonly TestMember[] {
     const messages = new MessageFactory(count);
     const members = messages.places

@@ -3,7 +3,7 @@
  * others.
  */
 import { assert, limits, type Micros, type Sequence } from "../core/index.ts";
-import type { Batch, Place, Request } from "./messages.ts";
+import type { Batch, ReplicaIndex, Request } from "./messages.ts";
 import type { RequestNumbers } from "./request-numbers.ts";
 
 export interface WaitingRequest {
@@ -27,7 +27,7 @@ export class Requests {
     this.#bytesMax = bytesMax;
   }
 
-  bytesOf(place: Place): number {
+  bytesOf(place: ReplicaIndex): number {
     return this.#bytes[place]!;
   }
 
@@ -41,7 +41,7 @@ export class Requests {
     return oldest === undefined || number - oldest.request.number < limits.requestNumbersMax / 2;
   }
 
-  hasRoom(place: Place, bytes: number): boolean {
+  hasRoom(place: ReplicaIndex, bytes: number): boolean {
     const waiting = this.#waiting[place]!;
     const fits = this.bytesOf(place) === 0 || this.bytesOf(place) + bytes <= this.#bytesMax;
     return fits && waiting.size < limits.requestNumbersMax / 2;
@@ -105,7 +105,7 @@ export class Requests {
   }
 
   /** That member's oldest request without a sequence number. */
-  unordered(place: Place): WaitingRequest | undefined {
+  unordered(place: ReplicaIndex): WaitingRequest | undefined {
     for (const waiting of this.of(place)) if (waiting.ordered === undefined) return waiting;
     return undefined;
   }
@@ -114,7 +114,7 @@ export class Requests {
     for (const waiting of this.#waiting) yield* waiting.values();
   }
 
-  *of(place: Place): Generator<WaitingRequest> {
+  *of(place: ReplicaIndex): Generator<WaitingRequest> {
     yield* this.#waiting[place]!.values();
   }
 

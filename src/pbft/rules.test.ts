@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "vitest";
 import { ByteWriter, encodeCommand, encodeKnownRules, writeRules, type KnownRules } from "../core/index.ts";
-import type { Place, Request } from "./messages.ts";
+import type { ReplicaIndex, Request } from "./messages.ts";
 import { TestMember } from "./test-member.ts";
 import type { MessageFactory } from "./test-messages.ts";
 
@@ -17,8 +17,8 @@ const knowing = (number: number, newest: number, ...lost: readonly string[]): Kn
 
 /** The rules that `named` supports, signed by `signer`. */
 interface Word {
-  readonly named: Place;
-  readonly signer?: Place;
+  readonly named: ReplicaIndex;
+  readonly signer?: ReplicaIndex;
   readonly known?: KnownRules;
 }
 

@@ -4,7 +4,7 @@ import type { Batch, Decision, PreparedProof } from "./messages.ts";
 import type { Votes } from "./votes.ts";
 
 /** The batch that this member accepted for the number, in the newest view in which it accepted one. */
-export interface Accepted {
+export interface AcceptedBatch {
   readonly view: Term;
   readonly batch: Batch;
   readonly digest: Uint8Array;
@@ -22,7 +22,7 @@ export interface Prepared {
 
 export class Slot {
   readonly sequence: Sequence;
-  accepted: Accepted | undefined;
+  accepted: AcceptedBatch | undefined;
   prepared: Prepared | undefined;
   /** Never replaced: a second decision for the same number would violate B1. */
   decision: Decision | undefined;

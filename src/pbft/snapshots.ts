@@ -16,7 +16,7 @@ import {
   voteOn,
 } from "./checkpoints.ts";
 import { decodeContent, encodeContent } from "./fields.ts";
-import type { Place, SnapshotName, SnapshotProof, StateVote } from "./messages.ts";
+import type { ReplicaIndex, SnapshotName, SnapshotProof, StateVote } from "./messages.ts";
 import { contentAfter, compact, isSnapshotDue, planRelease, persist } from "./records.ts";
 import type { OwnCheckpoint, Peer, PbftState } from "./state.ts";
 
@@ -60,7 +60,7 @@ export function ownSnapshotVote(state: PbftState): StateVote<"snapshot"> | undef
   return snapshot && voteOn(state, "snapshot", content.sequence, snapshot.hash);
 }
 
-export function receiveSnapshotVote(state: PbftState, from: Place, vote: StateVote<"snapshot">): void {
+export function receiveSnapshotVote(state: PbftState, from: ReplicaIndex, vote: StateVote<"snapshot">): void {
   const { sequence } = vote;
   // Others may be slightly ahead. We ignore anything further, so that a faulty member can't fill our memory.
   const isNear = sequence >= state.base.content.sequence && sequence <= state.high;

@@ -27,7 +27,7 @@ import type {
   PbftPromise,
   PbftProtocol,
   PbftRecord,
-  Place,
+  ReplicaIndex,
   SnapshotProof,
   StateVote,
   Status,
@@ -43,7 +43,7 @@ import { Transit } from "./transit.ts";
 import { Votes } from "./votes.ts";
 
 export interface Peer {
-  readonly place: Place;
+  readonly place: ReplicaIndex;
   readonly id: AgentId;
   status: Status | undefined;
   /** When we last resent messages to it. Rate limited, so that a faulty member can't keep us busy. */
@@ -66,7 +66,7 @@ export interface OwnCheckpoint {
 }
 
 /** What a new view re-proposes for a sequence number. */
-export interface Planned {
+export interface Reproposal {
   readonly digest: Uint8Array;
   readonly proposed: Uint8Array;
 }
@@ -83,7 +83,7 @@ type Channel = "urgent" | "stream" | "bulk";
 export const firstView = 1 as Term;
 
 export class PbftState extends MemberState<PbftProtocol> {
-  readonly place: Place;
+  readonly place: ReplicaIndex;
   /** Sorted by id. The position in this list is the member's place in messages. */
   readonly members: readonly PbftMember[];
   readonly membership: Members;
@@ -148,9 +148,9 @@ export class PbftState extends MemberState<PbftProtocol> {
   /** Reads whose request, with this number, is not executed yet. */
   orderingReads: { readonly ticket: Ticket; readonly number: number } | undefined;
   /** Journal reads on behalf of peers: one at a time for each. */
-  readonly recalls: Map<Place, { readonly ticket: Ticket; readonly after: Sequence }> = new Map();
+  readonly recalls: Map<ReplicaIndex, { readonly ticket: Ticket; readonly after: Sequence }> = new Map();
   /** Batches that the current view re-proposes, by sequence number. Only those after the stable checkpoint are kept. */
-  planned: Map<Sequence, Planned> = new Map();
+  planned: Map<Sequence, Reproposal> = new Map();
   /** The stable checkpoint after which the current view started. */
   plannedFrom = 0 as Sequence;
   /** At the primary: the last sequence number that it assigned in this view. */
@@ -159,7 +159,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   /** The newest view-change message of each member, by place. */
   readonly changes: (ViewChange | undefined)[] = [];
   /** Members that we have reported as faulty since the last restart. */
-  readonly accused: Set<Place> = new Set();
+  readonly accused: Set<ReplicaIndex> = new Set();
   readonly peers: readonly Peer[];
   readonly others: readonly Peer[];
 
@@ -184,7 +184,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   /** `executed` in the last status that it sent. */
   executedAtStatus = 0 as Sequence;
   /** The peer that it last asked for decisions, so that it asks another one next time. */
-  askedPlace: Place = 0;
+  askedPlace: ReplicaIndex = 0;
 
   constructor(options: PbftOptions) {
     const { self, members, cryptography, cluster, group, patienceMs, statusMs } = options;
@@ -248,7 +248,7 @@ export class PbftState extends MemberState<PbftProtocol> {
     return this.executedRecords[sequence - 1 - (this.logCheckpoints[0]?.sequence ?? 0)];
   }
 
-  placeOf(id: AgentId): Place {
+  placeOf(id: AgentId): ReplicaIndex {
     return this.members.findIndex((member) => member.id === id);
   }
 
@@ -284,7 +284,7 @@ export class PbftState extends MemberState<PbftProtocol> {
 
   // ── messages: promises leave only once everything written so far is durable ──
 
-  sendOnceDurable(to: Place, message: PbftPromise, channel: Channel): void {
+  sendOnceDurable(to: ReplicaIndex, message: PbftPromise, channel: Channel): void {
     if (this.transit.admits(to, message, this.now.monotonic))
       this.out.sendsOnceDurable.push({ to: this.members[to]!.id, channel, message });
   }
@@ -293,7 +293,7 @@ export class PbftState extends MemberState<PbftProtocol> {
     for (const { place } of this.others) this.sendOnceDurable(place, message, channel);
   }
 
-  send(to: Place, message: PbftMessage, channel: Channel): void {
+  send(to: ReplicaIndex, message: PbftMessage, channel: Channel): void {
     if (this.transit.admits(to, message, this.now.monotonic))
       this.out.sends.push({ to: this.members[to]!.id, channel, message });
   }
@@ -313,7 +313,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   }
 
   isSigned(
-    place: Place,
+    place: ReplicaIndex,
     kind: StatementKind,
     view: number,
     sequence: number,
@@ -340,6 +340,6 @@ export class PbftState extends MemberState<PbftProtocol> {
 
 // ── views ──
 
-export function primaryOf(state: PbftState, view: Term = state.view): Place {
+export function primaryOf(state: PbftState, view: Term = state.view): ReplicaIndex {
   return (view - firstView) % state.members.length;
 }

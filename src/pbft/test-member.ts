@@ -33,7 +33,7 @@ import type {
   PbftPromise,
   PbftProtocol,
   PbftRecord,
-  Place,
+  ReplicaIndex,
   Request,
 } from "./messages.ts";
 import type { PbftLimits } from "./options.ts";
@@ -51,7 +51,7 @@ export interface SentMessage {
 export interface MemberOptions {
   readonly members?: number;
   /** Place of the real member. Place 0 is the primary of view 1. */
-  readonly place?: Place;
+  readonly place?: ReplicaIndex;
   readonly limits?: Partial<PbftLimits>;
   readonly startsBehind?: LogIndex;
   /** Members of one group share this. */
@@ -64,7 +64,7 @@ export const statusMs = 30;
 
 export class TestMember {
   readonly messages: MessageFactory;
-  readonly place: Place;
+  readonly place: ReplicaIndex;
   readonly #options: MemberOptions;
   core: PbftCore;
   /** All records it wrote. The first `durable` are on disk. */
@@ -169,14 +169,14 @@ export class TestMember {
   }
 
   /** Delivers an encoded message, without letting disk and state machine run. */
-  deliver(from: Place, message: AnyMessage): void {
+  deliver(from: ReplicaIndex, message: AnyMessage): void {
     const { head, tail } = pbftCodec.encodeMessage(message, 2)!;
     const arrived = pbftCodec.decodeMessage(head, concatBytes(tail), 2);
     this.step((core, now, out) => core.receive(this.messages.names[from]!, arrived, now, out));
   }
 
   /** Delivers messages of one peer, and lets disk and state machine run after each. */
-  receive(from: Place, ...messages: readonly AnyMessage[]): this {
+  receive(from: ReplicaIndex, ...messages: readonly AnyMessage[]): this {
     for (const message of messages) {
       this.deliver(from, message);
       this.settle();
@@ -334,7 +334,7 @@ export class TestMember {
   }
 
   /** Sent messages of that kind. A broadcast counts once. */
-  sentOf<K extends AnyMessage["kind"]>(kind: K, to?: Place): MessageOf<K>[] {
+  sentOf<K extends AnyMessage["kind"]>(kind: K, to?: ReplicaIndex): MessageOf<K>[] {
     const messages = this.sent
       .filter((letter) => to === undefined || letter.to === this.messages.names[to])
       .map(({ message }) => message)
@@ -354,7 +354,7 @@ export class TestMember {
 
   // ── the others ──
 
-  get others(): readonly Place[] {
+  get others(): readonly ReplicaIndex[] {
     return this.messages.places.filter((place) => place !== this.place);
   }
 

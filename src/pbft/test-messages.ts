@@ -18,7 +18,7 @@ import type {
   Commit,
   Decision,
   NewView,
-  Place,
+  ReplicaIndex,
   PrePrepare,
   Prepare,
   PreparedProof,
@@ -43,7 +43,7 @@ export class MessageFactory {
   readonly secrets: SimulatedKeys;
   readonly digests: Digests;
   readonly #group: Uint8Array;
-  #nextNumbers = new Map<Place, number>();
+  #nextNumbers = new Map<ReplicaIndex, number>();
 
   /** The members are m1, m2 and so on. m1, at place 0, is the primary of view 1. */
   constructor(count: number, name: GroupName = group) {
@@ -54,15 +54,21 @@ export class MessageFactory {
     this.#group = groupDigest(cryptography, cluster, name, this.secrets.members);
   }
 
-  get places(): readonly Place[] {
+  get places(): readonly ReplicaIndex[] {
     return this.names.map((_, place) => place);
   }
 
-  primaryOf(view: number): Place {
+  primaryOf(view: number): ReplicaIndex {
     return (view - 1) % this.names.length;
   }
 
-  sign(place: Place, kind: StatementKind, view: number, sequence: number, digest: Uint8Array): Uint8Array {
+  sign(
+    place: ReplicaIndex,
+    kind: StatementKind,
+    view: number,
+    sequence: number,
+    digest: Uint8Array,
+  ): Uint8Array {
     return this.secrets.of(this.names[place]!).sign(statement(this.#group, kind, view, sequence, digest));
   }
 
@@ -72,7 +78,11 @@ export class MessageFactory {
 
   // ── requests and votes ──
 
-  request(proposer: Place, texts: string | readonly string[], number = this.#nextNumber(proposer)): Request {
+  request(
+    proposer: ReplicaIndex,
+    texts: string | readonly string[],
+    number = this.#nextNumber(proposer),
+  ): Request {
     const commands = concatBytes([texts].flat().map((text) => command(text)));
     const unsigned: Request = { proposer, number, commands, signature: none };
     return {
@@ -81,7 +91,7 @@ export class MessageFactory {
     };
   }
 
-  #nextNumber(proposer: Place): number {
+  #nextNumber(proposer: ReplicaIndex): number {
     const number = (this.#nextNumbers.get(proposer) ?? 0) + 1;
     this.#nextNumbers.set(proposer, number);
     return number;
@@ -93,16 +103,16 @@ export class MessageFactory {
     return { kind: "prePrepare", view: view as Term, sequence: sequence as Sequence, batch, signature };
   }
 
-  prepare(place: Place, sequence: number, batch: Batch, view = 1): Prepare {
+  prepare(place: ReplicaIndex, sequence: number, batch: Batch, view = 1): Prepare {
     return { kind: "prepare", ...this.#vote(place, "prepare", sequence, batch, view) };
   }
 
-  commit(place: Place, sequence: number, batch: Batch, view = 1): Commit {
+  commit(place: ReplicaIndex, sequence: number, batch: Batch, view = 1): Commit {
     return { kind: "commit", ...this.#vote(place, "commit", sequence, batch, view) };
   }
 
   #vote(
-    place: Place,
+    place: ReplicaIndex,
     kind: "prepare" | "commit",
     sequence: number,
     batch: Batch,
@@ -113,19 +123,19 @@ export class MessageFactory {
     return { view: view as Term, sequence: sequence as Sequence, digest, signature };
   }
 
-  decision(sequence: number, batch: Batch, places: readonly Place[], view = 1): Decision {
+  decision(sequence: number, batch: Batch, places: readonly ReplicaIndex[], view = 1): Decision {
     const commits = signatures(places, (place) => this.commit(place, sequence, batch, view));
     return { sequence: sequence as Sequence, view: view as Term, batch, commits };
   }
 
   // ── checkpoints ──
 
-  checkpoint(place: Place, sequence: number, digest: Uint8Array): StateVote<"checkpoint"> {
+  checkpoint(place: ReplicaIndex, sequence: number, digest: Uint8Array): StateVote<"checkpoint"> {
     const signature = this.sign(place, "checkpoint", 0, sequence, digest);
     return { kind: "checkpoint", sequence: sequence as Sequence, digest, signature };
   }
 
-  checkpointProof(sequence: number, digest: Uint8Array, places: readonly Place[]): CheckpointProof {
+  checkpointProof(sequence: number, digest: Uint8Array, places: readonly ReplicaIndex[]): CheckpointProof {
     const signed = signatures(places, (place) => this.checkpoint(place, sequence, digest));
     return { sequence: sequence as Sequence, digest, signatures: signed };
   }
@@ -133,12 +143,16 @@ export class MessageFactory {
   // ── snapshots ──
 
   /** `digest`: of the snapshot's bytes. */
-  snapshot(place: Place, sequence: number, digest: Uint8Array): StateVote<"snapshot"> {
+  snapshot(place: ReplicaIndex, sequence: number, digest: Uint8Array): StateVote<"snapshot"> {
     const signature = this.sign(place, "snapshot", 0, sequence, digest);
     return { kind: "snapshot", sequence: sequence as Sequence, digest, signature };
   }
 
-  snapshotProof(checkpoint: CheckpointProof, digest: Uint8Array, places: readonly Place[]): SnapshotProof {
+  snapshotProof(
+    checkpoint: CheckpointProof,
+    digest: Uint8Array,
+    places: readonly ReplicaIndex[],
+  ): SnapshotProof {
     const signed = signatures(places, (place) => this.snapshot(place, checkpoint.sequence, digest));
     return { checkpoint, digest, signatures: signed };
   }
@@ -146,7 +160,7 @@ export class MessageFactory {
   // ── view changes ──
 
   /** With the prepares of those members. */
-  prepared(sequence: number, batch: Batch, places: readonly Place[], view = 1): PreparedProof {
+  prepared(sequence: number, batch: Batch, places: readonly ReplicaIndex[], view = 1): PreparedProof {
     const prepares = signatures(places, (place) => this.prepare(place, sequence, batch, view));
     return {
       sequence: sequence as Sequence,
@@ -158,7 +172,7 @@ export class MessageFactory {
   }
 
   viewChange(
-    place: Place,
+    place: ReplicaIndex,
     view: number,
     prepared: readonly PreparedProof[] = [],
     stable: CheckpointProof = firstCheckpoint,
@@ -168,7 +182,7 @@ export class MessageFactory {
     return { ...unsigned, signature: this.sign(place, "viewChange", view, stable.sequence, digest) };
   }
 
-  isChangeOf(place: Place, change: ViewChange): boolean {
+  isChangeOf(place: ReplicaIndex, change: ViewChange): boolean {
     const { view, stable, signature } = change;
     const digest = this.hash(encodeViewChange(change));
     return equalBytes(this.sign(place, "viewChange", view, stable.sequence, digest), signature);
@@ -180,7 +194,7 @@ export class MessageFactory {
     changes: readonly SignedViewChange[],
     batches: readonly Batch[] = [],
     before = 0,
-    signer: Place = this.primaryOf(view),
+    signer: ReplicaIndex = this.primaryOf(view),
   ): NewView {
     const proposed = batches.map((batch, position) =>
       this.sign(signer, "prePrepare", view, before + 1 + position, this.digests.ofBatch(batch)),
@@ -193,7 +207,10 @@ export class MessageFactory {
   }
 }
 
-function signatures(places: readonly Place[], of: (place: Place) => Omit<Signed, "place">): Signed[] {
+function signatures(
+  places: readonly ReplicaIndex[],
+  of: (place: ReplicaIndex) => Omit<Signed, "place">,
+): Signed[] {
   return places.map((place) => ({ place, signature: of(place).signature }));
 }
 

@@ -3,7 +3,7 @@
  * on its way then, and each further one delays all that follows. Holding one back is safe, since any message may be lost.
  */
 import type { Micros } from "../core/index.ts";
-import type { Batch, PbftMessage, PbftPromise, Place, Request } from "./messages.ts";
+import type { Batch, PbftMessage, PbftPromise, ReplicaIndex, Request } from "./messages.ts";
 
 /** Messages with up to this many bytes of commands are always sent. */
 const smallBytesMax = 16 * 1024;
@@ -19,7 +19,7 @@ export class Transit {
   }
 
   /** Whether to send the message now. If so, it counts as sent. */
-  admits(to: Place, message: PbftMessage | PbftPromise, now: Micros): boolean {
+  admits(to: ReplicaIndex, message: PbftMessage | PbftPromise, now: Micros): boolean {
     const load = largeLoadOf(message);
     if (load === undefined) return true;
     const sentAt = this.#sentAt.get(load) ?? new Map<string, Micros>();

@@ -7,7 +7,7 @@
 import { assert, limits, never, present, type Micros, type Sequence, type Term } from "../core/index.ts";
 import { restoreOwnVotes } from "./agreement.ts";
 import { encodeNewView, encodeViewChange } from "./fields.ts";
-import type { NewView, Place, SignedViewChange, ViewChange } from "./messages.ts";
+import type { NewView, ReplicaIndex, SignedViewChange, ViewChange } from "./messages.ts";
 import { takeOver } from "./ordering.ts";
 import { resubmitRequests } from "./proposals.ts";
 import { persistView } from "./records.ts";
@@ -79,7 +79,7 @@ export function startViewChange(state: PbftState, view: Term): void {
   checkViewChanges(state);
 }
 
-export function receiveViewChange(state: PbftState, from: Place, change: ViewChange): void {
+export function receiveViewChange(state: PbftState, from: ReplicaIndex, change: ViewChange): void {
   const { view } = change;
   if (view < state.view || (view === state.view && state.isActive)) return;
   const primary = primaryOf(state);

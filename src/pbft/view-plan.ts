@@ -10,7 +10,7 @@ import { encodeNewView, encodeViewChange } from "./fields.ts";
 import type {
   CheckpointProof,
   NewView,
-  Place,
+  ReplicaIndex,
   PreparedProof,
   SignedViewChange,
   ViewChange,
@@ -54,7 +54,7 @@ export function planOf(state: PbftState, changes: readonly SignedViewChange[]): 
 
 // ── verification ──
 
-export function isSignedChange(state: PbftState, place: Place, change: ViewChange): boolean {
+export function isSignedChange(state: PbftState, place: ReplicaIndex, change: ViewChange): boolean {
   const digest = state.cryptography.hash([encodeViewChange(change)]);
   return state.isSigned(place, "viewChange", change.view, change.stable.sequence, digest, change.signature);
 }

@@ -3,7 +3,7 @@
  * proof needs, once there are enough votes.
  */
 import { equalBytes, type Term } from "../core/index.ts";
-import type { Place, Signed } from "./messages.ts";
+import type { ReplicaIndex, Signed } from "./messages.ts";
 
 export interface Vote {
   readonly view: Term;
@@ -13,14 +13,14 @@ export interface Vote {
 }
 
 export class Votes {
-  readonly #check: (place: Place, vote: Vote) => boolean;
+  readonly #check: (place: ReplicaIndex, vote: Vote) => boolean;
   readonly #byPlace: (Vote | undefined)[] = [];
 
-  constructor(check: (place: Place, vote: Vote) => boolean) {
+  constructor(check: (place: ReplicaIndex, vote: Vote) => boolean) {
     this.#check = check;
   }
 
-  of(place: Place): Vote | undefined {
+  of(place: ReplicaIndex): Vote | undefined {
     return this.#byPlace[place];
   }
 
@@ -33,7 +33,7 @@ export class Votes {
    * Adds a vote, unless the member's last one is of a later view. Returns the previous one if the member signed two
    * different votes for one view, which a correct member never does.
    */
-  add(place: Place, vote: Vote): Vote | undefined {
+  add(place: ReplicaIndex, vote: Vote): Vote | undefined {
     const before = this.#byPlace[place];
     if (before !== undefined && before.view > vote.view) return undefined;
     if (before?.view === vote.view) {
@@ -48,7 +48,7 @@ export class Votes {
 
   /** Valid signatures of `needed` members on the same vote, in the order of places. Undefined if there are fewer. */
   proofOf(view: Term, digest: Uint8Array, needed: number): readonly Signed[] | undefined {
-    const same: Place[] = [];
+    const same: ReplicaIndex[] = [];
     for (const [place, vote] of this.#byPlace.entries()) {
       if (vote?.view === view && equalBytes(vote.digest, digest)) same.push(place);
     }
@@ -81,7 +81,7 @@ export class Votes {
     return undefined;
   }
 
-  #isRight(place: Place, vote: Vote): boolean {
+  #isRight(place: ReplicaIndex, vote: Vote): boolean {
     vote.isChecked ||= this.#check(place, vote);
     return vote.isChecked;
   }

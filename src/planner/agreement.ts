@@ -16,10 +16,10 @@ import {
   pbftMessages,
   pbftWrite,
 } from "./latency.ts";
-import type { CheckedStakes, Choice } from "./stakes.ts";
+import type { CheckedStakes, PlanChoice } from "./stakes.ts";
 import { atLeast, figure } from "./words.ts";
 
-export interface Candidate extends Choice {
+export interface Candidate extends PlanChoice {
   /** How many members have to be up. */
   readonly needed: number;
   /** Empty if it can be used. */
@@ -34,7 +34,7 @@ export interface Obstacle {
 }
 
 /** The log operations of one decision. */
-export interface Work {
+export interface LogOperations {
   readonly writes: number;
   /** How many of these writes are sequential. */
   readonly writesInTurn: number;
@@ -76,7 +76,7 @@ export function gossip(
  * Candidates for Raft, Multi-Paxos and PBFT, in this order. Multi-Paxos has more members than Raft but still waits for only
  * `failures + 1`, so slow members matter less.
  */
-export function logs(stakes: CheckedStakes, measured: Measured, work: Work): readonly Candidate[] {
+export function logs(stakes: CheckedStakes, measured: Measured, work: LogOperations): readonly Candidate[] {
   const { failures } = stakes;
   const costed = (shape: Shape): Candidate => costOf(shape, stakes, measured, work);
   const ordered = (mechanism: string, members: number): Shape => ({
@@ -122,7 +122,7 @@ function costOf(
   { write, read, faultyMax, ...shape }: Shape,
   stakes: CheckedStakes,
   measured: Measured,
-  work: Work,
+  work: LogOperations,
 ): Candidate {
   const obstacles = shape.mechanism === "pbft" ? [] : lies(stakes);
   const fits = shape.members <= limits.votersMax;

@@ -1,12 +1,12 @@
 /** Stakes in, a plan out: of the mechanisms that can do what is asked, the one with the least expected cost. */
-import { type Candidate, gossip, logs, type Obstacle, type Work } from "./agreement.ts";
+import { type Candidate, gossip, logs, type Obstacle, type LogOperations } from "./agreement.ts";
 import { checksOf, personReasons, thresholdFor, voteOf } from "./judgement.ts";
 import type { Measured } from "./latency.ts";
 import {
   type CheckedStakes,
   checkMeasured,
   checkStakes,
-  type Choice,
+  type PlanChoice,
   type Plan,
   type Rejected,
   type Stakes,
@@ -69,7 +69,7 @@ function planAgreement(stakes: CheckedStakes, measured: Measured): Plan {
  * assume the worst case for each figure. For messages, answers arrive separately. For latency, they arrive at once and take two
  * writes: the first is synced alone, the others together.
  */
-function workOf(answers: number, proof: boolean): Work {
+function workOf(answers: number, proof: boolean): LogOperations {
   const writes = { writes: answers + 1, writesInTurn: Math.min(answers, 2) + 1 };
   // Clients sign in parallel. An agent handles their statements sequentially.
   return { ...writes, reads: proof ? 1 : 0, statements: proof ? 1 + 2 * answers : 0 };
@@ -139,7 +139,16 @@ function isUsable({ obstacles }: Candidate): boolean {
   return obstacles.length === 0;
 }
 
-function choiceOf({ mechanism, members, threshold, p50Ms, p99Ms, messages, risks, cost }: Candidate): Choice {
+function choiceOf({
+  mechanism,
+  members,
+  threshold,
+  p50Ms,
+  p99Ms,
+  messages,
+  risks,
+  cost,
+}: Candidate): PlanChoice {
   return {
     mechanism,
     members,

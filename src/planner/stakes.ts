@@ -61,7 +61,7 @@ interface Reasons {
   readonly changes: readonly string[];
 }
 
-export interface Choice {
+export interface PlanChoice {
   /** A name for `createConsensus`. */
   readonly mechanism: string;
   /** Of a vote or an attestation: the voters, or those who check. */
@@ -79,7 +79,7 @@ export interface Choice {
 }
 
 export type Plan = Reasons &
-  (({ readonly kind: "plan" } & Choice) | { readonly kind: "askAPerson" | "impossible" });
+  (({ readonly kind: "plan" } & PlanChoice) | { readonly kind: "askAPerson" | "impossible" });
 
 /** One data centre, and a disk in the cloud. */
 export const usualMeasured: Measured = { roundTripMs: 1, syncMs: 2 };

@@ -1,6 +1,6 @@
 /** Reads a record that agents signed, checks the clients' signatures in it, and says what it proves. All throw `MalformedError`. */
 import {
-  type Content,
+  type StatementContent,
   type JsonObject,
   listIn,
   objectIn,
@@ -26,15 +26,15 @@ import type { AsOf } from "../state/statements.ts";
 import { ballotError, type Outcome } from "../voting/index.ts";
 import { type TrustedKeys, unknownSigners } from "./keys.ts";
 
-interface Given {
+interface SealedInput {
   readonly verifierOf: VerifierOf;
   readonly keys: TrustedKeys;
-  readonly content: Content;
+  readonly content: StatementContent;
   /** The verifier's own policy, which must be met too. */
   readonly policy?: Policy | string | undefined;
 }
 
-export interface Findings {
+export interface ProofSummary {
   readonly proven: readonly string[];
   readonly notProven: readonly string[];
 }
@@ -79,13 +79,13 @@ export function statementsIn({
   keys,
   content: { subject, predicate },
   policy: own,
-}: Given): StatementsProof & Findings {
+}: SealedInput): StatementsProof & ProofSummary {
   const says = textIn("says", predicate["says"]);
   const policy = readPolicy(predicate["policy"]);
   const { index, timeMs } = objectIn("asOf", predicate["asOf"]);
   const asOf = { index: wholeIn("index", index), timeMs: wholeIn("timeMs", timeMs) };
   const entries = listIn("statements", predicate["statements"], limits.policyNamesMax);
-  const isMeant = (content: Content): boolean =>
+  const isMeant = (content: StatementContent): boolean =>
     content.subject.sha256 === subject.sha256 && readStatement(content).says === says;
   const unproven: string[] = [];
   const words = readWords(verifierOf, entries, isMeant).map((word, at) => {
@@ -121,7 +121,7 @@ export function statementsIn({
   };
 }
 
-export function receiptIn(given: Given): ReceiptProof & Findings {
+export function receiptIn(given: SealedInput): ReceiptProof & ProofSummary {
   const { subject, predicate } = given.content;
   const args = hashedJson(given, "arguments");
   const {
@@ -187,12 +187,12 @@ export function receiptIn(given: Given): ReceiptProof & Findings {
   };
 }
 
-export function motionIn(given: Given): MotionProof & Findings {
+export function motionIn(given: SealedInput): MotionProof & ProofSummary {
   const { verifierOf, keys, content } = given;
   const { subject, predicate } = content;
   const text = objectIn("the motion", hashedJson(given, "motion"));
   const { asked } = readMotion(new Fields({ ...text, ...objectIn("about", text["about"]), closesInMs: 1 }));
-  const isMeant = (ballot: Content): boolean =>
+  const isMeant = (ballot: StatementContent): boolean =>
     ballot.type === "ballot" && ballot.subject.sha256 === subject.sha256;
   const words = readWords(verifierOf, listIn("ballots", predicate["ballots"], asked.voters.length), isMeant);
   const ballots = words.map(ballotOf);
@@ -216,7 +216,7 @@ export function motionIn(given: Given): MotionProof & Findings {
 }
 
 /** Parses a field that holds JSON text, after checking it against the subject's hash. */
-function hashedJson({ verifierOf, content }: Given, field: keyof JsonObject & string): Json {
+function hashedJson({ verifierOf, content }: SealedInput, field: keyof JsonObject & string): Json {
   const bytes = encodeText(textIn(field, content.predicate[field]));
   if (sha256Of(verifierOf, bytes) !== content.subject.sha256)
     throw new MalformedError(`${field} has another hash than its subject`);

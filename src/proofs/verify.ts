@@ -7,7 +7,7 @@ import { encodeText, limits, MalformedError } from "../core/index.ts";
 import { type CertificateVerdict, verifyDecision } from "./decisions.ts";
 import { readKeys, sealsOn } from "./keys.ts";
 import {
-  type Findings,
+  type ProofSummary,
   motionIn,
   type MotionProof,
   receiptIn,
@@ -96,7 +96,7 @@ function verify(verifierOf: VerifierOf, bytes: Uint8Array, options: VerifyOption
 
 const readers = new Map<
   string,
-  (given: Parameters<typeof statementsIn>[0]) => Findings & (StatementsProof | ReceiptProof | MotionProof)
+  (given: Parameters<typeof statementsIn>[0]) => ProofSummary & (StatementsProof | ReceiptProof | MotionProof)
 >([
   ["statements", statementsIn],
   ["receipt", receiptIn],

@@ -7,7 +7,7 @@ export interface Difference {
   readonly value: unknown;
 }
 
-type Fields = Readonly<Record<string, unknown>>;
+type OptionValues = Readonly<Record<string, unknown>>;
 
 /** The fields in which `options` differ from `plain`. A `Recurring` counts as one field. */
 export function differences(plain: SimulationOptions, options: SimulationOptions): readonly Difference[] {
@@ -36,7 +36,11 @@ export function worldOf(text: string): unknown {
   return JSON.parse(text, (_, field: unknown) => (field === "never" ? Number.POSITIVE_INFINITY : field));
 }
 
-function* fieldsThatDiffer(plain: Fields, other: Fields, path: readonly string[]): Generator<Difference> {
+function* fieldsThatDiffer(
+  plain: OptionValues,
+  other: OptionValues,
+  path: readonly string[],
+): Generator<Difference> {
   for (const name of new Set([...Object.keys(plain), ...Object.keys(other)])) {
     const [before, value] = [plain[name], other[name]];
     if (worldText(before) === worldText(value)) continue;
@@ -46,14 +50,21 @@ function* fieldsThatDiffer(plain: Fields, other: Fields, path: readonly string[]
   }
 }
 
-function withField(fields: Fields, [name = "", ...rest]: readonly string[], value: unknown): Fields {
-  return { ...fields, [name]: rest.length === 0 ? value : withField(fields[name] as Fields, rest, value) };
+function withField(
+  fields: OptionValues,
+  [name = "", ...rest]: readonly string[],
+  value: unknown,
+): OptionValues {
+  return {
+    ...fields,
+    [name]: rest.length === 0 ? value : withField(fields[name] as OptionValues, rest, value),
+  };
 }
 
-function isFields(value: unknown): value is Fields {
+function isFields(value: unknown): value is OptionValues {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-function asFields(options: SimulationOptions): Fields {
-  return options as unknown as Fields;
+function asFields(options: SimulationOptions): OptionValues {
+  return options as unknown as OptionValues;
 }

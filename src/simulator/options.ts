@@ -10,7 +10,7 @@ import {
   type LogMechanism,
 } from "../log/options.ts";
 import { never, type Recurring } from "./faults/recurring.ts";
-import type { Wanted } from "./holders/lease-use.ts";
+import type { Resource } from "./holders/lease-use.ts";
 import type { Scenario } from "./scenarios/parser.ts";
 
 /**
@@ -129,7 +129,7 @@ export interface HolderOptions {
   /** 0: no such processes. */
   readonly count: number;
   /** What they use; an item that is listed twice is used twice as often. */
-  readonly wanted: readonly Wanted[];
+  readonly wanted: readonly Resource[];
   /** TTL of leases, gates, tasks and places in line. */
   readonly ttlMillis: number;
   /** Their processes end without releasing anything. */

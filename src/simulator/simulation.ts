@@ -15,7 +15,7 @@ import { ClusterChecker } from "./watches/cluster-checker.ts";
 import { EventQueue } from "./world/event-queue.ts";
 import { Faults } from "./faults/faults.ts";
 import { FaultyNetwork, type NetworkCounts } from "./world/faulty-network.ts";
-import { History } from "./clients/history.ts";
+import { ClientHistory } from "./clients/history.ts";
 import { Holders } from "./holders/holders.ts";
 import { type InjectedFault, FaultSchedule } from "./faults/fault-schedule.ts";
 import type { SimulationOptions } from "./options.ts";
@@ -149,7 +149,7 @@ export class Simulation {
       network,
       checker,
       timeWatch: new TimeWatch(),
-      history: new History(checker, options.agents),
+      history: new ClientHistory(checker, options.agents),
       calls: new ClientCalls(events, "oneMap", (calls) => checkLinearizable(mapModel, calls)),
       hash: this.#hash,
       isIdle: () => events.now < this.#idleUntil,
@@ -259,7 +259,7 @@ export class Simulation {
     const { options, events, trace } = this.#stage;
     trace?.begin(options.mechanism, options.seed, this.#scenario?.name);
     for (const agent of this.#agents) agent.start();
-    for (const client of this.#clients) client.start("byChance");
+    for (const client of this.#clients) client.start("random");
     this.#faults.start();
     this.#holders.start();
     const { faultSchedule } = this.#stage;

@@ -7,7 +7,7 @@ import type { ClientCalls } from "./clients/client-calls.ts";
 import type { ClusterChecker } from "./watches/cluster-checker.ts";
 import type { EventQueue } from "./world/event-queue.ts";
 import type { FaultyNetwork } from "./world/faulty-network.ts";
-import type { History } from "./clients/history.ts";
+import type { ClientHistory } from "./clients/history.ts";
 import type { FaultSchedule } from "./faults/fault-schedule.ts";
 import type { SimulationOptions } from "./options.ts";
 import type { Parts } from "./agents/parts.ts";
@@ -26,7 +26,7 @@ export interface Stage {
   readonly network: FaultyNetwork;
   readonly checker: ClusterChecker;
   readonly timeWatch: TimeWatch;
-  readonly history: History;
+  readonly history: ClientHistory;
   readonly calls: ClientCalls<MapInput, MapOutput>;
   readonly hash: RunningHash;
   /** Clients make no calls for a while, so that groups can hibernate. */

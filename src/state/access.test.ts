@@ -61,7 +61,7 @@ class Group {
     kind: "question" | "filter" = "question",
   ): boolean {
     return (
-      this.log.state.access.objectionToRead(client, kind, state.encodeQuestion(machine, bytes)) === undefined
+      this.log.state.access.whyReadDenied(client, kind, state.encodeQuestion(machine, bytes)) === undefined
     );
   }
 }

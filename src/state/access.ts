@@ -103,7 +103,7 @@ function limitsOf(grant: Grant | undefined): Partial<Rights> {
 }
 
 /** Why these rights are not enough; undefined if they are. Replicated state: don't change the words. */
-export function objectionTo(rights: Rights, need: Need): string | undefined {
+export function whyDenied(rights: Rights, need: Need): string | undefined {
   if (allows(rights, need)) return undefined;
   const { name = localClients, role, prefixes = [] } = rights;
   if (!allows({ role }, need))
@@ -181,7 +181,7 @@ export class Access {
   }
 
   /** Why the client may not run this command; undefined if it may. The command ends at `end`. Throws `MalformedError`. */
-  objectionToCommand(
+  whyCommandDenied(
     client: ClientId,
     named: NamedMachine,
     bytes: Uint8Array,
@@ -191,7 +191,7 @@ export class Access {
     if (client === clientIds.agent) return undefined;
     const rights = this.rightsOf(client);
     const { machine } = named;
-    if (named === this.#grants) return objectionToGrant(rights, bytes.subarray(envelope.command, end));
+    if (named === this.#grants) return whyGrantDenied(rights, bytes.subarray(envelope.command, end));
     // An unauthenticated admin could create a token for any name, so it may act under any name.
     if (rights.role === "admin" && rights.name === undefined) return undefined;
     if (isPersonal(machine, bytes, envelope.command)) {
@@ -201,13 +201,13 @@ export class Access {
         return `${deniedStart}approvals, ballots and statements need a proven name, and this client proves ${proven}, not ${claimed}.`;
     }
     if (machine instanceof TableMachine && machine.isForAdmins(bytes.subarray(envelope.command, end)))
-      return objectionTo(rights, { role: "admin" });
+      return whyDenied(rights, { role: "admin" });
     if (allows(rights, writeAnything)) return undefined;
-    return objectionTo(rights, needOfCommand(machine, bytes.subarray(envelope.command, end)));
+    return whyDenied(rights, needOfCommand(machine, bytes.subarray(envelope.command, end)));
   }
 
   /** Why the client may not ask this question, or watch with this filter. */
-  objectionToRead(client: ClientId, kind: "question" | "filter", bytes: Uint8Array): string | undefined {
+  whyReadDenied(client: ClientId, kind: "question" | "filter", bytes: Uint8Array): string | undefined {
     const rights = this.rightsOf(client);
     if (allows(rights, readAnything)) return undefined;
     // The empty question reveals only the applied index.
@@ -216,9 +216,9 @@ export class Access {
       const { machine: name, question } = decodeQuestion(bytes);
       const machine = name === accessMachine ? undefined : this.#machines.named(name)?.machine;
       const needOf = kind === "question" ? needOfQuestion : needOfWatch;
-      return objectionTo(rights, machine === undefined ? readAnything : needOf(machine, question));
+      return whyDenied(rights, machine === undefined ? readAnything : needOf(machine, question));
     } catch (thrown) {
-      if (thrown instanceof MalformedError) return objectionTo(rights, readAnything);
+      if (thrown instanceof MalformedError) return whyDenied(rights, readAnything);
       throw thrown;
     }
   }
@@ -248,13 +248,13 @@ const readAnything: Need = { role: "read" };
 const writeAnything: Need = { role: "write" };
 
 /** No client may demote itself. So at least one admin remains that is known to be able to connect (S38). */
-function objectionToGrant(rights: Rights, command: Uint8Array): string | undefined {
+function whyGrantDenied(rights: Rights, command: Uint8Array): string | undefined {
   const { name: called, argument } = callCodec.decode(command);
   const fields = new Fields(argument);
   const name = fields.name("name");
   const isLogin = called === "invite" || called === "signOutAll";
   const isOwnLogin = isLogin && name === rights.name && rights.role !== "none";
-  const objection = isOwnLogin ? undefined : objectionTo(rights, { role: "admin" });
+  const objection = isOwnLogin ? undefined : whyDenied(rights, { role: "admin" });
   if (objection !== undefined || isLogin) return objection;
   if (called !== "grant") throw new MalformedError(noSuchCall);
   const staysAdmin = fields.value("role") === ("admin" satisfies ClientRole);

@@ -7,7 +7,7 @@ import { isAsStrict, type Approvers, type ApprovalRule } from "./gate-rules.ts";
 export type Person = { readonly name: string; readonly isProven: boolean };
 
 /** An approver's refusal. */
-export type Refusal = { readonly by: string; readonly reason: string };
+export type ApproverRefusal = { readonly by: string; readonly reason: string };
 
 /** One approval. `atMs` is in logged time. `isProven`: a token or certificate authenticates the name. */
 export type Approval = { readonly by: string; readonly atMs: number; readonly isProven: boolean };
@@ -26,9 +26,9 @@ export type Approvals = {
   /** The rule that applies to this request, and the log index at which it was set. */
   readonly rule?: { readonly gates: string; readonly index: number };
   /** The action does not run with these arguments. */
-  readonly refused?: Refusal;
+  readonly refused?: ApproverRefusal;
   /** Set if the arguments were corrected. Arguments with the hashes in `refusals` stay refused. */
-  readonly corrected?: { readonly refusals: readonly (Refusal & { readonly hash: string })[] };
+  readonly corrected?: { readonly refusals: readonly (ApproverRefusal & { readonly hash: string })[] };
   /** Under a rule: how often the action was begun. Each run needs approvals of its own. */
   readonly runs?: number;
 };
@@ -73,7 +73,7 @@ export function askUnder(
 }
 
 /** The refusal that blocks a correction to these arguments. After `limits.refusalsMax` refusals, the last one blocks all. */
-export function earlierRefusal({ refused, corrected }: Approvals, hash: string): Refusal | undefined {
+export function earlierRefusal({ refused, corrected }: Approvals, hash: string): ApproverRefusal | undefined {
   const refusals = corrected?.refusals ?? [];
   return (
     refusals.find((each) => each.hash === hash) ??

@@ -68,7 +68,7 @@ export type RowPhase =
 
 /** One page of the gates that wait, run or are in doubt. */
 export function unfinished(table: Table, fields: Fields, clock: TableClock): Json {
-  const isIndexed = table.get<Indexed>(indexedKey)?.isAll === true;
+  const isIndexed = table.get<IndexProgress>(indexedKey)?.isAll === true;
   const { rows, next } = table.page(isIndexed ? unfinishedKey("") : gateKey(""), fields);
   const gates: GateState[] = [];
   let characters = 0;
@@ -159,7 +159,7 @@ function index(table: Table, name: string, row: GateRow): void {
 }
 
 /** Progress of adding the gates of version 1 to the index. */
-interface Indexed {
+interface IndexProgress {
   readonly isAll: boolean;
   readonly after: string;
 }
@@ -168,14 +168,14 @@ const indexedKey = "indexed";
 const indexedAtOnce = 100;
 
 function indexOlderGates(table: Table): void {
-  const { isAll, after } = table.get<Indexed>(indexedKey) ?? { isAll: false, after: gateKey("") };
+  const { isAll, after } = table.get<IndexProgress>(indexedKey) ?? { isAll: false, after: gateKey("") };
   if (isAll) return;
   const rows = table.rows<GateRow>(gateKey(""), indexedAtOnce, after);
   for (const { key, value } of rows) index(table, key.slice(gateKey("").length), value);
   table.set(indexedKey, {
     isAll: rows.length < indexedAtOnce,
     after: rows.at(-1)?.key ?? after,
-  } satisfies Indexed);
+  } satisfies IndexProgress);
 }
 
 export function stateOf(name: string, row: GateRow, { now, time }: TableClock): GateState {

@@ -15,7 +15,7 @@ import {
   isSamePolicy,
   newApprovals,
   type Person,
-  type Refusal,
+  type ApproverRefusal,
   usedUp,
 } from "./approvals.ts";
 import type { Fields } from "./fields.ts";
@@ -65,7 +65,7 @@ export type EnterAnswer =
    * `args`.
    */
   | { readonly kind: "showArguments" }
-  | ({ readonly kind: "refused" } & Refusal)
+  | ({ readonly kind: "refused" } & ApproverRefusal)
   | {
       readonly kind: "uncertified";
       readonly from: readonly string[];
@@ -213,7 +213,7 @@ interface Attempt {
 function start(table: Table, fields: Fields, context: TableContext, attempt: Attempt): Json {
   const { name, hash, claim, ttlMs, row } = attempt;
   const kept = row?.hash === hash ? row.approvals : undefined;
-  const objection = objectionTo(attempt, kept, fields);
+  const objection = whyDenied(attempt, kept, fields);
   if (objection !== undefined) return objection;
   const approvals = kept ?? firstRequest(fields, context, attempt);
   const asked = { hash, by: context.proposer, since: context.time, ...(approvals && { approvals }) };
@@ -236,7 +236,7 @@ function start(table: Table, fields: Fields, context: TableContext, attempt: Att
 }
 
 /** `kept`: the request that the gate has for these arguments. */
-function objectionTo(
+function whyDenied(
   { row, hash, rule, named }: Attempt,
   kept: Approvals | undefined,
   fields: Fields,
@@ -294,7 +294,7 @@ function startCertified(
   return { kind: "yours", token } satisfies EnterAnswer;
 }
 
-function refusedAnswer(fields: Fields, { by, reason }: Refusal): Json {
+function refusedAnswer(fields: Fields, { by, reason }: ApproverRefusal): Json {
   return newAnswer(fields, { kind: "refused", by, reason }, `${by} has refused it: ${reason}`);
 }
 

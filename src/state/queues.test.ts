@@ -485,7 +485,7 @@ class Workers {
       // In version 1 a retry makes another task.
       if (this.#version > 1) this.changeDead(action, dice);
     } else if (this.claims.length > 0) {
-      this.#goOn(action, this.claims[dice % this.claims.length]!, (dice % 2) * 900);
+      this.#resume(action, this.claims[dice % this.claims.length]!, (dice % 2) * 900);
     }
   }
 
@@ -527,7 +527,7 @@ class Workers {
     return true;
   }
 
-  #goOn(action: (typeof ofHeld)[number], claim: Claimed, delayMs: number): void {
+  #resume(action: (typeof ofHeld)[number], claim: Claimed, delayMs: number): void {
     const { queues, model } = this;
     model.turnTo(queues.timeMs);
     const held = model.held(claim);

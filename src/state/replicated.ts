@@ -432,7 +432,7 @@ export class ReplicatedState {
     let requestId = "";
     try {
       // First, so that a refused client neither uses up a request id nor learns its answer.
-      const objection = this.access.objectionToCommand(client, named, bytes, cursor, end);
+      const objection = this.access.whyCommandDenied(client, named, bytes, cursor, end);
       if (objection !== undefined) {
         this.access.addDenial(this.#context);
         return this.#skip(index, encodeRejection(index, objection));

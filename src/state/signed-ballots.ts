@@ -1,5 +1,5 @@
 /** Signed ballots, and the record of a motion that has them. */
-import { type Content, contentOf, sha256Of, type Subject } from "../attestation/dsse.ts";
+import { type StatementContent, contentOf, sha256Of, type Subject } from "../attestation/dsse.ts";
 import { type LastWord, withWord } from "../attestation/numbered.ts";
 import { encodeText, MalformedError } from "../core/index.ts";
 import { canonicalJson } from "../core/json.ts";
@@ -21,7 +21,11 @@ export function motionHash(table: Table, text: string): string {
   return sha256Of(table.verifierOf, encodeText(text));
 }
 
-export function ballotContent(subject: Subject, { voter, ...given }: GivenBallot, number: number): Content {
+export function ballotContent(
+  subject: Subject,
+  { voter, ...given }: GivenBallot,
+  number: number,
+): StatementContent {
   return { subject, type: "ballot", predicate: { ...given, by: voter, number } };
 }
 

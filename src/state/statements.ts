@@ -2,7 +2,7 @@
  * Statements: clients affirm or deny something about a thing, and sign it. We keep each name's latest statement (its "word")
  * for each subject and `says`, and evaluate policies against them. SPEC.md has the invariants (S47 to S49).
  */
-import { contentOf, hashIn, readSigned, type Signed, textIn } from "../attestation/dsse.ts";
+import { contentOf, hashIn, readSigned, type SignedEnvelope, textIn } from "../attestation/dsse.ts";
 import { type LastWord, withWord, wordOf } from "../attestation/numbered.ts";
 import { namesIn, readPolicy } from "../attestation/policy.ts";
 import { idOf, judge, readStatement, type StoredWord, type Verdict } from "../attestation/verdict.ts";
@@ -92,7 +92,7 @@ function revoke(table: Table, fields: Fields, context: TableContext): Json {
 /** Registers a key of the sender. From then on only registered keys sign for it. The earlier ones stay valid for what they have signed. */
 function addKey(table: Table, fields: Fields, context: TableContext): Json {
   const { by, signed } = ownWord(table, fields, context.proposer);
-  const [{ key, envelope }] = signed as [Signed];
+  const [{ key, envelope }] = signed as [SignedEnvelope];
   if (contentOf(envelope).type !== "key") throw new MalformedError("it does not name a key");
   if ((table.get<Owner>(ownerKey(key))?.by ?? by) !== by) throw new MalformedError(takenKey);
   const keys = registeredKeys(table, by);

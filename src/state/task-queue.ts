@@ -14,7 +14,7 @@ import type { Json } from "../core/json.ts";
 import { sortableNumber, type Table, type TableClock, type TableContext } from "./table.ts";
 
 /** A waiting worker asks again this often, in case a notification was lost. */
-export const workerLookMs = 10_000;
+export const workerCheckMs = 10_000;
 
 /** `blocked`: waits for other tasks, or for an earlier one of the same key. */
 export type TaskState = "ready" | "delayed" | "blocked" | "claimed" | "dead";
@@ -72,7 +72,7 @@ interface Reference {
 }
 
 /** What was enqueued. Version 1 stores only the value, in a row that is found by queue and id. */
-interface Content {
+interface TaskContent {
   readonly value: Json;
   readonly queue?: string;
   /** The tasks that it waited for in the beginning. */
@@ -80,11 +80,11 @@ interface Content {
 }
 
 /** A task that waits for another one. */
-interface Waiting extends Reference {
+interface DependentTask extends Reference {
   readonly queue: string;
 }
 
-interface Found {
+interface TaskInQueue {
   readonly queue: string;
   readonly task: Task;
 }
@@ -133,7 +133,7 @@ export class TaskQueue {
       sinceMs: 0,
       ...(after.length > 0 && { waitsFor: after.length }),
     };
-    const content: Content = after.length > 0 ? { value, queue, after } : { value, queue };
+    const content: TaskContent = after.length > 0 ? { value, queue, after } : { value, queue };
     if (this.#isSecond) this.#table.set(contentKey(id), content);
     else this.#table.set(valueKey(queue, id), { value });
     for (const other of after) this.#letWait(other, { queue, id });
@@ -141,7 +141,7 @@ export class TaskQueue {
     return id;
   }
 
-  #letWait(id: number, waiting: Waiting): void {
+  #letWait(id: number, waiting: DependentTask): void {
     const found = findTask(this.#table, this.#name, id);
     assert(found !== undefined, "S35: only a command for a task itself ends it");
     const { queue, task } = found;
@@ -229,7 +229,7 @@ export class TaskQueue {
   /** Tells the tasks that wait for this one, in all queues. */
   #tellWaiting({ id, state }: Task): void {
     const queues = new Map<string, TaskQueue>([[this.#name, this]]);
-    for (const { key, value } of this.#table.rows<Waiting>(afterPrefix(id), limits.taskWaitersMax)) {
+    for (const { key, value } of this.#table.rows<DependentTask>(afterPrefix(id), limits.taskWaitersMax)) {
       this.#table.delete(key);
       // Loading a queue removes no task, so this does not recurse.
       const queue = queues.get(value.queue) ?? new TaskQueue(this.#table, value.queue, this.#context);
@@ -285,7 +285,7 @@ export class TaskQueue {
   passOnDelay(): void {
     const next = this.#waiting.at(-1);
     if (next === undefined || this.#counts.delayed === 0) return;
-    if ((nextDueMs(this.#table, this.#name, this.#context) ?? 0) <= workerLookMs)
+    if ((nextDueMs(this.#table, this.#name, this.#context) ?? 0) <= workerCheckMs)
       this.#table.notify(queueTopic(this.#name, next.worker), {});
   }
 
@@ -433,7 +433,7 @@ export function blockersOf(
   table: Table,
   name: string,
   task: Task,
-): readonly (Waiting & Pick<Task, "state">)[] {
+): readonly (DependentTask & Pick<Task, "state">)[] {
   if (task.state !== "blocked") return [];
   if ((task.waitsFor ?? 0) === 0) {
     const first = firstOfKey(table, name, task.key);
@@ -447,14 +447,14 @@ export function blockersOf(
 }
 
 /** An unfinished task of any queue. Those of version 1 are found only in the queue `name`. */
-export function findTask(table: Table, name: string, id: number): Found | undefined {
-  const queue = table.get<Content>(contentKey(id))?.queue ?? name;
+export function findTask(table: Table, name: string, id: number): TaskInQueue | undefined {
+  const queue = table.get<TaskContent>(contentKey(id))?.queue ?? name;
   const task = taskOf(table, queue, id);
   return task === undefined ? undefined : { queue, task };
 }
 
-function contentOf(table: Table, name: string, id: number): Content | undefined {
-  return table.get<Content>(contentKey(id)) ?? table.get<Content>(valueKey(name, id));
+function contentOf(table: Table, name: string, id: number): TaskContent | undefined {
+  return table.get<TaskContent>(contentKey(id)) ?? table.get<TaskContent>(valueKey(name, id));
 }
 
 export function queueKey(name: string): string {

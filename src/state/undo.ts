@@ -20,7 +20,7 @@ type Container = Record<string, unknown>;
  * plain data.
  */
 export function changeAtomically<T>(data: object, run: (view: object) => T): T {
-  const change = new Change("write");
+  const change = new UndoRecorder("write");
   try {
     const result = run(change.view(data, 0));
     change.commit();
@@ -34,7 +34,7 @@ export function changeAtomically<T>(data: object, run: (view: object) => T): T {
 }
 
 export function readOnly<T>(data: object, run: (view: object) => T): T {
-  const change = new Change("read");
+  const change = new UndoRecorder("read");
   try {
     return run(change.view(data, 0));
   } finally {
@@ -42,7 +42,7 @@ export function readOnly<T>(data: object, run: (view: object) => T): T {
   }
 }
 
-class Change implements ProxyHandler<object> {
+class UndoRecorder implements ProxyHandler<object> {
   readonly #mode: "read" | "write";
   readonly #undoLog: UndoEntry[] = [];
   readonly #views = new Map<object, object>();

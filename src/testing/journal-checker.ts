@@ -19,7 +19,7 @@ export interface JournalPlace {
 export const keptGroups: readonly GroupName[] = ["main", "other", "third"].map(groupName);
 
 /** What a group's journal must hold. */
-interface Kept {
+interface ExpectedRecords {
   /** All appended records, by number. */
   readonly appended: Map<number, Uint8Array>;
   /** The last record that was reported durable. */
@@ -36,7 +36,7 @@ interface Kept {
 export class JournalChecker {
   readonly #place: JournalPlace;
   readonly #groups = new Map(
-    keptGroups.map((group): [GroupName, Kept] => [
+    keptGroups.map((group): [GroupName, ExpectedRecords] => [
       group,
       { appended: new Map(), durable: 0, next: 1, neededFrom: 1, found: 0 },
     ]),
@@ -55,7 +55,7 @@ export class JournalChecker {
     return present(this.#journal, "the journal is open");
   }
 
-  of(group: GroupName): Kept {
+  of(group: GroupName): ExpectedRecords {
     return present(this.#groups.get(group), "the suite uses these groups only");
   }
 

@@ -23,13 +23,14 @@ describe.each(releases)("between today's agents and those of %s", { timeout: 120
     await then.json(["gossip", "set", "gpu0", "0.7", "--seen-by", "all"]);
     await then.json(["down", ids[1] ?? ""]);
     const lifeFile = join(ours, "life.json");
-    const lastLife = (): number => (JSON.parse(readFileSync(lifeFile, "utf8")) as { life: number }).life;
-    const ahead = lastLife() + hourMs;
+    const lastGeneration = (): number =>
+      (JSON.parse(readFileSync(lifeFile, "utf8")) as { life: number }).life;
+    const ahead = lastGeneration() + hourMs;
     writeFileSync(lifeFile, JSON.stringify({ life: ahead }));
 
     await using now = new Workplace();
     await now.start(["agent", "--data", ours]).shows(/ listens on/);
-    expect(lastLife()).toBeGreaterThan(ahead);
+    expect(lastGeneration()).toBeGreaterThan(ahead);
     const gpu0 = async (): Promise<string> =>
       (await now.run(["gossip", "get", "gpu0", "--data", ours])).stdout;
     await expect.poll(gpu0, patience).toBe("0.7\n");

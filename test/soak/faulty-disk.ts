@@ -23,7 +23,7 @@ export interface DiskState {
 
 const healthy: DiskState = { syncs: "work", writes: "work", isFull: false, syncMs: 0 };
 const steering = process.env["FAULTY_DISK"] ?? "";
-const lookMs = 5;
+const checkIntervalMs = 5;
 /** Share of writes of which a part reaches the disk before a sync. */
 const earlyWrites = 0.3;
 const sectorBytes = 512;
@@ -35,7 +35,7 @@ let lookedAtMs = Number.NEGATIVE_INFINITY;
 
 function now(): DiskState {
   const nowMs = performance.now();
-  if (nowMs - lookedAtMs < lookMs) return state;
+  if (nowMs - lookedAtMs < checkIntervalMs) return state;
   lookedAtMs = nowMs;
   try {
     state = { ...healthy, ...(JSON.parse(real.readFileSync(steering, "utf8")) as Partial<DiskState>) };
@@ -102,7 +102,8 @@ fs.writeSync = ((descriptor: number, bytes: Uint8Array, ...rest: number[]): numb
     return (real.writeSync as (...given: unknown[]) => number)(descriptor, bytes, ...rest);
   const [offset = 0, length = bytes.length - offset, position = 0] = rest;
   // This blocks the whole process, as a hanging system call does.
-  while (now().writes === "hang") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, lookMs);
+  while (now().writes === "hang")
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, checkIntervalMs);
   if (now().writes === "fail") throw failure("EIO", "write");
   const end = position + length;
   if (end > file.size && now().isFull) throw failure("ENOSPC", "write");
@@ -165,7 +166,7 @@ function syncSoon(finish: typeof fs.fsync): typeof fs.fsync {
     const attempt = (): void => {
       const { syncs, syncMs } = now();
       if (syncs === "hang" || performance.now() - startedMs < syncMs) {
-        setTimeout(attempt, lookMs);
+        setTimeout(attempt, checkIntervalMs);
         return;
       }
       try {
@@ -182,7 +183,8 @@ function syncSoon(finish: typeof fs.fsync): typeof fs.fsync {
 
 function syncNow(finish: typeof fs.fsyncSync): typeof fs.fsyncSync {
   return (descriptor) => {
-    while (now().syncs === "hang") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, lookMs);
+    while (now().syncs === "hang")
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, checkIntervalMs);
     if (flush(descriptor) === "flushed") finish(descriptor);
   };
 }

@@ -34,7 +34,7 @@ export interface RoundResult {
 
 /** Everything must work again this long after the last fault. */
 const recoveryMsMax = 30_000;
-const lookMs = 50;
+const checkIntervalMs = 50;
 
 export async function playRound(options: RoundOptions): Promise<RoundResult> {
   const prng = new Prng(options.seed);
@@ -179,7 +179,7 @@ class Round {
       const haveTold = this.#observers.every((observer) => observer.isUpToDate());
       if (new Set(states).size === 1 && haveTold) return;
       await new Promise((resolve) => {
-        setTimeout(resolve, lookMs);
+        setTimeout(resolve, checkIntervalMs);
       });
     }
     const silent = this.#observers.filter((observer) => !observer.isUpToDate()).map(({ agent }) => agent);

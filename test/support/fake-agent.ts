@@ -12,7 +12,7 @@ import { logCodec } from "../../src/log/codec.ts";
 import { onTestFinished } from "vitest";
 import { FakeGroup } from "./fake-group.ts";
 import { freePort, Notes } from "./runtime.ts";
-import { Doorkeeper } from "../../src/agent/doorkeeper.ts";
+import { ClientGuard } from "../../src/agent/doorkeeper.ts";
 
 export const testCluster: Uint8Array = new Uint8Array(16).fill(7);
 const scheduler = new LoopScheduler();
@@ -77,7 +77,7 @@ export class FakeAgent {
       logger: this.notes,
       clients: {
         scheduler,
-        doorkeeper: new Doorkeeper({ hubs: () => [...this.#hubs.values()], isAgent: () => false }),
+        clientGuard: new ClientGuard({ hubs: () => [...this.#hubs.values()], isAgent: () => false }),
         hub: (group) => this.#hubs.get(group),
         report: (hub) => {
           const status = hub?.status();

@@ -66,7 +66,7 @@ export class FakeGroup implements HostedGroup {
     const decided = { term: this.term as Term, index: this.applied };
     const from = "agent_9" as AgentId;
     this.contradiction = { kind: "leaders", other: this.self, from, term: this.term as Term, decided };
-    this.observer?.parted?.({ kind: "contradicted", contradiction: this.contradiction });
+    this.observer?.contradicted?.({ kind: "contradicted", contradiction: this.contradiction });
   }
 
   /** The leader has another state for the same index. */

@@ -6,7 +6,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { connect } from "../../src/index.ts";
 import type { CheckedCall } from "../../src/faces/options.ts";
-import { type Answered, TableClient } from "../../src/faces/table-client.ts";
+import { type IndexedAnswer, TableClient } from "../../src/faces/table-client.ts";
 import type { Json, ReleaseAnswer, RenewAnswer } from "../../src/state/index.ts";
 import { reportAnswer, reportCall } from "./lease-history.ts";
 
@@ -23,7 +23,7 @@ type Claimed = (
   command: string,
   argument: Json,
   call: CheckedCall,
-) => Promise<Answered<RenewAnswer | ReleaseAnswer>>;
+) => Promise<IndexedAnswer<RenewAnswer | ReleaseAnswer>>;
 
 // The client renews by itself. We only see its calls and their answers here.
 const method = "commandWithClaim" satisfies keyof TableClient;

@@ -3,12 +3,12 @@ import type { AgentId } from "../../core/ids.ts";
 import type { MemberChange } from "../../gossip/index.ts";
 import { dialAddress } from "../../platform/address.ts";
 import type { TcpNetwork } from "../../net/tcp-network.ts";
-import type { Whereabouts } from "../../net/whereabouts.ts";
+import type { PeerLocator } from "../../net/whereabouts.ts";
 import { hostPortOf } from "./streams.ts";
 
 export interface FleetLinksOptions {
   readonly network: TcpNetwork;
-  readonly whereabouts: Whereabouts;
+  readonly locator: PeerLocator;
   /** Members that are alive or suspect, this agent included. */
   readonly thereCount: () => number;
   readonly sharesGroupWith: (peer: AgentId) => boolean;
@@ -45,11 +45,11 @@ export class FleetLinks {
   }
 
   #link(peer: AgentId, address: string): void {
-    const { network, whereabouts, thereCount, sharesGroupWith, isReachable } = this.#options;
+    const { network, locator, thereCount, sharesGroupWith, isReachable } = this.#options;
     if (!isReachable(address)) return;
     if (thereCount() > linkedAgentsMax && !sharesGroupWith(peer)) return;
     if (network.addressOf(peer) === undefined) this.#onlyFromFleet.add(peer);
-    whereabouts.heard(peer, dialAddress(address, `address of ${peer}`));
+    locator.heard(peer, dialAddress(address, `address of ${peer}`));
   }
 
   /** Stops dialling an agent that only gossip has named. */

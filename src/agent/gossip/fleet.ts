@@ -39,7 +39,7 @@ export interface FleetOptions extends Omit<GossipHostOptions, "onEvent"> {
 }
 
 /** A request without an answer yet. */
-interface Waiting {
+interface PendingFleetRequest {
   readonly done: FleetDone;
   /** Undefined while there is no answer. */
   readonly answer: () => FleetAnswer | undefined;
@@ -56,14 +56,14 @@ const answeredAtOnceMax = 64;
 export class Fleet implements FleetGateway {
   readonly #options: FleetOptions;
   readonly #host: GossipHost;
-  readonly #waiting = new Set<Waiting>();
+  readonly #waiting = new Set<PendingFleetRequest>();
   /** Those that wait for news of values or members, and have seen all so far. */
-  readonly #idle = new Set<Waiting>();
+  readonly #idle = new Set<PendingFleetRequest>();
   /** Those that have to look for such news, in their order. */
-  readonly #pending = new Set<Waiting>();
+  readonly #pending = new Set<PendingFleetRequest>();
   #isScheduled = false;
   /** Writes whose caller waits for receipts. */
-  readonly #unseen = new Map<Waiting, { readonly sequence: number; readonly by: SeenBy }>();
+  readonly #unseen = new Map<PendingFleetRequest, { readonly sequence: number; readonly by: SeenBy }>();
   readonly #keys = new KeyHistory();
   #membersRevision = 0;
   /** Identifies this run of this agent. Revisions are comparable only within one run. */
@@ -166,15 +166,15 @@ export class Fleet implements FleetGateway {
   }
 
   #answerSoon(done: FleetDone, answer: FleetAnswer): Cancel {
-    const waiting: Waiting = { done, answer: () => answer };
+    const waiting: PendingFleetRequest = { done, answer: () => answer };
     this.#waiting.add(waiting);
     this.#options.scheduler.soon(() => this.#tryAnswer(waiting));
     return () => this.#waiting.delete(waiting);
   }
 
   /** Answers as soon as there is an answer, but never synchronously. */
-  #wait(done: FleetDone, answer: Waiting["answer"]): Cancel {
-    const waiting: Waiting = { done, answer };
+  #wait(done: FleetDone, answer: PendingFleetRequest["answer"]): Cancel {
+    const waiting: PendingFleetRequest = { done, answer };
     this.#waiting.add(waiting);
     this.#pending.add(waiting);
     this.#schedulePending();
@@ -183,7 +183,7 @@ export class Fleet implements FleetGateway {
     };
   }
 
-  #tryAnswer(waiting: Waiting): void {
+  #tryAnswer(waiting: PendingFleetRequest): void {
     const answer = this.#waiting.has(waiting) ? waiting.answer() : undefined;
     if (answer === undefined) return;
     this.#waiting.delete(waiting);
@@ -224,7 +224,10 @@ export class Fleet implements FleetGateway {
       return this.#answerSoon(done, { kind: "refused", why: reasons[sequence] });
     const answer: FleetAnswer = { kind: "changed", version: this.#versionOf(sequence) };
     if (seenBy === "self" || sequence === 0) return this.#answerSoon(done, answer);
-    const waiting: Waiting = { done, answer: () => (this.#unseen.has(waiting) ? undefined : answer) };
+    const waiting: PendingFleetRequest = {
+      done,
+      answer: () => (this.#unseen.has(waiting) ? undefined : answer),
+    };
     this.#waiting.add(waiting);
     this.#unseen.set(waiting, { sequence, by: seenBy });
     // Enough members may have it already, and we must not answer synchronously.

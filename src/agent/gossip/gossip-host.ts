@@ -26,7 +26,7 @@ export interface GossipHostOptions extends Omit<GossipOptions, "random"> {
 }
 
 /** How often {@link GossipHost.until} checks its condition. */
-const lookMicros = 10_000;
+const checkIntervalMicros = 10_000;
 
 export class GossipHost {
   readonly core: Gossip;
@@ -63,7 +63,7 @@ export class GossipHost {
         const now = clock.monotonic();
         if (condition(this.core)) resolve(true);
         else if (now >= endsAt) resolve(false);
-        else scheduler.at((now + lookMicros) as Micros, look);
+        else scheduler.at((now + checkIntervalMicros) as Micros, look);
       };
       look();
     });

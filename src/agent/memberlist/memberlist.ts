@@ -14,7 +14,7 @@ import type { Accusation, Card } from "../../gossip/claims.ts";
 import type { GossipMessage, Note, Rumour } from "../../gossip/messages.ts";
 import { addressOf, endpointOf } from "./endpoint.ts";
 import { decompress } from "./lzw.ts";
-import { pack, Unpacker, type Fields, type Packable } from "./msgpack.ts";
+import { pack, Unpacker, type GoStruct, type Packable } from "./msgpack.ts";
 
 /** The first byte of each message on the wire. */
 export const kinds = {
@@ -263,17 +263,17 @@ export function noteOf(bytes: Uint8Array): Note {
   return { kind: "note", topic: "", bytes: bytes.slice() };
 }
 
-function sequenceOf(fields: Fields): number {
+function sequenceOf(fields: GoStruct): number {
   return fields.number("SeqNo", uint32Max);
 }
 
-export function nameOf(fields: Fields, field: string): AgentId {
+export function nameOf(fields: GoStruct, field: string): AgentId {
   const name = fields.text(field);
   if (!isAgentId(name)) throw new MalformedError("an invalid member name");
   return name;
 }
 
-export function readCard(fields: Fields, nameField: "Node" | "Name"): Card {
+export function readCard(fields: GoStruct, nameField: "Node" | "Name"): Card {
   const [versions, tags] = [fields.bytes("Vsn"), fields.bytes("Meta")];
   if (versions.length !== versionsBytes) throw new MalformedError("a member has no protocol versions");
   if (tags.length > limits.metadataBytesMax) throw new MalformedError("a member's metadata is too long");
@@ -287,7 +287,7 @@ export function readCard(fields: Fields, nameField: "Node" | "Name"): Card {
   };
 }
 
-function readAccusation(kind: "suspect" | "dead", fields: Fields): Accusation {
+function readAccusation(kind: "suspect" | "dead", fields: GoStruct): Accusation {
   return {
     kind,
     member: nameOf(fields, "Node"),

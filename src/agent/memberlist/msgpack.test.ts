@@ -3,14 +3,14 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { MalformedError } from "../../core/errors.ts";
 import { encodeText } from "../../core/text.ts";
-import { Fields, pack, Unpacker, type Packed } from "./msgpack.ts";
+import { GoStruct, pack, Unpacker, type Packed } from "./msgpack.ts";
 import { harmless, outcomeOf } from "./test-outcome.ts";
 
 const bytes = (...values: number[]) => Uint8Array.from(values);
 
 /** Lists and fields as plain objects, to compare them. */
 function plain(value: Packed): unknown {
-  if (value instanceof Fields)
+  if (value instanceof GoStruct)
     return Object.fromEntries(value.names.map((name) => [name, plain(value.get(name))]));
   return Array.isArray(value) ? value.map((item) => plain(item as Packed)) : value;
 }

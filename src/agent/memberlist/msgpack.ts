@@ -16,14 +16,14 @@ export type Packable =
   | { readonly [name: string]: Packable };
 
 /** `undefined` is Go's nil: an empty list, an empty text, or no value. */
-export type Packed = undefined | boolean | number | Uint8Array | readonly Packed[] | Fields;
+export type Packed = undefined | boolean | number | Uint8Array | readonly Packed[] | GoStruct;
 
 /** Real messages have five levels. */
 const depthMax = 16;
 const uint32Range = 0x1_0000_0000;
 
 /** A Go struct. An absent field has its zero value, so that old and new versions understand each other. */
-export class Fields {
+export class GoStruct {
   readonly #values: ReadonlyMap<string, Packed>;
 
   constructor(values: ReadonlyMap<string, Packed>) {
@@ -63,13 +63,13 @@ export class Fields {
     throw new MalformedError("a field is not a list");
   }
 
-  fields(name: string): Fields {
-    return asFields(this.#values.get(name) ?? new Fields(new Map()));
+  fields(name: string): GoStruct {
+    return asFields(this.#values.get(name) ?? new GoStruct(new Map()));
   }
 }
 
-export function asFields(value: Packed): Fields {
-  if (value instanceof Fields) return value;
+export function asFields(value: Packed): GoStruct {
+  if (value instanceof GoStruct) return value;
   throw new MalformedError("a value has no fields");
 }
 
@@ -221,7 +221,7 @@ export class Unpacker {
     return part;
   }
 
-  fields(): Fields {
+  fields(): GoStruct {
     return asFields(this.value());
   }
 
@@ -241,7 +241,7 @@ export class Unpacker {
       const name = decodeText(asBytes(this.value(depth + 1)));
       fields.set(name, this.value(depth + 1));
     }
-    return new Fields(fields);
+    return new GoStruct(fields);
   }
 }
 

@@ -20,7 +20,7 @@ import {
   type UserEvent,
 } from "./serf.ts";
 
-export interface HearResult {
+export interface BroadcastResult {
   /** The message to pass on, or a reply that contradicts it. */
   readonly forward?: Note | undefined;
   /** For this agent's program. */
@@ -85,7 +85,7 @@ export class SerfBroadcasts {
   }
 
   /** Throws `MalformedError`. */
-  hear(bytes: Uint8Array): HearResult {
+  hear(bytes: Uint8Array): BroadcastResult {
     const message = decodeSerf(bytes);
     switch (message?.kind) {
       case "join":

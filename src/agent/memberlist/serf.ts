@@ -5,7 +5,7 @@ import { limits } from "../../core/limits.ts";
 import { decodeText } from "../../core/text.ts";
 import { addressOf, endpointOf } from "./endpoint.ts";
 import { bodyOf, nameOf, tagsBytesMax, type ProtocolVersions } from "./memberlist.ts";
-import { asBytes, asFields, Unpacker, type Fields, type Packed } from "./msgpack.ts";
+import { asBytes, asFields, Unpacker, type GoStruct, type Packed } from "./msgpack.ts";
 
 /** The first byte of each message on the wire. */
 const kinds = {
@@ -147,11 +147,11 @@ export function decodeSerf(bytes: Uint8Array): SerfMessage | undefined {
   return { kind: kind === kinds.join ? "join" : "leave", time, member: nameOf(fields, "Node") };
 }
 
-function readEvent(fields: Fields, time: number): Omit<UserEvent, "kind"> {
+function readEvent(fields: GoStruct, time: number): Omit<UserEvent, "kind"> {
   return { time, name: fields.text("Name"), payload: fields.bytes("Payload").slice() };
 }
 
-function readAnswer(fields: Fields): Answer {
+function readAnswer(fields: GoStruct): Answer {
   return {
     kind: "answer",
     time: fields.number("LTime"),
@@ -162,7 +162,7 @@ function readAnswer(fields: Fields): Answer {
   };
 }
 
-function readQuery(fields: Fields, time: number): Query {
+function readQuery(fields: GoStruct, time: number): Query {
   const flags = fields.number("Flags", uint32Max);
   return {
     kind: "query",

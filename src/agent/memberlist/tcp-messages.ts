@@ -88,7 +88,7 @@ function doubtOf(kind: Doubt["kind"], card: Card, listener: AgentId): Doubt {
   return { kind, member, generation, incarnation, by: kind === "left" ? member : listener, card };
 }
 
-type Search = Generator<undefined, number, undefined>;
+type EndScanner = Generator<undefined, number, undefined>;
 
 /** Assembles a message that arrives in parts. */
 export class MessageAssembler {
@@ -123,7 +123,7 @@ export class MessageAssembler {
   }
 
   /** memberlist does not send a message's length. Yields when it needs more bytes, and looks at each byte only once. */
-  *#findEnd(): Search {
+  *#findEnd(): EndScanner {
     yield* this.#waitFor(1);
     let at = 0;
     if (this.#bytes[0] === kinds.labelled) {
@@ -145,12 +145,12 @@ export class MessageAssembler {
     return nodesEnd + head.number("UserStateLen");
   }
 
-  *#waitFor(length: number): Search {
+  *#waitFor(length: number): EndScanner {
     while (this.#length < length) yield;
     return length;
   }
 
-  *#findValuesEnd(from: number, count: number): Search {
+  *#findValuesEnd(from: number, count: number): EndScanner {
     let at = from;
     for (let missing = count; missing > 0; missing--) {
       let token = tokenAt(this.#arrived, at);

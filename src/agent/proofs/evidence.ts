@@ -13,7 +13,7 @@ import { verificationContext, type Roster, type Signers } from "../../proofs/ros
 import { nodeVerifier } from "../../platform/cryptography.ts";
 
 /** What the evidence says. */
-export interface Accusation {
+export interface EvidenceSummary {
   readonly accused: string;
   readonly group: string;
   /** Completes a sentence about the member: "was the primary of view 1, and …". */
@@ -26,7 +26,7 @@ export type EvidenceVerdict =
   | ({
       /** The member signed both statements. No correct member does that. */
       readonly kind: "valid";
-    } & Accusation)
+    } & EvidenceSummary)
   | {
       /** It proves nothing against the member. */
       readonly kind: "invalid";
@@ -40,7 +40,7 @@ export function encodeEvidenceFile(roster: Roster, evidence: Uint8Array): Uint8A
 }
 
 /** What a file claims, unchecked. Throws {@link MalformedError}. */
-export function readEvidence(bytes: Uint8Array): Accusation & { readonly signers: Signers } {
+export function readEvidence(bytes: Uint8Array): EvidenceSummary & { readonly signers: Signers } {
   const { roster, proof } = decodeProofFile(bytes, "evidence");
   return { ...describe(roster, decodeEvidence(proof)), signers: roster };
 }
@@ -63,7 +63,7 @@ export function verifyEvidence(
 
 // ── descriptions ──
 
-function describe({ members, group }: Roster, evidence: Evidence): Accusation {
+function describe({ members, group }: Roster, evidence: Evidence): EvidenceSummary {
   const nameOf = (place: number): string => {
     const member = members[place];
     if (member === undefined) throw new MalformedError("the accused is no member of this group");

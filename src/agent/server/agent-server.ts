@@ -15,7 +15,7 @@ import { limits } from "../../core/limits.ts";
 import { rulesNumberMax } from "../../core/rules.ts";
 import { wireVersionMax, wireVersionMin, type WireVersion } from "../../core/wire-version.ts";
 import { formatAddress, requireReach, type HostPort } from "../../platform/address.ts";
-import { ClientConnection, type ClientHost } from "./client-connection.ts";
+import { ClientConnection, type ClientServices } from "./client-connection.ts";
 import { Connection, type ConnectionHandler, type FrameSource } from "../../net/connection.ts";
 import { encodeFrame } from "../../net/frame.ts";
 import {
@@ -35,7 +35,7 @@ import type { TcpNetwork } from "../../net/tcp-network.ts";
 import type { Credentials } from "../../net/tls/credentials.ts";
 import { Entrance, placeOf, type Visitor } from "../../net/tls/entrance.ts";
 import type { ClientId } from "../../state/access.ts";
-import type { Doorkeeper } from "../doorkeeper.ts";
+import type { ClientGuard } from "../doorkeeper.ts";
 import type { BrowserCertificate } from "../../net/tls/browser-certificate.ts";
 
 /** The largest frame from a client: a batch of commands, with room for overhead. */
@@ -48,7 +48,7 @@ export interface AgentServerOptions {
   /** With these, the port accepts only agents and clients that have keys, too. */
   readonly credentials?: Credentials | undefined;
   readonly forBrowsers?: BrowserCertificate | undefined;
-  readonly clients: ClientHost;
+  readonly clients: ClientServices;
   /** An agent of the same cluster wants to gossip over this connection. Absent: this agent does not gossip. */
   readonly gossip?: (
     connection: Connection,
@@ -237,9 +237,9 @@ export class AgentServer {
     this.#strangers.add(stranger);
   }
 
-  #identify({ key, from, cluster }: Hello, visitor: Visitor): ReturnType<Doorkeeper["identify"]> {
+  #identify({ key, from, cluster }: Hello, visitor: Visitor): ReturnType<ClientGuard["identify"]> {
     const asAgent = equalBytes(cluster, this.#options.cluster) ? from : undefined;
-    return this.#options.clients.doorkeeper.identify(visitor, { token: key, asAgent });
+    return this.#options.clients.clientGuard.identify(visitor, { token: key, asAgent });
   }
 
   /** `client`: who it is, or why it may not come in; undefined for an agent. */

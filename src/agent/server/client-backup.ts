@@ -1,13 +1,16 @@
 /** The one backup that a client may have open. Its snapshot file stays open until it is replaced or idle, or the client leaves. */
 import { limits } from "../../core/limits.ts";
-import type { Answer } from "../answers.ts";
+import type { RequestHandler } from "../answers.ts";
 import type { OpenBackup } from "../group-backups.ts";
 
 export class ClientBackup {
   #open: { readonly group: string; readonly backup: OpenBackup; readonly idle: NodeJS.Timeout } | undefined;
 
   /** The handlers for the backup requests of `net/requests.ts`, which need state per connection. */
-  readonly answers: { readonly backup: Answer<"backup">; readonly backupPiece: Answer<"backupPiece"> } = {
+  readonly answers: {
+    readonly backup: RequestHandler<"backup">;
+    readonly backupPiece: RequestHandler<"backupPiece">;
+  } = {
     backup: (hub, at, settle) =>
       hub.backUp(at, (result) => {
         if (result.kind !== "opened") {

@@ -21,10 +21,10 @@ import {
   readProposeFlags,
   statusReport,
   writeProgress,
-  type Failure,
+  type RequestFailure,
   type StatusReport,
 } from "../../net/client-wire.ts";
-import { ClientRequests } from "./client-requests.ts";
+import { PendingRequests } from "./client-requests.ts";
 import { CommandWindow } from "./command-window.ts";
 import type { Connection, ConnectionHandler, FrameSource } from "../../net/connection.ts";
 import { FrameWriter, hasFrame, type Frame, type FrameKind } from "../../net/frame.ts";
@@ -36,14 +36,14 @@ import type { GroupHub } from "../group-hub.ts";
 import type { AgentServer } from "./agent-server.ts";
 import { GroupUse } from "./group-use.ts";
 import { decodeQuestion, requestsIn, type Answers, type RequestKind } from "../../net/requests.ts";
-import { answers, ifAllowed, type Answer } from "../answers.ts";
-import type { Doorkeeper } from "../doorkeeper.ts";
+import { answers, ifAllowed, type RequestHandler } from "../answers.ts";
+import type { ClientGuard } from "../doorkeeper.ts";
 import type { ClientId } from "../../state/access.ts";
 
 /** What clients use of their agent. */
-export interface ClientHost {
+export interface ClientServices {
   readonly scheduler: LoopScheduler;
-  readonly doorkeeper: Doorkeeper;
+  readonly clientGuard: ClientGuard;
   hub(group: string): GroupHub | undefined;
   report(group: GroupHub | undefined): StatusReport;
   /** Absent where the agent does not gossip. */
@@ -56,7 +56,7 @@ const answerBytesMax: number = limits.frameBytesMax - 2 * limits.answerFrameByte
 /** Frames that batch many items of one kind. */
 type BatchKind = "answers" | "refusals" | "progress";
 
-type Answering = { readonly [Kind in Exclude<RequestKind, "status" | "fleet">]: Answer<Kind> };
+type Answering = { readonly [Kind in Exclude<RequestKind, "status" | "fleet">]: RequestHandler<Kind> };
 /** `kind`: the frame kind, if it is not the usual answer. */
 type Settle = (write: (writer: FrameWriter) => void, kind?: FrameKind) => void;
 
@@ -76,11 +76,11 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
   readonly client: ClientId;
   readonly #stopWatching: Cancel;
   readonly #version: WireVersion;
-  readonly #host: ClientHost;
+  readonly #host: ClientServices;
   readonly #server: AgentServer;
   readonly #uses = new Map<string, GroupUse>();
   readonly #writer = new FrameWriter();
-  readonly #requests = new ClientRequests(() => this.#isBehind);
+  readonly #requests = new PendingRequests(() => this.#isBehind);
   readonly #backup = new ClientBackup();
   readonly #answering: Answering = { ...answers, ...this.#backup.answers };
   readonly #commands = new CommandWindow();
@@ -97,7 +97,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
   readonly #sendNow = (): void => {
     this.#sendsSoon = false;
     this.#connection?.flush();
-    this.#goOn();
+    this.#resume();
   };
   #paused: NodeJS.Timeout | undefined;
   /** How many bytes the client had read at the last check, and for how long it has read nothing. */
@@ -109,11 +109,11 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     connection: Connection,
     client: ClientId,
     version: WireVersion,
-    host: ClientHost,
+    host: ClientServices,
     server: AgentServer,
   ) {
     this.client = client;
-    this.#stopWatching = host.doorkeeper.watch(client, () => this.close("it has lost a right"));
+    this.#stopWatching = host.clientGuard.watch(client, () => this.close("it has lost a right"));
     this.#connection = connection;
     this.#version = version;
     this.#host = host;
@@ -172,7 +172,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
   }
 
   drained(): void {
-    this.#goOn();
+    this.#resume();
   }
 
   // ── events from the groups ──
@@ -240,7 +240,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
   #fleet(frame: Frame): void {
     const { request, question } = decodeQuestion("fleet", frame.head);
     const fleet = this.#host.fleet?.();
-    const denied = this.#host.doorkeeper.objectionToAgentUse(this.client, roleFor(question));
+    const denied = this.#host.clientGuard.whyAgentUseDenied(this.client, roleFor(question));
     if (fleet === undefined || denied !== undefined) {
       this.#fail("", request, denied === undefined ? "unknownGroup" : { denied });
       return;
@@ -333,7 +333,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     if (this.#unsentBytes > limits.clientAnswersBytesMax) this.giveUp("it does not read its answers");
   }
 
-  #goOn(): void {
+  #resume(): void {
     this.#handIn();
     this.#throttle();
     this.#requests.resume();
@@ -343,7 +343,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     if (!this.#isBehind) this.#commands.handIn();
   }
 
-  #fail(group: string, request: number, failure: Failure): void {
+  #fail(group: string, request: number, failure: RequestFailure): void {
     this.#send("failed", group, (writer) => writer.uint32(request).fields(failureLayout, failure));
   }
 
@@ -432,7 +432,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     }
     this.#commands.forgetOld();
     connection.resume();
-    this.#goOn();
+    this.#resume();
     this.#untakenMs = untakenMs;
   }
 }

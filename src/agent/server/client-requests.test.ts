@@ -1,11 +1,11 @@
 /** Requests of a client that reads slowly: each is answered exactly once, and few are restarted at a time. */
 import { describe, expect, test } from "vitest";
-import { ClientRequests, type Begin } from "./client-requests.ts";
+import { PendingRequests, type Begin } from "./client-requests.ts";
 
 /** The client's side of the requests. It is behind while more than three answers are unread. */
 class Client {
   readonly answered: number[] = [];
-  readonly requests = new ClientRequests(() => this.unread > 3);
+  readonly requests = new PendingRequests(() => this.unread > 3);
   unread = 0;
   /** Begun and not answered. */
   readonly open = new Map<number, () => void>();

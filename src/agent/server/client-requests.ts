@@ -23,7 +23,7 @@ interface Request {
 /** How many deferred queries run at a time: all at once, they would overfill the send buffer again. */
 const resumedMax = 16;
 
-export class ClientRequests {
+export class PendingRequests {
   readonly #isBehind: () => boolean;
   readonly #requests = new NumberTable<Request>();
   /** The requests that are deferred until the client has read more, in order of their numbers. */

@@ -11,7 +11,7 @@ import { answerMsMax, queryAgent } from "../../client/diagnosis/query-agents.ts"
 import { type AgentFolder, readClusterFolder } from "./cluster-folder.ts";
 import type { Cluster } from "./cluster.ts";
 
-const lookMs = 1000;
+const checkIntervalMs = 1000;
 
 /** Keeps looking at the agents of the folder, including new members. Returns a function that ends this. */
 export function watchAgents(cluster: Cluster, folder: string): () => void {
@@ -27,7 +27,7 @@ export function watchAgents(cluster: Cluster, folder: string): () => void {
     }
   };
   lookAround();
-  const timer = setInterval(lookAround, lookMs);
+  const timer = setInterval(lookAround, checkIntervalMs);
   return () => clearInterval(timer);
 }
 

@@ -6,7 +6,7 @@ import { limits } from "../../core/limits.ts";
 import type { SyncReport } from "../../files/sync-times.ts";
 import { byteSize, duration } from "../../platform/numbers.ts";
 import { type Finding, Findings } from "../../client/diagnosis/findings.ts";
-import { probeSyncs, type Probed } from "./sync-probe.ts";
+import { probeSyncs, type SyncProbeResult } from "./sync-probe.ts";
 
 /** Every decision waits for a sync, so a slower one is worth a warning. */
 const slowSyncMs = 10;
@@ -20,7 +20,7 @@ export interface DiskProbe {
   /** The file system, if we know it. */
   readonly fileSystem: string | undefined;
   readonly freeBytes: number;
-  readonly probed: Probed;
+  readonly probed: SyncProbeResult;
 }
 
 interface FileSystem {

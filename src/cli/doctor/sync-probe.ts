@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { limits } from "../../core/limits.ts";
 import { syncReport, type SyncReport } from "../../files/sync-times.ts";
 
-export type Probed =
+export type SyncProbeResult =
   | { readonly kind: "synced"; readonly syncs: SyncReport }
   /** No answer in time. */
   | { readonly kind: "hangs"; readonly ms: number }
@@ -22,7 +22,10 @@ type Said = { readonly times: readonly number[] } | { readonly error: string };
 const timeoutMsDefault = 5000;
 
 /** Syncs a small temporary file in that folder, for at most a second unless the disk hangs. */
-export async function probeSyncs(folder: string, timeoutMs: number = timeoutMsDefault): Promise<Probed> {
+export async function probeSyncs(
+  folder: string,
+  timeoutMs: number = timeoutMsDefault,
+): Promise<SyncProbeResult> {
   const path = join(folder, `doctor-${randomBytes(4).toString("hex")}.probe`);
   const script = `(${timeSyncs.toString()})(${JSON.stringify(path)}, ${limits.sectorBytes})`;
   // In a session of its own, so that closing the terminal does not wait for it.
@@ -48,7 +51,7 @@ export async function probeSyncs(folder: string, timeoutMs: number = timeoutMsDe
   });
 }
 
-function probedFrom(text: string): Probed {
+function probedFrom(text: string): SyncProbeResult {
   const said = JSON.parse(text === "" ? '{"error":"the test process was killed"}' : text) as Said;
   if ("error" in said) return { kind: "refused", error: said.error };
   return { kind: "synced", syncs: syncReport(Float64Array.from(said.times)) };

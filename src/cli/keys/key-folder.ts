@@ -15,7 +15,7 @@ export interface KeyFile extends Party {
   readonly until: string;
 }
 
-export interface Wanted {
+export interface KeyRequest {
   readonly names: readonly string[];
   readonly isAgent: boolean;
   /** Validity; undefined: as long as the authority's. */
@@ -28,7 +28,7 @@ export interface Wanted {
   readonly replace?: boolean | undefined;
 }
 
-export interface Made {
+export interface NewKeys {
   readonly files: readonly KeyFile[];
   /** The file of the authority, if it was created, too. */
   readonly newAuthority: string | undefined;
@@ -40,8 +40,8 @@ const dayMs = 24 * 60 * 60 * 1000;
 /** Rejects with `DATA_EXISTS` if such a key exists, and `DATA_MISSING` if the authority is missing. Then nothing is changed. */
 export async function makeKeys(
   folder: string,
-  { names, isAgent, days, alsoTrusted, hostsOf, replace }: Wanted,
-): Promise<Made> {
+  { names, isAgent, days, alsoTrusted, hostsOf, replace }: KeyRequest,
+): Promise<NewKeys> {
   for (const name of names) {
     if (name === authorityName) {
       throw usageFailure(`${name} is reserved for the authority that signs keys.`, "Choose another name.");
@@ -77,8 +77,8 @@ export async function makeKeys(
 export async function makeMissingKeys(
   folder: string,
   agents: readonly string[],
-  hostsOf?: Wanted["hostsOf"],
-): Promise<Made> {
+  hostsOf?: KeyRequest["hostsOf"],
+): Promise<NewKeys> {
   return makeKeys(folder, {
     hostsOf,
     names: agents.filter((name) => !existsSync(pathOf(folder, name))),

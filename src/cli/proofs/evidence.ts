@@ -3,7 +3,7 @@ import type { Command } from "commander";
 
 import { MalformedError } from "../../core/errors.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
-import { type Accusation, readEvidence, verifyEvidence } from "../../agent/proofs/evidence.ts";
+import { type EvidenceSummary, readEvidence, verifyEvidence } from "../../agent/proofs/evidence.ts";
 import { evidenceFilesIn } from "../../files/evidence-folder.ts";
 import type { CommandContext } from "../context.ts";
 import { withCommands, newCommand, dataOption } from "../options.ts";
@@ -11,7 +11,7 @@ import { dataFolders } from "../places.ts";
 import { membersFor, invalidProof, withMembers, type MembersOptions } from "./members.ts";
 
 /** An evidence file of an agent, not verified yet. */
-type EvidenceFile = { readonly file: string } & (Accusation | Unreadable);
+type EvidenceFile = { readonly file: string } & (EvidenceSummary | Unreadable);
 interface Unreadable {
   readonly why: string;
 }
@@ -84,11 +84,11 @@ function verifyCommand(context: CommandContext): Command {
   });
 }
 
-export function accusationLine({ accused, group, did }: Accusation): string {
+export function accusationLine({ accused, group, did }: EvidenceSummary): string {
   return `${accused} lied in ${group}: it ${did}`;
 }
 
 /** The accusation, and the signed statements that prove it. */
-function accusationLines(accusation: Accusation): string[] {
+function accusationLines(accusation: EvidenceSummary): string[] {
   return [accusationLine(accusation), ...accusation.said.map((words) => `  ${words}`)];
 }

@@ -19,7 +19,7 @@ import { Script } from "node:vm";
 import { crc32 } from "node:zlib";
 
 /** Compiled code by the checksum of its source. V8 itself compares only the source's length. */
-type Records = Map<number, Buffer>;
+type CompiledCode = Map<number, Buffer>;
 
 /** In the file, each code follows its key, its checksum and its size. V8 has no checksum, and would run damaged code. */
 const headerSize = 12;
@@ -32,7 +32,7 @@ export class CodeCache {
   /** Stands for V8's version and flags. V8 rejects code that was saved with others. */
   readonly #engine = cachedDataVersionTag();
   readonly #file: string;
-  #stored: Records | undefined;
+  #stored: CompiledCode | undefined;
   readonly #unsaved = new Map<number, Script>();
   readonly #timer = setTimeout(() => this.save(), saveAfterMs).unref();
 
@@ -62,8 +62,8 @@ export class CodeCache {
   }
 }
 
-function read(file: string): Records {
-  const records: Records = new Map();
+function read(file: string): CompiledCode {
+  const records: CompiledCode = new Map();
   try {
     for (let rest = readFileSync(file); rest.length >= headerSize;) {
       const key = rest.readUInt32LE(0);

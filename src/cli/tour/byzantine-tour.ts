@@ -21,7 +21,7 @@ import { agentsOnTour, catchUpMsMax, claim, type TourRun } from "./tour-run.ts";
 
 /** The first primary of a new group. */
 export const liarOnTour = "agent_1";
-const lookMs = 20;
+const checkIntervalMs = 20;
 
 export async function byzantineTour(run: TourRun): Promise<void> {
   const { cluster } = run;
@@ -105,7 +105,7 @@ async function evidenceFile({ folder, interrupts }: TourRun): Promise<string> {
     if (found !== undefined) return found;
     claim(performance.now() < endMs, `No agent has evidence that ${liarOnTour} lied.`);
     // oxlint-disable-next-line no-await-in-loop -- one look after the other
-    await setTimeout(lookMs, undefined, { signal: interrupts });
+    await setTimeout(checkIntervalMs, undefined, { signal: interrupts });
   }
 }
 

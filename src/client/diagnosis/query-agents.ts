@@ -19,7 +19,7 @@ const groupsAtOnce = 32;
 
 /** Asks for the status of every group. With thousands of groups, that takes seconds. */
 export const allGroups: unique symbol = Symbol("all groups");
-type Asked = string | typeof allGroups;
+type GroupSelector = string | typeof allGroups;
 
 /** One agent's answer, or why there is none. */
 export interface AgentView {
@@ -44,7 +44,7 @@ export interface AgentView {
 
 interface QueryOptions {
   /** Ask for the status of this group only. Default: the first `groupsAtOnce` groups. */
-  readonly group?: Asked;
+  readonly group?: GroupSelector;
   /** Agents to ask if none of the first answers. */
   readonly others?: readonly AgentPlace[];
 }
@@ -76,7 +76,7 @@ export async function queryAgents(
 async function queryTransitively(
   places: readonly AgentPlace[],
   timeoutMs: number,
-  group: Asked | undefined,
+  group: GroupSelector | undefined,
 ): Promise<readonly AgentView[]> {
   const found = new Map<string, AgentView>();
   const tried = new Set<string>();
@@ -120,7 +120,11 @@ export function newestOf(views: readonly AgentView[], group: string): GroupStatu
 }
 
 /** Opens its own connection for the question. `group`: as in {@link QueryOptions}. */
-export async function queryAgent(place: AgentPlace, timeoutMs: number, group?: Asked): Promise<AgentView> {
+export async function queryAgent(
+  place: AgentPlace,
+  timeoutMs: number,
+  group?: GroupSelector,
+): Promise<AgentView> {
   const { address, dataFolder, note } = place;
   const about = { address, isLocal: dataFolder !== undefined, note };
   const nothing = { ...about, id: place.id ?? address, report: undefined, groups: new Map(), aheadMs: 0 };

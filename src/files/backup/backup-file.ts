@@ -10,7 +10,7 @@ import { inspectingSnapshot, ReplicatedState, type StateReport, unknownMachine }
 import { checksum } from "../../platform/checksum.ts";
 import { stockKindOf } from "../../platform/stock-machines.ts";
 import type { Needs } from "../../state/replicated.ts";
-import type { Machines } from "../kinds-file.ts";
+import type { MachinesByName } from "../kinds-file.ts";
 import { unusable } from "../access.ts";
 import { NodeDisk } from "../node-disk.ts";
 import { inTurns } from "../../platform/turns.ts";
@@ -73,7 +73,7 @@ export interface ReadBackup {
  */
 export async function readBackup(
   path: string,
-  known: Machines,
+  known: MachinesByName,
   follower: ProgressListener = noListener,
   fit: Fit = {},
 ): Promise<ReadBackup> {
@@ -103,7 +103,7 @@ export async function readBackup(
 export async function stateIn(
   read: (purpose: Purpose) => Iterable<Uint8Array>,
   snapshot: Pick<FiledSnapshot, "index" | "digest">,
-  known: Machines,
+  known: MachinesByName,
   { needs, isExact = false }: Fit,
 ): Promise<Pick<ReadBackup, "state" | "lacked"> & { readonly names: readonly string[] }> {
   const found = await inTurns(inspectingSnapshot(read("reading")));
@@ -120,7 +120,7 @@ export async function stateIn(
 }
 
 /** Machines that only keep the data of states that we lack. A user may have given a built-in kind's name to another kind. */
-function standInsFor({ machines, rules, custom = [] }: StateReport, known: Machines): Machines {
+function standInsFor({ machines, rules, custom = [] }: StateReport, known: MachinesByName): MachinesByName {
   const unused = [...(rules.kinds ?? [])].map(([name, version]) => ({ name, version, digest: emptyBytes }));
   const isLacked = ({ name, version }: StateReport["machines"][number]): boolean =>
     !Object.hasOwn(known, name) ||

@@ -10,7 +10,7 @@ import { DataFolder } from "../data-folder.ts";
 import type { BackupReport, ReadBackup } from "./backup-file.ts";
 import { storedLog, storedState, withJournal } from "./stored-state.ts";
 import { type StockKind, stockKindOf } from "../../platform/stock-machines.ts";
-import type { Machines } from "../kinds-file.ts";
+import type { MachinesByName } from "../kinds-file.ts";
 import { accessMachine } from "../../state/grants.ts";
 
 /** Kinds of state whose actions must run at most once, and the statements on which gates rely: a revocation is final. */
@@ -24,7 +24,7 @@ const onceOnlyKinds = new Set<StockKind | undefined>(["gates", "queues", "statem
 export async function addLaterActions(
   backup: ReadBackup,
   dataFolder: string,
-  machines: Machines,
+  machines: MachinesByName,
 ): Promise<ReadBackup> {
   const { report, state, lacked } = backup;
   using folder = await DataFolder.open(dataFolder);
@@ -50,7 +50,7 @@ async function stateAfterLog(
   folder: DataFolder,
   log: WholeLog,
   { report: { snapshot, proven }, state: saved }: ReadBackup,
-  machines: Machines,
+  machines: MachinesByName,
 ): Promise<ReplicatedState | undefined> {
   const isSame = (state: ReplicatedState): boolean =>
     proven !== "state" || state.applied !== snapshot.index || equalBytes(state.digest(), saved.digest());

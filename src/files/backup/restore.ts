@@ -60,9 +60,9 @@ interface GroupStart {
   readonly used: number;
 }
 
-type Told = (pieces: Iterable<Uint8Array>) => Iterable<Uint8Array>;
+type WithProgress = (pieces: Iterable<Uint8Array>) => Iterable<Uint8Array>;
 
-async function startGroup(dataFolder: string, beginning: GroupStart, told?: Told): Promise<void> {
+async function startGroup(dataFolder: string, beginning: GroupStart, told?: WithProgress): Promise<void> {
   using folder = await DataFolder.open(dataFolder);
   const base = await storeAtUnusedIndex(folder, beginning, told);
   await foundGroup(folder, beginning.group, { ...base, hardState: { term: base.term } });
@@ -77,7 +77,7 @@ async function startGroup(dataFolder: string, beginning: GroupStart, told?: Told
 export async function storeAtUnusedIndex(
   folder: DataFolder,
   { group, state, anchor, used }: GroupStart,
-  told: Told = (pieces) => pieces,
+  told: WithProgress = (pieces) => pieces,
 ): Promise<BaseRecord> {
   state.moveTo(Math.max(used + 1, anchor.time, unreachedIndexOf(folder.identity.cluster)));
   const index = logIndex(state.applied);

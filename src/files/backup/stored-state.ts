@@ -16,12 +16,12 @@ import { ReplicatedState } from "../../state/replicated.ts";
 import { checksum } from "../../platform/checksum.ts";
 import { firstRulesOf } from "../cluster-id.ts";
 import type { DataFolder } from "../data-folder.ts";
-import type { Machines } from "../kinds-file.ts";
+import type { MachinesByName } from "../kinds-file.ts";
 import { type Fit, stateIn } from "./backup-file.ts";
 
 /** How to rebuild a state. With `used`, the machines are all of the group's own. Otherwise the others get stand-ins. */
 export interface Replay extends Fit {
-  readonly machines: Machines;
+  readonly machines: MachinesByName;
   /** Called before the first entry and after each one. False ends the replay without a result. */
   readonly goesOn: (state: ReplicatedState, answer?: Uint8Array) => boolean;
 }

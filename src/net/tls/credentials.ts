@@ -26,7 +26,7 @@ const dayMs = 24 * 60 * 60 * 1000;
 /** We log once a day that a certificate expires, starting this many days before. */
 export const warningDays = 30;
 
-interface Held {
+interface LoadedKeys {
   readonly text: string;
   readonly party: Party;
   readonly endsAtMs: number;
@@ -44,8 +44,8 @@ export const credentialsFileName = "keys.pem";
 export class Credentials {
   readonly path: string;
   readonly #logger: Logger;
-  readonly #read: (path: string) => Held;
-  #held: Held;
+  readonly #read: (path: string) => LoadedKeys;
+  #held: LoadedKeys;
   /** Tells one state of the file from another. */
   #stamp: string;
   #warnedAtMs = 0;
@@ -200,7 +200,7 @@ export function stampOf(path: string): string {
   }
 }
 
-function read(path: string): Held {
+function read(path: string): LoadedKeys {
   const text = textOf(path);
   const key = keyIn(path, text);
   const certificates = certificatesIn(path, text);
@@ -248,7 +248,7 @@ function read(path: string): Held {
   };
 }
 
-function readTrust(path: string): Held {
+function readTrust(path: string): LoadedKeys {
   const text = textOf(path);
   const authorities = text.includes("PRIVATE KEY") ? [] : certificatesIn(path, text);
   if (authorities.length === 0) return read(path);

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { AgentProcess } from "./agent-process.ts";
+import { SimulatedProcess } from "./agent-process.ts";
 import { EventQueue } from "../world/event-queue.ts";
 
 function begun() {
   const events = new EventQueue();
-  const process = new AgentProcess(events);
+  const process = new SimulatedProcess(events);
   process.start();
   const told: string[] = [];
   const tell = (what: string) => (): void => void told.push(`${what} at ${events.now}`);

@@ -1,11 +1,11 @@
 /** The process of a simulated agent. It starts, ends, pauses and has long turns. Tasks of an earlier life never run in a later one. */
 import type { EventQueue, Scheduled } from "../world/event-queue.ts";
 
-export type Condition = "running" | "paused" | "down";
+export type ProcessCondition = "running" | "paused" | "down";
 
-export class AgentProcess {
+export class SimulatedProcess {
   readonly #events: EventQueue;
-  #condition: Condition = "down";
+  #condition: ProcessCondition = "down";
   #life = 0;
   /** How often it was paused. */
   #pauses = 0;
@@ -21,7 +21,7 @@ export class AgentProcess {
     this.#events = events;
   }
 
-  get condition(): Condition {
+  get condition(): ProcessCondition {
     return this.#condition;
   }
 

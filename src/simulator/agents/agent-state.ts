@@ -34,9 +34,9 @@ export function earlierVersion(agent: number): WireVersion {
 }
 
 /** Events that must not happen: members with other histories or states. `who`: the agent that reports them. */
-export function contradictions(who: string): Pick<GroupObserver, "parted" | "diverged"> {
+export function contradictions(who: string): Pick<GroupObserver, "contradicted" | "diverged"> {
   return {
-    parted: (event) => {
+    contradicted: (event) => {
       throw new Violation("noContradiction", `${who} reports ${JSON.stringify(event)}`);
     },
     diverged: (index) => {

@@ -28,7 +28,7 @@ import { snapshotOfFile } from "../../journal/snapshot-format.ts";
 import type { LogEnd, LogMessage, LogPromise, LogProtocol } from "../../log/messages.ts";
 import type { LogOptions } from "../../log/options.ts";
 import { AgentClock } from "./agent-clock.ts";
-import { AgentProcess, type Condition } from "./agent-process.ts";
+import { SimulatedProcess, type ProcessCondition } from "./agent-process.ts";
 import { contradictions, earlierVersion, watchedState } from "./agent-state.ts";
 import type { SimulatedCore } from "./parts.ts";
 import type { SimulatedClient } from "../clients/client.ts";
@@ -85,7 +85,7 @@ export class SimulatedAgent {
   readonly #prng: Prng;
   readonly #secondGroup: SecondGroup | undefined;
   readonly #proposers = new Map<number, SimulatedClient>();
-  readonly #process: AgentProcess;
+  readonly #process: SimulatedProcess;
   #driver: Driver | undefined;
   #group: HostedGroup | undefined;
   #core: SimulatedCore | undefined;
@@ -100,7 +100,7 @@ export class SimulatedAgent {
     this.index = index;
     this.name = present(stage.names[index], "every agent has a name");
     this.#prng = stage.prng.fork();
-    this.#process = new AgentProcess(stage.events);
+    this.#process = new SimulatedProcess(stage.events);
     const drift = stage.options.clockDriftMillionths / 1_000_000;
     this.clock = new AgentClock(stage.events, {
       rate: 1 + (this.#prng.unit() * 2 - 1) * drift,
@@ -122,7 +122,7 @@ export class SimulatedAgent {
     return [this.disk, this.snapshots];
   }
 
-  get condition(): Condition {
+  get condition(): ProcessCondition {
     return this.#process.condition;
   }
 

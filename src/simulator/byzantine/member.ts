@@ -21,7 +21,7 @@ import { pbftCodec } from "../../pbft/codec.ts";
 import type { PbftMessage, PbftPromise, PbftProtocol } from "../../pbft/messages.ts";
 import { PbftCore } from "../../pbft/pbft.ts";
 import { digestOf } from "../../state/hash.ts";
-import { AgentProcess, type Condition } from "../agents/agent-process.ts";
+import { SimulatedProcess, type ProcessCondition } from "../agents/agent-process.ts";
 import type { Scheduled } from "../world/event-queue.ts";
 import type { ByzantineGroup } from "./group.ts";
 import { cheapHash } from "./simulated-keys.ts";
@@ -52,7 +52,7 @@ export class Member {
   diskHangsUntil = 0;
   readonly #group: ByzantineGroup;
   readonly #prng: Prng;
-  readonly #process: AgentProcess;
+  readonly #process: SimulatedProcess;
   readonly #out: Outbox<PbftProtocol> = createOutbox();
   /** Records and snapshots, which survive a crash. */
   #journal = new SimulatedJournal();
@@ -76,7 +76,7 @@ export class Member {
     this.id = id;
     this.#group = group;
     this.#prng = group.prng.fork();
-    this.#process = new AgentProcess(group.events);
+    this.#process = new SimulatedProcess(group.events);
   }
 
   get core(): PbftCore | undefined {
@@ -92,7 +92,7 @@ export class Member {
     return this.#process.condition === "paused";
   }
 
-  get condition(): Condition {
+  get condition(): ProcessCondition {
     return this.#process.condition;
   }
 

@@ -6,7 +6,7 @@ import { unreachable } from "../../core/assert.ts";
 import { equalBytes } from "../../core/bytes.ts";
 import type { AgentId, Term } from "../../core/ids.ts";
 import { decodeEvidence, isProof } from "../../pbft/evidence.ts";
-import type { NewView, Place } from "../../pbft/messages.ts";
+import type { NewView, ReplicaIndex } from "../../pbft/messages.ts";
 import { primaryOf, type PbftState } from "../../pbft/state.ts";
 import { isSignedChange, planOf } from "../../pbft/view-plan.ts";
 import { Violation } from "../violation.ts";
@@ -66,7 +66,7 @@ export class SignatureWatch {
   }
 
   /** With a new view, its primary also proposes the batches that the view takes over. */
-  #begins(from: AgentId, place: Place, { view, changes }: NewView): void {
+  #begins(from: AgentId, place: ReplicaIndex, { view, changes }: NewView): void {
     const state = this.#state;
     const about = `${from} newView ${view}`;
     if (primaryOf(state, view) !== place || this.#signed.has(about)) return;

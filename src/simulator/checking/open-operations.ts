@@ -6,12 +6,12 @@ import type { Operation } from "./operations.ts";
 import { equalityKey } from "./equality-key.ts";
 
 /** How many of each kind are in the order. Immutable. */
-export type Used = readonly number[];
+export type CountsByKind = readonly number[];
 
 export class OpenOperations<Input, Output> {
   /** Equal operations, by time of call. */
   readonly kinds: readonly (readonly Operation<Input, Output>[])[];
-  readonly none: Used;
+  readonly none: CountsByKind;
 
   constructor(operations: readonly Operation<Input, Output>[]) {
     const kinds = new Map<unknown, Operation<Input, Output>[]>();
@@ -26,17 +26,17 @@ export class OpenOperations<Input, Output> {
   }
 
   /** The next operation of this kind, if it was called by `latest`. */
-  next(kind: number, used: Used, latest: number): Operation<Input, Output> | undefined {
+  next(kind: number, used: CountsByKind, latest: number): Operation<Input, Output> | undefined {
     const next = this.kinds[kind]![used[kind]!];
     return next !== undefined && next.called <= latest ? next : undefined;
   }
 }
 
-export function withOneMore(used: Used, kind: number): Used {
+export function withOneMore(used: CountsByKind, kind: number): CountsByKind {
   return used.with(kind, used[kind]! + 1);
 }
 
 /** Whether `some` has no more of any kind than `used`, so that it leaves at least the same choices. */
-export function isWithin(some: Used, used: Used): boolean {
+export function isWithin(some: CountsByKind, used: CountsByKind): boolean {
   return some === used || some.every((count, kind) => count <= used[kind]!);
 }

@@ -14,7 +14,7 @@ export interface Operation<Input, Output> {
 }
 
 /** An operation took effect before another if its place ends before the other's begins. */
-export interface Place {
+export interface Interval {
   readonly from: number;
   readonly to: number;
 }
@@ -47,7 +47,7 @@ export interface Model<State, Input, Output> {
   /** The order that answers reveal, as by versions or log indexes. It saves most of the search with many concurrent writes. */
   readonly places?: (
     operations: readonly Operation<Input, Output>[],
-  ) => (operation: Operation<Input, Output>) => Place | undefined;
+  ) => (operation: Operation<Input, Output>) => Interval | undefined;
   readonly values?: ValueUse<State, Input, Output>;
   /** The answer of a correct object, for reports. */
   readonly answer?: (state: State, input: Input) => Output;

@@ -1,6 +1,6 @@
 /** The model of a queue, first in, first out. */
 import { unreachable } from "../../core/assert.ts";
-import type { Model, Operation, Place } from "./operations.ts";
+import type { Model, Operation, Interval } from "./operations.ts";
 
 export type QueueItem = string | number;
 
@@ -33,9 +33,9 @@ export const queueModel: Model<readonly QueueItem[], QueueInput, QueueOutput> = 
 /** Items are enqueued in the order of their dequeues. So a unique item's place is the time of its dequeue, or else the end. */
 function places(
   operations: readonly Operation<QueueInput, QueueOutput>[],
-): (operation: Operation<QueueInput, QueueOutput>) => Place | undefined {
+): (operation: Operation<QueueInput, QueueOutput>) => Interval | undefined {
   const counts = new Map<QueueItem, number>();
-  const taken = new Map<QueueItem, Place>();
+  const taken = new Map<QueueItem, Interval>();
   for (const { input, output, called, returned } of operations) {
     if (input.kind === "enqueue") counts.set(input.item, (counts.get(input.item) ?? 0) + 1);
     if (output?.kind === "dequeued") taken.set(output.item, { from: called, to: returned });

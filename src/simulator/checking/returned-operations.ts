@@ -3,7 +3,7 @@
  * its cost depends on the concurrency and not on the length of the history.
  */
 import { assert } from "../../core/assert.ts";
-import type { Operation, Place } from "./operations.ts";
+import type { Operation, Interval } from "./operations.ts";
 import { equalityKey } from "./equality-key.ts";
 
 export class ReturnedOperations<Input, Output> {
@@ -31,7 +31,7 @@ export class ReturnedOperations<Input, Output> {
 
   constructor(
     operations: readonly Operation<Input, Output>[],
-    placeOf: ((operation: Operation<Input, Output>) => Place | undefined) | undefined,
+    placeOf: ((operation: Operation<Input, Output>) => Interval | undefined) | undefined,
   ) {
     this.operations = operations.toSorted((a, b) => a.returned - b.returned);
     const count = operations.length;
@@ -181,7 +181,7 @@ class Places {
   #first = 0;
   readonly #to: Float64Array;
 
-  constructor(places: readonly (Place | undefined)[]) {
+  constructor(places: readonly (Interval | undefined)[]) {
     this.#from = Float64Array.from(places, (place) => place?.from ?? Number.NEGATIVE_INFINITY);
     this.#to = Float64Array.from(places, (place) => place?.to ?? Number.POSITIVE_INFINITY);
     this.#byEnd = Int32Array.from(places, (_, at) => at).sort((a, b) =>

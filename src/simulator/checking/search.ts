@@ -16,20 +16,20 @@
  */
 import { ReturnedOperations } from "./returned-operations.ts";
 import type { Model, Operation } from "./operations.ts";
-import { isWithin, OpenOperations, withOneMore, type Used } from "./open-operations.ts";
+import { isWithin, OpenOperations, withOneMore, type CountsByKind } from "./open-operations.ts";
 import { ValueTracker } from "./value-tracker.ts";
 
 /** A `Map` can have at most 2^24 entries. */
 const seenMax = 10_000_000;
 
 /** An operation in the order, linked to those before it. */
-interface Link<State> {
-  readonly before: Link<State> | undefined;
+interface OrderNode<State> {
+  readonly before: OrderNode<State> | undefined;
   /** Below `end`: the position of a returned operation. Above: `end + 1` plus the kind of one with unknown outcome. */
   readonly taken: number;
   readonly state: State;
   readonly key: string | number;
-  readonly used: Used;
+  readonly used: CountsByKind;
   /** Whether no alternative needs to be tried. */
   readonly isForced: boolean;
 }
@@ -39,7 +39,7 @@ export interface DeadEnd<State, Input, Output> {
   readonly state: State;
 }
 
-export type Found<State, Input, Output> =
+export type SearchResult<State, Input, Output> =
   | { readonly kind: "order" }
   | { readonly kind: "none" | "givenUp"; readonly longest: DeadEnd<State, Input, Output> };
 
@@ -47,7 +47,7 @@ export function search<State, Input, Output>(
   model: Model<State, Input, Output>,
   operations: readonly Operation<Input, Output>[],
   stepsMax: number,
-): Found<State, Input, Output> {
+): SearchResult<State, Input, Output> {
   return new Search(model, operations, stepsMax).run();
 }
 
@@ -57,9 +57,9 @@ class Search<State, Input, Output> {
   readonly #open: OpenOperations<Input, Output>;
   readonly #values: ValueTracker<State, Input, Output>;
   /** By state and operations in the order: the used operations of unknown outcome. No entry includes another one. */
-  readonly #seen = new Map<string, readonly Used[]>();
+  readonly #seen = new Map<string, readonly CountsByKind[]>();
   /** The most common value in `#seen`, shared to save memory. */
-  readonly #noneUsed: readonly Used[];
+  readonly #noneUsed: readonly CountsByKind[];
   readonly #stepsMax: number;
   #steps = 0;
 
@@ -81,10 +81,10 @@ class Search<State, Input, Output> {
     this.#stepsMax = stepsMax;
   }
 
-  run(): Found<State, Input, Output> {
+  run(): SearchResult<State, Input, Output> {
     const { initial } = this.#model;
     const start = this.#returned.end;
-    let last: Link<State> = {
+    let last: OrderNode<State> = {
       before: undefined,
       taken: start,
       state: initial,
@@ -122,7 +122,7 @@ class Search<State, Input, Output> {
   }
 
   /** Appends the first operation after `tried` that fits. */
-  #extend(last: Link<State>, tried: number): Link<State> | undefined {
+  #extend(last: OrderNode<State>, tried: number): OrderNode<State> | undefined {
     const answered = this.#returned;
     const { end } = answered;
     if (tried === end) {
@@ -149,7 +149,7 @@ class Search<State, Input, Output> {
   }
 
   /** The first operation that may take effect at once, with the next state. */
-  #eager(last: Link<State>): { readonly at: number; readonly state: State } | undefined {
+  #eager(last: OrderNode<State>): { readonly at: number; readonly state: State } | undefined {
     const { isEager } = this.#model;
     if (isEager === undefined) return undefined;
     const answered = this.#returned;
@@ -163,11 +163,11 @@ class Search<State, Input, Output> {
   }
 
   #follow(
-    last: Link<State>,
+    last: OrderNode<State>,
     taken: number,
     input: Input,
     output: Output | undefined,
-  ): Link<State> | undefined {
+  ): OrderNode<State> | undefined {
     const state = this.#step(last.state, input, output);
     if (state === undefined) return undefined;
     const key = this.#model.keyOf(state);
@@ -180,12 +180,12 @@ class Search<State, Input, Output> {
 
   /** Undefined: this state was already tried, or overwrites a value that is still needed. */
   #link(
-    before: Link<State>,
+    before: OrderNode<State>,
     taken: number,
     state: State,
     key: string | number,
     isForced: boolean,
-  ): Link<State> | undefined {
+  ): OrderNode<State> | undefined {
     const { end } = this.#returned;
     const used = taken > end ? withOneMore(before.used, taken - end - 1) : before.used;
     if (taken < end) this.#returned.take(taken);
@@ -201,7 +201,7 @@ class Search<State, Input, Output> {
     this.#values.undo(taken);
   }
 
-  #isNew(state: string | number, used: Used): boolean {
+  #isNew(state: string | number, used: CountsByKind): boolean {
     const key = `${this.#returned.key()}${typeof state === "number" ? "#" : ":"}${state}`;
     const seen = this.#seen.get(key);
     if (seen === undefined) {
@@ -218,7 +218,7 @@ class Search<State, Input, Output> {
     return this.#model.step(state, input, output);
   }
 
-  #deadEnd(longest: Link<State>): DeadEnd<State, Input, Output> {
+  #deadEnd(longest: OrderNode<State>): DeadEnd<State, Input, Output> {
     const order: Operation<Input, Output>[] = [];
     const { end, operations } = this.#returned;
     for (let link = longest; link.before !== undefined; link = link.before) {

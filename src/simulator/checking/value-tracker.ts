@@ -5,7 +5,7 @@
  */
 import type { ReturnedOperations } from "./returned-operations.ts";
 import type { Model, Value } from "./operations.ts";
-import type { OpenOperations, Used } from "./open-operations.ts";
+import type { OpenOperations, CountsByKind } from "./open-operations.ts";
 
 /** Special numbers: no value, and an unknown value. */
 const none = -1;
@@ -73,7 +73,7 @@ export class ValueTracker<State, Input, Output> {
    * The kinds of unknown outcome worth trying now, in rising order: they write a value that an operation must find. The
    * others can take effect later or never.
    */
-  wanted(used: Used): readonly number[] {
+  wanted(used: CountsByKind): readonly number[] {
     const { kinds } = this.#unanswered;
     const { end, latest } = this.#answered;
     const available = [...kinds.keys()].filter(

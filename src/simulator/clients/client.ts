@@ -39,14 +39,14 @@ export interface MachineInput {
 
 type CommandInput = MapCommandInput | MachineInput;
 
-type Answered = Extract<Answer, { readonly kind: "answered" }>;
+type SuccessAnswer = Extract<Answer, { readonly kind: "answered" }>;
 
 /** A command to propose. */
 interface Request {
   /** Undefined: a plain value for no machine. */
   readonly input: CommandInput | undefined;
   /** Called when the command is done: with the machine's answer and its index, or with nothing if the machine rejected it. */
-  readonly settled?: ((answer: Answered | undefined) => void) | undefined;
+  readonly settled?: ((answer: SuccessAnswer | undefined) => void) | undefined;
   /** A repeat in another session keeps its request id. May be empty. */
   readonly requestId?: string;
   /** Undefined: the command is not for the map. */
@@ -103,9 +103,9 @@ export class SimulatedClient {
   }
 
   /** `byChance`: makes random calls. `onErrands`: only makes the calls that it is asked for. */
-  start(how: "byChance" | "onErrands"): void {
+  start(how: "random" | "scripted"): void {
     this.#openSession();
-    if (how === "byChance") {
+    if (how === "random") {
       this.#askLater();
       this.#restartLater();
     }
@@ -373,7 +373,7 @@ export class SimulatedClient {
     this.#askLastIfDue();
   }
 
-  #settle(sequence: number, answer: Answered | undefined): void {
+  #settle(sequence: number, answer: SuccessAnswer | undefined): void {
     const command = this.#unsettled.get(sequence);
     if (command === undefined) return;
     this.#unsettled.delete(sequence);

@@ -4,7 +4,7 @@ import { encodeText } from "../../core/text.ts";
 import { encodeAnswer } from "../../state/answers.ts";
 import { mapCommandCodec, mapCommands, type MapAnswer } from "../../state/map-codec.ts";
 import { ClusterChecker, type DecidedEntry } from "../watches/cluster-checker.ts";
-import { History } from "./history.ts";
+import { ClientHistory } from "./history.ts";
 import { KeyVersions } from "./key-versions.ts";
 import { violates } from "../../../test/support/violates.ts";
 
@@ -26,10 +26,10 @@ class Decided extends ClusterChecker {
 }
 
 let cluster: Decided;
-let history: History;
+let history: ClientHistory;
 beforeEach(() => {
   cluster = new Decided([], 0);
-  history = new History(cluster, 2);
+  history = new ClientHistory(cluster, 2);
 });
 
 describe("exactly once", () => {

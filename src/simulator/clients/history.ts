@@ -14,7 +14,7 @@ const effective: ReadonlySet<number> = new Set([
   answerStatuses.unknownMachine,
 ]);
 
-export class History {
+export class ClientHistory {
   readonly map: KeyVersions = new KeyVersions();
   readonly #cluster: ClusterChecker;
   /** Answers that clients got, by session and sequence. */

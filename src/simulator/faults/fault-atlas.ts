@@ -35,13 +35,13 @@ export function isTolerable(
 }
 
 /** A range of bytes in a file. */
-interface Place {
+interface ByteRange {
   readonly file: string;
   readonly offset: number;
   readonly length: number;
 }
 
-interface Block extends Place {
+interface Block extends ByteRange {
   readonly number: number;
 }
 
@@ -80,7 +80,7 @@ export function damageSnapshot(disk: SimulatedDisk, prng: Prng): Damage {
 }
 
 /** Flips a bit or zeroes some bytes. */
-function rot(disk: SimulatedDisk, { file, offset, length }: Place, prng: Prng): Damage {
+function rot(disk: SimulatedDisk, { file, offset, length }: ByteRange, prng: Prng): Damage {
   const at = offset + prng.between(0, length - 1);
   const byte = disk.durableContents(file)[at] ?? 0;
   if (prng.chance(0.7)) disk.damage(file, at, Uint8Array.of(byte ^ (1 << prng.between(0, 7))));

@@ -9,7 +9,7 @@ import { leaderOf } from "./fault-schedule.ts";
 /** Mean time until an end of a link notices that it broke or came back. */
 const noticeSeconds = 0.02;
 
-type Linked = (from: SimulatedAgent, to: SimulatedAgent) => boolean;
+type LinkFilter = (from: SimulatedAgent, to: SimulatedAgent) => boolean;
 
 export class LinkFaults {
   readonly #stage: Stage;
@@ -33,7 +33,7 @@ export class LinkFaults {
   }
 
   /** Cuts every direction for which `linked` returns false, and restores the others. `facts`: more fields for the trace. */
-  partition(linked: Linked, facts: Readonly<Record<string, unknown>> = {}): void {
+  partition(linked: LinkFilter, facts: Readonly<Record<string, unknown>> = {}): void {
     this.#stage.faultSchedule.counts.partitions += 1;
     const cut: string[] = [];
     for (const from of this.#agents) {
@@ -104,7 +104,7 @@ export class LinkFaults {
   #inTwo(): void {
     const oneWay = this.#prng.chance(this.#stage.options.partitions.oneWayShare);
     const sides = this.#sides();
-    const linked: Linked = (from, to) => {
+    const linked: LinkFilter = (from, to) => {
       const apart = sides[from.index] !== sides[to.index];
       return !apart || (oneWay && present(sides[from.index], "every agent has a side") === 0);
     };
@@ -126,13 +126,13 @@ export class LinkFaults {
   }
 
   /** Agents in a row, each linked only to its neighbours. */
-  #chain(): Linked {
+  #chain(): LinkFilter {
     const row = this.#prng.shuffled(this.#agents);
     return (from, to) => Math.abs(row.indexOf(from) - row.indexOf(to)) === 1;
   }
 
   /** Cuts some links, in both directions or in one. */
-  #anyLinks(): Linked {
+  #anyLinks(): LinkFilter {
     const prng = this.#prng;
     const share = prng.pick([0.2, 0.5]);
     const isOneWay = prng.chance(0.3);

@@ -27,7 +27,7 @@ import {
 import { EventQueue, type Scheduled } from "../world/event-queue.ts";
 import { Trace, type TraceSink } from "../tracing/trace.ts";
 
-export interface FleetOptions {
+export interface SimulatedFleetOptions {
   readonly seed: number;
   readonly count: number;
   readonly timings: GossipTimings;
@@ -85,7 +85,7 @@ const firstWaitMicros = 200_000;
 const start = microsFromMs(1_000_000);
 const wallStart = microsFromMs(1_760_000_000_000);
 
-export class Fleet {
+export class SimulatedFleet {
   readonly agents: FleetAgent[] = [];
   readonly queue: EventQueue = new EventQueue();
   readonly trace: Trace | undefined;
@@ -96,7 +96,7 @@ export class Fleet {
   loss: number;
   repetition: number;
   latencyMs: readonly [number, number];
-  readonly #options: FleetOptions;
+  readonly #options: SimulatedFleetOptions;
   readonly #names = new Names();
   readonly #byAddress = new Map<Address, FleetAgent>();
   /** Messages that wait in a stream because of a cut, by direction. */
@@ -107,7 +107,7 @@ export class Fleet {
   readonly #now = { monotonic: start, wall: wallStart };
   #generation = 1;
 
-  constructor(options: FleetOptions) {
+  constructor(options: SimulatedFleetOptions) {
     this.#options = options;
     this.loss = options.loss ?? 0;
     this.repetition = options.repetition ?? 0;

@@ -6,7 +6,7 @@
 import { describe, expect, test } from "vitest";
 import { Prng } from "../../core/index.ts";
 import { gossipProfiles } from "../../gossip/index.ts";
-import { Fleet } from "./fleet.ts";
+import { SimulatedFleet } from "./fleet.ts";
 import { crashes, falseFailures, spreadUpdates, gossipOnly, type Suspecting } from "./test-measures.ts";
 import { fullRoster, spreadInRounds } from "./test-rounds.ts";
 import { playsAllSeeds } from "../../../test/support/seeds.ts";
@@ -80,7 +80,7 @@ describe("a fleet", () => {
 
   test("suspects no member while a quarter of all datagrams is lost", () => {
     const events: string[] = [];
-    const fleet = new Fleet({
+    const fleet = new SimulatedFleet({
       seed: 1,
       count,
       timings,
@@ -92,7 +92,7 @@ describe("a fleet", () => {
   });
 
   test("sends two messages per agent and second while nothing changes", () => {
-    const fleet = new Fleet({ seed: 1, count, timings });
+    const fleet = new SimulatedFleet({ seed: 1, count, timings });
     fleet.run(90_000);
     expect(fleet.sent / count / 90).toBeLessThan(2.05);
   });

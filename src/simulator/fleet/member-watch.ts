@@ -4,7 +4,7 @@ import type { Incarnation, MemberState } from "../../gossip/claims.ts";
 import type { Gossip, GossipEvent, GossipMessage, GossipTimings } from "../../gossip/index.ts";
 import type { Rumour } from "../../gossip/messages.ts";
 import { Violation } from "../violation.ts";
-import type { Fleet, FleetAgent } from "./fleet.ts";
+import type { SimulatedFleet, FleetAgent } from "./fleet.ts";
 
 // We repeat the rules here, so that an error in the code under test can't hide itself.
 
@@ -47,7 +47,7 @@ export class MemberWatch {
   }
 
   /** For `FleetOptions.onEvent`. */
-  event(agent: FleetAgent, event: GossipEvent, owners: Fleet): void {
+  event(agent: FleetAgent, event: GossipEvent, owners: SimulatedFleet): void {
     if (event.kind !== "members") return;
     const { core } = agent;
     const { known, forgotten } = this.#memoryOf(core);
@@ -101,7 +101,7 @@ export class MemberWatch {
     return memory;
   }
 
-  #checkOwner(known: MemberState, { agents }: Fleet): void {
+  #checkOwner(known: MemberState, { agents }: SimulatedFleet): void {
     for (const agent of agents)
       if (agent.core.membership.card.member === known.member) this.recordOwnClaim(agent);
     const said = this.#said.get(known.member);
@@ -121,7 +121,7 @@ const disagreementsMax = 5;
  * What the agents disagree about; empty: nothing. Each present agent must list all other present ones as alive, with their
  * newest claims, and no absent one as alive or suspect.
  */
-export function disagreements({ agents }: Fleet): readonly string[] {
+export function disagreements({ agents }: SimulatedFleet): readonly string[] {
   const found: string[] = [];
   for (const agent of agents.filter(({ isPresent }) => isPresent)) {
     for (const other of agents) {

@@ -7,7 +7,7 @@
 import { describe, expect, test } from "vitest";
 import { limits } from "../../core/index.ts";
 import { gossipProfiles, type GossipEvent } from "../../gossip/index.ts";
-import { Fleet, type FleetAgent, type FleetOptions } from "./fleet.ts";
+import { SimulatedFleet, type FleetAgent, type SimulatedFleetOptions } from "./fleet.ts";
 import { disagreements, MemberWatch } from "./member-watch.ts";
 
 const timings = gossipProfiles.lan;
@@ -19,12 +19,12 @@ interface Told {
   readonly change: string;
 }
 
-class WatchedFleet extends Fleet {
+class WatchedFleet extends SimulatedFleet {
   readonly told: Told[] = [];
   readonly events: GossipEvent[] = [];
   readonly watch: MemberWatch;
 
-  constructor(options: Partial<FleetOptions> & Pick<FleetOptions, "count">) {
+  constructor(options: Partial<SimulatedFleetOptions> & Pick<SimulatedFleetOptions, "count">) {
     const watch = new MemberWatch(timings, options.count);
     super({
       seed: 1,
@@ -54,7 +54,7 @@ class WatchedFleet extends Fleet {
     return [...new Set(about)].toSorted();
   }
 
-  begin(agent: FleetAgent, ...more: [Parameters<Fleet["restart"]>[2]?]): void {
+  begin(agent: FleetAgent, ...more: [Parameters<SimulatedFleet["restart"]>[2]?]): void {
     this.watch.recordOwnClaim(agent);
     this.restart(agent, this.agents[agent === this.agents[0] ? 1 : 0]!, ...more);
   }

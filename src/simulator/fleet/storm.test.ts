@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "vitest";
 import { gossipProfiles } from "../../gossip/timings.ts";
-import { Fleet, type FleetAgent } from "./fleet.ts";
+import { SimulatedFleet, type FleetAgent } from "./fleet.ts";
 import { playFleet } from "./storm.ts";
 
 describe("a fleet in a storm", () => {
@@ -24,7 +24,7 @@ describe("a fleet in a storm", () => {
   test("keeps the longer of two overlapping hangs", () => {
     // With this seed, a shortened hang would wake an agent before its messages, and it would declare others dead.
     expect(playFleet({ seed: 86325353013315 }).failure).toBeUndefined();
-    const fleet = new Fleet({ seed: 1, count: 2, timings: gossipProfiles.local });
+    const fleet = new SimulatedFleet({ seed: 1, count: 2, timings: gossipProfiles.local });
     const [agent] = fleet.agents as [FleetAgent];
     for (const durationMs of [5000, 1000]) {
       fleet.stall(agent, durationMs);

@@ -5,7 +5,7 @@ import { exchangeMs } from "../../gossip/timings.ts";
 import { RunningHash } from "../tracing/running-hash.ts";
 import { failureWithStory, type ToldFailure } from "../tracing/failure-report.ts";
 import { Violation } from "../violation.ts";
-import { Fleet, type FleetAgent } from "./fleet.ts";
+import { SimulatedFleet, type FleetAgent } from "./fleet.ts";
 import { disagreements, MemberWatch } from "./member-watch.ts";
 import { ValueWatch } from "./value-watch.ts";
 import type { TraceSink } from "../tracing/trace.ts";
@@ -62,7 +62,7 @@ export function playFleet(choices: FleetChoices): FleetResult {
 }
 
 class StormyFleet {
-  readonly fleet: Fleet;
+  readonly fleet: SimulatedFleet;
   readonly story: string[] = [];
   readonly values: ValueWatch = new ValueWatch();
   readonly #seed: number;
@@ -87,7 +87,7 @@ class StormyFleet {
     this.#steps = steps ?? random.between(1, 30);
     this.#watch = new MemberWatch(timings, count);
     this.#exchangeMs = exchangeMs(timings.exchangeIntervalMs, count);
-    this.fleet = new Fleet({
+    this.fleet = new SimulatedFleet({
       seed,
       count,
       timings,

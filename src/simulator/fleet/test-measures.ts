@@ -1,9 +1,9 @@
 /** The usual measures of gossip: dissemination time, failure detection time, and false positives. */
 import type { AgentId } from "../../core/index.ts";
 import type { GossipTimings } from "../../gossip/index.ts";
-import { Fleet, type FleetAgent, type FleetOptions } from "./fleet.ts";
+import { SimulatedFleet, type FleetAgent, type SimulatedFleetOptions } from "./fleet.ts";
 
-type MeasuredFleet = Omit<FleetOptions, "onEvent" | "onSend">;
+type MeasuredFleet = Omit<SimulatedFleetOptions, "onEvent" | "onSend">;
 
 /** Timings without probes and exchanges, so that updates only spread by gossip, as in the models of the literature. */
 export function gossipOnly(timings: GossipTimings): GossipTimings {
@@ -28,7 +28,7 @@ export function* spreadUpdates(options: MeasuredFleet, count: number): Generator
   let heardMs: number[] = [];
   let sends = 0;
   let saidAtMs = 0;
-  const fleet = new Fleet({
+  const fleet = new SimulatedFleet({
     ...options,
     onEvent: (_agent, event) => {
       if (event.kind !== "members") return;
@@ -67,7 +67,7 @@ const warmUpMs = 2000;
 export function* crashes(options: MeasuredFleet, count: number): Generator<CrashDetection> {
   const leftCount = options.count - count;
   const open = new Map<AgentId, { atMs: number; suspectedMs: number; failedMs: number[]; sends: number }>();
-  const fleet = new Fleet({
+  const fleet = new SimulatedFleet({
     ...options,
     onEvent: (agent, event) => {
       if (event.kind !== "members" || doomed.has(agent)) return;
@@ -124,7 +124,7 @@ export function falseFailures(options: Overload): number {
   const { suspecting, slowCount, seconds, timings } = options;
   const slow = new Set<AgentId>();
   let count = 0;
-  const fleet = new Fleet({
+  const fleet = new SimulatedFleet({
     ...options,
     timings: suspecting === "plain" ? { ...timings, suspicionMaxFactor: 1 } : timings,
     onEvent: (_agent, event) => {

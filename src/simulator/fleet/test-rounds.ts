@@ -1,7 +1,7 @@
 /** Counts the rounds that an update needs if all agents act in step, as in the formulas of the literature. The production roster selects the peers. */
 import { agentId, emptyBytes, type Address, type Prng } from "../../core/index.ts";
 import type { MemberState } from "../../gossip/claims.ts";
-import { Roster } from "../../gossip/roster.ts";
+import { MemberTable } from "../../gossip/roster.ts";
 
 /** Who sends the update in a call: the caller, the called agent, or either of them. */
 export type Calls = "push" | "pull" | "push-pull";
@@ -13,8 +13,8 @@ export interface Spread {
   readonly sendsPerAgent: number;
 }
 
-export function fullRoster(count: number): Roster {
-  const roster = new Roster();
+export function fullRoster(count: number): MemberTable {
+  const roster = new MemberTable();
   for (let place = 0; place < count; place++) {
     const address = `${place}` as Address;
     const member = agentId(`agent_${place}`);
@@ -24,7 +24,7 @@ export function fullRoster(count: number): Roster {
 }
 
 /** One agent starts with the update. In each round all call `fanout` peers, and exchange what they knew before the round. */
-export function spreadInRounds(roster: Roster, calls: Calls, fanout: number, random: Prng): Spread {
+export function spreadInRounds(roster: MemberTable, calls: Calls, fanout: number, random: Prng): Spread {
   const agents = roster.all();
   const knowing = new Set<MemberState>([random.pick(agents)]);
   let rounds = 0;

@@ -5,11 +5,11 @@ import { counterKind, countOf, keyOf, partsOf, stockKinds, type Kind } from "../
 import { saidAfter, type ValueChange } from "../../gossip/operations.ts";
 import type { SeenBy } from "../../gossip/receipts.ts";
 import { Violation } from "../violation.ts";
-import type { Fleet, FleetAgent } from "./fleet.ts";
+import type { SimulatedFleet, FleetAgent } from "./fleet.ts";
 
 const keys = ["k", "l"] as const;
 
-interface Written {
+interface ObservedWrite {
   readonly key: string;
   readonly word: Json;
   /** How much it adds to a counter. */
@@ -23,10 +23,10 @@ interface Written {
 }
 
 export class ValueWatch {
-  readonly #written: Written[] = [];
+  readonly #written: ObservedWrite[] = [];
 
   /** Makes a random write and returns its description. */
-  change(fleet: Fleet, agent: FleetAgent, random: Prng): string {
+  change(fleet: SimulatedFleet, agent: FleetAgent, random: Prng): string {
     const [kind, change] = drawnChange(random);
     const key = keyOf({ name: kind }, "", random.pick(keys));
     const seenBy = random.pick([undefined, undefined, "majority", "all"] as const);
@@ -46,7 +46,7 @@ export class ValueWatch {
   }
 
   /** For `FleetOptions.onEvent`. */
-  event({ core }: FleetAgent, event: GossipEvent, { agents }: Fleet): void {
+  event({ core }: FleetAgent, event: GossipEvent, { agents }: SimulatedFleet): void {
     if (event.kind !== "seen") return;
     const { own } = core.values;
     const write = this.#written.find(
@@ -78,7 +78,7 @@ export class ValueWatch {
     const page = pageOf(first);
     const differing = others.filter((agent) => pageOf(agent) !== page);
     if (differing.length > 0) return differing.map(({ id }) => `${id} reads other values than ${first.id}`);
-    const isKnown = (write: Written): boolean => present.some(({ core }) => core.values.has(write));
+    const isKnown = (write: ObservedWrite): boolean => present.some(({ core }) => core.values.has(write));
     const [known, unheard] = [
       this.#written.filter(isKnown),
       this.#written.filter((write) => !isKnown(write)),
@@ -117,7 +117,7 @@ function isEnough(by: SeenBy, count: number, others: number): boolean {
 }
 
 /** Whether the current value of the key includes this write. */
-function isIn({ values }: Gossip, { key, word }: Written): boolean {
+function isIn({ values }: Gossip, { key, word }: ObservedWrite): boolean {
   const kind: Kind | undefined = stockKinds.find(({ name }) => name === partsOf(key)?.kind);
   if (kind === undefined) return false;
   const state = values.read(kind, key);

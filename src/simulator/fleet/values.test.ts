@@ -5,20 +5,22 @@ import { deltaBytes } from "../../gossip/codec.ts";
 import { gossipProfiles, type GossipEvent } from "../../gossip/index.ts";
 import { saidAfter, valueOf, type ValueChange } from "../../gossip/operations.ts";
 import { keyFor } from "../../gossip/test-values.ts";
-import { Fleet, type FleetAgent, type FleetOptions } from "./fleet.ts";
+import { SimulatedFleet, type FleetAgent, type SimulatedFleetOptions } from "./fleet.ts";
 import { seedsTo } from "../../../test/support/seeds.ts";
 
 const { lan } = gossipProfiles;
 const hourMs = 60 * 60 * 1000;
 
-class SharingFleet extends Fleet {
+class SharingFleet extends SimulatedFleet {
   /** Sent messages by kind. */
   readonly sentByKind: Record<string, number> = {};
   /** Bytes of deltas outside rumours. */
   deltaBytesSent = 0;
   readonly events: { readonly agent: FleetAgent; readonly event: GossipEvent; readonly atMs: number }[] = [];
 
-  constructor(options: Omit<FleetOptions, "timings"> & { readonly timings?: FleetOptions["timings"] }) {
+  constructor(
+    options: Omit<SimulatedFleetOptions, "timings"> & { readonly timings?: SimulatedFleetOptions["timings"] },
+  ) {
     super({
       timings: lan,
       ...options,

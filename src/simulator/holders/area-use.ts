@@ -1,11 +1,11 @@
 /** Uses areas that all overlap each other, so the ledger of leases can check them like one lock. */
 import type { AreaAnswer } from "../../state/areas.ts";
 import type { RenewAnswer } from "../../state/leases.ts";
-import { type HolderProcess, renewalShare, type Script, Tenure } from "./holder-process.ts";
+import { type HolderProcess, renewalShare, type Coroutine, Tenure } from "./holder-process.ts";
 import type { LeaseLedger } from "./lease-ledger.ts";
 import { workUnder } from "./lease-use.ts";
 
-export function* useAreas(process: HolderProcess, ledger: LeaseLedger, claim: string): Script {
+export function* useAreas(process: HolderProcess, ledger: LeaseLedger, claim: string): Coroutine {
   const { ttlMs } = process;
   const areas = process.chance(0.3)
     ? ["src"]

@@ -2,7 +2,13 @@
  * Each agent issues a certificate from its own state, however stale, and the real verifier checks it. Then we seal forged records
  * with the agent's key, which the verifier must reject. None of this draws a random number, so it changes no run.
  */
-import type { Content, JsonObject, Signed, SigningKey, Subject } from "../../attestation/dsse.ts";
+import type {
+  StatementContent,
+  JsonObject,
+  SignedEnvelope,
+  SigningKey,
+  Subject,
+} from "../../attestation/dsse.ts";
 import { toBase64Url } from "../../core/byte-text.ts";
 import { decodeJson, encodeJson, type Json } from "../../core/json.ts";
 import { encodeText } from "../../core/text.ts";
@@ -31,7 +37,7 @@ export function keyOf(name: string): SigningKey {
 export function verdictOf(
   agent: SimulatedAgent,
   question: JsonObject,
-  forgeries: readonly (readonly Signed[])[][],
+  forgeries: readonly (readonly SignedEnvelope[])[][],
 ): (Pick<Explanation, "asOf" | "stands" | "needed"> & { readonly isCertified?: true }) | undefined {
   const bytes = agent.queryLocally("statements", callBytes(recordQuery, question));
   if (bytes === undefined) return undefined;
@@ -49,7 +55,7 @@ export function verdictOf(
   return { ...verdict, needed: 0, isCertified: true };
 }
 
-function verified(agent: string, record: Content): ProofVerdict {
+function verified(agent: string, record: StatementContent): ProofVerdict {
   const key = keyOf(agent);
   const agents = [{ id: agent, publicKey: toBase64Url(key.publicKey) }];
   const keys = encodeJson({ cluster, agents, mechanism: "raft" });

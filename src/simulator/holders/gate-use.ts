@@ -7,7 +7,7 @@ import type { Json } from "../../core/json.ts";
 import type { EnterAnswer, GateHoldAnswer, ResolveAnswer } from "../../state/gates.ts";
 import { Violation } from "../violation.ts";
 import type { GatedActions } from "./gated-actions.ts";
-import { type HolderProcess, renewalShare, type Script, Tenure } from "./holder-process.ts";
+import { type HolderProcess, renewalShare, type Coroutine, Tenure } from "./holder-process.ts";
 
 /** Duration of the action, and of the step after it, as a share of the gate's TTL. */
 const workShare = 0.2;
@@ -15,7 +15,7 @@ const workShare = 0.2;
 const answerShare = 0.6;
 
 /** Ends when the process knows the action's outcome or has given up. `name`: prefix of its claims. */
-export function* passGate(process: HolderProcess, actions: GatedActions, name: string): Script {
+export function* passGate(process: HolderProcess, actions: GatedActions, name: string): Coroutine {
   const gate = actions.current;
   const { ttlMs } = process;
   actions.entered(process.name, gate);
@@ -62,7 +62,7 @@ function* act(
   gate: string,
   claim: string,
   tenure: Tenure,
-): Script<boolean> {
+): Coroutine<boolean> {
   // As in the real client: after a late answer others may already be in doubt. Sometimes the process finds that there is nothing to do yet.
   if (!tenure.isCertain || process.chance(0.1)) {
     yield* ask(process, gate, "withdraw", { claim });
@@ -70,7 +70,7 @@ function* act(
   }
   process.doing = `has the gate ${gate}`;
   let hasIt = true;
-  function* renew(): Script {
+  function* renew(): Coroutine {
     for (;;) {
       yield* process.pause(renewalShare);
       if (!hasIt) return;
@@ -99,7 +99,7 @@ function* resolve(
   actions: GatedActions,
   gate: string,
   { by, token }: Extract<EnterAnswer, { readonly kind: "inDoubt" }>,
-): Script {
+): Coroutine {
   if (by !== process.name && actions.isAt(by, gate)) {
     yield* process.pause(renewalShare);
     return;
@@ -119,6 +119,6 @@ function ask<Answer>(
   gate: string,
   call: string,
   details: Readonly<Record<string, Json>>,
-): Script<readonly [answer: Answer, index: number]> {
+): Coroutine<readonly [answer: Answer, index: number]> {
   return process.ask("gates", call, { name: gate, ...details });
 }

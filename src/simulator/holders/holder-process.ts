@@ -13,19 +13,19 @@ import { happens } from "../faults/recurring.ts";
 import type { TimeFaultOptions } from "../options.ts";
 import type { SimulatedClient } from "../clients/client.ts";
 import type { Stage } from "../stage.ts";
-import type { Holding, LeaseLedger } from "./lease-ledger.ts";
+import type { ObservedGrant, LeaseLedger } from "./lease-ledger.ts";
 
 /** Time between renewals as a share of the TTL, as in the real clients. */
 export const renewalShare: number = 1 / 3;
 
 /** Starts a wait, and calls `resume` with its result if it ends. */
-type Wait = (resume: (result: unknown) => void) => void;
+type Suspension = (resume: (result: unknown) => void) => void;
 
 /** What a process does, as a coroutine. If the process ends, the script is abandoned at its current wait. */
-export type Script<Result = void> = Generator<Wait, Result, unknown>;
+export type Coroutine<Result = void> = Generator<Suspension, Result, unknown>;
 
 /** The answer of a state machine, and the log index of the command. */
-type Answered<Answer> = readonly [answer: Answer, index: number];
+type AnswerAtIndex<Answer> = readonly [answer: Answer, index: number];
 
 /** An instant by the clock of the process and in simulated time. */
 export interface Instant {
@@ -48,7 +48,7 @@ export class HolderProcess {
   readonly #stage: Stage;
   readonly #clock: AgentClock;
   readonly #areOthersTrue: boolean;
-  #script: Script | undefined;
+  #script: Coroutine | undefined;
   #life = 1;
   #stoppedUntil = 0;
   /** End of the last time that its clock stood still. */
@@ -76,13 +76,13 @@ export class HolderProcess {
   }
 
   /** Starts the main script of this life. */
-  begin(script: Script): void {
+  begin(script: Coroutine): void {
     this.#script = script;
     this.run(script);
   }
 
   /** Runs a script concurrently with any others. */
-  run(script: Script): void {
+  run(script: Coroutine): void {
     const resume = (result?: unknown): void => {
       const step = script.next(result);
       if (step.done !== true) step.value(resume);
@@ -104,12 +104,12 @@ export class HolderProcess {
     this.#stage.events.after(delay, this.#ofThisLife(task));
   }
 
-  *pause(ttlShare: number): Script {
+  *pause(ttlShare: number): Coroutine {
     yield (resume) => this.after(ttlShare, () => resume(undefined));
   }
 
   /** Like `pause`, but may inject a fault that stops or ends the process right now. */
-  *work(ttlShare: number): Script {
+  *work(ttlShare: number): Coroutine {
     yield (resume) => {
       this.after(ttlShare, () => resume(undefined));
       this.#injectFault();
@@ -117,7 +117,7 @@ export class HolderProcess {
   }
 
   /** Calls a state machine. The client repeats the call until it is answered. */
-  *ask<Answer>(machine: string, call: string, argument: Json): Script<Answered<Answer>> {
+  *ask<Answer>(machine: string, call: string, argument: Json): Coroutine<AnswerAtIndex<Answer>> {
     const answered = yield (resume) => {
       const heard = this.#ofThisLife(resume);
       this.client.run({
@@ -128,11 +128,11 @@ export class HolderProcess {
         },
       });
     };
-    return answered as Answered<Answer>;
+    return answered as AnswerAtIndex<Answer>;
   }
 
   /** Sends a command that the machine should reject. Returns whether it was accepted. */
-  *isTaken(machine: string, call: string, argument: Json): Script<boolean> {
+  *isTaken(machine: string, call: string, argument: Json): Coroutine<boolean> {
     const isTaken = yield (resume) => {
       const heard = this.#ofThisLife(resume);
       const input = { kind: "machine", machine, command: callBytes(call, argument) } as const;
@@ -142,7 +142,7 @@ export class HolderProcess {
   }
 
   /** Waits for this long, or until `listen` passes on a message. Returns the message. */
-  *listen<News>(ttlShare: number, listen: (tell: (news: News) => void) => void): Script<News | undefined> {
+  *listen<News>(ttlShare: number, listen: (tell: (news: News) => void) => void): Coroutine<News | undefined> {
     const told = yield (resume) => {
       let isWaiting = true;
       const end = (news?: News): void => {
@@ -167,10 +167,10 @@ export class HolderProcess {
 
   /** Renews a lease or task in time by `renew`, until the process has released or lost it. */
   *keep(
-    holding: Holding,
+    holding: ObservedGrant,
     ledger: LeaseLedger,
-    renew: () => Script<Answered<{ readonly kind: "held" | "lost" }>>,
-  ): Script {
+    renew: () => Coroutine<AnswerAtIndex<{ readonly kind: "held" | "lost" }>>,
+  ): Coroutine {
     for (;;) {
       yield* this.pause(renewalShare);
       if (!ledger.isHeld(holding)) return;

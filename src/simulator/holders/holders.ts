@@ -11,11 +11,11 @@ import { streamOf } from "../world/streams.ts";
 import { GatedActions } from "./gated-actions.ts";
 import { passGate } from "./gate-use.ts";
 import { LeaseLedger } from "./lease-ledger.ts";
-import { useLease, type Wanted } from "./lease-use.ts";
-import { areClocksTrue, HolderProcess, type Script } from "./holder-process.ts";
+import { useLease, type Resource } from "./lease-use.ts";
+import { areClocksTrue, HolderProcess, type Coroutine } from "./holder-process.ts";
 import { TaskLedger } from "./task-ledger.ts";
 import { useQueue } from "./task-use.ts";
-import { vote, Votes } from "./vote-use.ts";
+import { vote, VoteLedger } from "./vote-use.ts";
 import { useAreas } from "./area-use.ts";
 import { attest, Statements } from "./statement-use.ts";
 
@@ -30,7 +30,7 @@ export class Holders {
   readonly #areaLedger: LeaseLedger;
   readonly actions: GatedActions = new GatedActions();
   readonly tasks: TaskLedger;
-  readonly votes: Votes;
+  readonly votes: VoteLedger;
   readonly statements: Statements;
   readonly calls: ClientCalls<LeaseInput, LeaseOutput>;
   readonly #stage: Stage;
@@ -56,7 +56,7 @@ export class Holders {
       return new HolderProcess(this.#stage, client, (holder) => this.#injectFault(holder));
     });
     const names = this.#holders.map(({ name }) => name);
-    this.votes = new Votes(names);
+    this.votes = new VoteLedger(names);
     this.statements = new Statements(names, this.#stage.agents);
     this.#owingTasks = new Set(wanted.includes("task") ? this.#holders : []);
   }
@@ -65,7 +65,7 @@ export class Holders {
     const { options, faultSchedule } = this.#stage;
     const { ends, stops, suspendedShare } = options.holders;
     for (const holder of this.#holders) {
-      holder.client.start("onErrands");
+      holder.client.start("scripted");
       holder.begin(this.#live(holder));
     }
     if (this.#holders.length === 0) return;
@@ -89,7 +89,7 @@ export class Holders {
   }
 
   /** The main loop of a holder: one use after the other. */
-  *#live(holder: HolderProcess): Script {
+  *#live(holder: HolderProcess): Coroutine {
     const { options, faultSchedule, isIdle, prng } = this.#stage;
     for (;;) {
       yield* holder.pause(restShare);
@@ -102,7 +102,7 @@ export class Holders {
     }
   }
 
-  #use(process: HolderProcess, what: Wanted): Script {
+  #use(process: HolderProcess, what: Resource): Coroutine {
     this.#uses += 1;
     const name = `${process.name}/${this.#uses}`;
     // A group with earlier agents follows rules without motions and areas at first.

@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, it } from "vitest";
 import { EventQueue } from "../world/event-queue.ts";
 import { violates } from "../../../test/support/violates.ts";
 import { GatedActions } from "./gated-actions.ts";
-import { LeaseLedger, type Holding } from "./lease-ledger.ts";
+import { LeaseLedger, type ObservedGrant } from "./lease-ledger.ts";
 
 let events: EventQueue;
 let ledger: LeaseLedger;
@@ -29,11 +29,11 @@ class FakeTenure {
 }
 
 /** Reports a grant that was requested just before. */
-function grant(holder: string, token: number, told: Partial<Holding> = {}): Holding {
+function grant(holder: string, token: number, told: Partial<ObservedGrant> = {}): ObservedGrant {
   const wantedAt = events.now;
   events.after(10, () => {});
   events.step();
-  const holding: Holding = {
+  const holding: ObservedGrant = {
     lease: "turns",
     place: 0,
     token,

@@ -4,7 +4,7 @@ import { Violation } from "../violation.ts";
 import type { Tenure } from "./holder-process.ts";
 
 /** One grant of a lease, as its holder knows it. Times are simulated time. */
-export interface Holding {
+export interface ObservedGrant {
   readonly lease: string;
   readonly place: number;
   readonly token: number;
@@ -15,7 +15,7 @@ export interface Holding {
   readonly inLineSince: number | undefined;
 }
 
-interface Grant extends Holding {
+interface Grant extends ObservedGrant {
   readonly toldAt: number;
 }
 
@@ -24,7 +24,7 @@ export class LeaseLedger {
   fencedOff = 0;
   readonly #events: EventQueue;
   readonly #grants: Grant[] = [];
-  readonly #holdings = new Set<Holding>();
+  readonly #holdings = new Set<ObservedGrant>();
   /** By lease and place: the highest token that has written. */
   readonly #written = new Map<string, number>();
 
@@ -36,7 +36,7 @@ export class LeaseLedger {
     return this.#grants.length;
   }
 
-  granted(holding: Holding): void {
+  granted(holding: ObservedGrant): void {
     const grant = { ...holding, toldAt: this.#events.now };
     for (const other of this.#grants) {
       if (other.token === grant.token || (isBefore(other, grant) && other.token > grant.token))
@@ -50,7 +50,7 @@ export class LeaseLedger {
   }
 
   /** The lease was granted or renewed, so no other holder may rely on the place. */
-  confirmed(holding: Holding): void {
+  confirmed(holding: ObservedGrant): void {
     for (const other of this.#holdings) {
       if (other === holding || other.lease !== holding.lease || other.place !== holding.place) continue;
       if (other.tenure.isReliable && holding.tenure.isReliable)
@@ -62,24 +62,24 @@ export class LeaseLedger {
   }
 
   /** Whether its holder may still act under it. */
-  isHeld(holding: Holding): boolean {
+  isHeld(holding: ObservedGrant): boolean {
     return this.#holdings.has(holding);
   }
 
   /** The holder is told that it has lost the lease. */
-  lost(holding: Holding): void {
+  lost(holding: ObservedGrant): void {
     if (holding.tenure.isReliable)
       throw new Violation("leaseLasts", `${describe(holding)}, but is told too early that it has lost it`);
     holding.tenure.end();
   }
 
   /** The holder no longer relies on the lease. */
-  released(holding: Holding): void {
+  released(holding: ObservedGrant): void {
     this.#holdings.delete(holding);
   }
 
   /** The resource accepts the write unless a higher token has written before. */
-  write(holding: Holding): void {
+  write(holding: ObservedGrant): void {
     const place = `${holding.lease} ${holding.place}`;
     const highest = this.#written.get(place) ?? 0;
     if (holding.token >= highest) {
@@ -109,6 +109,6 @@ function checkLine(first: Grant, second: Grant): void {
   );
 }
 
-function describe({ holder, lease, place, token }: Holding): string {
+function describe({ holder, lease, place, token }: ObservedGrant): string {
   return `${holder} has place ${place} of ${lease} with token ${token}`;
 }

@@ -9,8 +9,8 @@ import {
 } from "../../state/leases.ts";
 import type { LeaseInput, LeaseOutput } from "../checking/lease.ts";
 import type { ClientCalls } from "../clients/client-calls.ts";
-import type { Holding, LeaseLedger } from "./lease-ledger.ts";
-import { type HolderProcess, type Instant, type Script, Tenure } from "./holder-process.ts";
+import type { ObservedGrant, LeaseLedger } from "./lease-ledger.ts";
+import { type HolderProcess, type Instant, type Coroutine, Tenure } from "./holder-process.ts";
 
 /** Calls to a lease without a line are also checked against a model (`checking/lease.ts`): a client that finds it taken gives up. */
 const simulatedLeases = {
@@ -20,7 +20,7 @@ const simulatedLeases = {
 } as const;
 
 type LeaseName = keyof typeof simulatedLeases;
-export type Wanted = LeaseName | "gate" | "task" | "vote" | "areas";
+export type Resource = LeaseName | "gate" | "task" | "vote" | "areas";
 
 export interface LeaseUse {
   readonly process: HolderProcess;
@@ -46,7 +46,7 @@ const doneShare = 0.2;
 /** Mean delay before it asks again, as a share of the TTL. */
 const waitShare = 1 / 6;
 
-export function* useLease(use: LeaseUse): Script {
+export function* useLease(use: LeaseUse): Coroutine {
   const { process, lease, ledger } = use;
   const wantedAt = process.now().micros;
   process.doing = `waits for the lease ${lease}`;
@@ -55,7 +55,7 @@ export function* useLease(use: LeaseUse): Script {
   process.doing = `has the lease ${lease}`;
   const { token, place, askedAt, inLineSince } = grant;
   const tenure = new Tenure(process, askedAt);
-  const holding: Holding = { lease, place, token, holder: process.name, tenure, wantedAt, inLineSince };
+  const holding: ObservedGrant = { lease, place, token, holder: process.name, tenure, wantedAt, inLineSince };
   yield* workUnder(process, ledger, holding, () => ask(use, "renew", { ttlMs: process.ttlMs }, token));
   yield* ask(use, "release", {}, token);
 }
@@ -64,9 +64,9 @@ export function* useLease(use: LeaseUse): Script {
 export function* workUnder(
   process: HolderProcess,
   ledger: LeaseLedger,
-  holding: Holding,
+  holding: ObservedGrant,
   renew: Parameters<HolderProcess["keep"]>[2],
-): Script {
+): Coroutine {
   ledger.granted(holding);
   process.run(process.keep(holding, ledger, renew));
   try {
@@ -85,7 +85,7 @@ export function* workUnder(
  * A waiter keeps its place in line by asking again in time. If it is notified of a grant in between, the lease lasts only as long
  * as that place would have. Sometimes it gives up.
  */
-function* acquire(use: LeaseUse): Script<Grant | undefined> {
+function* acquire(use: LeaseUse): Coroutine<Grant | undefined> {
   const { process, lease, claim } = use;
   const { places, hasLine } = simulatedLeases[lease];
   const { ttlMs } = process;
@@ -123,7 +123,7 @@ function* ask<Answer extends AcquireAnswer | RenewAnswer | ReleaseAnswer>(
   kind: "acquire" | "renew" | "release",
   details: Readonly<Record<string, number>>,
   token?: number,
-): Script<readonly [answer: Answer, index: number]> {
+): Coroutine<readonly [answer: Answer, index: number]> {
   const input = (): LeaseInput =>
     kind === "acquire"
       ? { kind, lease }

@@ -2,17 +2,17 @@
  * Processes affirm, deny and revoke, and ask for verdicts. Any of them sends its earlier statements again, and ends at any step. The first
  * is a liar: it signs two statements with one number, signs in another's name, and sends statements that are cut off.
  */
-import { type JsonObject, sign, type Signed } from "../../attestation/dsse.ts";
+import { type JsonObject, sign, type SignedEnvelope } from "../../attestation/dsse.ts";
 import { idOf, type Stand, statementContent } from "../../attestation/verdict.ts";
 import type { AttestAnswer, Explanation } from "../../state/statements.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
 import { simulatedVerifier } from "../byzantine/simulated-keys.ts";
 import { Violation } from "../violation.ts";
 import { about, keyOf, verdictOf } from "./certificates.ts";
-import type { HolderProcess, Script } from "./holder-process.ts";
+import type { HolderProcess, Coroutine } from "./holder-process.ts";
 
-interface Sent {
-  readonly signed: Signed;
+interface SentStatement {
+  readonly signed: SignedEnvelope;
   readonly number: number;
   readonly verdict: "affirm" | "deny";
   /** The entries at which the group stored and revoked it, once its signer has heard of them. */
@@ -27,7 +27,7 @@ export class Statements {
   certificates = 0;
   readonly names: readonly string[];
   readonly #agents: readonly SimulatedAgent[];
-  readonly #sent = new Map<string, Map<string, Sent>>();
+  readonly #sent = new Map<string, Map<string, SentStatement>>();
   readonly #byIndex = new Map<number, string>();
   #number = 0;
 
@@ -37,13 +37,13 @@ export class Statements {
   }
 
   /** By id, oldest first. */
-  of(name: string): Map<string, Sent> {
-    const sent = this.#sent.get(name) ?? new Map<string, Sent>();
+  of(name: string): Map<string, SentStatement> {
+    const sent = this.#sent.get(name) ?? new Map<string, SentStatement>();
     this.#sent.set(name, sent);
     return sent;
   }
 
-  sign(by: string, verdict: Sent["verdict"], number: number = ++this.#number): Sent {
+  sign(by: string, verdict: SentStatement["verdict"], number: number = ++this.#number): SentStatement {
     const signed = sign(statementContent({ ...about, verdict, evidence: [] }, by, number), keyOf(by));
     const id = idOf(simulatedVerifier, signed);
     const sent = this.of(by).get(id) ?? { signed, number, verdict };
@@ -62,7 +62,7 @@ export class Statements {
   }
 
   /** Each forgery would meet the policy if the verifier skipped one check. */
-  #forgeries(): (readonly Signed[])[][] {
+  #forgeries(): (readonly SignedEnvelope[])[][] {
     const [liar = "", victim = "", third = liar] = this.names;
     const said = (by: string, number: number, key = by, subject = about.subject) =>
       sign(statementContent({ ...about, subject, verdict: "affirm", evidence: [] }, by, number), keyOf(key));
@@ -105,7 +105,7 @@ export class Statements {
   }
 }
 
-export function* attest(process: HolderProcess, statements: Statements): Script {
+export function* attest(process: HolderProcess, statements: Statements): Coroutine {
   const { name } = process;
   const [liar, victim = ""] = statements.names;
   process.doing = "attests";
@@ -141,7 +141,7 @@ export function* attest(process: HolderProcess, statements: Statements): Script 
   statements.certify({ ...question, subject: about.subject.name });
 }
 
-function* send(process: HolderProcess, sent: Sent): Script {
+function* send(process: HolderProcess, sent: SentStatement): Coroutine {
   const [{ kind }, index] = yield* process.ask<AttestAnswer>("statements", "attest", {
     name: about.says,
     signed: sent.signed,

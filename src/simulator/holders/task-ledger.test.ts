@@ -1,14 +1,20 @@
 /** The ledger finds each way in which a queue can fail its workers. We report answers that no correct queue would give. */
 import { beforeEach, describe, expect, it } from "vitest";
 import { EventQueue } from "../world/event-queue.ts";
-import { type Claim, TaskLedger } from "./task-ledger.ts";
+import { type TaskHandOut, TaskLedger } from "./task-ledger.ts";
 
 let ledger: TaskLedger;
 beforeEach(() => {
   ledger = new TaskLedger(new EventQueue());
 });
 
-function claim(id: number, key: string, index: number, attempt = 1, after: readonly number[] = []): Claim {
+function claim(
+  id: number,
+  key: string,
+  index: number,
+  attempt = 1,
+  after: readonly number[] = [],
+): TaskHandOut {
   return { id, key, attempt, index, after };
 }
 

@@ -4,7 +4,7 @@ import { Violation } from "../violation.ts";
 import { LeaseLedger } from "./lease-ledger.ts";
 
 /** A task was handed out, even if the worker then declined it. */
-export interface Claim {
+export interface TaskHandOut {
   readonly id: number;
   /** May be empty. */
   readonly key: string;
@@ -19,7 +19,7 @@ export class TaskLedger {
   readonly holdings: LeaseLedger;
   /** The group follows the newest rules from the start: tasks may wait for others, and workers may shut down gracefully. */
   readonly hasNewRules: boolean;
-  readonly #claims: Claim[] = [];
+  readonly #claims: TaskHandOut[] = [];
   /** Indexes of declined claims. */
   readonly #declined = new Set<number>();
   /** Index of each task's acknowledgement, by task id. */
@@ -62,7 +62,7 @@ export class TaskLedger {
     this.#unanswered -= 1;
   }
 
-  claimed(claim: Claim): void {
+  claimed(claim: TaskHandOut): void {
     for (const other of this.#claims) {
       if (other.index < claim.index) checkOrder(other, claim);
       else checkOrder(claim, other);
@@ -73,7 +73,7 @@ export class TaskLedger {
   }
 
   /** The worker has declined the task, or shut down gracefully. */
-  declined({ index }: Claim): void {
+  declined({ index }: TaskHandOut): void {
     this.#declined.add(index);
   }
 
@@ -119,7 +119,7 @@ export class TaskLedger {
   /** Call this at the end of a run. A worker without an answer may have got any task. */
   checkAttempts(): void {
     for (const { id, attempt, index } of this.#claims) {
-      const isBefore = (other: Claim): boolean => other.id === id && other.index < index;
+      const isBefore = (other: TaskHandOut): boolean => other.id === id && other.index < index;
       const begun = this.#claims.filter(
         (other) => isBefore(other) && !this.#declined.has(other.index),
       ).length;
@@ -132,7 +132,7 @@ export class TaskLedger {
   }
 
   /** S35: a task does not wait for one that was removed before it was enqueued. Its id is the index at which it was enqueued. */
-  #checkWaited(claim: Claim): void {
+  #checkWaited(claim: TaskHandOut): void {
     for (const id of claim.after) {
       const removedAt = this.#removed.get(id);
       const mayBeGone = removedAt === undefined ? this.#removing.includes(id) : removedAt < claim.id;
@@ -140,7 +140,7 @@ export class TaskLedger {
     }
   }
 
-  #checkDone({ id, index }: Claim): void {
+  #checkDone({ id, index }: TaskHandOut): void {
     const doneAt = this.#done.get(id);
     if (doneAt !== undefined && doneAt < index)
       throw new Violation(
@@ -150,14 +150,14 @@ export class TaskLedger {
   }
 }
 
-function tooEarly({ id, index }: Claim, other: number): Violation {
+function tooEarly({ id, index }: TaskHandOut, other: number): Violation {
   return new Violation(
     "waitsForOthers",
     `task ${id} was handed out at ${index}, but task ${other} was not done`,
   );
 }
 
-function checkOrder(first: Claim, second: Claim): void {
+function checkOrder(first: TaskHandOut, second: TaskHandOut): void {
   if (first.key === "" || first.key !== second.key || first.id <= second.id) return;
   // A task that waits for others gets its place later.
   if (second.after.length > 0) return;

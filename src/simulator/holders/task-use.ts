@@ -5,9 +5,9 @@
 import type { Json } from "../../core/json.ts";
 import type { ClaimAnswer, EnqueueAnswer, HeldAnswer, QueueState, RemoveAnswer } from "../../state/queues.ts";
 import { queueTopic } from "../../state/task-queue.ts";
-import type { Holding } from "./lease-ledger.ts";
-import { type HolderProcess, type Instant, type Script, Tenure } from "./holder-process.ts";
-import type { Claim, TaskLedger } from "./task-ledger.ts";
+import type { ObservedGrant } from "./lease-ledger.ts";
+import { type HolderProcess, type Instant, type Coroutine, Tenure } from "./holder-process.ts";
+import type { TaskHandOut, TaskLedger } from "./task-ledger.ts";
 
 type Task = Extract<ClaimAnswer, { readonly kind: "task" }>;
 
@@ -23,7 +23,7 @@ export function* useQueue(
   ledger: TaskLedger,
   worker: string,
   isEnding: boolean,
-): Script {
+): Coroutine {
   const { ttlMs } = process;
   if (!isEnding && !process.chance(0.4)) yield* enqueue(process, ledger);
   for (;;) {
@@ -49,7 +49,7 @@ export function* useQueue(
   }
 }
 
-function* enqueue(process: HolderProcess, ledger: TaskLedger): Script {
+function* enqueue(process: HolderProcess, ledger: TaskLedger): Coroutine {
   const after = ledger.hasNewRules && process.chance(0.4) ? ledger.latest(process.chance(0.5) ? 1 : 3) : [];
   const [{ id }] = yield* ask<EnqueueAnswer>(process, after.length === 0 ? "enqueue" : "enqueueAfter", {
     // Its workers check that these are done.
@@ -68,7 +68,7 @@ function* take(
   { id, key, attempt, token, value }: Task,
   askedAt: Instant,
   index: number,
-): Script {
+): Coroutine {
   const { holdings } = ledger;
   const claim = { id, key, attempt, index, after: value as readonly number[] };
   ledger.claimed(claim);
@@ -79,7 +79,7 @@ function* take(
     if (kind === "held") ledger.declined(claim);
     return;
   }
-  const holding: Holding = {
+  const holding: ObservedGrant = {
     lease: key === "" ? `task ${id}` : `the turn of ${key}`,
     place: 0,
     token,
@@ -106,9 +106,9 @@ function* take(
 function* finish(
   process: HolderProcess,
   ledger: TaskLedger,
-  claim: Claim,
+  claim: TaskHandOut,
   token: number,
-): Script<HeldAnswer["kind"]> {
+): Coroutine<HeldAnswer["kind"]> {
   const { id } = claim;
   if (process.chance(0.3)) {
     const workerEnds = ledger.hasNewRules && process.chance(0.5);
@@ -128,7 +128,7 @@ function* finish(
  * There is no task to claim. If none is left, each one enqueued before must have been acknowledged, or be a dead letter.
  * We remove dead letters, so that no task waits for them any more.
  */
-function* isEmpty(process: HolderProcess, ledger: TaskLedger): Script<boolean> {
+function* isEmpty(process: HolderProcess, ledger: TaskLedger): Coroutine<boolean> {
   const [{ ready, delayed, blocked, claimed }, index] = yield* ask<QueueState>(process, "look", {});
   if (ready + delayed + claimed > 0) return false;
   const open: number[] = [];
@@ -149,6 +149,6 @@ function ask<Answer>(
   process: HolderProcess,
   call: string,
   details: Readonly<Record<string, Json>>,
-): Script<readonly [answer: Answer, index: number]> {
+): Coroutine<readonly [answer: Answer, index: number]> {
   return process.ask("queues", call, { name: queue, ...details });
 }

@@ -5,7 +5,7 @@
 import type { Json } from "../../core/json.ts";
 import type { CastAnswer, MotionState } from "../../state/motions.ts";
 import { Violation } from "../violation.ts";
-import { type HolderProcess, renewalShare, type Script } from "./holder-process.ts";
+import { type HolderProcess, renewalShare, type Coroutine } from "./holder-process.ts";
 
 /** How long a motion is open, in TTLs. */
 const opensForTtls = 4;
@@ -18,7 +18,7 @@ interface Cast {
   last?: string;
 }
 
-export class Votes {
+export class VoteLedger {
   /** Number of motions whose outcome was heard. */
   closed = 0;
   readonly #voters: readonly string[];
@@ -89,7 +89,7 @@ export class Votes {
 }
 
 /** Ends once the process knows the outcome. */
-export function* vote(process: HolderProcess, votes: Votes): Script {
+export function* vote(process: HolderProcess, votes: VoteLedger): Coroutine {
   const name = votes.current;
   process.doing = `votes on ${name}`;
   yield* process.ask("motions", "open", { name, ...votes.asked(process.ttlMs) });

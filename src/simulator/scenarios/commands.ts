@@ -1,16 +1,16 @@
 /** The commands of scenarios. docs/simulation.md explains them (a test compares the tables). */
 import type { MemberStep } from "../../core/members.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
-import { forAll, formOf, type Entry, type Given } from "./forms.ts";
+import { forAll, formOf, type FormEntry, type FormArguments } from "./forms.ts";
 import { pass, throughout, within, type ScenarioRun, type Wait } from "./run.ts";
 import type { Actor, StoryRun } from "./story-run.ts";
 
 /** Acts at once, and returns the waits that follow, in order. */
-export type Command = Entry<(run: ScenarioRun, given: never) => Iterable<Wait> | void>;
+export type Command = FormEntry<(run: ScenarioRun, given: never) => Iterable<Wait> | void>;
 
 function command<const Text extends string>(
   text: Text,
-  act: (run: ScenarioRun, given: Given<Text>) => Iterable<Wait> | void,
+  act: (run: ScenarioRun, given: FormArguments<Text>) => Iterable<Wait> | void,
 ): Command {
   return { form: formOf("a command", text), act };
 }
@@ -18,7 +18,7 @@ function command<const Text extends string>(
 /** A command that is applied to one agent after the other. */
 function forEach<const Text extends string>(
   text: Text,
-  act: (run: ScenarioRun, agent: SimulatedAgent, given: Given<Text>) => void,
+  act: (run: ScenarioRun, agent: SimulatedAgent, given: FormArguments<Text>) => void,
 ): Command {
   return command(text, (run, given) => {
     const { agents } = given as unknown as { readonly agents: readonly SimulatedAgent[] };

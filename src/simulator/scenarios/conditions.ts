@@ -5,20 +5,20 @@ import {
   forAll,
   formOf,
   type Chosen,
-  type Entry,
-  type Expected,
-  type Given,
+  type FormEntry,
+  type Expectation,
+  type FormArguments,
   type Reader,
   type Resolve,
 } from "./forms.ts";
 import type { ScenarioRun, Wait } from "./run.ts";
 
 /** Returns a function that checks the condition from now on. */
-export type Condition = Entry<(run: ScenarioRun, given: never, how: Wait["how"]) => () => boolean>;
+export type Condition = FormEntry<(run: ScenarioRun, given: never, how: Wait["how"]) => () => boolean>;
 
 function condition<const Text extends string>(
   text: Text,
-  act: (run: ScenarioRun, given: Given<Text>, how: Wait["how"]) => () => boolean,
+  act: (run: ScenarioRun, given: FormArguments<Text>, how: Wait["how"]) => () => boolean,
 ): Condition {
   return { form: formOf("a condition", text), act };
 }
@@ -26,7 +26,7 @@ function condition<const Text extends string>(
 /** A condition that only depends on the present. */
 function state<const Text extends string>(
   text: Text,
-  holds: (run: ScenarioRun, given: Given<Text>) => boolean,
+  holds: (run: ScenarioRun, given: FormArguments<Text>) => boolean,
 ): Condition {
   return condition(text, (run, given) => () => holds(run, given));
 }
@@ -122,7 +122,7 @@ function areThese(agents: readonly SimulatedAgent[], names: readonly string[]): 
 }
 
 /** Reads one or more conditions joined by `and`. */
-export function readConditions(reader: Reader): Resolve<Expected> | undefined {
+export function readConditions(reader: Reader): Resolve<Expectation> | undefined {
   const start = reader.at;
   const parts: Chosen<Condition>[] = [];
   do {

@@ -7,14 +7,14 @@ import { nearest } from "../../core/nearest.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
 import type { AgentRoles } from "./agent-roles.ts";
 import type { ScenarioRun, Wait } from "./run.ts";
-import { isSign, ScenarioError, wordsOf, type Place, type Word } from "./words.ts";
+import { isSign, ScenarioError, wordsOf, type SourcePosition, type Word } from "./words.ts";
 
 /** The values of placeholders, by kind, when the line runs. */
-export interface Values {
+export interface PlaceholderValues {
   readonly agent: SimulatedAgent;
   readonly agents: readonly SimulatedAgent[];
   readonly sides: readonly (readonly SimulatedAgent[])[];
-  readonly links: readonly Link[];
+  readonly links: readonly Direction[];
   /** In seconds. */
   readonly time: number;
   readonly number: number;
@@ -25,31 +25,31 @@ export interface Values {
   readonly key: string;
   /** Undefined: `nothing`. */
   readonly value: string | undefined;
-  readonly conditions: Expected;
+  readonly conditions: Expectation;
 }
 
 /** One direction between two agents. */
-export type Link = readonly [from: SimulatedAgent, to: SimulatedAgent];
+export type Direction = readonly [from: SimulatedAgent, to: SimulatedAgent];
 
 /** Conditions that a scenario expects. */
-export interface Expected {
+export interface Expectation {
   readonly text: string;
   /** Returns a function that checks the conditions from now on. */
   begin(run: ScenarioRun, how: Wait["how"]): () => boolean;
 }
 
-type Kind = keyof Values;
+type PlaceholderKind = keyof PlaceholderValues;
 
 type GivenByPiece<Piece extends string> =
   Piece extends Uppercase<Piece>
-    ? Lowercase<Piece> extends Kind
-      ? { readonly [Name in Lowercase<Piece>]: Values[Name] }
+    ? Lowercase<Piece> extends PlaceholderKind
+      ? { readonly [Name in Lowercase<Piece>]: PlaceholderValues[Name] }
       : unknown
     : unknown;
 
 /** The values that a form with this text yields. */
-export type Given<Text extends string> = Text extends `${infer First} ${infer Rest}`
-  ? GivenByPiece<First> & Given<Rest>
+export type FormArguments<Text extends string> = Text extends `${infer First} ${infer Rest}`
+  ? GivenByPiece<First> & FormArguments<Rest>
   : GivenByPiece<Text>;
 
 /** A value that is only known when the line runs, such as the current leader. */
@@ -57,7 +57,7 @@ export type Resolve<Value> = (roles: AgentRoles) => Value;
 
 /** Each function parses one kind of placeholder. Undefined: the text does not match, and the reader knows what was expected. */
 export type KindReaders = {
-  readonly [Name in Kind]: (reader: Reader) => Resolve<Values[Name]> | undefined;
+  readonly [Name in PlaceholderKind]: (reader: Reader) => Resolve<PlaceholderValues[Name]> | undefined;
 };
 
 export interface Form {
@@ -65,11 +65,11 @@ export interface Form {
   readonly of: string;
   readonly text: string;
   /** For each piece its alternative words, or the kind of its placeholder. */
-  readonly pieces: readonly (readonly string[] | Kind)[];
+  readonly pieces: readonly (readonly string[] | PlaceholderKind)[];
 }
 
 /** An entry in the table of commands, conditions or options. `act` gets the values of the form's placeholders. */
-export interface Entry<Act> {
+export interface FormEntry<Act> {
   readonly form: Form;
   readonly act: Act;
   /** It works with PBFT and gossip, too: it uses nothing but a `StoryRun`. */
@@ -82,13 +82,13 @@ export interface Chosen<Of> {
   readonly given: Resolve<object>;
 }
 
-export function forAll<Of extends Entry<unknown>>(entry: Of): Of {
+export function forAll<Of extends FormEntry<unknown>>(entry: Of): Of {
   return { ...entry, isForAll: true };
 }
 
 export function formOf(of: string, text: string): Form {
   const pieces = wordsOf(text, { file: of, line: 0 }).map((word) =>
-    /^[A-Z]+$/.test(word.text) ? (word.text.toLowerCase() as Kind) : word.text.split("/"),
+    /^[A-Z]+$/.test(word.text) ? (word.text.toLowerCase() as PlaceholderKind) : word.text.split("/"),
   );
   return { of, text, pieces };
 }
@@ -203,7 +203,7 @@ export class Reader {
   }
 
   /** Parses the first of these forms that matches. */
-  choose<Of extends Entry<unknown>>(
+  choose<Of extends FormEntry<unknown>>(
     entries: readonly Of[],
     end: "last" | "more may follow",
   ): Chosen<Of> | undefined {
@@ -231,7 +231,7 @@ export class Reader {
   }
 
   /** Throws an error with the expected words and a suggestion. */
-  fail(place: Place): never {
+  fail(place: SourcePosition): never {
     const [first] = this.#misses;
     assert(first !== undefined, "a line without a match has a mismatch");
     const word = this.#words[first.at];

@@ -1,6 +1,6 @@
 /** Parsers of the placeholders in a scenario: agents, links, times, numbers. */
 import type { SimulatedAgent } from "../agents/agent.ts";
-import type { KindReaders, Resolve, Link, Reader } from "./forms.ts";
+import type { KindReaders, Resolve, Direction, Reader } from "./forms.ts";
 
 const secondsOf: Readonly<Record<string, number>> = { ms: 0.001, s: 1, min: 60, h: 3600 };
 const bytesOf: Readonly<Record<string, number>> = { B: 1, KB: 1000, MB: 1_000_000 };
@@ -59,7 +59,7 @@ function readRow<Item>(
 }
 
 /** `a1 -> a2`, or a chain of any length. Each item is linked with the next, one way or both. */
-function readLinks(reader: Reader): Resolve<readonly Link[]> | undefined {
+function readLinks(reader: Reader): Resolve<readonly Direction[]> | undefined {
   const first = readAgents(reader);
   if (first === undefined) return undefined;
   const steps: { readonly to: Group; readonly both: boolean }[] = [];
@@ -71,7 +71,7 @@ function readLinks(reader: Reader): Resolve<readonly Link[]> | undefined {
     steps.push({ to, both });
   }
   return (roles) => {
-    const links: Link[] = [];
+    const links: Direction[] = [];
     let from = first(roles);
     for (const { to, both } of steps) {
       const next = to(roles);

@@ -1,14 +1,14 @@
 /** The options of a scenario's world. docs/simulation.md explains them (a test compares the tables). */
 import { logHibernation, type LogLimits } from "../../log/options.ts";
 import type { SimulationOptions } from "../options.ts";
-import { forAll, formOf, type Entry, type Given } from "./forms.ts";
+import { forAll, formOf, type FormEntry, type FormArguments } from "./forms.ts";
 
 /** Returns what it changes in the usual world. */
-export type Option = Entry<(usual: SimulationOptions, given: never) => Partial<SimulationOptions>>;
+export type Option = FormEntry<(usual: SimulationOptions, given: never) => Partial<SimulationOptions>>;
 
 function option<const Text extends string>(
   text: Text,
-  act: (usual: SimulationOptions, given: Given<Text>) => Partial<SimulationOptions>,
+  act: (usual: SimulationOptions, given: FormArguments<Text>) => Partial<SimulationOptions>,
 ): Option {
   return { form: formOf("an option", text), act };
 }
@@ -17,7 +17,7 @@ function option<const Text extends string>(
 function partOption<const Text extends string, Part extends "clients" | "network" | "snapshots">(
   text: Text,
   part: Part,
-  change: (given: Given<Text>) => Partial<SimulationOptions[Part]>,
+  change: (given: FormArguments<Text>) => Partial<SimulationOptions[Part]>,
 ): Option {
   return option(text, (usual, given) => ({ [part]: { ...usual[part], ...change(given) } }));
 }

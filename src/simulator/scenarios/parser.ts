@@ -8,7 +8,7 @@ import { Reader, type Chosen, type KindReaders } from "./forms.ts";
 import { kinds } from "./kinds.ts";
 import { agentsOption, newcomersOption, options, type Option } from "./options.ts";
 import type { ScenarioRun, Script, Wait } from "./run.ts";
-import { ScenarioError, wordsOf, type Place, type Word } from "./words.ts";
+import { ScenarioError, wordsOf, type SourcePosition, type Word } from "./words.ts";
 
 const mechanisms = ["raft", "paxos", "pbft", "gossip"] as const;
 export type StoryMechanism = (typeof mechanisms)[number];
@@ -24,12 +24,12 @@ export interface Scenario {
   /** The mechanism that it names, if any. */
   readonly mechanism?: StoryMechanism | undefined;
   /** Its first line that needs Raft or Multi-Paxos. */
-  readonly needsLog?: Place | undefined;
+  readonly needsLog?: SourcePosition | undefined;
   readonly linesBeforeCommands?: number;
 }
 
 interface Line {
-  readonly place: Place;
+  readonly place: SourcePosition;
   readonly text: string;
   readonly words: readonly Word[];
   /** Whether it works with every mechanism. Set by parsing. */
@@ -37,7 +37,7 @@ interface Line {
 }
 
 interface Setting {
-  readonly place: Place;
+  readonly place: SourcePosition;
   readonly option: Option;
   readonly given: object;
 }

@@ -90,7 +90,7 @@ export class ScenarioRun implements StoryRun {
   newClient(home?: SimulatedAgent): SimulatedClient {
     const client = new SimulatedClient(this.#stage, this.#clients.length, home?.index);
     this.#clients.push(client);
-    client.start("onErrands");
+    client.start("scripted");
     return client;
   }
 

@@ -14,12 +14,12 @@ export interface Word {
 export class ScenarioError extends Error {
   override readonly name = "ScenarioError";
 
-  constructor(place: Place, column: number, what: string) {
+  constructor(place: SourcePosition, column: number, what: string) {
     super(`${place.file}:${place.line}:${column}: ${what}`);
   }
 }
 
-export interface Place {
+export interface SourcePosition {
   readonly file: string;
   readonly line: number;
 }
@@ -28,7 +28,7 @@ const pieces = /\s+|#.*|"([^"]*)"|<->|->|[{}|,=:]|(?:(?!<?->)[^\s{}|,=:"#])+/y;
 const sign = /^(?:<->|->|[{}|,=:])$/;
 
 /** The words of a line, without its comment. */
-export function wordsOf(line: string, place: Place): readonly Word[] {
+export function wordsOf(line: string, place: SourcePosition): readonly Word[] {
   const words: Word[] = [];
   pieces.lastIndex = 0;
   while (pieces.lastIndex < line.length) {

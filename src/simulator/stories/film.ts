@@ -3,7 +3,7 @@ import type { TraceLine } from "../tracing/trace-words.ts";
 import { firstPosition } from "../../core/search.ts";
 
 /** An agent from `time` on. Facts that its mechanism lacks are absent. */
-export interface AgentView {
+export interface AgentFrame {
   readonly time: number;
   readonly name: string;
   readonly condition: "running" | "paused" | "down";
@@ -42,9 +42,9 @@ interface Links {
 /** At this many messages we drop the older half. All other lines stay. */
 const flightsMax = 100_000;
 
-type Change = (line: TraceLine, before: AgentView) => Partial<AgentView>;
+type ViewUpdate = (line: TraceLine, before: AgentFrame) => Partial<AgentFrame>;
 
-const changes: Readonly<Record<string, Change>> = {
+const changes: Readonly<Record<string, ViewUpdate>> = {
   start: () => ({ condition: "running", doubts: {} }),
   crash: () => ({ condition: "down" }),
   diskFailure: () => ({ condition: "down" }),
@@ -69,7 +69,7 @@ export class Film {
   lines: TraceLine[] = [];
   flights: Flight[] = [];
   /** By name, in order of time. */
-  readonly agents: Map<string, AgentView[]> = new Map();
+  readonly agents: Map<string, AgentFrame[]> = new Map();
   readonly #links: Links[] = [{ time: 0, cut: new Set() }];
   /** The last message of each content that has not arrived. */
   readonly #open = new Map<string, Flight>();
@@ -86,7 +86,7 @@ export class Film {
     }
   };
 
-  agentsAt(time: number): readonly AgentView[] {
+  agentsAt(time: number): readonly AgentFrame[] {
     return [...this.agents.values()].map((views) => views[Math.max(0, countUpTo(views, time) - 1)]!);
   }
 
@@ -138,18 +138,18 @@ export class Film {
     }, 0);
   }
 
-  #viewsOf(name: string): AgentView[] {
+  #viewsOf(name: string): AgentFrame[] {
     const views = this.agents.get(name) ?? [{ time: 0, name, condition: "running", asked: [], doubts: {} }];
     this.agents.set(name, views);
     return views;
   }
 
-  #addView(line: TraceLine, views: AgentView[]): void {
+  #addView(line: TraceLine, views: AgentFrame[]): void {
     const { time, role, term, vote, last, commit } = line;
     const change = changes[line.name];
     if (change === undefined && role === undefined) return;
     const before = views.at(-1)!;
-    const facts = role === undefined ? {} : ({ role, term, vote, last, commit } as Partial<AgentView>);
+    const facts = role === undefined ? {} : ({ role, term, vote, last, commit } as Partial<AgentFrame>);
     views.push({ ...before, ...facts, ...change?.(line, before), time });
   }
 

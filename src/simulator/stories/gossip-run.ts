@@ -2,7 +2,7 @@
 import { gossipProfiles } from "../../gossip/index.ts";
 import { keyOf, lastKind } from "../../gossip/kinds.ts";
 import { saidAfter } from "../../gossip/operations.ts";
-import { Fleet, type FleetAgent } from "../fleet/fleet.ts";
+import { SimulatedFleet, type FleetAgent } from "../fleet/fleet.ts";
 import type { SimulationOptions } from "../options.ts";
 import { type Actor, type HeldValue, slowFactor } from "../scenarios/story-run.ts";
 import type { TraceSink } from "../tracing/trace.ts";
@@ -15,13 +15,13 @@ const pauseMs = 3e10;
 
 export class GossipRun extends SmallRun {
   readonly leader: undefined;
-  readonly #fleet: Fleet;
+  readonly #fleet: SimulatedFleet;
   readonly #keys = new Set<string>();
 
   constructor({ seed, agents: count, network }: SimulationOptions, trace: TraceSink | undefined) {
     const { delayMinMicros, delayMeanMicros, lossRate: loss, repeatRate: repetition } = network;
     const latencyMs = [delayMinMicros / 1000, (delayMinMicros + 2 * delayMeanMicros) / 1000] as const;
-    const fleet = new Fleet({
+    const fleet = new SimulatedFleet({
       seed,
       count,
       timings: gossipProfiles.local,

@@ -53,7 +53,7 @@ export interface DecidedEntry {
 }
 
 /** An agent's status at the last check. */
-interface Seen {
+interface LastStatus {
   role: Role;
   term: number;
   commit: number;
@@ -71,7 +71,7 @@ interface FormerLife {
 export class ClusterChecker {
   readonly mirrors: Mirror[];
   readonly #names: readonly AgentId[];
-  readonly #seen: Seen[];
+  readonly #seen: LastStatus[];
   readonly #leaders = new Map<number, number>();
   /** Terms whose leader has asked another agent to take over (`campaignNow`). */
   readonly #transferTerms = new Set<number>();
@@ -344,7 +344,7 @@ export class ClusterChecker {
   }
 
   #checkAcknowledged(agent: number, leader: number, { term, matched }: AppendMatched): void {
-    const { role, term: leadsIn } = this.#seen[leader] as Seen;
+    const { role, term: leadsIn } = this.#seen[leader] as LastStatus;
     if (role !== "leader" || leadsIn !== term) return;
     // Records that are not yet durable may be of a later term and replace the entry.
     const [its, own] = [
@@ -375,7 +375,7 @@ export class ClusterChecker {
   /** Checks a core after an input. Returns whether role, term or commit index changed. */
   stepped(agent: number, core: CoreView): boolean {
     core.checkInvariants();
-    const seen = this.#seen[agent] as Seen;
+    const seen = this.#seen[agent] as LastStatus;
     const { role, term, commitIndex } = core;
     const changed = role !== seen.role || term !== seen.term;
     if (changed) {
@@ -498,7 +498,7 @@ export class ClusterChecker {
   // ── states ──
 
   restored(agent: number, index: number): void {
-    const seen = this.#seen[agent] as Seen;
+    const seen = this.#seen[agent] as LastStatus;
     const name = this.#name(agent);
     if (index > this.committed)
       throw new Violation("stateMachineSafety", `${name} has a state of ${index}, which is not committed`);
@@ -516,7 +516,7 @@ export class ClusterChecker {
 
   /** Checks an entry before an agent applies it. */
   applying(agent: number, bytes: Uint8Array, offset: number): DecidedEntry {
-    const seen = this.#seen[agent] as Seen;
+    const seen = this.#seen[agent] as LastStatus;
     const index = entryIndex(bytes, offset);
     const entry: DecidedEntry = {
       term: entryTerm(bytes, offset),

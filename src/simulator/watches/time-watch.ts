@@ -6,7 +6,7 @@ import { entryIndex, entryKind, entryLength, entryTerm, entryTime, type Run } fr
 import type { AgentId, Micros } from "../../core/ids.ts";
 import { Violation } from "../violation.ts";
 
-interface Stamped {
+interface EntryTime {
   readonly index: number;
   /** Logged time. */
   readonly time: number;
@@ -16,7 +16,7 @@ interface Stamped {
 
 export class TimeWatch {
   /** The newest entry of each term. */
-  readonly #newest = new Map<number, Stamped>();
+  readonly #newest = new Map<number, EntryTime>();
 
   /** An agent writes entries to its journal. An entry that is new in its term comes from the term's leader, so this is the leader's clock. */
   written(agent: AgentId, { bytes }: Run, monotonic: Micros): void {
@@ -32,7 +32,7 @@ export class TimeWatch {
   }
 }
 
-function checkPace(agent: AgentId, before: Stamped, entry: Stamped): void {
+function checkPace(agent: AgentId, before: EntryTime, entry: EntryTime): void {
   const went = entry.time - before.time;
   const passed = entry.monotonic - before.monotonic;
   if (went === passed) return;

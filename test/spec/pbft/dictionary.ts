@@ -9,7 +9,7 @@ import type {
   CheckpointProof,
   NewView,
   PbftPromise,
-  Place,
+  ReplicaIndex,
   PreparedProof,
   SignedViewChange,
   ViewChange,
@@ -37,7 +37,7 @@ export class Dictionary {
   readonly #digests = new Map<string, Uint8Array>();
   readonly #states = new Map<string, State>();
 
-  placeOf(id: string): Place {
+  placeOf(id: string): ReplicaIndex {
     return this.words.names.findIndex((name) => name === id);
   }
 
@@ -56,7 +56,7 @@ export class Dictionary {
   // ── from the members ──
 
   /** `log`: what the member has executed. */
-  read(place: Place, promise: Told, log: State): Said {
+  read(place: ReplicaIndex, promise: Told, log: State): Said {
     const view = promise.kind === "checkpoint" ? 0 : promise.view;
     const said = { from: this.words.names[place]!, view, word: this.#wordOf(promise, log) };
     this.#note(said, promise);
@@ -159,7 +159,7 @@ export class Dictionary {
   }
 
   /** With proofs of its own: the model's liar shows only what can be proven. */
-  #viewChange(place: Place, { view, stable, prepared }: Change): ViewChange {
+  #viewChange(place: ReplicaIndex, { view, stable, prepared }: Change): ViewChange {
     const proofs = Object.entries(prepared).map(([number, choice]) => this.#proof(Number(number), choice));
     return this.words.viewChange(place, view, proofs, this.#stable(stable));
   }

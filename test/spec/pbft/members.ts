@@ -1,6 +1,6 @@
 /** Real members of a PBFT group take the steps of the model, `spec/pbft.qnt`. */
 import { present } from "../../../src/core/index.ts";
-import type { Place, PreparedProof } from "../../../src/pbft/messages.ts";
+import type { ReplicaIndex, PreparedProof } from "../../../src/pbft/messages.ts";
 import type {
   Choice,
   Decision,
@@ -63,7 +63,7 @@ export class ModelledMembers {
 
   #learn(member: TestMember, { number, choice: { view, batch: name } }: Decision): void {
     const { words } = this.#dictionary;
-    const signers: readonly Place[] = words.places.slice(1);
+    const signers: readonly ReplicaIndex[] = words.places.slice(1);
     const decision = words.decision(number, this.#dictionary.batch(number, name), signers, view);
     member.receive(member.others[0]!, { kind: "decisions", decisions: [decision] });
   }

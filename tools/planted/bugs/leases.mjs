@@ -128,8 +128,8 @@ export const leaseBugs = [
     pitfall: 11,
     bug: "a holder that has only the lease's signal hears late that the machine slept",
     file: "src/faces/keep-alive.ts",
-    text: "const lookMs = 500;",
-    becomes: "const lookMs = 60_000;",
+    text: "const checkIntervalMs = 500;",
+    becomes: "const checkIntervalMs = 60_000;",
     unseen,
     test: "src/faces/lease-face.test.ts",
     title:

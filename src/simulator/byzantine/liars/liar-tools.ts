@@ -4,7 +4,7 @@ import { emptyBytes } from "../../../core/bytes.ts";
 import type { AgentId, Sequence } from "../../../core/ids.ts";
 import type { Prng } from "../../../core/prng.ts";
 import { encodeNewView, encodeViewChange } from "../../../pbft/fields.ts";
-import type { NewView, Place, Request, ViewChange } from "../../../pbft/messages.ts";
+import type { NewView, ReplicaIndex, Request, ViewChange } from "../../../pbft/messages.ts";
 import { PbftState } from "../../../pbft/state.ts";
 
 import { commandOf, type ByzantineGroup } from "../group.ts";
@@ -40,7 +40,7 @@ export class Collusion {
 
 export class LiarTools {
   readonly id: AgentId;
-  readonly place: Place;
+  readonly place: ReplicaIndex;
   readonly prng: Prng;
   readonly collusion: Collusion;
   /** Only knows the members, and signs for this liar. */
