@@ -50,8 +50,14 @@ export {
   type SharedValue,
   type VersionsFace,
   type VersionsKind,
-} from "./faces/shared-kinds.ts";
-export type { SharedCall, SharedList, SharedRead, SharedSet, SharedWatch } from "./faces/shared-options.ts";
+} from "./faces/shared/shared-kinds.ts";
+export type {
+  SharedCall,
+  SharedList,
+  SharedRead,
+  SharedSet,
+  SharedWatch,
+} from "./faces/shared/shared-options.ts";
 export type {
   CertifiedDecision,
   EntriesOptions,
@@ -75,16 +81,16 @@ export type {
   GateOptions,
   GateOutcome,
   GateRequest,
-} from "./faces/gate-face.ts";
+} from "./faces/gates/gate-face.ts";
 export type { CertificateRule, GateRule } from "./state/gate-rules.ts";
-export { NothingDone } from "./faces/gate-hold.ts";
-export type { BusyLease, LeaseFace, LeaseOptions } from "./faces/lease-face.ts";
-export type { Lease } from "./faces/held-lease.ts";
+export { NothingDone } from "./faces/gates/gate-hold.ts";
+export type { BusyLease, LeaseFace, LeaseOptions } from "./faces/leases/lease-face.ts";
+export type { Lease } from "./faces/leases/held-lease.ts";
 export type { MixedMapFace, MixedQueueFace } from "./faces/mixed-faces.ts";
-export type { ClaimOptions } from "./faces/task-claim.ts";
-export type { DeadLetter, EnqueueOptions, QueueFace } from "./faces/queue-face.ts";
-export type { GiveBackOptions, Task } from "./faces/held-task.ts";
-export type { WorkOptions } from "./faces/queue-workers.ts";
+export type { ClaimOptions } from "./faces/queues/task-claim.ts";
+export type { DeadLetter, EnqueueOptions, QueueFace } from "./faces/queues/queue-face.ts";
+export type { GiveBackOptions, Task } from "./faces/queues/held-task.ts";
+export type { WorkOptions } from "./faces/queues/queue-workers.ts";
 export type { Call, ReadAt, ReadCall, WatchOptions } from "./faces/options.ts";
 export type { MemberOptions, MemberRole, MemberRoles } from "./faces/member-changes.ts";
 export type { Decision } from "./faces/decision.ts";
@@ -96,7 +102,7 @@ export type {
   MotionFace,
   MotionState,
   NumberMotion,
-} from "./faces/motion-face.ts";
+} from "./faces/votes/motion-face.ts";
 export {
   createPanel,
   type Panel,
@@ -104,9 +110,9 @@ export {
   type PanelOutcome,
   type PanelQuestion,
   type Voter,
-} from "./faces/panel.ts";
-export { askPerson } from "./faces/ask-person.ts";
-export { modelVoter, type ModelVoterOptions } from "./faces/model-voter.ts";
+} from "./faces/votes/panel.ts";
+export { askPerson } from "./faces/gates/ask-person.ts";
+export { modelVoter, type ModelVoterOptions } from "./faces/votes/model-voter.ts";
 export type { MapTransaction, TransactAnswer } from "./faces/map-transaction.ts";
 export { verifyCertificate } from "./agent/proofs/certificate.ts";
 export type { CertificateVerdict } from "./proofs/decisions.ts";
@@ -143,7 +149,7 @@ export type { AccessFace, GrantOptions, OwnRights } from "./faces/access-face.ts
 export type { HistoryOptions, LoggedCommand } from "./faces/history.ts";
 export type { ClientRole, Grant } from "./state/grants.ts";
 export { areas, type AreasKind } from "./faces/state-kinds.ts";
-export type { AreaFace, AreaLease, AreaOptions, BusyArea } from "./faces/area-face.ts";
+export type { AreaFace, AreaLease, AreaOptions, BusyArea } from "./faces/leases/area-face.ts";
 export type { AreaHolder } from "./state/areas.ts";
 export {
   plan,

@@ -96,9 +96,9 @@ const commonUses = [
   ["cli/main"],
   ["cli/command"],
   ["cli/map"],
-  ["cli/agent"],
-  ["cli/up"],
-  ["cli/gates"],
+  ["cli/agents/agent"],
+  ["cli/agents/up"],
+  ["cli/gates/gates"],
 ];
 
 /** Stack traces still name functions and classes. */

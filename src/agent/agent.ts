@@ -49,7 +49,7 @@ import {
 import type { TcpNetwork } from "../net/tcp-network.ts";
 import { type Credentials, ownCredentials } from "../net/tls/credentials.ts";
 import type { ClientId } from "../state/access.ts";
-import { ClientGuard } from "./doorkeeper.ts";
+import { ClientGuard } from "./client-guard.ts";
 import { BrowserCertificate } from "../net/tls/browser-certificate.ts";
 
 /** Replaces the network that the groups use. `identity`: the key with which it may sign. */

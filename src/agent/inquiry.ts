@@ -11,7 +11,7 @@ import { BackOff } from "../platform/back-off.ts";
 import { RemoteBackup } from "../client/remote-backup.ts";
 import { ClientPool } from "../client/client-pool.ts";
 import type { AgentAddress } from "../files/cluster-file.ts";
-import type { Asker } from "../net/who-is-there.ts";
+import type { Asker } from "../net/identify-peer.ts";
 
 export interface InquiryOptions extends Asker {
   /** Groups whose leader this agent does not know. */

@@ -3,7 +3,7 @@ import { ClientPool } from "../client/client-pool.ts";
 import { orderAt } from "../client/order-at.ts";
 import type { Address, GroupName } from "../core/ids.ts";
 import type { LogEnd } from "../log/messages.ts";
-import { askForKeys, type Asker } from "../net/who-is-there.ts";
+import { askForKeys, type Asker } from "../net/identify-peer.ts";
 import type { Logger } from "../platform/logger.ts";
 import type { MemberServices } from "./hosting-options.ts";
 import type { Peers } from "./peers.ts";

@@ -11,7 +11,7 @@ import { ClientPool } from "../client/client-pool.ts";
 import type { Cancel, Gateway, GroupStatus } from "../net/gateway.ts";
 import type { Logger } from "../platform/logger.ts";
 import { MemberOrder, type MemberOrderStep } from "../client/member-order.ts";
-import type { Asker } from "../net/who-is-there.ts";
+import type { Asker } from "../net/identify-peer.ts";
 
 export interface RepairOptions extends Asker {
   /** This agent's address. */

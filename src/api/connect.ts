@@ -13,11 +13,11 @@ import {
 import type { AskingGateway } from "../net/asking-gateway.ts";
 import type { FleetGateway } from "../net/fleet-gateway.ts";
 import type { RemoteFleet } from "../client/remote-fleet.ts";
-import { Attempts, type Attempt } from "../faces/attempts.ts";
+import { Attempts, type Attempt } from "../faces/session/attempts.ts";
 import { closedError } from "../faces/call.ts";
 import { nodeFaceClock } from "../platform/face-clock.ts";
-import { FleetClient } from "../faces/fleet-client.ts";
-import { GossipHandle, type GossipHandleOptions } from "../faces/gossip-face.ts";
+import { FleetClient } from "../faces/shared/fleet-client.ts";
+import { GossipHandle, type GossipHandleOptions } from "../faces/shared/gossip-face.ts";
 import { GroupClient } from "../faces/group-client.ts";
 import {
   checkConnect,

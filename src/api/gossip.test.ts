@@ -9,7 +9,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { rejectionOf } from "../../test/support/rejection-of.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
 import { Agent, connect, type Host } from "./agent-face.ts";
-import { counters, highest, merged, sets, shared, versions } from "../faces/shared-kinds.ts";
+import { counters, highest, merged, sets, shared, versions } from "../faces/shared/shared-kinds.ts";
 import { createConsensus } from "./create-consensus.ts";
 import { leases } from "../faces/state-kinds.ts";
 import type { FleetStatus, Gossip } from "../faces/types.ts";

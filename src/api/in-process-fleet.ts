@@ -14,8 +14,8 @@ import { withoutErrors, silentLogger, type Logger } from "../platform/logger.ts"
 import type { MemoryNetwork, MemoryPort } from "../net/memory-network.ts";
 import { LoopScheduler } from "../platform/scheduler.ts";
 import { closedError, mismatchError } from "../faces/call.ts";
-import { FleetClient } from "../faces/fleet-client.ts";
-import { GossipHandle } from "../faces/gossip-face.ts";
+import { FleetClient } from "../faces/shared/fleet-client.ts";
+import { GossipHandle } from "../faces/shared/gossip-face.ts";
 import { sameKinds, type StateKinds } from "../faces/state-kinds.ts";
 import { findOrMake, type GroupsOf } from "./in-process.ts";
 

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { MemoryNetwork } from "../net/memory-network.ts";
 import { createConsensus } from "./create-consensus.ts";
 import { queues } from "../faces/state-kinds.ts";
-import type { QueueFace } from "../faces/queue-face.ts";
+import type { QueueFace } from "../faces/queues/queue-face.ts";
 
 const aDayMs = 86_400_000;
 const forLong = { ttlMs: aDayMs, timeoutMs: aDayMs } as const;

@@ -18,7 +18,7 @@ import { verifyCertificate as verifyInBrowser } from "../browser/index.ts";
 import { toBase64Url } from "../core/byte-text.ts";
 import { decodeJson, encodeJson, type Json } from "../core/json.ts";
 import { gates, motions, statements } from "../faces/state-kinds.ts";
-import { NothingDone } from "../faces/gate-hold.ts";
+import { NothingDone } from "../faces/gates/gate-hold.ts";
 import { verifyCertificate } from "../agent/proofs/certificate.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
 import { newSigner, type Signer } from "../platform/cryptography.ts";

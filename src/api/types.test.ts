@@ -1,6 +1,6 @@
 import { expectTypeOf, test } from "vitest";
 import { defineMachine } from "../state/index.ts";
-import { counters, sets, shared } from "../faces/shared-kinds.ts";
+import { counters, sets, shared } from "../faces/shared/shared-kinds.ts";
 import { createConsensus } from "./create-consensus.ts";
 import { map } from "../faces/state-kinds.ts";
 import type { Call, ReadCall } from "../faces/options.ts";

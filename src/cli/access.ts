@@ -7,7 +7,7 @@ import { type OpenLog, useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { collected, newCommand, withCommands } from "./options.ts";
 import { tableLines } from "./terminal/table.ts";
-import { shownText } from "./values.ts";
+import { shownText } from "./input/values.ts";
 import type { OwnRights } from "../faces/access-face.ts";
 import { usageFailure } from "./failure.ts";
 

@@ -6,8 +6,8 @@ import { usesNearest } from "./options.ts";
 import { strangersNotice } from "../client/find-socket.ts";
 import { LiveRegion } from "./terminal/live-region.ts";
 import { type Printers, type CommandIo, printersFor } from "./terminal/printer.ts";
-import { valueFromText } from "./values.ts";
-import { findInDatabase } from "./in-database.ts";
+import { valueFromText } from "./input/values.ts";
+import { findInDatabase } from "./agents/in-database.ts";
 
 /** What a command gets to run: output, Ctrl-C, and its exit code. */
 export class CommandContext {

@@ -5,7 +5,7 @@ import { shellQuoted } from "../core/shell-quoted.ts";
 import type { Status } from "../gossip/index.ts";
 import type { Json } from "../state/index.ts";
 import type { FleetStatus, Gossip } from "../faces/types.ts";
-import type { SharedCall } from "../faces/shared-options.ts";
+import type { SharedCall } from "../faces/shared/shared-options.ts";
 import { connectThrough } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { refusal } from "./failure.ts";
@@ -13,9 +13,9 @@ import { withCommands, type ConnectionOptions, newCommand, timeMs, withConnectio
 import { reachOf } from "./places.ts";
 import type { Paint, Style } from "./terminal/colours.ts";
 import { counted, duration } from "../platform/numbers.ts";
-import { shownText, textFromValue } from "./values.ts";
+import { shownText, textFromValue } from "./input/values.ts";
 import { tableLines } from "./terminal/table.ts";
-import { withValue } from "./value-input.ts";
+import { withValue } from "./input/value-input.ts";
 
 /** The default name for shared values; programs use `group("shared")`. */
 const spaceDefault = "shared";

@@ -2,8 +2,8 @@ import type { Command } from "commander";
 
 import type { QuorateError } from "../core/errors.ts";
 import type { LeaseState } from "../state/index.ts";
-import { marginMsOf, regain, type Lease } from "../faces/held-lease.ts";
-import type { LeaseFace, LeaseOptions } from "../faces/lease-face.ts";
+import { marginMsOf, regain, type Lease } from "../faces/leases/held-lease.ts";
+import type { LeaseFace, LeaseOptions } from "../faces/leases/lease-face.ts";
 import { Suspender, runChild, tokensAbove, within } from "./child.ts";
 import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
@@ -22,7 +22,7 @@ import { endsWithin } from "../platform/ends-within.ts";
 import type { Paint } from "./terminal/colours.ts";
 import { count, duration } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
-import { shownText } from "./values.ts";
+import { shownText } from "./input/values.ts";
 
 interface LockOptions extends NamedOptions {
   /** False: `--no-wait`. Undefined: no limit. */

@@ -7,7 +7,7 @@ import type { LoggedCommand } from "../faces/history.ts";
 import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { newCommand, wholeNumber } from "./options.ts";
-import { shownText } from "./values.ts";
+import { shownText } from "./input/values.ts";
 
 interface LogOptions {
   readonly from?: number;

@@ -5,7 +5,7 @@ import { rightsIn, useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { type PageOptions, pageUrl, withUrl } from "./page-url.ts";
 import { newCommand } from "./options.ts";
-import { shownText } from "./values.ts";
+import { shownText } from "./input/values.ts";
 
 export function loginCommand(context: CommandContext): Command {
   const command = newCommand(

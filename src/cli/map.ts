@@ -7,8 +7,8 @@ import { openLog, useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { type CommandFailure, exitCodes, refusal, usageFailure } from "./failure.ts";
 import { collected, type ConnectionOptions, newCommand, wholeNumber, withConnection } from "./options.ts";
-import { textOption, withValue } from "./value-input.ts";
-import { foundText, shownText, textFromValue } from "./values.ts";
+import { textOption, withValue } from "./input/value-input.ts";
+import { foundText, shownText, textFromValue } from "./input/values.ts";
 
 interface RetryOptions {
   readonly requestId?: string;

@@ -62,7 +62,7 @@ async function openOrStart(options: McpOptions, context: CommandContext): Promis
     if (options.agent.length > 0 || (code !== "CANNOT_CONNECT" && code !== "DATA_MISSING"))
       throw notDone("CANNOT_CONNECT", message, `Tell the user: ${hint}`);
   }
-  const { upDetached } = await import("./up-detached.ts");
+  const { upDetached } = await import("./agents/up-detached.ts");
   // Stdout carries the MCP messages, so print nothing there.
   const silent = new CommandContext(
     { ...context.io, out: new Writable({ write: (_bytes, _encoding, done) => done() }) },

@@ -12,7 +12,7 @@ import { showFleet } from "./gossip.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
 import { withCommands, type ConnectionOptions, namedAddress, newCommand, withConnection } from "./options.ts";
 import { clusterFolder, reachOf } from "./places.ts";
-import { withProgress } from "./progress.ts";
+import { withProgress } from "./terminal/progress.ts";
 import { count } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
 import { deniedError } from "../net/gateway.ts";

@@ -5,9 +5,9 @@ import { openLog, type OpenLog } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { exitCodes } from "./failure.ts";
 import { type ConnectionOptions, newCommand, withConnection } from "./options.ts";
-import { type FileOptions, sendFile } from "./send-file.ts";
-import { withValue } from "./value-input.ts";
-import { textFromValue } from "./values.ts";
+import { type FileOptions, sendFile } from "./input/send-file.ts";
+import { withValue } from "./input/value-input.ts";
+import { textFromValue } from "./input/values.ts";
 
 interface ProposeOptions extends ConnectionOptions, FileOptions {
   readonly to?: string;

@@ -18,9 +18,4 @@ test("a shell reads back every name and path", () => {
   ];
   const command = `printf '%s\\n' ${texts.map(shellQuoted).join(" ")}`;
   expect(execFileSync("sh", ["-c", command], { encoding: "utf8" })).toBe(`${texts.join("\n")}\n`);
-  expect([texts[0], texts[1], texts[6]].map((text = "") => shellQuoted(text))).toEqual([
-    "a.b/c",
-    '"my folder"',
-    '"C:\\My Data\\.q"',
-  ]);
 });

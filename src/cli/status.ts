@@ -6,7 +6,7 @@ import { rowsOf, agentsTable, mechanismLines, snapshotLines } from "./cluster/ag
 import type { CommandContext } from "./context.ts";
 import { type ExitCode, exitCodes, refusal } from "./failure.ts";
 import { type ConnectionOptions, hasTimeout, newCommand, withConnection } from "./options.ts";
-import { atActiveReplica } from "./in-database.ts";
+import { atActiveReplica } from "./agents/in-database.ts";
 import type { QuorateError } from "../core/errors.ts";
 import type { AgentPlace } from "../client/diagnosis/agent-place.ts";
 import { agentPlaces, startCommand } from "./places.ts";

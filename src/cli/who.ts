@@ -6,7 +6,7 @@ import { activityLines } from "../faces/who.ts";
 import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { newCommand } from "./options.ts";
-import { shownText } from "./values.ts";
+import { shownText } from "./input/values.ts";
 
 export function whoCommand(context: CommandContext): Command {
   const command = newCommand("who", "show who works on what: areas, locks and tasks", [

@@ -1,7 +1,7 @@
 /** Areas that are taken by an edit, without a call of `take_area`. */
 import { grouped } from "../platform/grouped.ts";
 import { limits } from "../core/limits.ts";
-import { type AreaFace, checkAreas } from "../faces/area-face.ts";
+import { type AreaFace, checkAreas } from "../faces/leases/area-face.ts";
 import { activityIn, holderLine } from "../faces/who.ts";
 import { oneLine } from "../platform/one-line.ts";
 import { anyOverlap, overlap } from "../state/area-names.ts";

@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { resolve } from "node:path";
 
-import { type AreaFace, reserveArea } from "../faces/area-face.ts";
+import { type AreaFace, reserveArea } from "../faces/leases/area-face.ts";
 import { checkRead } from "../faces/options.ts";
 import type { TableClient } from "../faces/table-client.ts";
 import { holderLine } from "../faces/who.ts";

@@ -8,9 +8,9 @@ import type { GatewayListener } from "../net/gateway.ts";
 import type { AskingGateway } from "../net/asking-gateway.ts";
 import { closedError } from "./call.ts";
 import { nodeFaceClock, type FaceClock, type FaceTimer } from "../platform/face-clock.ts";
-import { LastSeen } from "./last-seen.ts";
-import { QuestionSender } from "./questions.ts";
-import { SessionClient } from "./session-client.ts";
+import { LastSeen } from "./session/last-seen.ts";
+import { QuestionSender } from "./session/questions.ts";
+import { SessionClient } from "./session/session-client.ts";
 import { Waiters } from "./waiters.ts";
 import { newSigner, type Signer } from "../platform/cryptography.ts";
 

@@ -11,7 +11,7 @@ import { keysOf } from "../state/needs.ts";
 import { readRun, type Run } from "./decided-entries.ts";
 import type { GroupClient } from "./group-client.ts";
 import { checker, checkFlag, checkIndex, checkSignal, type CheckedWait, type Checks } from "./options.ts";
-import type { Attempt } from "./attempts.ts";
+import type { Attempt } from "./session/attempts.ts";
 import { unlessEnded } from "./call.ts";
 import { anyQuestion, type Cancel } from "../net/gateway.ts";
 import { TableClient } from "./table-client.ts";

@@ -27,11 +27,11 @@ import {
   type CheckedWait,
   type Checks,
 } from "./options.ts";
-import { writeBytes } from "./pending-command.ts";
+import { writeBytes } from "./session/pending-command.ts";
 import { transferLeadership } from "./transfer-leader.ts";
 import { changeMembers, checkMemberChange, type MemberOptions, type MemberRoles } from "./member-changes.ts";
-import type { Attempt } from "./attempts.ts";
-import type { QuestionSender } from "./questions.ts";
+import type { Attempt } from "./session/attempts.ts";
+import type { QuestionSender } from "./session/questions.ts";
 import { makeFaces, type Faces, type KindsOf } from "./state-kinds.ts";
 import { statusChanges, unknownStatus } from "./status-board.ts";
 import { stream, type Pull } from "./stream.ts";

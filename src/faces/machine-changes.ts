@@ -2,7 +2,7 @@
 import type { MachineChange } from "../core/machine.ts";
 import { encodeMapFilter, encodeQuestion } from "../state/index.ts";
 import type { Cancel } from "../net/gateway.ts";
-import type { Attempt } from "./attempts.ts";
+import type { Attempt } from "./session/attempts.ts";
 import type { GroupClient } from "./group-client.ts";
 import type { WatchOptions } from "./options.ts";
 import { compactedError, give, stream, type Pull } from "./stream.ts";

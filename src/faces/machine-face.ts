@@ -3,7 +3,7 @@ import { decodeResult, encodeCall, type Machine } from "../state/index.ts";
 import { rejection } from "./call.ts";
 import type { GroupClient } from "./group-client.ts";
 import { checkCall, checkRead, type Call, type ReadCall } from "./options.ts";
-import { writeBytes } from "./pending-command.ts";
+import { writeBytes } from "./session/pending-command.ts";
 
 /** The parameters of a method: the command's or query's argument, if it takes one, then the options of the call. */
 type CallParameters<Rest, Options> = Rest extends readonly []

@@ -2,7 +2,7 @@
 import type { AnyStateMachine } from "../core/machine.ts";
 import { machineFrom } from "../state/index.ts";
 import { stockMachine } from "../platform/stock-machines.ts";
-import { isSharedKind } from "./shared-kinds.ts";
+import { isSharedKind } from "./shared/shared-kinds.ts";
 import { isStock, type LogKind, type StateKinds } from "./state-kinds.ts";
 
 /** Creates the state machines of one member. Throws `BAD_OPTION` if one has no initial state. */

@@ -42,7 +42,7 @@ import {
   type ReadCall,
   type WatchOptions,
 } from "./options.ts";
-import type { Command } from "./pending-command.ts";
+import type { Command } from "./session/pending-command.ts";
 
 /** A key with its value and version. */
 export interface MapEntry<V> {

@@ -10,7 +10,7 @@ import type { Cancel } from "../net/gateway.ts";
 import { MemberOrder } from "../client/member-order.ts";
 import { tooOldError, unansweredError } from "./call.ts";
 import { checker, checkSignal, checkTimeoutMs, type Call, type CheckedWait, type Checks } from "./options.ts";
-import type { Attempt } from "./attempts.ts";
+import type { Attempt } from "./session/attempts.ts";
 import type { GroupClient } from "./group-client.ts";
 
 /** An agent's new role: `voter` (once it has caught up), `learner`, or `removed`. */

@@ -2,11 +2,11 @@
 import type { Json, Plain } from "../state/index.ts";
 import type { CasAnswer, MapChange, MapFace } from "./map-face.ts";
 import type { MapTransaction, TransactAnswer } from "./map-transaction.ts";
-import type { Task } from "./held-task.ts";
+import type { Task } from "./queues/held-task.ts";
 import type { Call, ReadCall, WatchOptions } from "./options.ts";
-import type { ClaimOptions } from "./task-claim.ts";
-import type { DeadLetter, EnqueueOptions, QueueFace } from "./queue-face.ts";
-import type { WorkOptions } from "./queue-workers.ts";
+import type { ClaimOptions } from "./queues/task-claim.ts";
+import type { DeadLetter, EnqueueOptions, QueueFace } from "./queues/queue-face.ts";
+import type { WorkOptions } from "./queues/queue-workers.ts";
 
 /** A replicated map, made by `map()`. Nothing checks that a stored value has the type that you name. */
 export interface MixedMapFace extends MapFace<Json> {

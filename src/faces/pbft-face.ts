@@ -10,7 +10,7 @@ import { tooOldError } from "./call.ts";
 import type { GroupClient } from "./group-client.ts";
 import { learn, LogHandle, type LogHandleOptions } from "./log-face.ts";
 import { checkCall, checkRequestId, type Call, type CheckedWait } from "./options.ts";
-import type { Attempt } from "./attempts.ts";
+import type { Attempt } from "./session/attempts.ts";
 import type { CertifiedDecision, PbftLog } from "./types.ts";
 
 /** What a member's own handle knows without a request. */

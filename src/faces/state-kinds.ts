@@ -4,14 +4,14 @@ import { QuorateError } from "../core/errors.ts";
 import { utf8Length } from "../core/text.ts";
 import { checkMachine, type Json, type Machine, type Plain } from "../state/index.ts";
 import type { StockKind } from "../platform/stock-machines.ts";
-import { gateFace, type GateFace } from "./gate-face.ts";
+import { gateFace, type GateFace } from "./gates/gate-face.ts";
 import type { GroupClient } from "./group-client.ts";
-import { leaseFace, type LeaseFace } from "./lease-face.ts";
+import { leaseFace, type LeaseFace } from "./leases/lease-face.ts";
 import { machineFace, type MachineFace } from "./machine-face.ts";
 import { mapFace, type MapFace } from "./map-face.ts";
 import type { MixedMapFace, MixedQueueFace } from "./mixed-faces.ts";
-import { motionFace, type MotionFace } from "./motion-face.ts";
-import { queueFace, type QueueFace } from "./queue-face.ts";
+import { motionFace, type MotionFace } from "./votes/motion-face.ts";
+import { queueFace, type QueueFace } from "./queues/queue-face.ts";
 import {
   counters,
   highest,
@@ -20,10 +20,10 @@ import {
   shared,
   versions,
   type AnySharedKind,
-} from "./shared-kinds.ts";
+} from "./shared/shared-kinds.ts";
 import type { Mechanism } from "./types.ts";
 import { accessMachine } from "../state/grants.ts";
-import { areaFace, type AreaFace } from "./area-face.ts";
+import { areaFace, type AreaFace } from "./leases/area-face.ts";
 import { statementFace, type StatementFace } from "./statement-face.ts";
 
 /** A replicated map from text keys to values of type `V`. Made by {@link map}. */

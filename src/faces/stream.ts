@@ -7,7 +7,7 @@
  */
 import { QuorateError } from "../core/errors.ts";
 import type { Cancel } from "../net/gateway.ts";
-import type { Attempt, Attempts } from "./attempts.ts";
+import type { Attempt, Attempts } from "./session/attempts.ts";
 import { unlessEnded } from "./call.ts";
 
 /** Requests the next items of a stream. After an empty list, the stream pulls again. */

@@ -25,8 +25,8 @@ import {
   type CheckedWait,
   type WatchOptions,
 } from "./options.ts";
-import type { Command } from "./pending-command.ts";
-import type { Attempt } from "./attempts.ts";
+import type { Command } from "./session/pending-command.ts";
+import type { Attempt } from "./session/attempts.ts";
 
 /** A command's answer, and the log index at which it was applied. */
 export interface IndexedAnswer<T> {

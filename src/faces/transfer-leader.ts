@@ -6,7 +6,7 @@ import type { Cancel } from "../net/gateway.ts";
 import { tooOldError } from "./call.ts";
 import type { GroupClient } from "./group-client.ts";
 import type { CheckedWait } from "./options.ts";
-import type { Attempt } from "./attempts.ts";
+import type { Attempt } from "./session/attempts.ts";
 
 /** How long we retry after a `notReady` refusal: a new leader refuses until it has heard from its followers. */
 const notReadyMs = 500;

@@ -6,7 +6,7 @@ import { encodeAnswer } from "../state/index.ts";
 import { systemClock } from "../platform/clock.ts";
 import { WatchStart } from "./watch-start.ts";
 import { GroupClient } from "./group-client.ts";
-import { retryDelayMs } from "./retransmitter.ts";
+import { retryDelayMs } from "./session/retransmitter.ts";
 import type { NowResult } from "../net/gateway.ts";
 import { GroupHub } from "../agent/group-hub.ts";
 import { LocalGateway } from "../agent/local-gateway.ts";

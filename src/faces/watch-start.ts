@@ -5,7 +5,7 @@
  */
 import type { Cancel } from "../net/gateway.ts";
 import type { GroupClient } from "./group-client.ts";
-import { retryDelayMs } from "./retransmitter.ts";
+import { retryDelayMs } from "./session/retransmitter.ts";
 
 /** If the client got an answer this recently, the watch begins at the index of that answer. */
 const followsMs = 1000;

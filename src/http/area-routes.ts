@@ -1,7 +1,7 @@
 /** Areas: who works on what. */
 import * as v from "valibot";
 
-import { checkAreas, crowdedError, deadlockError, describeBlock } from "../faces/area-face.ts";
+import { checkAreas, crowdedError, deadlockError, describeBlock } from "../faces/leases/area-face.ts";
 import { type AreaAnswer, areaTopic } from "../state/areas.ts";
 import type { ReleaseAnswer } from "../state/index.ts";
 import {

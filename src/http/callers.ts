@@ -5,12 +5,12 @@ import type { StockKind } from "../platform/stock-machines.ts";
 import { notDone } from "../core/errors.ts";
 import { groupName } from "../core/ids.ts";
 import { allMembers } from "../core/members.ts";
-import { FleetClient } from "../faces/fleet-client.ts";
+import { FleetClient } from "../faces/shared/fleet-client.ts";
 import { GroupClient } from "../faces/group-client.ts";
 import type { LogHandle } from "../faces/log-face.ts";
 import { makeLogHandle } from "../faces/pbft-face.ts";
-import { type AnySharedKind, prefixOf, spaceOf } from "../faces/shared-kinds.ts";
-import { SharedSpace } from "../faces/shared-space.ts";
+import { type AnySharedKind, prefixOf, spaceOf } from "../faces/shared/shared-kinds.ts";
+import { SharedSpace } from "../faces/shared/shared-space.ts";
 import { standardState, type StandardState } from "../faces/state-kinds.ts";
 import { TableClient } from "../faces/table-client.ts";
 import type { HostedMechanism } from "../driver/group-options.ts";
@@ -18,7 +18,7 @@ import { HttpError } from "./problem.ts";
 import type { ClientId } from "../state/access.ts";
 import type { GroupHub } from "../agent/group-hub.ts";
 import type { AreaHolder } from "../state/areas.ts";
-import { gateTable } from "../faces/gate-face.ts";
+import { gateTable } from "../faces/gates/gate-face.ts";
 import type { GateState } from "../state/index.ts";
 
 /** Limits the cache, which would otherwise keep the handles of clients that are gone. */

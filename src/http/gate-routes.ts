@@ -1,7 +1,7 @@
 /** Gates: actions that run at most once. A client calls begin, runs the action, and calls finish with a receipt. */
 import * as v from "valibot";
 
-import { entering, isWaiting } from "../faces/gate-entry.ts";
+import { entering, isWaiting } from "../faces/gates/gate-entry.ts";
 import { gateTopic, type EnterAnswer, type GateHoldAnswer } from "../state/index.ts";
 import { askedAgain, askUntil, checkedCall, claiming, newClaim } from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";

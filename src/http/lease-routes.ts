@@ -15,7 +15,7 @@ import {
   releaseIfUnheard,
   renewGrant,
 } from "./claims.ts";
-import { tooManyLeases } from "../faces/lease-face.ts";
+import { tooManyLeases } from "../faces/leases/lease-face.ts";
 import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, reading, waiting, whole, withDefault } from "./query.ts";

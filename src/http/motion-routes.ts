@@ -1,7 +1,7 @@
 /** Motions: questions that people and programs decide by vote. */
 import * as v from "valibot";
 
-import type { ChoiceMotion, NumberMotion } from "../faces/motion-face.ts";
+import type { ChoiceMotion, NumberMotion } from "../faces/votes/motion-face.ts";
 import { motionTopic, type MotionState } from "../state/index.ts";
 import { askUntil, checkedCall } from "./claims.ts";
 import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";

@@ -1,7 +1,7 @@
 /** Everything that the agent's page shows, in one response. Pages poll once a second, so they share cached reads. */
 import * as v from "valibot";
 
-import { orderedFor } from "../faces/choice-order.ts";
+import { orderedFor } from "../faces/votes/choice-order.ts";
 import type { OwnRights } from "../faces/access-face.ts";
 import { deniedError } from "../net/gateway.ts";
 import { allows, whyDenied } from "../state/access.ts";

@@ -1,6 +1,6 @@
 /** Reads what the page shows of a group's state, as plain rows: what waits for people, and who does what. */
 import { QuorateError } from "../core/errors.ts";
-import type { MotionState } from "../faces/motion-face.ts";
+import type { MotionState } from "../faces/votes/motion-face.ts";
 import { checkRead, type ReadCall } from "../faces/options.ts";
 import { activityIn, taskCounts } from "../faces/who.ts";
 import { missingAt } from "../state/gate-rows.ts";

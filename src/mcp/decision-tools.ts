@@ -3,10 +3,10 @@ import * as v from "valibot";
 
 import { badOption } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
-import type { AskedOutcome, GateOutcome } from "../faces/gate-face.ts";
-import { NothingDone } from "../faces/gate-hold.ts";
-import type { MotionState } from "../faces/motion-face.ts";
-import { typedBallot } from "../faces/typed-ballot.ts";
+import type { AskedOutcome, GateOutcome } from "../faces/gates/gate-face.ts";
+import { NothingDone } from "../faces/gates/gate-hold.ts";
+import type { MotionState } from "../faces/votes/motion-face.ts";
+import { typedBallot } from "../faces/votes/typed-ballot.ts";
 import type { Json } from "../state/index.ts";
 import { type OpenGate, type ToolSession, ttlMs } from "./session.ts";
 import { text, tool, type Tool, type ToolContext } from "./tool.ts";

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { Lease } from "../faces/held-lease.ts";
+import type { Lease } from "../faces/leases/held-lease.ts";
 import { Line } from "./line.ts";
 
 test("a lease that was granted and has expired between two calls is asked for again", async () => {

@@ -1,5 +1,5 @@
 /** Keeps a model's place in line between its tool calls, each of which has to end within seconds. */
-import type { Lease } from "../faces/held-lease.ts";
+import type { Lease } from "../faces/leases/held-lease.ts";
 import type { ToolContext } from "./tool.ts";
 
 /** A model that does not ask again within this time loses its place. */

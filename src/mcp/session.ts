@@ -1,9 +1,9 @@
 /** All that one model holds. This process renews it, because a model can't while it thinks or runs a long command. */
 import { type SessionId, sessionKey, takeName } from "../coding/session-name.ts";
 import { limits } from "../core/limits.ts";
-import { type AreaFace, type AreaLease, crowdedError, reserveArea } from "../faces/area-face.ts";
-import type { Lease } from "../faces/held-lease.ts";
-import type { Task } from "../faces/held-task.ts";
+import { type AreaFace, type AreaLease, crowdedError, reserveArea } from "../faces/leases/area-face.ts";
+import type { Lease } from "../faces/leases/held-lease.ts";
+import type { Task } from "../faces/queues/held-task.ts";
 import type { Faces, StandardState } from "../faces/state-kinds.ts";
 import type { Log } from "../faces/types.ts";
 import { sessionAreas } from "../faces/who.ts";

@@ -6,8 +6,8 @@ import { activityInWorktrees, edited, endCleanEdits, inOtherWorktrees } from "..
 import { inAnyWorktree, type Worktree } from "../coding/worktree.ts";
 import { badOption } from "../core/arguments.ts";
 import { limits } from "../core/limits.ts";
-import { type AreaLease, checkAreas } from "../faces/area-face.ts";
-import type { HeldTask } from "../faces/held-task.ts";
+import { type AreaLease, checkAreas } from "../faces/leases/area-face.ts";
+import type { HeldTask } from "../faces/queues/held-task.ts";
 import type { Json } from "../core/json.ts";
 import { activityLines, holderLine, taskAreas } from "../faces/who.ts";
 import { oneLine } from "../platform/one-line.ts";

@@ -16,3 +16,11 @@ test("an error is described with its code, if that is a text", () => {
   expect(describeError(Object.assign(new Error("no room"), { code: "ENOSPC" }))).toBe("ENOSPC: no room");
   expect(describeError(new DOMException("It was aborted", "AbortError"))).toBe("It was aborted");
 });
+
+test("errors in a log are one line with the system's code, and no stack", () => {
+  const error = Object.assign(new Error("no space"), { code: "ENOSPC" });
+  expect(describeError(error)).toBe("ENOSPC: no space");
+  expect(describeError(Object.assign(new Error("EIO: broken"), { code: "EIO" }))).toBe("EIO: broken");
+  expect(describeError("text")).toBe("text");
+  silentLogger.error("nobody hears this");
+});

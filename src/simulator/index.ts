@@ -13,7 +13,7 @@ export {
 export { checkLinearizable } from "./checking/linearizable.ts";
 export { checkSequential } from "./checking/sequential.ts";
 export { shrinkHistory } from "./checking/shrink.ts";
-export { operationText, verdictLines } from "./checking/report.ts";
+export { operationText, verdictLines } from "./checking/verdict-lines.ts";
 export {
   registerModel,
   type RegisterInput,
@@ -44,7 +44,7 @@ export {
   type ByzantineCounts,
   type ByzantineResult,
 } from "./byzantine/play.ts";
-export { playFleet, type FleetResult, type FleetStormCounts } from "./fleet/storm.ts";
+export { playFleet, type FleetResult, type FleetStormCounts } from "./fleet/fleet-storm.ts";
 export { lieNames, type LieName } from "./byzantine/liars/lies.ts";
 export { playTwins, twinSchedules, type TwinSchedule } from "./byzantine/twins.ts";
 export { invariants, Violation, type Invariant } from "./violation.ts";

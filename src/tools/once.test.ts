@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 
 import { createConsensus } from "../api/create-consensus.ts";
-import { NothingDone } from "../faces/gate-hold.ts";
+import { NothingDone } from "../faces/gates/gate-hold.ts";
 import { gates } from "../faces/state-kinds.ts";
 import { once } from "./index.ts";
 

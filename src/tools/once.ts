@@ -1,7 +1,7 @@
 /** Puts a tool of an agent framework behind a gate. */
 import { connect } from "../api/connect.ts";
 import { badOption, isRecord } from "../core/arguments.ts";
-import type { GateFace } from "../faces/gate-face.ts";
+import type { GateFace } from "../faces/gates/gate-face.ts";
 import type { Json } from "../state/index.ts";
 import { guarded } from "./adapters.ts";
 

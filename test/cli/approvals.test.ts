@@ -4,7 +4,7 @@ import jsQR from "jsqr";
 import { expect, test } from "vitest";
 
 import { connect } from "../../src/api/connect.ts";
-import { NothingDone } from "../../src/faces/gate-hold.ts";
+import { NothingDone } from "../../src/faces/gates/gate-hold.ts";
 import { until } from "../support/runtime.ts";
 import { Workplace } from "./harness.ts";
 

@@ -4,8 +4,8 @@
  */
 import { describe, expect, it } from "vitest";
 import { assert } from "../../src/core/assert.ts";
-import { leaseFace, type LeaseFace } from "../../src/faces/lease-face.ts";
-import { queueFace, type QueueFace } from "../../src/faces/queue-face.ts";
+import { leaseFace, type LeaseFace } from "../../src/faces/leases/lease-face.ts";
+import { queueFace, type QueueFace } from "../../src/faces/queues/queue-face.ts";
 import { leaseParts, queueParts, TableMachine } from "../../src/state/index.ts";
 import { type Participant, SmallWorld } from "../../src/faces/test-world.ts";
 

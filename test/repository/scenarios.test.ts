@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { commands, end, repeat } from "../../src/simulator/scenarios/commands.ts";
 import { conditions } from "../../src/simulator/scenarios/conditions.ts";
-import { options } from "../../src/simulator/scenarios/options.ts";
+import { options } from "../../src/simulator/scenarios/scenario-options.ts";
 
 const page = readFileSync(new URL("../../docs/simulation.md", import.meta.url), "utf8");
 

@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { complaints, lostTests, unkeptInvariants } from "./tidy.ts";
+import { complaints, lostTests, repeatedNames, unkeptInvariants } from "./tidy.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const binary = /\.(png|jpg|gif|ico|woff2?|bin|wasm|gz)$|^test\/vectors\//;
@@ -91,4 +91,10 @@ test("every file of the repository is tidy", () => {
 
 test("every numbered invariant is kept by a test or an assertion, and no other is named", () => {
   expect(unkeptInvariants(repositoryFiles())).toEqual([]);
+});
+
+test("no two files of a room have the same name", () => {
+  const paths = ["src/net/a.ts", "src/agent/server/a.ts", "src/raft/a.ts"];
+  expect(repeatedNames(paths.map((path) => ({ path, text: "" })))).toHaveLength(1);
+  expect(repeatedNames(repositoryFiles())).toEqual([]);
 });

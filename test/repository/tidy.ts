@@ -120,3 +120,18 @@ export function lostTests(files: readonly SourceFile[]): string[] {
         .map((name) => `${path}: there is no ${name}`);
     });
 }
+
+/** These rooms work so closely together that a file name must be unique among all of them. */
+const runtimeRooms = /^(platform|files|net|client|agent|faces|api)$/;
+
+/** Source files with the name of another file in their room. Other rooms may mirror each other, like `raft` and `paxos`. */
+export function repeatedNames(files: readonly SourceFile[]): string[] {
+  const first = new Map<string, string>();
+  return files.flatMap(({ path }) => {
+    const [, room = "", name = "index"] = /^src\/(\w+)\/(?:.*\/)?([\w-]+)\.ts$/.exec(path) ?? [];
+    const key = `${room.replace(runtimeRooms, "runtime")} ${name}`;
+    if (first.has(key) && name !== "index") return [`${path}: ${first.get(key)} has the same name`];
+    first.set(key, path);
+    return [];
+  });
+}

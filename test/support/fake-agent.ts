@@ -12,7 +12,7 @@ import { logCodec } from "../../src/log/codec.ts";
 import { onTestFinished } from "vitest";
 import { FakeGroup } from "./fake-group.ts";
 import { freePort, Notes } from "./runtime.ts";
-import { ClientGuard } from "../../src/agent/doorkeeper.ts";
+import { ClientGuard } from "../../src/agent/client-guard.ts";
 
 export const testCluster: Uint8Array = new Uint8Array(16).fill(7);
 const scheduler = new LoopScheduler();

@@ -3,7 +3,7 @@
  * reports the start and the acknowledgement of each task with its token, and ends with SIGTERM.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { textFromValue } from "../../src/cli/values.ts";
+import { textFromValue } from "../../src/cli/input/values.ts";
 import { connect } from "../../src/index.ts";
 
 const [name = "", agents = "[]"] = process.argv.slice(2);

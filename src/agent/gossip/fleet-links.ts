@@ -3,7 +3,7 @@ import type { AgentId } from "../../core/ids.ts";
 import type { MemberChange } from "../../gossip/index.ts";
 import { dialAddress } from "../../platform/address.ts";
 import type { TcpNetwork } from "../../net/tcp-network.ts";
-import type { PeerLocator } from "../../net/whereabouts.ts";
+import type { PeerLocator } from "../../net/peer-locator.ts";
 import { hostPortOf } from "./streams.ts";
 
 export interface FleetLinksOptions {

@@ -35,7 +35,7 @@ import type { TcpNetwork } from "../../net/tcp-network.ts";
 import type { Credentials } from "../../net/tls/credentials.ts";
 import { Entrance, placeOf, type Visitor } from "../../net/tls/entrance.ts";
 import type { ClientId } from "../../state/access.ts";
-import type { ClientGuard } from "../doorkeeper.ts";
+import type { ClientGuard } from "../client-guard.ts";
 import type { BrowserCertificate } from "../../net/tls/browser-certificate.ts";
 
 /** The largest frame from a client: a batch of commands, with room for overhead. */

@@ -24,7 +24,7 @@ import {
   type RequestFailure,
   type StatusReport,
 } from "../../net/client-wire.ts";
-import { PendingRequests } from "./client-requests.ts";
+import { PendingRequests } from "./pending-requests.ts";
 import { CommandWindow } from "./command-window.ts";
 import type { Connection, ConnectionHandler, FrameSource } from "../../net/connection.ts";
 import { FrameWriter, hasFrame, type Frame, type FrameKind } from "../../net/frame.ts";
@@ -37,7 +37,7 @@ import type { AgentServer } from "./agent-server.ts";
 import { GroupUse } from "./group-use.ts";
 import { decodeQuestion, requestsIn, type Answers, type RequestKind } from "../../net/requests.ts";
 import { answers, ifAllowed, type RequestHandler } from "../answers.ts";
-import type { ClientGuard } from "../doorkeeper.ts";
+import type { ClientGuard } from "../client-guard.ts";
 import type { ClientId } from "../../state/access.ts";
 
 /** What clients use of their agent. */

@@ -10,7 +10,7 @@ import type { CommandContext } from "../context.ts";
 import { refusal, withHint } from "../failure.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
 import type { Reach } from "../../client/diagnosis/agent-place.ts";
-import { withProgress } from "../progress.ts";
+import { withProgress } from "../terminal/progress.ts";
 import { queryFirst } from "../../client/diagnosis/query-agents.ts";
 import { createAgentFolder, isAgentFolder, readClusterFolder, writeAgentFile } from "./cluster-folder.ts";
 import { freeAddresses } from "./free-ports.ts";

@@ -13,7 +13,7 @@ import { unusable } from "../../files/access.ts";
 import { FolderLock, LockHolder, lockHolder } from "../../files/folder-lock.ts";
 import type { CommandContext } from "../context.ts";
 import { failureFrom, refusal, withHint } from "../failure.ts";
-import { type Tell, withProgress } from "../progress.ts";
+import { type Tell, withProgress } from "../terminal/progress.ts";
 import { counted } from "../../platform/numbers.ts";
 import {
   type AgentFolder,

@@ -10,7 +10,7 @@ import { unlessInterrupted } from "../interrupts.ts";
 import { type ConnectionOptions, hasTimeout, newCommand, withConnection } from "../options.ts";
 import { agentPlaces, credentialsFor, placeOf, startCommand } from "../places.ts";
 import { remotePlace, type AgentPlace } from "../../client/diagnosis/agent-place.ts";
-import { type Tell, withProgress } from "../progress.ts";
+import { type Tell, withProgress } from "../terminal/progress.ts";
 import {
   allGroups,
   queryAgent,
@@ -25,7 +25,7 @@ import { countsOf, pageLines } from "./printed-findings.ts";
 import { embeddedFindings, findDataProblem, folderFindings } from "./folder.ts";
 import { accusationLine, evidenceIn } from "../proofs/evidence.ts";
 import { programFindings, watchClocks, clockFindings } from "./here.ts";
-import { clusterFindings } from "./cluster.ts";
+import { clusterFindings } from "./cluster-checks.ts";
 import { memberFindings } from "../../client/diagnosis/group-findings.ts";
 import { hookScriptPath, hostNames } from "../setup/hosts.ts";
 import { lockHolder } from "../../files/folder-lock.ts";

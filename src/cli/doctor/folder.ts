@@ -17,7 +17,7 @@ import {
 import { failureFrom } from "../failure.ts";
 import { readAgentFolder } from "../cluster/cluster-folder.ts";
 import { otherPortFor } from "../cluster/free-ports.ts";
-import { checkJournal } from "../journal.ts";
+import { checkJournal } from "../data/journal.ts";
 import { placeOf } from "../places.ts";
 import { remotePlace } from "../../client/diagnosis/agent-place.ts";
 import { byteSize, count, counted } from "../../platform/numbers.ts";

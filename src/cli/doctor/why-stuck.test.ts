@@ -8,7 +8,7 @@ import { plain } from "../terminal/colours.ts";
 import type { AgentView } from "../../client/diagnosis/query-agents.ts";
 import { pageLines } from "./printed-findings.ts";
 import { elsewhere, leaderless, running, silent, unreached } from "./test-views.ts";
-import { clusterFindings } from "./cluster.ts";
+import { clusterFindings } from "./cluster-checks.ts";
 import { groupFindings } from "../../client/diagnosis/group-findings.ts";
 
 const page = readFileSync(new URL("../../../docs/why-stuck.md", import.meta.url), "utf8");

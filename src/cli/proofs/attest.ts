@@ -11,7 +11,7 @@ import type { CommandContext } from "../context.ts";
 import { exitCodes, refusal } from "../failure.ts";
 import { collected, type NamedOptions, newCommand, timeUpTo } from "../options.ts";
 import { tableLines } from "../terminal/table.ts";
-import { shownText } from "../values.ts";
+import { shownText } from "../input/values.ts";
 import { verifyCommand } from "./cert.ts";
 import { type OutOptions, saveCertificate, saveFile, withOut } from "./save-certificate.ts";
 import { subjectOf } from "./subject.ts";

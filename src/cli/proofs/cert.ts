@@ -17,7 +17,13 @@ import { type ConnectionOptions, newCommand, wholeNumber, withConnection } from 
 import { reachOf } from "../places.ts";
 import { type Reach } from "../../client/diagnosis/agent-place.ts";
 import { count } from "../../platform/numbers.ts";
-import { membersFileNear, membersFor, invalidProof, withMembers, type MembersOptions } from "./members.ts";
+import {
+  membersFileNear,
+  membersFor,
+  invalidProof,
+  withMembers,
+  type MembersOptions,
+} from "./members-file.ts";
 import { unreachable } from "../../core/assert.ts";
 import { unlessMalformed } from "../../core/errors.ts";
 import { decodeText } from "../../core/text.ts";
@@ -29,7 +35,7 @@ import {
   type Json,
   type MapCommand,
 } from "../../state/index.ts";
-import { shownText } from "../values.ts";
+import { shownText } from "../input/values.ts";
 import { proofLines } from "./save-certificate.ts";
 import { subjectOf } from "./subject.ts";
 import { checkPolicy } from "../../faces/statement-face.ts";

@@ -8,7 +8,7 @@ import { evidenceFilesIn } from "../../files/evidence-folder.ts";
 import type { CommandContext } from "../context.ts";
 import { withCommands, newCommand, dataOption } from "../options.ts";
 import { dataFolders } from "../places.ts";
-import { membersFor, invalidProof, withMembers, type MembersOptions } from "./members.ts";
+import { membersFor, invalidProof, withMembers, type MembersOptions } from "./members-file.ts";
 
 /** An evidence file of an agent, not verified yet. */
 type EvidenceFile = { readonly file: string } & (EvidenceSummary | Unreadable);

@@ -13,8 +13,8 @@ import { openLog, type OpenLog } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import type { ConnectionOptions } from "../options.ts";
 import { agentPlaces } from "../places.ts";
-import { exactText, shownText } from "../values.ts";
-import { invalidProof } from "./members.ts";
+import { exactText, shownText } from "../input/values.ts";
+import { invalidProof } from "./members-file.ts";
 import { decodeJson, encodeJson } from "../../core/json.ts";
 
 export interface OutOptions extends ConnectionOptions {

@@ -9,7 +9,7 @@ import type { LiveRegion } from "../terminal/live-region.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
 import { type SeedResult, summaryOf, verdict } from "./reports.ts";
 import { type SeedRunner, runnerFor } from "./runners.ts";
-import type { SimOptions } from "./options.ts";
+import type { SimOptions } from "./sim-options.ts";
 import { seedsDefault } from "./sim.ts";
 import { type SeedWorker, localWorker, childWorker } from "./worker.ts";
 

@@ -8,7 +8,7 @@ import type { AddressInfo } from "node:net";
 import { isForPage, sendPage } from "../../http/page-files.ts";
 import type { CommandContext } from "../context.ts";
 import { untilInterrupted } from "../interrupts.ts";
-import type { SimOptions } from "./options.ts";
+import type { SimOptions } from "./sim-options.ts";
 import { readPlan } from "./plan-file.ts";
 import { scenarioText } from "./scenario-files.ts";
 

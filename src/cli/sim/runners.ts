@@ -22,13 +22,13 @@ import {
 } from "../../simulator/index.ts";
 import { usageFailure } from "../failure.ts";
 import { count, counted } from "../../platform/numbers.ts";
-import { isLie, type SimOptions, type WorldOptions } from "./options.ts";
+import { isLie, type SimOptions, type WorldOptions } from "./sim-options.ts";
 import { readPlan, replayOf, simCommand } from "./plan-file.ts";
 import type { SeedResult } from "./reports.ts";
 import { scenarioNamed } from "./scenario-files.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import type { StoryMechanism } from "../../simulator/scenarios/parser.ts";
-import { playStory } from "../../simulator/stories/play.ts";
+import { playStory } from "../../simulator/stories/play-story.ts";
 
 /** How a seed is run and reported. */
 export interface SeedRunner<R extends SeedResult = SeedResult> {

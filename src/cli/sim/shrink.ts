@@ -18,7 +18,7 @@ import type { CommandContext } from "../context.ts";
 import { type ExitCode, exitCodes } from "../failure.ts";
 import { counted } from "../../platform/numbers.ts";
 import { choicesOf, runPlan } from "./runners.ts";
-import type { SimOptions } from "./options.ts";
+import type { SimOptions } from "./sim-options.ts";
 import { planText, replayOf } from "./plan-file.ts";
 import { summaryOf, verdict } from "./reports.ts";
 

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { limits } from "../../core/limits.ts";
 import type { CommandContext } from "../context.ts";
 import { newCommand, timeIn, wholeNumber } from "../options.ts";
-import type { SimOptions } from "./options.ts";
+import type { SimOptions } from "./sim-options.ts";
 import { logMechanisms } from "../../log/options.ts";
 
 export const seedsDefault = 100;

@@ -6,7 +6,7 @@ import type { CommandContext } from "../context.ts";
 import { type ExitCode, exitCodes } from "../failure.ts";
 import { duration } from "../../platform/numbers.ts";
 import { runManySeeds } from "./many-seeds.ts";
-import { checkOptions, type SimOptions } from "./options.ts";
+import { checkOptions, type SimOptions } from "./sim-options.ts";
 import { summaryOf, verdict } from "./reports.ts";
 import { runnerFor } from "./runners.ts";
 import { ownScenarios } from "./scenario-files.ts";

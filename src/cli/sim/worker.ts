@@ -6,7 +6,7 @@ import { refusal, type ExitCode, exitCodes } from "../failure.ts";
 import { mainFile } from "../package-root.ts";
 import type { SeedResult } from "./reports.ts";
 import { runnerFor } from "./runners.ts";
-import type { WorldOptions } from "./options.ts";
+import type { WorldOptions } from "./sim-options.ts";
 
 /**
  * V8 flags. Runs create many short-lived objects, and with a larger young generation they are collected less often. In its first half minute a

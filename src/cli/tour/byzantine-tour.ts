@@ -13,10 +13,10 @@ import { verifyEvidence } from "../../agent/proofs/evidence.ts";
 import { evidenceFilesIn } from "../../files/evidence-folder.ts";
 import type { AgentProcess } from "../cluster/agent-process.ts";
 import { connectTo, type OpenLog } from "../connection.ts";
-import type { DecisionSender } from "../decision-sender.ts";
+import type { DecisionSender } from "../input/decision-sender.ts";
 import { dataFolders } from "../places.ts";
 import { certificateFrom } from "../proofs/cert.ts";
-import { membersFileNear } from "../proofs/members.ts";
+import { membersFileNear } from "../proofs/members-file.ts";
 import { agentsOnTour, catchUpMsMax, claim, type TourRun } from "./tour-run.ts";
 
 /** The first primary of a new group. */

@@ -7,7 +7,7 @@ import { performance } from "node:perf_hooks";
 import { present } from "../../core/assert.ts";
 import type { AgentProcess } from "../cluster/agent-process.ts";
 import { type OpenLog, connectTo } from "../connection.ts";
-import type { DecisionSender } from "../decision-sender.ts";
+import type { DecisionSender } from "../input/decision-sender.ts";
 import { failureFrom } from "../failure.ts";
 import { counted, duration } from "../../platform/numbers.ts";
 import { agentsOnTour, difference, claim, type TourRun } from "./tour-run.ts";

@@ -9,7 +9,7 @@ import type { SpeaksThrough } from "../../agent/agent.ts";
 import { nodeVerifier } from "../../platform/cryptography.ts";
 import { verificationContext, rosterOf } from "../../proofs/roster.ts";
 import { keysIn } from "../../files/cluster-file.ts";
-import { runAgent } from "../agent.ts";
+import { runAgent } from "../agents/agent.ts";
 import { requestIn } from "../cluster/agent-process.ts";
 import { readAgentFolder } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 
-import type { FileDecision } from "../decisions.ts";
+import type { FileDecision } from "../input/decisions.ts";
 import { difference } from "./tour-run.ts";
 
 const decisions: readonly FileDecision[] = ["a", "b", "c"].map((id, at) => ({

@@ -10,12 +10,12 @@ import type { Cluster } from "../cluster/cluster.ts";
 import type { RunningCluster } from "../cluster/running-cluster.ts";
 import { type OpenLog, connectTo } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
-import { DecisionSender } from "../decision-sender.ts";
+import { DecisionSender } from "../input/decision-sender.ts";
 import { refusal } from "../failure.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
 import { progressBar } from "../terminal/progress-bar.ts";
 import { TourReport } from "./tour-report.ts";
-import type { FileDecision } from "../decisions.ts";
+import type { FileDecision } from "../input/decisions.ts";
 import type { Json } from "../../state/index.ts";
 
 export const agentsOnTour = 4;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { MotionState } from "../../faces/motion-face.ts";
+import type { MotionState } from "../../faces/votes/motion-face.ts";
 import type { CommandContext } from "../context.ts";
 import { askForBallot } from "./ask-for-ballot.ts";
 

@@ -1,8 +1,8 @@
-import { askInTerminal } from "../../faces/ask-person.ts";
-import type { MotionState } from "../../faces/motion-face.ts";
+import { askInTerminal } from "../../faces/gates/ask-person.ts";
+import type { MotionState } from "../../faces/votes/motion-face.ts";
 import type { CommandContext } from "../context.ts";
 import { interruption, usageFailure } from "../failure.ts";
-import { shownText } from "../values.ts";
+import { shownText } from "../input/values.ts";
 
 /** Asks a person at the terminal for a ballot: the words that they type. */
 export async function askForBallot(

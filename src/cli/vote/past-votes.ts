@@ -4,8 +4,8 @@ import { buffer } from "node:stream/consumers";
 
 import type { PastVote } from "../../voting/index.ts";
 import { refusal } from "../failure.ts";
-import { recordsIn } from "../records.ts";
-import { linesOf } from "../text-lines.ts";
+import { recordsIn } from "../input/records.ts";
+import { linesOf } from "../input/text-lines.ts";
 
 const hint =
   'Give a table with a column `right` and one for each voter, or JSON like {"right":"a","ann":"b"}.';

@@ -2,8 +2,8 @@ import type { Command } from "commander";
 
 import { QuorateError } from "../../core/errors.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
-import type { ChoiceMotion, MotionState, NumberMotion } from "../../faces/motion-face.ts";
-import { typedBallot } from "../../faces/typed-ballot.ts";
+import type { ChoiceMotion, MotionState, NumberMotion } from "../../faces/votes/motion-face.ts";
+import { typedBallot } from "../../faces/votes/typed-ballot.ts";
 import type { CastAnswer } from "../../state/index.ts";
 import type { Ballot, Outcome, Rule } from "../../voting/index.ts";
 import { type OpenLog, useGroup, useGroupAsPerson } from "../connection.ts";
@@ -21,7 +21,7 @@ import {
 } from "../options.ts";
 import { duration } from "../../platform/numbers.ts";
 import { tableLines } from "../terminal/table.ts";
-import { shownText } from "../values.ts";
+import { shownText } from "../input/values.ts";
 import { askForBallot } from "./ask-for-ballot.ts";
 import { worthCommand } from "./worth.ts";
 import { type OutOptions, saveCertificate, withOut } from "../proofs/save-certificate.ts";

@@ -5,7 +5,7 @@ import type { CommandContext } from "../context.ts";
 import { newCommand } from "../options.ts";
 import { counted } from "../../platform/numbers.ts";
 import { tableLines } from "../terminal/table.ts";
-import { shownText } from "../values.ts";
+import { shownText } from "../input/values.ts";
 import { readPastVotes } from "./past-votes.ts";
 
 export function worthCommand(context: CommandContext): Command {

@@ -5,7 +5,7 @@ import { checkLinearizable } from "./linearizable.ts";
 import { mapModel, type MapInput, type MapOutput } from "./map.ts";
 import type { Operation } from "./operations.ts";
 import { registerModel, type RegisterInput, type RegisterOutput } from "./register.ts";
-import { verdictLines } from "./report.ts";
+import { verdictLines } from "./verdict-lines.ts";
 import { shrinkHistory } from "./shrink.ts";
 import { call, never, trueHistory } from "./test-histories.ts";
 

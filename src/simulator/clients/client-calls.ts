@@ -5,7 +5,7 @@
 import type { MapAnswer } from "../../state/map-codec.ts";
 import type { MapOutput } from "../checking/map.ts";
 import type { Operation, Verdict } from "../checking/operations.ts";
-import { verdictLines } from "../checking/report.ts";
+import { verdictLines } from "../checking/verdict-lines.ts";
 import type { EventQueue } from "../world/event-queue.ts";
 import { Violation, type Invariant } from "../violation.ts";
 

@@ -6,7 +6,7 @@ import { commands, end, repeat, type Command } from "./commands.ts";
 import { readConditions } from "./conditions.ts";
 import { Reader, type Chosen, type KindReaders } from "./forms.ts";
 import { kinds } from "./kinds.ts";
-import { agentsOption, newcomersOption, options, type Option } from "./options.ts";
+import { agentsOption, newcomersOption, options, type Option } from "./scenario-options.ts";
 import type { ScenarioRun, Script, Wait } from "./run.ts";
 import { ScenarioError, wordsOf, type SourcePosition, type Word } from "./words.ts";
 

@@ -2,7 +2,7 @@
 import { playByzantine } from "../byzantine/play.ts";
 import type { LieName } from "../byzantine/liars/lies.ts";
 import { drawOptions } from "../draw-options.ts";
-import { playFleet } from "../fleet/storm.ts";
+import { playFleet } from "../fleet/fleet-storm.ts";
 import { worldOf } from "../option-differences.ts";
 import type { SimulationChoices } from "../options.ts";
 import { parseScenario, type StoryMechanism } from "../scenarios/parser.ts";
@@ -10,7 +10,7 @@ import type { RunPlan } from "../shrinking.ts";
 import { Simulation } from "../simulation.ts";
 import type { TraceLine } from "../tracing/trace-words.ts";
 import { Film } from "./film.ts";
-import { type Play, playStory } from "./play.ts";
+import { type Play, playStory } from "./play-story.ts";
 
 /** A story, or else the random faults of a seed, as `quorate sim` has them. */
 export interface Screenplay extends Pick<SimulationChoices, "agents" | "seconds" | "profile"> {

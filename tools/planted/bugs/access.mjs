@@ -91,7 +91,7 @@ export const accessBugs = [
   {
     ...inState,
     bug: "a watch goes on after its role is revoked",
-    file: "src/agent/doorkeeper.ts",
+    file: "src/agent/client-guard.ts",
     text: "guest.close();",
     becomes: "",
     test: "src/api/access.test.ts",

@@ -178,7 +178,7 @@ export const flowBugs = [
   {
     pitfall: 70,
     bug: "a repeated command sets back where a watch begins",
-    file: "src/faces/last-seen.ts",
+    file: "src/faces/session/last-seen.ts",
     text: "this.#index = Math.max(this.#index, index);",
     becomes: "this.#index = index;",
     unseen: "simulated clients are not the real one",

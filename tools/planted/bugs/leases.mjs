@@ -131,18 +131,18 @@ export const leaseBugs = [
     text: "const checkIntervalMs = 500;",
     becomes: "const checkIntervalMs = 60_000;",
     unseen,
-    test: "src/faces/lease-face.test.ts",
+    test: "src/faces/leases/lease-face.test.ts",
     title:
       "pitfall 11: S19: is reported as lost as soon as the machine wakes, and by its signal within a second",
   },
   {
     pitfall: 11,
     bug: "a holder that slept goes on though another one had its lease meanwhile",
-    file: "src/faces/held-lease.ts",
+    file: "src/faces/leases/held-lease.ts",
     text: "if (news.place === place) return true;",
     becomes: "",
     unseen,
-    test: "src/faces/lease-face.test.ts",
+    test: "src/faces/leases/lease-face.test.ts",
     title: "pitfall 11: can be regained after a sleep if no other client held it meanwhile",
   },
 ];

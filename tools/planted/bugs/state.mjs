@@ -139,7 +139,7 @@ export const stateBugs = [
   {
     pitfall: 27,
     bug: "what was sent and not answered counts as not done",
-    file: "src/faces/session-client.ts",
+    file: "src/faces/session/session-client.ts",
     text: 'return pending.neverAppended && !pending.isRepeat ? "notDone" : "unknown";',
     becomes: 'return "notDone";',
     unseen: "simulated clients are not the real one",
@@ -160,11 +160,11 @@ export const stateBugs = [
   {
     pitfall: 27,
     bug: "what the last step did not do counts as not done at all",
-    file: "src/faces/gate-hold.ts",
+    file: "src/faces/gates/gate-hold.ts",
     text: "throw asUnknownOutcome(",
     becomes: "throw ((as: unknown, _hint: string) => as)(",
     unseen: "simulated clients are not the real one",
-    test: "src/faces/gate-face.test.ts",
+    test: "src/faces/gates/gate-face.test.ts",
     title: "pitfall 27: never reports notDone once the action has begun, whatever it rejects with",
   },
   {

@@ -1,0 +1,68 @@
+/** Waits until the agents of a folder serve. If they elect no leader, says which members can't be reached from here. */
+import { groupDefault } from "../../core/ids.ts";
+import { QuorateError } from "../../core/errors.ts";
+import { rowsOf } from "../cluster/agents-table.ts";
+import type { RunningCluster } from "../cluster/running-cluster.ts";
+import { openLog } from "../connection.ts";
+import type { CommandContext } from "../context.ts";
+import { type CommandFailure, refusal } from "../failure.ts";
+import { agentPlaces } from "../places.ts";
+import { answerMsMax, queryAgents } from "../../client/diagnosis/query-agents.ts";
+import { duration } from "../../platform/numbers.ts";
+
+/** An election takes a fraction of this, even on a busy machine. */
+const leaderlessMsMax = 20_000;
+
+interface Leader {
+  readonly leader: string;
+  readonly term: number;
+}
+
+interface Leaderless {
+  readonly error: CommandFailure;
+  /** Missing members have their data on other machines, so they may still start. */
+  readonly isOfOthers: boolean;
+}
+
+/** Resolves with the leader, or after a timeout with the reason why there is none. Rejects at Ctrl-C and other errors. */
+export async function awaitLeader(
+  running: RunningCluster,
+  context: CommandContext,
+): Promise<Leader | Leaderless> {
+  const sinceMs = performance.now();
+  try {
+    return await servingLeader(running.folder, leaderlessMsMax, context);
+  } catch (error) {
+    const isLate = error instanceof QuorateError && ["NO_QUORUM", "TIMEOUT"].includes(error.code);
+    if (!isLate || context.interrupts.aborted) throw error;
+    return explained(running, performance.now() - sinceMs);
+  }
+}
+
+/** The leader, once it has answered a linearizable read. */
+export async function servingLeader(
+  folder: string,
+  timeout: number,
+  context: CommandContext,
+): Promise<Leader> {
+  await using connection = await openLog({ data: folder, agent: [], timeout }, context);
+  await connection.log.ready(connection.call);
+  const { leader = "", term } = connection.log.status();
+  return { leader, term };
+}
+
+async function explained({ cluster, folder }: RunningCluster, waitedMs: number): Promise<Leaderless> {
+  const places = agentPlaces({ data: folder, agent: [] });
+  const rows = rowsOf(await queryAgents(places, answerMsMax, { group: groupDefault }), groupDefault);
+  const here = cluster.agents.filter(({ isElsewhere }) => !isElsewhere);
+  const there = rows.filter(({ status }) => status !== undefined).map(({ id }) => id);
+  const away = rows.filter(({ status }) => status === undefined);
+  const each = away.map(({ id, state, note }) => `${id}: ${note || cluster.agent(id)?.note || state}.`);
+  const isOfOthers = away.some(({ id }) => here.every((agent) => agent.id !== id));
+  const found = `${there.join(", ") || "The agents"} found no leader in ${duration(waitedMs)}.`;
+  const logs = `See the logs: ${here.map(({ logFile }) => logFile).join(", ")}`;
+  const toDo = isOfOthers
+    ? "Check the network to the missing ones, and whether they run. The agents here keep looking for them. "
+    : "";
+  return { error: refusal("NO_QUORUM", [found, ...each].join(" "), `${toDo}${logs}`), isOfOthers };
+}

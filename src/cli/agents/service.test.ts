@@ -1,0 +1,82 @@
+/**
+ * Goal: systemd and launchd read the units as meant, whatever a path contains, and no agent is started again and again on a damaged disk.
+ * Method: `systemd-analyze`, another parser of property lists, and the shell that launchd would run.
+ */
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { expect, test } from "vitest";
+
+import { temporaryFolder } from "../../../test/support/runtime.ts";
+import { agentId } from "../../core/ids.ts";
+import { createClusterFolder } from "../cluster/cluster-folder.ts";
+import { run } from "../program.ts";
+import { launchdPlist, type Service, systemdUnit } from "./service.ts";
+
+const dataFolder = `/srv/it's 100% "mine" & <$HOME> é/a`;
+
+function running(...command: readonly string[]): Service {
+  return { id: "a", dataFolder, command, user: "root" };
+}
+
+test("systemd accepts the unit, and % and $ are escaped", ({ skip }) => {
+  const unit = systemdUnit(running(process.execPath, "agent", "--data", dataFolder));
+  expect(unit).toContain(`"--data" "/srv/it's 100%% \\"mine\\" & <$$HOME> é/a"\n`);
+  expect(unit).toContain("\nRestartPreventExitStatus=1\n");
+  const file = join(temporaryFolder(), "quorate-a.service");
+  writeFileSync(file, unit);
+  const { error, status, stderr } = spawnSync("systemd-analyze", ["verify", file], { encoding: "utf8" });
+  skip(error !== undefined, "systemd-analyze is not there");
+  expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
+});
+
+test.skipIf(process.platform === "win32").each(["--keys k.pem", "--keys=k.pem"])(
+  "the unit has an absolute path for %s, since a service runs in another folder",
+  async (options) => {
+    const folder = join(temporaryFolder(), "fleet");
+    await createClusterFolder(folder, [{ id: agentId("a"), address: "127.0.0.1:7400" }]);
+    let unit = "";
+    const out = { write: (text: string) => (unit += text) };
+    const io = { out, err: { write: () => {} }, environment: {} };
+    const argv = ["service", "--data", folder, "--", ...options.split(" ")];
+    await run(argv, io, new AbortController().signal);
+    expect(unit).toContain(resolve("k.pem"));
+  },
+);
+
+/** The property list as launchd sees it; undefined if Python is not there. */
+function readBack(service: Service): { readonly ProgramArguments: readonly string[] } | undefined {
+  const read = "import json, plistlib, sys; print(json.dumps(plistlib.loads(sys.stdin.buffer.read())))";
+  const { error, stdout } = spawnSync("python3", ["-c", read], {
+    encoding: "utf8",
+    input: launchdPlist(service),
+  });
+  return error === undefined ? (JSON.parse(stdout) as { ProgramArguments: string[] }) : undefined;
+}
+
+test("launchd gets every argument as it is", ({ skip }) => {
+  const found = readBack(running("node", "agent", "--data", dataFolder));
+  skip(found === undefined, "Python is not there");
+  expect(found).toMatchObject({ Label: "quorate.a", KeepAlive: { SuccessfulExit: false } });
+  expect(found?.ProgramArguments.slice(-4)).toEqual(["node", "agent", "--data", dataFolder]);
+});
+
+test("under launchd, exit code 1 ends the service, others start it again, and SIGTERM reaches the agent", async ({
+  skip,
+}) => {
+  const exitCodeOf = (code: number): number | null | undefined => {
+    const [shell = "", ...rest] = readBack(running("sh", "-c", `exit ${code}`))?.ProgramArguments ?? [];
+    return shell === "" ? undefined : spawnSync(shell, rest).status;
+  };
+  skip(exitCodeOf(0) === undefined, "Python is not there");
+  expect([0, 1, 2, 3].map(exitCodeOf)).toEqual([0, 0, 2, 3]);
+
+  const agent =
+    "process.once('SIGTERM', () => process.exit(7)); setInterval(() => {}, 1000); console.log('runs')";
+  const [shell = "", ...rest] = readBack(running(process.execPath, "-e", agent))?.ProgramArguments ?? [];
+  const service = spawn(shell, rest, { stdio: ["ignore", "pipe", "inherit"] });
+  await once(service.stdout, "data");
+  service.kill("SIGTERM");
+  expect(await once(service, "exit")).toEqual([7, null]);
+});

@@ -1,0 +1,29 @@
+/** Goal: scheduled backups go on after the clock was set back. Method: a source that writes empty files, and a file from the future. */
+import { readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { temporaryFolder } from "../../../test/support/runtime.ts";
+import type { BackupReport } from "../../files/backup/backup-file.ts";
+import { backUpInto, type Source } from "./backup-series.ts";
+import { CommandContext } from "../context.ts";
+
+test("a backup dated in the future neither holds up the next ones nor pushes them out", async () => {
+  const folder = temporaryFolder();
+  const future = "main-2999-01-01T00-00-00.000Z.snapshot";
+  writeFileSync(join(folder, future), "");
+  const interrupts = new AbortController();
+  const quiet = { write: () => {} };
+  const context = new CommandContext({ out: quiet, err: quiet, environment: {} }, interrupts.signal);
+  let [rounds, taken] = [0, 0];
+  const backUpTo = async (file: string): Promise<BackupReport> => {
+    writeFileSync(file, "");
+    return {} as BackupReport;
+  };
+  const find = async (): Promise<Source> => {
+    if (++rounds === 3) interrupts.abort();
+    return { name: "main", backUpTo };
+  };
+  await backUpInto(folder, { everyMs: 1, keep: 2 }, context, find, () => void taken++);
+  expect(taken).toBe(3);
+  expect(readdirSync(folder).toSorted()).toEqual([expect.any(String), expect.any(String), future]);
+});

@@ -1,0 +1,198 @@
+import { existsSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
+import { type Command, InvalidArgumentError, Option } from "commander";
+
+import {
+  type GroupReport,
+  type JournalReport,
+  type SegmentReport,
+  type SnapshotReport,
+  inspectJournal,
+  inspectingSnapshots,
+} from "../../journal/index.ts";
+import { checksum } from "../../platform/checksum.ts";
+import { readIdentity, requireJournal, snapshotFolderOf } from "../../files/data-folder.ts";
+import { lockHolder } from "../../files/folder-lock.ts";
+import { NodeDisk } from "../../files/node-disk.ts";
+import { inTurns } from "../../platform/turns.ts";
+import { type AgentFolder, agentFoldersIn, isAgentFolder, readAgents } from "../cluster/cluster-folder.ts";
+import type { CommandContext } from "../context.ts";
+import { type Failure, failureFrom, refusal, exitCodes } from "../failure.ts";
+import { unlessInterrupted } from "../interrupts.ts";
+import { newCommand, dataOption } from "../options.ts";
+import { upFolder } from "../places.ts";
+import { type Tell, withProgress } from "../terminal/progress.ts";
+import { byteSize, count, counted } from "../../platform/numbers.ts";
+import { tableLines } from "../terminal/table.ts";
+
+/** An agent whose journal can't be checked, and why. */
+interface Lost {
+  readonly agent: string;
+  readonly data: string;
+  readonly error: Pick<Failure, "code" | "message" | "hint">;
+}
+
+/** The result of checking one agent's journal. */
+export interface CheckedJournal {
+  readonly agent: string;
+  readonly data: string;
+  /** The process that uses it: then its newest block may look torn. */
+  readonly inUseBy: number | undefined;
+  readonly report: JournalReport;
+  readonly snapshots: readonly SnapshotReport[];
+  /** Whether the journal and every snapshot are undamaged. */
+  readonly sound: boolean;
+}
+
+export function journalCommand(context: CommandContext): Command {
+  const command = newCommand("journal", "check the data on disk").usage("check [options]");
+  command.addCommand(checkCommand(context));
+  return command;
+}
+
+function checkCommand(context: CommandContext): Command {
+  const command = newCommand("check", "read every block of the journals and report damage; changes nothing", [
+    "quorate journal check",
+    "quorate journal check --data .quorate/agent_1",
+  ]).addOption(
+    new Option(...dataOption).argParser((text: string) => {
+      if (existsSync(text)) return text;
+      throw new InvalidArgumentError("There is no such folder.");
+    }),
+  );
+  return context.act(command, async ({ data }: { readonly data?: string }) => {
+    const checked = await withProgress(context, async (tell) =>
+      unlessInterrupted(context.interrupts, checkAll(upFolder(data), tell)),
+    );
+    const bad = checked.filter((one) => "error" in one || !one.sound);
+    context.result(
+      { sound: bad.length === 0, agents: checked },
+      checked.flatMap((one) => ("error" in one ? linesOfLost(one) : linesOf(one))),
+    );
+    const lost = bad.find((one) => "error" in one);
+    if (lost !== undefined && !context.json) {
+      const { code, hint } = lost.error;
+      throw refusal(code, `${bad.length} of ${checked.length} journals are not sound.`, hint);
+    }
+    return bad.length === 0 ? exitCodes.ok : exitCodes.failed;
+  });
+}
+
+async function checkAll(data: string, tell: Tell): Promise<(CheckedJournal | Lost)[]> {
+  const places = placesIn(data);
+  if (places.length === 0) {
+    const hint = "Name one with --data, or make one with `quorate up`.";
+    throw refusal("DATA_MISSING", `There is no agent's data folder at ${data}.`, hint);
+  }
+  const checked: (CheckedJournal | Lost)[] = [];
+  for (const place of places) {
+    tell(`reading ${place.dataFolder}`);
+    // oxlint-disable-next-line no-await-in-loop -- one after the other: a journal may be large
+    checked.push(await tryCheck(place));
+  }
+  return checked;
+}
+
+type JournalFolder = Pick<AgentFolder, "dataFolder" | "lost">;
+
+/** Also agents whose folder is missing. Journals can be checked even if the folders don't belong together. */
+function placesIn(data: string): readonly JournalFolder[] {
+  try {
+    return readAgents(data) ?? [];
+  } catch (error) {
+    if (failureFrom(error).code === "INTERNAL") throw error;
+    return agentFoldersIn(data).map((dataFolder) => ({ dataFolder }));
+  }
+}
+
+async function tryCheck({ dataFolder, lost }: JournalFolder): Promise<CheckedJournal | Lost> {
+  try {
+    if (lost !== undefined && !isAgentFolder(dataFolder)) throw lost;
+    return await checkJournal(dataFolder);
+  } catch (error) {
+    const { code, message, hint } = failureFrom(error);
+    if (code === "INTERNAL") throw error;
+    return { agent: basename(resolve(dataFolder)), data: dataFolder, error: { code, message, hint } };
+  }
+}
+
+/** Reads every block and changes nothing. Rejects if the journal or the agent's identity is missing. */
+export async function checkJournal(folder: string): Promise<CheckedJournal> {
+  const { agent, journal } = readIdentity(folder);
+  requireJournal(folder);
+  const inUseBy = await lockHolder(folder);
+  const report = await withDisk(join(folder, "journal"), async (disk) =>
+    inspectJournal(disk, journal, checksum),
+  );
+  const snapshots = await snapshotsIn(snapshotFolderOf(folder));
+  const sound = report.sound && snapshots.every(({ state }) => state !== "damaged");
+  return { agent, data: folder, inUseBy, report, snapshots, sound };
+}
+
+/** Folders of the first version have no snapshots. */
+async function snapshotsIn(folder: string): Promise<readonly SnapshotReport[]> {
+  if (!existsSync(folder)) return [];
+  return withDisk(folder, async (disk) => inTurns(inspectingSnapshots(disk, checksum)));
+}
+
+async function withDisk<T>(folder: string, look: (disk: NodeDisk) => Promise<T>): Promise<T> {
+  const disk = new NodeDisk(folder, "read");
+  try {
+    return await look(disk);
+  } finally {
+    disk.close();
+  }
+}
+
+const runIt =
+  "start this agent while the others run: it neither votes nor acknowledges until they have repaired it.";
+const replaceIt =
+  "restore the latest journal (never an older copy), or remove this agent from the group: quorate members remove.";
+
+function linesOfLost({ agent, data, error }: Lost): string[] {
+  // A folder that is not here may have been moved, and be intact.
+  const what = existsSync(data) ? "LOST" : "NOT HERE";
+  return [`✖ ${agent}  ${data}  ${what}: ${error.message}  ${error.code}`, `  What to do: ${error.hint}`];
+}
+
+function linesOf({ agent, data, inUseBy, report, snapshots, sound }: CheckedJournal): string[] {
+  const { segments, groups, groupsLost, left } = report;
+  const records = segments.reduce((sum, segment) => sum + segment.records, 0);
+  const use =
+    inUseBy === undefined ? "" : `; in use by process ${inUseBy}, so its newest block may be half-written`;
+  const details = [
+    ...tableLines(["segment", "size", "blocks", "records", ""], segments.map(segmentCells)),
+    ...tableLines(["group", "first needed", "last", "records", ""], groups.map(groupCells)),
+    ...tableLines(["snapshot of", "up to", "size", ""], snapshots.map(snapshotCells)),
+    ...(groupsLost > 0 ? [`${counted(groupsLost, "group")} lost, even the name.`] : []),
+    ...(left === "rubble" ? ["Nothing in it can be read."] : []),
+    ...(sound ? [] : [`What to do: ${left === "rubble" ? replaceIt : runIt} See docs/cli.md.`]),
+  ];
+  return [
+    `${sound ? "✔" : "✖"} ${agent}  ${data}  ${sound ? "sound" : "DAMAGED"}, ${counted(records, "record")} in ${counted(segments.length, "segment")}${use}`,
+    ...details.map((line) => `  ${line}`),
+  ];
+}
+
+function segmentCells({ name, bytes, blocks, records, needed, corruptAt, tornAt }: SegmentReport): string[] {
+  const findings = [
+    ...corruptAt.map((at) => `corrupt at ${at}${needed ? "" : ", but this segment is no longer needed"}`),
+    ...tornAt.map((at) => `torn at ${at}: an unfinished write, harmless`),
+  ];
+  return [name, byteSize(bytes), count(blocks), count(records), findings.join(", ")];
+}
+
+function groupCells({ name, first, last, records, damaged }: GroupReport): string[] {
+  return [name, count(first), count(last), count(records), damaged ? "DAMAGED" : ""];
+}
+
+const snapshotFindings = {
+  whole: "",
+  damaged: "DAMAGED",
+  unfinished: "unfinished, harmless",
+  otherVersion: "of a later version",
+} as const;
+
+function snapshotCells({ group, index, bytes, state }: SnapshotReport): string[] {
+  return [group, count(index), byteSize(bytes), snapshotFindings[state]];
+}

@@ -1,0 +1,155 @@
+import type { Command } from "commander";
+
+import { neededOf } from "../../core/quorum.ts";
+import { shellQuoted } from "../../core/shell-quoted.ts";
+import { clusterIdText } from "../../files/cluster-id.ts";
+import { readIdentity } from "../../files/data-folder.ts";
+import { recoverByForce, inspectSurvivor, type RecoveredByForce } from "../../files/recover.ts";
+import { clusterFileIfAny, isAgentFolder, writeSingleMemberFile } from "../cluster/cluster-folder.ts";
+import type { CommandContext } from "../context.ts";
+import { refusal, usageFailure } from "../failure.ts";
+import { refuseWithPbft } from "../not-with-pbft.ts";
+import { newCommand } from "../options.ts";
+import { credentialsFor } from "../places.ts";
+import { remotePlace } from "../../client/diagnosis/agent-place.ts";
+import { type AgentView, answerMsMax, queryAgent } from "../../client/diagnosis/query-agents.ts";
+import { count } from "../../platform/numbers.ts";
+import { withDatabaseDefault } from "../agents/in-database.ts";
+
+interface RecoverOptions {
+  readonly data: string;
+  readonly database?: string;
+  readonly force?: boolean;
+}
+
+export function recoverCommand(context: CommandContext): Command {
+  const command = newCommand("recover", "continue with one agent after too many were lost for good", [
+    "quorate recover --data agent_2            # shows what it has; run this on each survivor",
+    "quorate recover --data agent_2 --force    # on the survivor with the most recent log",
+  ])
+    .requiredOption(
+      "--data <folder>",
+      "data folder of a surviving agent, which must be stopped; or the URL of a database that went back in time",
+    )
+    .option("--force", "do it: what only lost members had is gone, and old members must never start again")
+    .addHelpText(
+      "after",
+      `
+Without --force nothing is changed. With it, the agent becomes the only voter of its groups, in a new cluster that the old
+agents can't reach. Everything in its log is kept, decided or not. Start it, then let other agents join with empty folders,
+also the other survivors: quorate init --join, quorate members add.`,
+    );
+  return context.act(withDatabaseDefault(command), async (options: RecoverOptions) => {
+    if (options.database !== undefined)
+      return (await import("../agents/database.ts")).recoverDatabase(
+        options.database,
+        options.force === true,
+        context,
+      );
+    if (!isAgentFolder(options.data)) {
+      throw usageFailure(`${options.data} is no agent's data folder.`, "Name one, like .quorate/agent_2.");
+    }
+    refuseWithPbft("recover", clusterFileIfAny(options.data)?.mechanism);
+    const survivor = await inspectSurvivor(options.data);
+    const { others, unasked } = await answeringMembers(options.data, survivor);
+    const doubts = unasked.map(
+      (id) => `${id} was not asked: this folder lacks its address. Make sure that it never runs again.`,
+    );
+    if (options.force !== true) {
+      const { agent, groups } = survivor;
+      context.result({ agent, groups: groups.map(jsonOf), others, changed: false }, [
+        ...groups.map((group) => `${agent} has ${lineOf(group)}`),
+        ...others.map(({ id, address }) => `${id} answers, at ${address}: it is not lost`),
+        ...doubts,
+        "Nothing was changed.",
+        ...(hasQuorum(survivor, others) ? [startInstead(options.data)] : adviceIfLost),
+      ]);
+      return;
+    }
+    if (hasQuorum(survivor, others)) {
+      const there = others.map(({ id, address }) => `${id} (${address})`).join(", ");
+      throw refusal(
+        "NOT_LOST",
+        `No recovery is needed: ${there} and ${survivor.agent} are enough to decide.`,
+        `${startInstead(options.data)} For a separate cluster with the same data: quorate backup, quorate restore.`,
+      );
+    }
+    const done = await recoverByForce(options.data, Date.now());
+    writeSingleMemberFile(options.data);
+    const { agent, groups, unmoved } = done;
+    const cluster = clusterIdText(done.cluster);
+    context.result({ agent, cluster, groups: groups.map(jsonOf), unmoved, changed: true }, [
+      ...groups.map((group) => `${agent} continues alone with ${lineOf(group)}`),
+      ...unmoved.map(
+        (group) => `${group} may give out lost versions again: restart its clients, so that they read anew.`,
+      ),
+      ...doubts,
+      `It is alone in the new cluster ${cluster}. Never start an agent of the old cluster again:`,
+      "move their folders away. Start this agent, then let others join with empty folders (quorate init --join):",
+      clusterFileIfAny(options.data) === undefined
+        ? "  (with the program that made this folder)"
+        : `  quorate agent --data ${shellQuoted(options.data)}`,
+    ]);
+  });
+}
+
+type Group = RecoveredByForce["groups"][number];
+type AgentLocation = Pick<AgentView, "id" | "address">;
+type Survivor = Pick<RecoveredByForce, "agent" | "groups">;
+
+/** Advice if no other member answers. They may still be intact, which can't be seen from here. */
+const adviceIfLost = [
+  "Use --force only if too many disks are lost for good, not if agents are just stopped or unreachable. Look at every survivor first:",
+  "use the one whose last entry has the highest term, and of those the one with the longest log.",
+] as const;
+
+function startInstead(data: string): string {
+  return `Start it with \`quorate agent --data ${shellQuoted(data)}\`: together with the others it can decide.`;
+}
+
+/** Other members of the same cluster that answer, and voters without a known address. */
+async function answeringMembers(
+  data: string,
+  { agent, groups }: Survivor,
+): Promise<{ readonly others: readonly AgentLocation[]; readonly unasked: readonly string[] }> {
+  const credentials = credentialsFor(undefined, data);
+  const decided = groups.flatMap(({ before }) => [...before.members.addresses]);
+  const addresses = new Map<string, string>([
+    ...(clusterFileIfAny(data)?.agents ?? []).map(({ id, address }) => [id, address] as const),
+    ...decided,
+  ]);
+  addresses.delete(agent);
+  const views = await Promise.all(
+    [...addresses].map(async ([id, address]) =>
+      queryAgent(remotePlace(id, address, credentials), answerMsMax),
+    ),
+  );
+  const cluster = clusterIdText(readIdentity(data).cluster);
+  const others = views
+    .filter(({ id, report }) => report?.cluster === cluster && addresses.has(id))
+    .map(({ id, address }) => ({ id, address }));
+  const voters = new Set(groups.flatMap(({ before }) => before.members.voters));
+  return { others, unasked: [...voters].filter((id) => id !== agent && !addresses.has(id)) };
+}
+
+/** Whether a group has a quorum once this agent runs, too. */
+function hasQuorum({ agent, groups }: Survivor, others: readonly AgentLocation[]): boolean {
+  const there = new Set<string>([agent, ...others.map(({ id }) => id)]);
+  return groups.some(({ before }) => {
+    const { voters, quorums } = before.members;
+    return (
+      voters.length > 1 && voters.filter((id) => there.has(id)).length >= neededOf(voters.length, quorums)
+    );
+  });
+}
+
+function lineOf({ group, before }: Group): string {
+  const { last, lastTerm, members } = before;
+  const were = members.voters.length === 0 ? "none" : members.voters.join(", ");
+  return `${group} up to entry ${count(last)}, of term ${lastTerm}; its voters were ${were}`;
+}
+
+function jsonOf({ group, before }: Group): object {
+  const { term, last, lastTerm, members } = before;
+  return { group, term, last, lastTerm, voters: members.voters };
+}

@@ -1,0 +1,186 @@
+import { existsSync } from "node:fs";
+import type { Command } from "commander";
+
+import { groupDefault } from "../../core/ids.ts";
+import { limits } from "../../core/limits.ts";
+import { openBackup, readBackup, type BackupReport } from "../../files/backup/backup-file.ts";
+import { addLaterActions } from "../../files/backup/later-state.ts";
+import { restoreInto } from "../../files/backup/restore.ts";
+import { KindsFile } from "../../files/kinds-file.ts";
+import { inspectSurvivor } from "../../files/recover.ts";
+import { stockMachines } from "../../platform/stock-machines.ts";
+import { standardKinds } from "../../state/machines.ts";
+import { described, lastEntryMs, factsOf } from "./backup.ts";
+import {
+  dataFoldersIn,
+  createClusterFolder,
+  type Fill,
+  clusterFileIfAny,
+} from "../cluster/cluster-folder.ts";
+import { localAgents } from "../cluster/free-ports.ts";
+import { agentsDefault } from "../cluster/running-cluster.ts";
+import type { CommandContext } from "../context.ts";
+import { refuseWithPbft } from "../not-with-pbft.ts";
+import { groupChoice, newCommand, wholeNumber, withGroupChoice, firstPortOption } from "../options.ts";
+import type { GroupChoice } from "../../files/cluster-file.ts";
+import { dataHint, upFolder } from "../places.ts";
+import { backupFollower, withProgress } from "../terminal/progress.ts";
+import { age } from "../../platform/numbers.ts";
+import { refusal } from "../failure.ts";
+
+interface RestoreOptions extends GroupChoice {
+  readonly data?: string;
+  readonly database?: string;
+  readonly agents: number;
+  readonly port?: number;
+  readonly gatesFrom?: string;
+}
+
+export const gatesFromOption = [
+  "--gates-from <folder>",
+  "also take later gates, tasks, statements and request ids, from the data folder of the old group's agents",
+] as const;
+
+export function restoreCommand(context: CommandContext): Command {
+  const command = newCommand("restore", "create a new cluster from a backup", [
+    "quorate restore monday.snapshot --data restored",
+    "quorate up --data restored",
+  ])
+    .argument("<file>", "a backup that `quorate backup` wrote")
+    .option(
+      "--data <folder>",
+      "folder to create (default: QUORATE_DATA, or .quorate if there is none here or above)",
+    )
+    .option(
+      "--agents <number>",
+      `how many agents; 1 to ${limits.votersMax}`,
+      wholeNumber(1, limits.votersMax),
+      agentsDefault,
+    )
+    .option(...firstPortOption)
+    .option(...gatesFromOption);
+  return context.act(withGroupChoice(command), async (file: string, options: RestoreOptions) => {
+    refuseWithPbft("restore", options.mechanism);
+    if (options.database !== undefined) return intoDatabase(file, options.database, options, context);
+    const folder = upFolder(options.data);
+    if (existsSync(folder)) {
+      const hint =
+        "Name another folder with --data: a backup is only restored into a new one. Nothing was changed.";
+      throw refusal("DATA_EXISTS", `${folder} already exists.`, hint);
+    }
+    const { agents: count, port, gatesFrom } = options;
+    const choice = groupChoice(options);
+    const { report, fill, warnings } = await backupToRestore(file, gatesFrom, context);
+    const made = await createClusterFolder(folder, await localAgents(count, port), { choice, fill });
+    const agents = made.map(({ id }) => id);
+    context.result({ data: folder, agents, ...factsOf(report) }, [
+      `${file}: ${described(report)}.`,
+      ...warnings,
+      `${folder} holds the new cluster: ${agents.join(", ")}. Start it:`,
+      `  quorate up${dataHint(folder)}`,
+    ]);
+  });
+}
+
+async function intoDatabase(
+  file: string,
+  url: string,
+  options: RestoreOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { refuseForDatabase, restoreToDatabase } = await import("../agents/database.ts");
+  const { agents, port, gatesFrom } = options;
+  refuseForDatabase({
+    "--agents": agents === 1 ? undefined : agents,
+    "--port": port,
+    "A mechanism": groupChoice(options),
+  });
+  const { report, fill, warnings } = await backupToRestore(file, gatesFrom, context);
+  const name = await restoreToDatabase(url, fill, context);
+  context.result({ data: name, ...factsOf(report) }, [
+    `${file}: ${described(report)}.`,
+    ...warnings,
+    `${name} holds it. Start a replica: quorate up --data URL`,
+  ]);
+}
+
+/** Warns about actions that may run a second time, because the backup is older than their result. */
+function missingDecisions({ snapshot }: BackupReport, gatesFrom?: string): readonly string[] {
+  const lastMs = lastEntryMs(snapshot);
+  const at = new Date(lastMs).toISOString().slice(0, 19).replace("T", " ");
+  const old = `The backup's last entry is ${age(Date.now() - lastMs)} old, of ${at} UTC. Later decisions are missing`;
+  if (gatesFrom !== undefined)
+    return [
+      `${old}, except for gates, tasks, statements and their request ids: those come from ${gatesFrom}.`,
+    ];
+  return [
+    `${old}:`,
+    "gates and tasks that were settled since then are open again, so their actions would run a second time. If an old agent's",
+    "data still exists, take them over from it: repeat this with --gates-from <folder>",
+  ];
+}
+
+/** Reads and checks a backup, before any folder is created. `fill` restores it into a new data folder. */
+export async function backupToRestore(
+  file: string,
+  gatesFrom: string | undefined,
+  context: CommandContext,
+): Promise<{ readonly report: BackupReport; readonly fill: Fill; readonly warnings: readonly string[] }> {
+  const reader = openBackup(file);
+  const { group } = reader.snapshot;
+  reader.close();
+  const later = gatesFrom === undefined ? undefined : await newestOf(gatesFrom, group);
+  const kinds = later === undefined ? undefined : new KindsFile(later);
+  const [doubtful] = kinds?.doubtfulIn(group) ?? [];
+  if (doubtful !== undefined)
+    throw refusal(
+      "DATA_VERSION",
+      `The state ${JSON.stringify(doubtful)} has had two kinds, so it may hold gates or tasks that would be missed.`,
+      `In ${later}/kinds.json, replace its null by its kind, like "gates", "map" or "custom". Then repeat this.`,
+    );
+  const recorded = () => kinds?.machinesOf(group, "all programs");
+  const isExact = recorded() !== undefined;
+  const backup = await withProgress(context, async (tell) => {
+    const read = await readBackup(file, recorded() ?? stockMachines(), backupFollower(tell, context), {
+      isExact,
+    });
+    return later === undefined ? read : addLaterActions(read, later, recorded() ?? stockMachines());
+  });
+  const warnings = [...missingDecisions(backup.report, gatesFrom)];
+  if (later !== undefined && !isExact)
+    warnings.push(
+      `Only the backup's states named gates, queues and statements were taken: ${later} has no record of its kinds.`,
+      "If it has other gates or queues, start its program there once with this version, and repeat this.",
+    );
+  if (
+    group !== groupDefault ||
+    backup.lacked.length > 0 ||
+    backup.report.machines.some((name) => !standardKinds.has(name))
+  )
+    warnings.push(
+      `Your own program has to host the group ${group}: quorate's agents have only ${groupDefault}, with the standard state.`,
+    );
+  const fill: Fill = async (dataFolder, cluster, id) =>
+    withProgress(context, async (tell) =>
+      restoreInto(dataFolder, backup, cluster, backupFollower(tell, context, id)),
+    );
+  return { report: backup.report, fill, warnings };
+}
+
+/** The data folder with the most recent log, of the agents in `folder` or of the single agent there. */
+async function newestOf(folder: string, name: string): Promise<string> {
+  let newest: { readonly path: string; readonly term: number; readonly last: number } | undefined;
+  for (const path of dataFoldersIn(folder)) {
+    refuseWithPbft("restore", clusterFileIfAny(path)?.mechanism);
+    // oxlint-disable-next-line no-await-in-loop -- a journal at a time
+    const { groups } = await inspectSurvivor(path);
+    const found = groups.find(({ group }) => group === name)?.before;
+    if (found === undefined) continue;
+    const { lastTerm: term, last } = found;
+    if (newest === undefined || term > newest.term || (term === newest.term && last > newest.last))
+      newest = { path, term, last };
+  }
+  if (newest !== undefined) return newest.path;
+  const hint = "Name the folder of the old group's agents, or of one of them. Nothing was created.";
+  throw refusal("DATA_MISSING", `There is no agent's data in ${folder}.`, hint);
+}

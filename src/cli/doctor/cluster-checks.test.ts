@@ -1,0 +1,135 @@
+/** The findings from comparing what the agents of a cluster report. */
+import { describe, expect, test } from "vitest";
+import type { AgentView } from "../../client/diagnosis/query-agents.ts";
+import { clusterFindings } from "./cluster-checks.ts";
+import { elsewhere, issuesIn, running, silent, unreached } from "./test-views.ts";
+
+test("healthy agents", () => {
+  const findings = clusterFindings([running("a"), running("b"), running("c")]);
+  expect(issuesIn(findings)).toEqual([]);
+  expect(findings.map(({ what }) => what)).toEqual([
+    "3 of 3 agents answer",
+    "all run 1.0.0, and speak version 2 of the wire protocol",
+    "they reach each other",
+    "their wall clocks agree with this machine's",
+  ]);
+});
+
+const slow = { count: 100, medianMs: 2, p99Ms: 30, maxMs: 80 };
+const early = running("c");
+const {
+  version: _version,
+  wireVersionMax: _wire,
+  links: _links,
+  cluster: _cluster,
+  ...firstReport
+} = early.report ?? { agent: "c", groups: [], agents: [] };
+
+describe("problems:", () => {
+  test.each<[name: string, views: AgentView[], ills: string[]]>([
+    [
+      "none answers",
+      [silent("a"), silent("b")],
+      ["warning: none of them answers, so their groups were not checked"],
+    ],
+    [
+      "none of the agents given by address answers",
+      [silent("a", false)],
+      ["problem: a at 127.0.0.1:7409 does not answer: No agent answers there"],
+    ],
+    [
+      "a disk hangs",
+      [running("a"), running("b", { report: { diskHangsMs: 27_300 } }), running("c")],
+      ["problem: the disk of b hangs: a sync has been under way for 27.3 s"],
+    ],
+    [
+      "an agent whose data is elsewhere on this machine does not answer; one with a folder here is covered by its folder's findings",
+      [running("a"), silent("b", false), silent("c")],
+      ["problem: b is not reached from here: No agent answers there"],
+    ],
+    [
+      "one machine can't be reached from here, but from another one",
+      [running("a"), elsewhere("b"), unreached("c")],
+      [
+        "warning: c is not reached from here: No agent answers at 10.0.0.3:7400: nothing came back (ETIMEDOUT); b reaches it",
+      ],
+    ],
+    [
+      "one machine can't be reached at all",
+      [running("a"), elsewhere("b", { report: { links: [{ id: "c", up: false }] } }), unreached("c")],
+      [
+        "warning: c is not reached from here: No agent answers at 10.0.0.3:7400: nothing came back (ETIMEDOUT)",
+      ],
+    ],
+    [
+      "this machine is cut off, and its own agent has not noticed that its links are broken",
+      [running("a"), unreached("b"), unreached("c")],
+      [
+        "problem: no other machine is reached from here: b, c. No agent answers at 10.0.0.2:7400: nothing came back (ETIMEDOUT). No agent answers at 10.0.0.3:7400: nothing came back (ETIMEDOUT)",
+      ],
+    ],
+    [
+      "they belong to two clusters",
+      [running("a"), running("b", { report: { cluster: "c2" } }), running("c")],
+      ["problem: they belong to several clusters: a, c to c1; b to c2"],
+    ],
+    [
+      "an upgrade is not finished",
+      [running("a", { report: { version: "2.0.0", wireVersionMax: 3 } }), running("b"), running("c")],
+      [
+        "warning: they run different versions: a 2.0.0; b, c 1.0.0",
+        "warning: b, c speaks only version 2 of the wire protocol, so later features can't be used yet",
+      ],
+    ],
+    [
+      "one has the first version, which does not report its version",
+      [running("a"), running("b"), { ...early, report: firstReport }],
+      [
+        "warning: they run different versions: a, b 1.0.0; c an earlier version",
+        "warning: c speaks only version 1 of the wire protocol, so later features can't be used yet",
+      ],
+    ],
+    [
+      "two running agents do not reach each other",
+      [running("a", { report: { links: [{ id: "b", up: false }] } }), running("b"), running("c")],
+      ["problem: no link between a and b"],
+    ],
+    [
+      "a missing link to an agent that does not answer is not reported",
+      [running("a", { report: { links: [{ id: "b", up: false }] } }), silent("b"), running("c")],
+      [],
+    ],
+    [
+      "a clock is off",
+      [running("a"), running("b", { aheadMs: -7200 }), running("c", { aheadMs: 300 })],
+      ["warning: the wall clock of b is 7.20 s behind"],
+    ],
+    [
+      "the clock of an agent on this machine is off",
+      [running("a"), running("b", { aheadMs: 3_600_000 }), running("c", { aheadMs: 3_600_200 })],
+      ["warning: the wall clock of a is 60 min 0 s behind"],
+    ],
+    [
+      "this machine's clock is off, and no agent runs on it",
+      ["a", "b", "c"].map((id) => running(id, { aheadMs: -3_600_000 })),
+      ["warning: the wall clock of this machine is 60 min 0 s ahead"],
+    ],
+    [
+      "one of two clocks is off, and it is unknown which",
+      [running("a"), running("b", { aheadMs: 3_600_000 })],
+      ["warning: the wall clock of b is 60 min 0 s ahead of this machine's"],
+    ],
+    [
+      "an agent's own disk is slow",
+      [running("a", { report: { syncs: slow } }), running("b"), running("c")],
+      ["warning: a: a sync takes 2.0 ms, one in a hundred 30 ms (the newest 100 of its journal)"],
+    ],
+    [
+      "one slow sync among few is no finding",
+      [running("a", { report: { syncs: { ...slow, count: 10 } } }), running("b"), running("c")],
+      [],
+    ],
+  ])("%s", (_name, views, expected) => {
+    expect(issuesIn(clusterFindings(views))).toEqual(expected);
+  });
+});

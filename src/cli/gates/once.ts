@@ -1,0 +1,250 @@
+import { type Command, Option } from "commander";
+
+import { shellQuoted } from "../../core/shell-quoted.ts";
+import type { AskedOutcome, GateFace, GateOutcome } from "../../faces/gates/gate-face.ts";
+import type { Lease } from "../../faces/leases/held-lease.ts";
+import { NothingDone } from "../../faces/gates/gate-hold.ts";
+import type { Call } from "../../faces/options.ts";
+import type { Json } from "../../state/index.ts";
+import { type Output, runChild, tokensAbove, within } from "../child.ts";
+import { useGroup } from "../connection.ts";
+import type { CommandContext } from "../context.ts";
+import { CommandFailure, interruption, refusal, exitCodes } from "../failure.ts";
+import { missingAt } from "../../state/gate-rows.ts";
+import { untilInterrupted } from "../interrupts.ts";
+import { collected, type NamedOptions, newCommand, timeMs, timeOption, withName } from "../options.ts";
+import { shownText, textFromValue } from "../input/values.ts";
+
+interface OnceOptions extends NamedOptions {
+  readonly ttl: number;
+  readonly wait?: number;
+  readonly approver: readonly string[];
+  readonly ask?: true;
+}
+
+/** The stored result of a command that has run: what it printed on standard output. */
+type Receipt = {
+  readonly output: string;
+  /** Absent: it is text. */
+  readonly encoding?: "base64";
+  /** All that it printed, if only the beginning is kept. */
+  readonly byteLength?: number;
+};
+
+/** A receipt has to fit into a log entry, so longer output is truncated. */
+const outputBytesMax = 64 * 1024;
+const silentMs = 1000;
+/** `EX_TEMPFAIL` of sysexits.h: nothing was done, so the action may run again. */
+const nothingDoneExitCode = 75;
+
+export function onceCommand(context: CommandContext): Command {
+  const command = newCommand("once", "run a command at most once", [
+    "quorate once refund:1017 -- ./refund.sh 1017 42.00",
+    "quorate once release:v43 --approver ann --approver bob -- ./release.sh v43",
+  ])
+    .usage("[options] <name> -- <command...>")
+    .argument("<name>", "name of the action; it runs once per name")
+    .argument("<command...>", "what to run; the same name with other arguments is refused")
+    .option("--wait <time>", "how long to wait for another run, or for approvals (default: no limit)", timeMs)
+    .addOption(timeOption("--ttl <time>", "in doubt if this process is not heard from for so long", "10s"))
+    .addOption(
+      new Option("--approver <name>", "who must approve it first (`quorate gates approve`); may be repeated")
+        .argParser(collected)
+        .default([], "none"),
+    )
+    .option(
+      "--ask",
+      `if a rule or --approver wants approvals, ask for them and end with ${nothingDoneExitCode}, instead of waiting`,
+    )
+    .addHelpText(
+      "after",
+      `
+The command's output is stored, and printed again for later callers. It gets QUORATE_GATE and QUORATE_TOKEN.
+If the command fails or is cut off, it is unknown how much it did: the gate is in doubt until you have checked that and settled
+it (\`quorate gates resolve\`). Exit code ${nothingDoneExitCode} means that nothing was done, so it may run again.
+
+Exit codes: 0 it has run, now or before; 3 in doubt; 1 it was refused, or the name was used with other arguments;
+${nothingDoneExitCode} it waits for approval (--ask); if it fails now, its own.`,
+    );
+  return useGroup(
+    context,
+    withName(command),
+    async ({ log }, name: string, program: readonly string[], options: OnceOptions) => {
+      const { ttl: ttlMs, wait: timeoutMs, approver: approvers } = options;
+      const { gates } = log.state;
+      const run: Run = { token: 0 };
+      const output = context.json ? process.stderr : process.stdout;
+      const telling = setTimeout(() => void showWaitReason(gates, name, run, context), silentMs);
+      try {
+        await refuseWithin(gates, name, { timeoutMs: options.timeout, signal: context.interrupts });
+        const call = {
+          ttlMs,
+          timeoutMs,
+          signal: context.interrupts,
+          whenAsked: options.ask ? "return" : "wait",
+        } as const;
+        const wanted = approvers.length === 0 ? call : { ...call, approvers };
+        const start = async (_: unknown, lease: Lease): Promise<Receipt> =>
+          runCommand(program, lease, run, output);
+        const outcome = gates.once(name, program, start, wanted);
+        return show(name, await Promise.race([outcome, interruptedAfter(run, context)]), context);
+      } catch (error) {
+        if (error instanceof NothingDone && error.cause instanceof Error) throw error.cause;
+        if (run.exitCode === undefined || run.exitCode === 0) throw error;
+        const isDone = run.exitCode !== nothingDoneExitCode;
+        const became = isDone ? "The gate is in doubt." : "Nothing was done: it may run again.";
+        const { err } = context.printers;
+        err.line(`${err.paint("yellow", "?")} ${program[0] ?? ""} ended with ${run.exitCode}. ${became}`);
+        if (isDone) err.line(`  ${resolveHint(name, run.token)}`);
+        return run.exitCode;
+      } finally {
+        clearTimeout(telling);
+      }
+    },
+  );
+}
+
+/** Refuses an action that would wait for its own end, since this process runs behind the same gate. */
+async function refuseWithin(gates: GateFace, name: string, call: Call): Promise<void> {
+  const above = tokensAbove("gate", name);
+  const gate = above.length === 0 ? undefined : await gates.get(name, call);
+  if (gate?.kind !== "running" || !above.includes(gate.token)) return;
+  throw refusal(
+    "BUSY",
+    `This command is a part of ${shownText(name)} itself, so it would wait for ever.`,
+    "Leave out the inner `quorate once`, or give it another name.",
+  );
+}
+
+/** Rejects at Ctrl-C if the command has exited and its result is being stored. Before that, the command handles Ctrl-C. */
+async function interruptedAfter(run: Run, { interrupts }: CommandContext): Promise<never> {
+  await untilInterrupted(interrupts);
+  if (run.exitCode === undefined) return new Promise(() => {});
+  throw interruption(
+    "The command has ended, but its result may not be stored.",
+    "If it is not, the gate is in doubt: see quorate gates.",
+    "unknown",
+  );
+}
+
+/** Says what the call waits for: approvals, or another run. */
+async function showWaitReason(
+  gates: GateFace,
+  name: string,
+  run: Run,
+  { printers }: CommandContext,
+): Promise<void> {
+  const gate = await gates.get(name).catch(() => undefined);
+  if (run.token > 0 || (gate?.kind !== "open" && gate?.kind !== "running")) return;
+  const why =
+    gate.kind === "open"
+      ? `waits for ${missingAt(gate).join(", ")} to approve`
+      : `waits while ${gate.by} runs it`;
+  printers.err.line(printers.err.paint("dim", `${why} …`));
+}
+
+/** The state of our own run. */
+interface Run {
+  /** Undefined until it has ended. */
+  exitCode?: number;
+  /** Identifies it to the gate; 0 until it has begun. */
+  token: number;
+}
+
+/** Rejects if the command fails. Then the gate is in doubt, unless nothing was done. */
+async function runCommand(
+  command: readonly string[],
+  { name, token }: Lease,
+  run: Run,
+  output: Output,
+): Promise<Receipt> {
+  run.token = token;
+  const chunks: Buffer[] = [];
+  let byteLength = 0;
+  // If the gate is in doubt by now, the command still runs on: only it knows what it has done.
+  const ending = runChild({
+    command,
+    output,
+    environment: { ...within("gate", name, token), QUORATE_GATE: name, QUORATE_TOKEN: String(token) },
+    onOutput: (chunk) => {
+      if (byteLength < outputBytesMax) chunks.push(chunk.subarray(0, outputBytesMax - byteLength));
+      byteLength += chunk.length;
+    },
+  });
+  run.exitCode = await ending.catch((cause: unknown) => {
+    throw new NothingDone("the command could not be run", { cause });
+  });
+  if (run.exitCode === nothingDoneExitCode) throw new NothingDone("the command says that nothing was done");
+  if (run.exitCode !== 0) throw new Error(`it ended with exit code ${run.exitCode}`);
+  const kept = Buffer.concat(chunks);
+  const isCut = byteLength > kept.length;
+  return { ...encoded(kept, isCut), ...(isCut && { byteLength }) };
+}
+
+function encoded(bytes: Buffer, isCut: boolean): Receipt {
+  try {
+    // With `stream`, a character that was cut in the middle is left out.
+    return {
+      output: new TextDecoder("utf8", { fatal: true, ignoreBOM: true }).decode(bytes, { stream: isCut }),
+    };
+  } catch {
+    return { output: bytes.toString("base64"), encoding: "base64" };
+  }
+}
+
+function show(name: string, outcome: GateOutcome<Receipt> | AskedOutcome, context: CommandContext): number {
+  const { err, out } = context.printers;
+  switch (outcome.kind) {
+    case "ran":
+    case "alreadyRan":
+      if (context.json) out.line(JSON.stringify({ gate: name, ...outcome }));
+      else if (outcome.kind === "alreadyRan") {
+        process.stdout.write(printed(outcome.receipt));
+        const { byteLength } = Object(outcome.receipt) as Partial<Receipt>;
+        const rest =
+          byteLength === undefined
+            ? ""
+            : `; of its ${byteLength} bytes, only the first ${outputBytesMax} were kept`;
+        err.line(err.paint("dim", `${shownText(name)} has run before, by ${outcome.by}${rest}`));
+      }
+      return exitCodes.ok;
+    case "inDoubt":
+      throw new CommandFailure({
+        code: "IN_DOUBT",
+        message: `${shownText(name)} is in doubt: ${outcome.by} started it at ${new Date(outcome.since).toLocaleString()}, and its result is unknown.`,
+        hint: resolveHint(name, outcome.token),
+        outcome: "unknown",
+        exitCode: exitCodes.unknown,
+      });
+    case "asked":
+      if (context.json) out.line(JSON.stringify({ gate: name, ...outcome }));
+      else
+        err.line(
+          `${shownText(name)} waits for ${outcome.needed} of ${outcome.missing.join(", ")} to approve. Run this again then.`,
+        );
+      return nothingDoneExitCode;
+    case "refused":
+      throw refusal(
+        "REFUSED",
+        `${shownText(outcome.by)} has refused ${shownText(name)}: ${shownText(outcome.reason)}`,
+        "Don't ask again with the same arguments.",
+      );
+    case "argumentsDiffer":
+      throw refusal(
+        "ARGUMENTS_DIFFER",
+        `${shownText(name)} was used before, with another command or other arguments.`,
+        "See what it has done: quorate gates. Use another name only for another action.",
+      );
+  }
+}
+
+/** A gate that was settled by hand, or run by a program, may have another kind of receipt. */
+function printed(receipt: Json): string | Buffer {
+  const { output, encoding } = Object(receipt) as { readonly output?: Json; readonly encoding?: Json };
+  if (typeof output === "string" && encoding === "base64") return Buffer.from(output, encoding);
+  return output === undefined ? `${textFromValue(receipt)}\n` : textFromValue(output);
+}
+
+function resolveHint(name: string, token: number): string {
+  return `Check what was done, then run: quorate gates resolve ${shellQuoted(name)} ${token} --ran, or --not-run`;
+}

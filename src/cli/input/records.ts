@@ -1,0 +1,173 @@
+/**
+ * Reads many values from a text: JSON lines, a JSON array over several lines, or a table (CSV) with a header. Keeps one line or
+ * array element in memory at a time, but a table as a whole.
+ */
+import Papa from "papaparse";
+
+import { withoutStop } from "../../core/arguments.ts";
+import { QuorateError } from "../../core/errors.ts";
+import { stringOrNumber } from "../../core/json-text.ts";
+import { limits } from "../../core/limits.ts";
+import type { Json } from "../../state/index.ts";
+import { tooLong } from "./text-lines.ts";
+import { faultIn, faultWords, type GivenValue, shownText, valueFromJson } from "./values.ts";
+
+/** A JSON value, or the cells of a row by column name. The first line is 1. */
+type FileRecord = { readonly line: number } & (
+  | GivenValue
+  | { readonly cells: Readonly<Record<string, string>> }
+);
+
+interface RecordOptions {
+  /** The file, for messages. */
+  readonly name: string;
+  /** Finds the header, since there may be a title above it. By default, it is the first row with several cells. */
+  readonly isHeader?: (cells: readonly string[]) => boolean;
+  /** Creates the error for a line; `what` follows "Line 7". */
+  readonly fail: (line: number, what: string, hint: string) => Error;
+}
+
+type FileRecords = Generator<FileRecord, void, undefined>;
+
+/** Throws the error of `fail` for a bad line, and `TOO_LARGE` if too much would be in memory. */
+export function* recordsIn(given: Iterable<string>, options: RecordOptions): FileRecords {
+  const lines = withoutFences(given);
+  let line = 0;
+  let isArray: boolean | undefined;
+  // The lines of an unfinished array element.
+  let held = "";
+  let heldSince = 0;
+  let depth = 0;
+  for (const text of lines) {
+    line += 1;
+    if (text.trim() === "") continue;
+    if (isArray === undefined && isInTable(text))
+      return yield* rowsOf([text, ...bounded(lines, options)], line, options);
+    const isFirst = isArray === undefined;
+    isArray ??= /^\s*\[/.test(text) && depthOf(text) > 0;
+    if (!isArray) {
+      yield { line, ...parsed(text, line, options) };
+      continue;
+    }
+    if (held === "") heldSince = line;
+    held += `${isFirst ? text.replace("[", "") : text}\n`;
+    depth += depthOf(text);
+    if (held.length > limits.decisionFileBytesMax) throw tooLong(options.name);
+    // Depth 1 is the array itself. A comma may come at either end of a line.
+    if (depth > 1) continue;
+    const elements = held
+      .trim()
+      .replace(depth < 1 ? /,?\s*\]$/ : /,$/, "")
+      .replace(/^,/, "");
+    const { value } = parsed(`[${elements}]`, heldSince, options);
+    for (const element of value as readonly Json[]) yield { line: heldSince, value: element };
+    held = "";
+  }
+  if (depth === 0) return;
+  if (held !== "") parsed(held, heldSince, options);
+  throw options.fail(line, "is the last, and the array does not end there", "The file may be cut off.");
+}
+
+/** Language models put a Markdown fence around what they write. It counts as a blank line. */
+function* withoutFences(lines: Iterable<string>): Generator<string, void, undefined> {
+  let isFenced: boolean | undefined;
+  for (const text of lines) {
+    if (text.trim() !== "") isFenced ??= text.startsWith("```");
+    yield isFenced === true && /^```\w*\s*$/.test(text) ? "" : text;
+  }
+}
+
+/** Whether a file with this first line is a table: the line is not JSON, and does not look like broken JSON. */
+function isInTable(first: string): boolean {
+  if (/^\s*(?:[[{#]|\/[/*])/.test(first)) return false;
+  try {
+    // JSON would take tabs between cells for whitespace.
+    JSON.parse(first.replaceAll("\t", ";").replace(/,\s*$/, ""));
+    return false;
+  } catch {
+    return true;
+  }
+}
+
+function parsed(text: string, line: number, { fail }: RecordOptions): GivenValue {
+  try {
+    return valueFromJson(text);
+  } catch (error) {
+    if (error instanceof QuorateError)
+      throw fail(line, `can't be kept: ${withoutStop(error.message)}`, error.hint);
+    const fault = faultIn(text);
+    const at = line + newlinesIn(text.slice(0, fault?.at ?? 0));
+    throw fail(
+      at,
+      `is not JSON${faultWords(fault)}`,
+      "Write one JSON value a line, or a table with a header. With --text, each line is a text.",
+    );
+  }
+}
+
+/** How many brackets are open at the end of a line. */
+function depthOf(text: string): number {
+  const bare = text.replaceAll(stringOrNumber, "");
+  return bare.replaceAll(/[^[{]/g, "").length - bare.replaceAll(/[^\]}]/g, "").length;
+}
+
+function* rowsOf(lines: readonly string[], firstLine: number, options: RecordOptions): FileRecords {
+  const { fail, isHeader = (cells) => cells.filter((cell) => cell.trim() !== "").length > 1 } = options;
+  // Skip a title: it would keep Papa from detecting the delimiter.
+  const top = lines.findIndex((line) => /[,;|\t]/.test(line));
+  if (top < 0) parsed(lines[0]!, firstLine, options);
+  const text = lines.slice(top).join("\n");
+  const { delimiter } = Papa.parse(text, { preview: 1, skipEmptyLines: "greedy" }).meta;
+  let next = firstLine + top;
+  let header: readonly string[] | undefined;
+  /** If the header has a space after each delimiter, leading spaces in the rows are trimmed, too. */
+  let isSpaced = false;
+  // Keep blank lines, so that line numbers stay right.
+  for (const cells of Papa.parse<string[]>(text, { delimiter, newline: "\n" }).data) {
+    const line = next;
+    next += 1 + newlinesIn(cells.join(""));
+    if (cells.every((cell) => cell.trim() === "")) continue;
+    if (header !== undefined) {
+      const bare = isSpaced ? cells.map((cell) => cell.trimStart()) : cells;
+      yield { line, cells: cellsBelow(header, bare, line, options) };
+    } else if (isHeader(cells)) {
+      header = cells.map((name) => name.trim());
+      isSpaced = cells.slice(1).every((name) => name.startsWith(" "));
+    }
+  }
+  if (header === undefined) throw fail(firstLine, "is not JSON, and no header of a table follows", tableHint);
+}
+
+const tableHint = "Give the columns names in a first row, like: id,value";
+
+function cellsBelow(
+  header: readonly string[],
+  cells: readonly string[],
+  line: number,
+  { fail }: RecordOptions,
+): Readonly<Record<string, string>> {
+  const extra = cells.find((cell, at) => cell.trim() !== "" && (header[at] ?? "") === "");
+  if (extra !== undefined)
+    throw fail(
+      line,
+      `has a cell without a name above it: ${shownText(extra)}`,
+      `The columns are named by: ${shownText(header.join(", "))}. Name all of them there; if that is a title, remove it.`,
+    );
+  if (cells.length === 1) throw fail(line, "has a single cell", "Remove what is not part of the table.");
+  const named = header.flatMap((name, at) => (name === "" ? [] : [[name, cells[at] ?? ""] as const]));
+  return Object.fromEntries(named);
+}
+
+function newlinesIn(text: string): number {
+  return text.split("\n").length - 1;
+}
+
+/** A table is held as a whole, so it has a limit. */
+function* bounded(lines: Iterable<string>, { name }: RecordOptions): Generator<string, void, undefined> {
+  let size = 0;
+  for (const text of lines) {
+    size += text.length;
+    if (size > limits.decisionFileBytesMax) throw tooLong(name);
+    yield text;
+  }
+}

@@ -1,0 +1,86 @@
+/** `quorate queue import`: tasks from a list in Markdown, or from GitHub issues. */
+import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { promisify } from "node:util";
+import type { Command } from "commander";
+
+import { openLog } from "../connection.ts";
+import type { CommandContext } from "../context.ts";
+import { refusal, usageFailure } from "../failure.ts";
+import { type ConnectionOptions, newCommand, withConnection } from "../options.ts";
+import { counted } from "../../platform/numbers.ts";
+import { taskRequestId } from "../../coding/task-id.ts";
+import { listItems } from "./markdown-tasks.ts";
+import { textsOf } from "../input/text-lines.ts";
+
+interface ImportOptions extends ConnectionOptions {
+  readonly github?: string | true;
+}
+
+const issuesMax = 1000;
+
+export function importCommand(context: CommandContext): Command {
+  const command = newCommand(
+    "import",
+    "add a task for each open item of a list in Markdown, or each open GitHub issue",
+    ["quorate queue import tasks plan.md", "quorate queue import tasks --github label:ready"],
+  )
+    .argument("<queue>", "its name")
+    .argument("[file]", "a file in Markdown")
+    .option("--github [search]", `the issues that gh finds in this repository, ${issuesMax} at most`);
+  return context.act(
+    withConnection(command),
+    async (queue: string, file: string | undefined, options: ImportOptions) => {
+      const { github } = options;
+      if ((file === undefined) === (github === undefined))
+        throw usageFailure("Give a file or --github.", "See quorate queue import --help.");
+      const tasks =
+        file === undefined
+          ? await issues(github!, context.interrupts)
+          : listItems([...textsOf([readFileSync(file)], file)].join(""));
+      await using group = await openLog(options, context);
+      const ids: number[] = [];
+      for (const task of new Set(tasks)) {
+        const requestId = taskRequestId(queue, task);
+        // oxlint-disable-next-line no-await-in-loop -- in their order
+        ids.push(await group.log.state.queues.enqueue(queue, task, { ...group.call, requestId }));
+      }
+      const none =
+        file === undefined
+          ? "There is no such open issue."
+          : `${file} has no open item, like "- [ ] rename login".`;
+      context.result({ ids }, [
+        ids.length === 0
+          ? none
+          : `${counted(ids.length, "task")} in ${queue}; none that was added lately is added again.`,
+      ]);
+    },
+  );
+}
+
+async function issues(search: string | true, signal: AbortSignal): Promise<readonly string[]> {
+  const args = [
+    "issue",
+    "list",
+    "--json",
+    "number,title,url",
+    "--limit",
+    String(issuesMax),
+    ...(search === true ? [] : [`--search=${search}`]),
+  ];
+  const { stdout } = await promisify(execFile)("gh", args, { signal }).catch(
+    (error: NodeJS.ErrnoException & { stderr?: string }) => {
+      if (error.code === "ENOENT")
+        throw refusal(
+          "NO_SUCH_PROGRAM",
+          "--github needs the program gh.",
+          "Install it, and run: gh auth login",
+        );
+      throw refusal("BAD_VALUE", "gh could not list the issues.", error.stderr?.trim() ?? "");
+    },
+  );
+  const found = JSON.parse(stdout) as readonly { number: number; title: string; url: string }[];
+  return found
+    .toSorted((one, other) => one.number - other.number)
+    .map(({ title, url }) => `${title} (${url})`);
+}

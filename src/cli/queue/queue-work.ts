@@ -1,0 +1,115 @@
+import type { Command } from "commander";
+
+import type { Task } from "../../faces/queues/held-task.ts";
+import { runChild } from "../child.ts";
+import { useGroup } from "../connection.ts";
+import type { CommandContext } from "../context.ts";
+import { type CommandFailure, refusal, exitCodes } from "../failure.ts";
+import { type NamedOptions, newCommand, timeOption, withName } from "../options.ts";
+import { shownText, textFromValue } from "../input/values.ts";
+
+interface WorkOptions extends NamedOptions {
+  readonly once?: boolean;
+  readonly wait: number;
+  readonly ttl: number;
+}
+
+/** Operating systems limit the size of a variable; the command can also read the task from its input. */
+const variableBytesMax = 64 * 1024;
+
+export function queueWorkCommand(context: CommandContext): Command {
+  const command = newCommand("work", "run a command for each task, one after the other, until Ctrl-C", [
+    "quorate queue work mail -- ./send.sh",
+    "quorate queue work mail --once -- sh -c 'jq .to'",
+    "quorate queue work orders -- sh -c 'curl -H \"Fencing-Token: $QUORATE_TOKEN\" -d @- …'",
+  ])
+    .usage("[options] <queue> -- <command...>")
+    .argument("<queue>", "its name")
+    .argument("<command...>", "what to run; exit code 0 acknowledges the task")
+    .option("--once", "do one task; ends with the command's exit code, or with 1 if there is no task")
+    .addOption(timeOption("--wait <time>", "with --once: how long to wait for a task", "1ms", "not at all"))
+    .addOption(
+      timeOption("--ttl <time>", "others get the task if this process is not heard from for so long", "30s"),
+    )
+    .addHelpText(
+      "after",
+      `
+The command gets the task on standard input, and in QUORATE_TASK unless it is very large; also QUORATE_TASK_ID, QUORATE_ATTEMPT
+and QUORATE_TOKEN. With an exit code other than 0 the task is tried again, here or by another worker: after one second, then
+two, and so on. After its last attempt it is a dead letter: quorate queue dead.
+Ctrl-C and SIGTERM end the command, too. The task then goes back into the queue, which is no failed attempt.
+If this process dies, another worker repeats the task. So let whatever the command changes refuse a lower token than it has
+seen, or make sure that doing it twice does no harm. To do several tasks at a time, start several workers.`,
+    );
+  return useGroup(
+    context,
+    withName(command),
+    async ({ log }, queue: string, program: readonly string[], options: WorkOptions) => {
+      const { queues } = log.state;
+      const { ttl: ttlMs, wait: timeoutMs, timeout: answerTimeoutMs } = options;
+      const endedWith = (exitCode: number): string => `${program[0] ?? ""} ended with exit code ${exitCode}`;
+      const run = async (task: Task): Promise<number> => {
+        const exitCode = await runFor(task, program, ttlMs);
+        const { id, attempt } = task;
+        const { err, out } = context.printers;
+        if (context.json) out.line(JSON.stringify({ queue, id, attempt, exitCode }));
+        else if (exitCode !== exitCodes.ok && context.interrupts.aborted)
+          err.line(`task ${id} goes back into ${shownText(queue)}: its command was interrupted`);
+        else if (exitCode !== exitCodes.ok)
+          err.line(`${err.paint("red", "✖")} task ${id}, attempt ${attempt}: ${endedWith(exitCode)}`);
+        if (task.signal.aborted && !context.interrupts.aborted)
+          err.line(`task ${id} expired while its command ran: another worker may do it again`);
+        return exitCode;
+      };
+      if (options.once !== true) {
+        const failed = new AbortController();
+        const runOrThrow = async (task: Task): Promise<void> => {
+          const exitCode = await run(task).catch((error: unknown) => {
+            // The program can't be started, so other tasks would fail as well.
+            failed.abort(error);
+            throw error;
+          });
+          if (exitCode !== exitCodes.ok) throw new Error(endedWith(exitCode));
+        };
+        const signal = AbortSignal.any([context.interrupts, failed.signal]);
+        // `run` has already printed the failure.
+        await queues.work(queue, runOrThrow, { ttlMs, signal, onError: () => {} });
+        failed.signal.throwIfAborted();
+        return exitCodes.ok;
+      }
+      const claim = { ttlMs, timeoutMs, answerTimeoutMs, signal: context.interrupts };
+      const task = await queues.claim(queue, claim);
+      if (task === undefined) throw noTask(queue);
+      const exitCode = await run(task);
+      if (exitCode === exitCodes.ok) await task.acknowledge();
+      // After an interruption, closing the connection returns the task without using up an attempt.
+      else if (!context.interrupts.aborted) await task.giveBack({ reason: endedWith(exitCode) });
+      return exitCode;
+    },
+  );
+}
+
+async function runFor(
+  { id, value, attempt, token, signal }: Task,
+  command: readonly string[],
+  ttlMs: number,
+): Promise<number> {
+  const text = textFromValue(value);
+  const isVariable = Buffer.byteLength(text) <= variableBytesMax && !text.includes("\0");
+  return runChild({
+    command,
+    environment: {
+      ...(isVariable && { QUORATE_TASK: text }),
+      QUORATE_TASK_ID: String(id),
+      QUORATE_ATTEMPT: String(attempt),
+      QUORATE_TOKEN: String(token),
+    },
+    input: text,
+    // The signal aborts when a tenth of the TTL is left; the command gets half of that to exit cleanly.
+    until: { signal, graceMs: ttlMs / 20 },
+  });
+}
+
+export function noTask(queue: string): CommandFailure {
+  return refusal("NO_TASK", `There is no task in ${shownText(queue)}.`, "Use --wait to wait for one.");
+}

@@ -1,0 +1,36 @@
+/** A person at the terminal as a voter. */
+import { askLine } from "../../platform/ask-line.ts";
+import type { Voter } from "../votes/panel.ts";
+
+export interface TerminalQuestion {
+  readonly question: string;
+  readonly choices: readonly string[];
+  /** The valid range, for a question without choices. */
+  readonly range?: string | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** A voter for a panel: shows the question and its choices on stderr, and reads lines from stdin until one is a valid choice. */
+export const askPerson: Voter = async ({ question, choices, signal }) => {
+  if (!process.stdin.isTTY) throw new Error("nobody can be asked, because stdin is no terminal");
+  for (;;) {
+    const words = await askInTerminal({ question, choices, signal });
+    if (words === undefined) throw new Error("nobody answered");
+    const [choice = ""] = words;
+    if (words.length === 1 && choices.includes(choice)) return choice;
+  }
+};
+
+/** The words of the answer, with the numbers of choices replaced by their names. Undefined if nobody answers. */
+export async function askInTerminal(asked: TerminalQuestion): Promise<readonly string[] | undefined> {
+  const { question, choices, range = "", signal } = asked;
+  const lines = [question, ...choices.map((choice, at) => `  ${at + 1}  ${choice}`)];
+  // Control characters in a question could change what the terminal shows.
+  process.stderr.write(lines.map((line) => `${line.replaceAll(/\p{Cc}/gu, " ")}\n`).join(""));
+  const answer = await askLine(`Your vote${range}: `, signal);
+  if (answer === undefined) return undefined;
+  const whole = answer.trim();
+  if (choices.includes(whole)) return [whole];
+  const words = whole.split(/\s+/).filter((word) => word !== "");
+  return words.map((word) => (choices.includes(word) ? word : (choices[Number(word) - 1] ?? word)));
+}

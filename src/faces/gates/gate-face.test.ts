@@ -1,0 +1,271 @@
+/**
+ * Goal: an action behind a gate runs at most once, and its caller gets a truthful result. Method: real handles and
+ * state in simulated time; the client that runs the action is paused or cut off at each step.
+ */
+import { describe, expect, it } from "vitest";
+import { assert } from "../../core/assert.ts";
+import { QuorateError } from "../../core/errors.ts";
+import { gateFace, type GateFace } from "./gate-face.ts";
+import { NothingDone } from "./gate-hold.ts";
+import { gateParts, TableMachine } from "../../state/index.ts";
+import { type Participant, SmallWorld } from "../test-world.ts";
+
+interface Asker extends Participant {
+  readonly gates: GateFace;
+}
+
+function world() {
+  const small = new SmallWorld({ gates: new TableMachine(gateParts) });
+  const join = (name: string): Asker => {
+    const participant = small.join(name);
+    return Object.assign(participant, { gates: gateFace(participant.client, "gates") });
+  };
+  const during = small.during.bind(small);
+  const done: string[] = [];
+  /** An action that takes this long by its client's clock. */
+  const action = (asker: Asker, ms: number) => async (): Promise<string> => {
+    done.push(asker.client.proposer);
+    await new Promise<void>((resolve) => asker.clock.after(ms, resolve));
+    return `by ${asker.client.proposer}`;
+  };
+  return { small, join, during, done, action };
+}
+
+describe("an action behind a gate", () => {
+  it("S21: is run by one client, and the others wait for its receipt", async () => {
+    const { join, during, done, action } = world();
+    const askers = ["ann", "bob", "cyd"].map(join);
+    const calls = askers.map((asker) => asker.gates.once("refund:17", { cents: 5 }, action(asker, 3000)));
+    const outcomes = await during(4000, Promise.all(calls));
+    expect(done).toEqual(["ann"]);
+    expect(outcomes.map(({ kind }) => kind)).toEqual(["ran", "alreadyRan", "alreadyRan"]);
+    for (const outcome of outcomes) expect(outcome).toMatchObject({ receipt: "by ann", by: "ann" });
+  });
+
+  it("S22: runs only with its first arguments, whatever the order of their keys", async () => {
+    const { join, during, action } = world();
+    const ann = join("ann");
+    const once = (args: { cents: number; to: string }) => ann.gates.once("refund:17", args, action(ann, 1));
+    expect(await during(100, once({ cents: 5, to: "bob" }))).toMatchObject({ kind: "ran" });
+    expect(await during(100, once({ to: "bob", cents: 5 }))).toMatchObject({ kind: "alreadyRan" });
+    expect(await during(100, once({ to: "bob", cents: 6 }))).toMatchObject({ kind: "argumentsDiffer" });
+  });
+
+  it("S23: is in doubt for others while the client that runs it is paused, and done once that client is back", async () => {
+    const { small, join, during, done, action } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    const first = ann.gates.once("refund:17", {}, action(ann, 100));
+    await small.pass(50);
+    ann.isStopped = true;
+    const second = await during(
+      15_000,
+      bob.gates.once("refund:17", {}, action(bob, 1), { timeoutMs: 15_000 }),
+    );
+    expect(second).toMatchObject({ kind: "inDoubt", by: "ann" });
+    ann.isStopped = false;
+    expect(await during(1000, first)).toMatchObject({ kind: "ran" });
+    expect(await during(100, bob.gates.once("refund:17", {}, action(bob, 1)))).toMatchObject({
+      kind: "alreadyRan",
+    });
+    expect(done).toEqual(["ann"]);
+  });
+
+  it("S23: is not in doubt while it runs longer than its ttl", async () => {
+    const { small, join, during } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    let isLost: boolean | undefined;
+    const waits = bob.gates.once(
+      "release",
+      "v43",
+      async (_, lease) => {
+        await new Promise<void>((resolve) => bob.clock.after(30_000, resolve));
+        isLost = lease.signal.aborted;
+      },
+      { approvers: ["ann"], timeoutMs: 120_000 },
+    );
+    await small.pass(60_000);
+    expect(await during(100, ann.gates.approve("release", "v43"))).toBe(true);
+    await small.pass(25_000);
+    expect(await during(100, ann.gates.get("release"))).toMatchObject({ kind: "running", by: "bob" });
+    await small.pass(10_000);
+    expect(await waits).toMatchObject({ kind: "ran" });
+    expect(isLost).toBe(false);
+  });
+
+  it("S21: does not start if the answer that allows it came too late", async () => {
+    const { small, join, during } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    const ran: string[] = [];
+    await during(100, ann.gates.forget("another"));
+    const late = ann.gates.once("refund:17", 42, () => void ran.push("ann"), { timeoutMs: 120_000 });
+    // Its request has arrived, but it gets the answer only after a person has settled the gate and another client has
+    // run the action.
+    await small.pass(0);
+    ann.clock.tick();
+    ann.isStopped = true;
+    await small.pass(11_000);
+    const doubt = await during(100, bob.gates.get("refund:17"));
+    assert(doubt?.kind === "inDoubt", "the gate is in doubt");
+    expect(await during(100, bob.gates.resolve("refund:17", doubt.token, "notRun"))).toBe(true);
+    await during(
+      100,
+      bob.gates.once("refund:17", 42, () => void ran.push("bob")),
+    );
+    ann.isStopped = false;
+    await small.pass(100);
+    expect(await late).toMatchObject({ kind: "alreadyRan", by: "bob" });
+    expect(ran).toEqual(["bob"]);
+  });
+
+  it("is free at once if the client that was entering leaves", async () => {
+    const { small, join, during } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    const change = new AbortController();
+    const leaves = ann.gates.once("refund:17", 42, () => "paid", { signal: change.signal });
+    const left = leaves.catch(async () => ann.client.closeGracefully());
+    await small.pass(0);
+    change.abort();
+    await during(100, left);
+    expect(
+      await during(
+        100,
+        bob.gates.once("refund:17", 42, () => "paid"),
+      ),
+    ).toMatchObject({ kind: "ran" });
+  });
+
+  it("is in doubt after an error, but not after NothingDone", async () => {
+    const { join, during, action } = world();
+    const ann = join("ann");
+    const failing = (error: Error) => ann.gates.once("refund:17", {}, async () => Promise.reject(error));
+    await expect(during(100, failing(new NothingDone("the card was refused")))).rejects.toThrow(
+      "the card was refused",
+    );
+    expect(await during(100, ann.gates.get("refund:17"))).toBeUndefined();
+    await expect(during(100, failing(new Error("the line broke")))).rejects.toThrow("the line broke");
+    const gate = await during(100, ann.gates.get("refund:17"));
+    assert(gate?.kind === "inDoubt", "it failed in the middle");
+    expect(gate.because).toBe("the line broke");
+    expect(await during(100, ann.gates.resolve("refund:17", gate.token - 1, "notRun"))).toBe(false);
+    expect(await during(100, ann.gates.resolve("refund:17", gate.token, "notRun"))).toBe(true);
+    expect(await during(100, ann.gates.once("refund:17", {}, action(ann, 1)))).toMatchObject({ kind: "ran" });
+  });
+
+  it("pitfall 27: never reports notDone once the action has begun, whatever it rejects with", async () => {
+    const { small, join, during } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    const paid: string[] = [];
+    // Rejects with the signal's reason, as `fetch` does.
+    const cutOff = ann.gates.once("refund:17", {}, async (_, { signal }) => {
+      paid.push("17");
+      await new Promise((_resolve, reject) => {
+        signal.addEventListener("abort", () => reject(signal.reason as Error));
+      });
+    });
+    const lost = cutOff.catch((error: unknown) => error);
+    await small.pass(100);
+    ann.connection.cut();
+    await small.pass(60_000);
+    expect(paid).toEqual(["17"]);
+    expect(await lost).toMatchObject({ code: "LEASE_LOST", outcome: "unknown" });
+
+    // Only its last step certainly did nothing.
+    const noRoom = new QuorateError("OVERLOADED", "No room.", {
+      outcome: "notDone",
+      hint: "Nothing happened.",
+    });
+    const half = bob.gates.once("refund:18", {}, async () => {
+      paid.push("18");
+      throw noRoom;
+    });
+    await expect(during(100, half)).rejects.toMatchObject({
+      code: "OVERLOADED",
+      message: "No room.",
+      outcome: "unknown",
+      hint: /gates\.resolve/,
+      cause: noRoom,
+    });
+  });
+
+  it("is in doubt if its receipt is not JSON, since the action has run", async () => {
+    const { join, during } = world();
+    const ann = join("ann");
+    const call = ann.gates.once("refund:17", {}, async () => new Date(0) as unknown as string);
+    await expect(during(100, call)).rejects.toMatchObject({ code: "BAD_VALUE", outcome: "unknown" });
+    expect(await during(100, ann.gates.get("refund:17"))).toMatchObject({ kind: "inDoubt" });
+  });
+
+  it("is in doubt at once if its receipt is too large, so that others need not wait", async () => {
+    const { join, during } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    const call = ann.gates.once("report", {}, () => "x".repeat(2_000_000));
+    await expect(during(100, call)).rejects.toMatchObject({ code: "TOO_LARGE", outcome: "unknown" });
+    expect(
+      await during(
+        100,
+        bob.gates.once("report", {}, () => "again"),
+      ),
+    ).toMatchObject({ kind: "inDoubt" });
+  });
+
+  it("refuses other approvers than those of the first call", async () => {
+    const { small, join, during } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    const first = ann.gates.once("release", 43, () => "out", { approvers: ["bob"] });
+    await small.pass(100);
+    const other = bob.gates.once("release", 43, () => "out", { approvers: ["cyd"] });
+    await expect(during(100, other)).rejects.toMatchObject({ code: "BAD_OPTION", message: /1 of bob/ });
+    await during(100, bob.gates.approve("release", 43));
+    expect(await during(100, first)).toMatchObject({ kind: "ran" });
+  });
+
+  it("stores its receipt even if the group is unreachable for 30 seconds when it ends", async () => {
+    const { small, join, during, action } = world();
+    const ann = join("ann");
+    const call = ann.gates.once("refund:17", {}, action(ann, 1000));
+    await small.pass(100);
+    ann.connection.cut();
+    await small.pass(30_000);
+    ann.connection.mend();
+    expect(await during(5000, call)).toMatchObject({ kind: "ran", receipt: "by ann" });
+  });
+
+  it("waits for its approvers, and they approve exactly the arguments that they saw", async () => {
+    const { small, join, during, done, action } = world();
+    const [ann, eve] = [join("ann"), join("eve")];
+    const ask = (timeoutMs: number) =>
+      ann.gates.once("release", { version: 43 }, action(ann, 1), {
+        approvers: ["eve", "fay"],
+        needed: 1,
+        timeoutMs,
+      });
+    const late = await during(
+      2000,
+      ask(1000).catch((error: unknown) => error),
+    );
+    expect(late).toMatchObject({
+      code: "TIMEOUT",
+      outcome: "notDone",
+      message: /1 more to approve, of eve, fay/,
+    });
+    const call = ask(10_000);
+    await small.pass(100);
+    await expect(during(100, eve.gates.approve("release", { version: 44 }))).rejects.toMatchObject({
+      code: "BAD_OPTION",
+    });
+    expect(done).toEqual([]);
+    expect(await during(100, eve.gates.approve("release", { version: 43 }))).toBe(true);
+    expect(await during(100, call)).toMatchObject({ kind: "ran" });
+  });
+
+  it("is listed, and can be forgotten", async () => {
+    const { join, during, action } = world();
+    const ann = join("ann");
+    await during(100, ann.gates.once("refund:17", {}, action(ann, 1)));
+    const [gate] = await during(100, ann.gates.list());
+    assert(gate !== undefined, "there is one");
+    expect(gate).toMatchObject({ name: "refund:17", kind: "ran", by: "ann", receipt: "by ann" });
+    expect(await during(100, ann.gates.forget("refund:17"))).toBe(true);
+    expect(await during(100, ann.gates.list())).toEqual([]);
+  });
+});

@@ -1,0 +1,252 @@
+/** The handle of leases: locks, semaphores and leader election. */
+import { badOption, shown } from "../../core/arguments.ts";
+import { unreachable } from "../../core/assert.ts";
+import { notDone, QuorateError } from "../../core/errors.ts";
+import { limits } from "../../core/limits.ts";
+import {
+  type AcquireAnswer,
+  type LeaseNews,
+  type LeaseState,
+  leaseTopic,
+  type ReleaseAnswer,
+} from "../../state/index.ts";
+import { rejection } from "../call.ts";
+import { Claim, claimChecks, silenceMsMax } from "../claim.ts";
+import type { GroupClient } from "../group-client.ts";
+import { HeldLease, type Lease } from "./held-lease.ts";
+import {
+  checkCall,
+  checker,
+  checkFrom,
+  checkToken,
+  checkRead,
+  checkWhole,
+  type Call,
+  type Checks,
+  type WatchOptions,
+  type ReadCall,
+} from "../options.ts";
+import { type IndexedAnswer, TableClient } from "../table-client.ts";
+import { LeaseLine } from "./lease-line.ts";
+
+/**
+ * Options of `acquire` and `tryAcquire`. There is no `requestId`: two calls with the same id would both hold the lease.
+ */
+export interface LeaseOptions extends Omit<Call, "requestId"> {
+  /**
+   * The lease expires this long after its last renewal, in milliseconds. It is renewed automatically. Default
+   * 10,000.
+   */
+  readonly ttlMs?: number | undefined;
+  /**
+   * How many clients may hold the lease at the same time: above 1 it is a semaphore. All clients must give the same
+   * number. Default 1.
+   */
+  readonly places?: number | undefined;
+}
+
+/** The lease is held by another client. */
+export interface BusyLease {
+  readonly kind: "busy";
+  readonly holder: string;
+  /** When the lease expires unless it is renewed, in milliseconds since 1970. */
+  readonly untilMs: number;
+  /** Time until then, in milliseconds. */
+  readonly remainingMs: number;
+}
+
+/** Leases by name, made by `leases()`. */
+export interface LeaseFace {
+  /**
+   * Waits in line until it holds the lease. Without `timeoutMs` it waits as long as needed, but rejects if no agent
+   * answers for a minute. With `timeoutMs` it rejects with `TIMEOUT` after that time, and has then left the line.
+   */
+  acquire(name: string, options?: LeaseOptions): Promise<Lease>;
+  /** Takes the lease if it is free. Does not wait for other holders. */
+  tryAcquire(
+    name: string,
+    options?: LeaseOptions,
+  ): Promise<{ readonly kind: "held"; readonly lease: Lease } | BusyLease>;
+  /** The lease's holders, and how many clients wait for it. */
+  get(name: string, call?: ReadCall): Promise<LeaseState>;
+  /** All leases that are held or waited for, sorted by name. */
+  list(call?: ReadCall): Promise<readonly LeaseState[]>;
+  /**
+   * Takes the lease from its holder before it expires. Use it for a holder that is known to be gone. Resolves to false
+   * if no client holds the lease with this token any more.
+   */
+  evict(name: string, token: number, call?: Call): Promise<boolean>;
+  /**
+   * Yields an item whenever a client gets or loses the lease. An expired lease is noticed only when another client asks
+   * for it, so a dead holder is reported when its successor comes.
+   */
+  watch(name: string, options?: WatchOptions): AsyncIterable<LeaseNews & { readonly index: number }>;
+}
+
+/** The group drops a waiting client from the line if it hears nothing from it for this long. */
+const waitMsMax = 10_000;
+/**
+ * The lower bound of that timeout. Short leases use less than `waitMsMax`: if a client dies in line, the lease is
+ * blocked for that long when its turn comes.
+ */
+const waitMsMin = 3000;
+
+const checkLeaseOptions = checker("a lease", "{ ttlMs: 10_000, timeoutMs: 30_000 }", {
+  ...claimChecks,
+  places: (places = 1) => checkWhole("places", places, 1, limits.leasePlacesMax),
+} satisfies Checks<LeaseOptions>);
+
+type Reply = { readonly kind: "held"; readonly lease: Lease } | BusyLease | InLine;
+type InLine = Omit<BusyLease, "kind"> & {
+  readonly kind: "waiting";
+  readonly index: number;
+  readonly askedAtMs: number;
+};
+
+export function leaseFace(client: GroupClient, machine: string): LeaseFace {
+  const table = new TableClient(client, machine, { of: "lease", endOf });
+  const lines = new Map<string, LeaseLine>();
+  return {
+    acquire: (name, options) => {
+      // Not `async`, which would add a promise and three ticks to each lock.
+      try {
+        return new Acquisition(table, name, options).wait(lines);
+      } catch (error) {
+        return rejection(error);
+      }
+    },
+    tryAcquire: async (name, options) => new Acquisition(table, name, options).try(),
+    get: async (name, call) => (await table.get(name, checkRead(call))) as LeaseState,
+    list: async (call) => table.list(checkRead(call)),
+    evict: async (name, token, call) => {
+      const details = { token: checkToken(token) };
+      const { kind } = await table.change<ReleaseAnswer>("evict", name, details, checkCall(call));
+      return kind === "released";
+    },
+    watch: (name, options) => table.news(leaseTopic(table.named(name)), checkFrom("watch", options)),
+  };
+}
+
+export function tooManyLeases(): QuorateError {
+  return notDone(
+    "OVERLOADED",
+    `At most ${limits.leasesMax} leases can be held, and ${limits.leaseWaitersMax} callers can wait for one.`,
+    "Release some, or try again later.",
+  );
+}
+
+type AcquireResult = IndexedAnswer<AcquireAnswer> & { readonly askedAtMs: number };
+
+/** One call of `acquire` or `tryAcquire`, until the lease is granted or the caller stops waiting. */
+class Acquisition {
+  readonly #table: TableClient;
+  readonly #claim: Claim;
+  readonly #places: number;
+  /** How long the group keeps its place in line without hearing from it. */
+  readonly #waitMs: number;
+
+  /** Throws `BAD_OPTION`. */
+  constructor(table: TableClient, name: string, options: LeaseOptions | undefined) {
+    const checked = checkLeaseOptions(options);
+    this.#table = table;
+    this.#claim = new Claim(table, name, checked);
+    this.#places = checked.places;
+    this.#waitMs = Math.min(waitMsMax, Math.max(waitMsMin, checked.ttlMs));
+  }
+
+  /** `lines`: this client's waiting callers, by lease name. */
+  wait(lines: Map<string, LeaseLine>): Promise<Lease> {
+    this.#claim.answerTimeoutMs = silenceMsMax;
+    return this.#claim.releaseUnlessAnswered(() => this.#wait(lines));
+  }
+
+  async #wait(lines: Map<string, LeaseLine>): Promise<Lease> {
+    const claim = this.#claim;
+    let busy: InLine | undefined;
+    let line: LeaseLine | undefined;
+    try {
+      for (;;) {
+        const reply = this.#replyIn(await this.#ask(this.#waitMs));
+        if (reply?.kind === "held") return reply.lease;
+        if (reply?.kind !== "waiting") continue;
+        busy = reply;
+        line = lines.get(claim.name) ?? new LeaseLine(this.#table, claim.name);
+        lines.set(claim.name, line);
+        const lease = await this.#waitIn(line, reply);
+        if (lease !== undefined) return lease;
+      }
+    } catch (error) {
+      throw busy !== undefined && claim.leftMs === 0 ? stillBusy(claim.name, busy) : error;
+    } finally {
+      line?.leave(claim);
+      if (line?.isEmpty === true) lines.delete(claim.name);
+    }
+  }
+
+  async try(): ReturnType<LeaseFace["tryAcquire"]> {
+    const reply = await this.#claim.releaseUnlessAnswered(async () => {
+      for (;;) {
+        const found = this.#replyIn(await this.#ask(0));
+        if (found !== undefined) return found;
+      }
+    });
+    if (reply.kind === "held") return reply;
+    const { holder, untilMs, remainingMs } = reply;
+    return { kind: "busy", holder, untilMs, remainingMs };
+  }
+
+  #ask(waitMs: number): Promise<AcquireResult> {
+    return this.#claim.ask("acquire", { ttlMs: this.#claim.ttlMs, places: this.#places, waitMs });
+  }
+
+  /** Undefined: the answer took so long that the lease may have expired. Throws for every answer but `held`, `busy` and `waiting`. */
+  #replyIn({ answer, index, askedAtMs }: AcquireResult): Reply | undefined {
+    const claim = this.#claim;
+    const places = this.#places;
+    switch (answer.kind) {
+      case "held": {
+        const { token, place } = answer;
+        const lease = new HeldLease(claim, places, { token, place, index, askedAtMs });
+        return lease.isOver ? undefined : { kind: "held", lease };
+      }
+      case "busy":
+        return answer;
+      case "waiting":
+        return { index, askedAtMs, ...answer };
+      case "crowded":
+        throw tooManyLeases();
+      case "otherPlaces":
+        throw badOption(
+          `The lease ${shown(claim.name)} has places for ${answer.places}, not for ${places}.`,
+          "While the lease is held, all clients must give the same `places`.",
+        );
+      default:
+        return unreachable(answer);
+    }
+  }
+
+  /**
+   * Waits until the lease is granted, its holder expires, or we must ask again to keep our place in line. The notification of a
+   * grant is enough: we then hold the lease for `waitMs`, counted from our last request.
+   */
+  async #waitIn(line: LeaseLine, waiting: InLine): Promise<Lease | undefined> {
+    const claim = this.#claim;
+    const waitMs = this.#waitMs;
+    const news = await line.wait(claim, waiting, waitMs / 3);
+    if (news === undefined) return undefined;
+    const { index, askedAtMs } = waiting;
+    const { token, place } = news;
+    const lease = new HeldLease(claim, this.#places, { token, place, index, askedAtMs, firstTtlMs: waitMs });
+    return lease.isOver ? undefined : lease;
+  }
+}
+
+function endOf({ holders }: LeaseState): number {
+  return Math.min(...holders.map(({ untilMs }) => untilMs));
+}
+
+function stillBusy(name: string, { holder, remainingMs }: InLine): QuorateError {
+  const message = `The lease ${shown(name)} is still held by ${holder}.`;
+  const hint = `Its time is over in ${Math.ceil(remainingMs / 1000)} s unless it is renewed: wait longer with timeoutMs, or try again.`;
+  return new QuorateError("TIMEOUT", message, { outcome: "notDone", hint });
+}

@@ -1,0 +1,195 @@
+/** Runs the tasks of a queue with a number of workers, until told to stop. */
+import { badOption, shown, thrownMessage } from "../../core/arguments.ts";
+import { limits } from "../../core/limits.ts";
+import type { Json } from "../../state/index.ts";
+import { asUnknownOutcome, isTemporary } from "../call.ts";
+import { queuesAreFull } from "../../state/queues.ts";
+import type { FaceClock } from "../../platform/face-clock.ts";
+import { checkTaskTtlMs, type HeldTask, type Task } from "./held-task.ts";
+import { IdleWorkers, waitingWorkersMax } from "./idle-workers.ts";
+import { checker, checkSignal, checkWhole, type Checks } from "../options.ts";
+import { stopListeningToAbort, listenToAbort } from "../signals.ts";
+import type { OnWait } from "./task-claim.ts";
+
+/** Options of `work`. */
+export interface WorkOptions {
+  /** How many tasks run at the same time. Default 1. */
+  readonly concurrency?: number | undefined;
+  /**
+   * Stops the workers: they start no further task and wait for those that have begun. Pass the signal to `run` too if
+   * tasks should end early. A task that throws after the abort is given back, and does not count as a failed attempt.
+   */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * A task is handed out again this long after its last renewal, in milliseconds. It is renewed automatically. Default
+   * 30,000.
+   */
+  readonly ttlMs?: number | undefined;
+  /**
+   * Delay before the second attempt of a task, in milliseconds. It doubles with each further attempt. Default
+   * 1,000.
+   */
+  readonly retryMs?: number | undefined;
+  /**
+   * Called with every error that `run` throws. Default: the first error of each `work` call is reported as a process
+   * warning, so that a bug in `run` does not go unnoticed. The error's message is also kept with the task until it is
+   * done. If `onError` throws, that worker ends, and `work` rejects once the others have ended. A transient `QuorateError`,
+   * such as `TIMEOUT`, only pauses the worker.
+   */
+  readonly onError?: ((error: unknown, task: Task) => void) | undefined;
+}
+
+const retryMsDefault = 1000;
+/** Pause after an error that may be temporary. */
+const pausedMs = 1000;
+
+const checkWorkOptions = checker("work", "{ concurrency: 4, signal }", {
+  concurrency: (count, name) => checkWhole(name, count ?? 1, 1, limits.sessionUnsettledMax),
+  signal: checkSignal,
+  ttlMs: checkTaskTtlMs,
+  retryMs: (retryMs, name) => checkWhole(name, retryMs ?? retryMsDefault, 0, limits.leaseMsMax),
+  onError: checkListener,
+} satisfies Checks<WorkOptions>);
+
+/** The checked options of `work`, and what it runs. */
+export interface Work<V extends Json> {
+  readonly run: (task: Task<V>) => unknown;
+  readonly concurrency: number;
+  readonly signal: AbortSignal | undefined;
+  readonly ttlMs: number;
+  readonly retryMs: number;
+  readonly onError: ErrorListener;
+}
+
+/** Throws `BAD_OPTION`. */
+export function checkWork<V extends Json>(
+  run: (task: Task<V>) => unknown,
+  options: WorkOptions | undefined,
+): Work<V> {
+  if (typeof run === "function") return { run, ...checkWorkOptions(options) };
+  throw badOption(`The function that runs the tasks is ${shown(run)}.`, "Give a function.");
+}
+
+type ErrorListener = (error: unknown, task: Task) => void;
+
+function checkListener(onError: unknown): ErrorListener {
+  if (onError === undefined) return warnOnce();
+  if (typeof onError === "function") return onError as ErrorListener;
+  throw badOption(`onError is ${shown(onError)}.`, "Give a function that takes the error and the task.");
+}
+
+function warnOnce(): ErrorListener {
+  let isToBeTold = true;
+  return (error, task) => {
+    if (!isToBeTold) return;
+    isToBeTold = false;
+    const what = `Task ${task.id} failed at attempt ${task.attempt}: ${thrownMessage(error)}.`;
+    process.emitWarning(
+      `${what} It is tried again. Give work() an onError to hear of others.`,
+      "QuorateWarning",
+    );
+  };
+}
+
+/** The options with which a worker claims its next task. */
+export interface Want {
+  readonly ttlMs: number;
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+export type ClaimTask<V extends Json> = (want: Want, onWait: OnWait) => Promise<HeldTask<V> | undefined>;
+
+/**
+ * Resolves once the signal has aborted and all tasks that had begun are finished. Rejects if no more tasks can be
+ * claimed.
+ */
+export async function doTasks<V extends Json>(
+  work: Work<V>,
+  claim: ClaimTask<V>,
+  clock: FaceClock,
+): Promise<void> {
+  let hasBegun = false;
+  const run = (task: Task<V>): unknown => {
+    hasBegun = true;
+    return work.run(task);
+  };
+  const idle = new IdleWorkers(clock);
+  const workers = Array.from({ length: work.concurrency }, async (_, number) => {
+    if (number >= waitingWorkersMax) await idle.park();
+    // A parked worker replaces one that has ended, or ends for the same reason.
+    return doOneByOne({ ...work, run }, claim, idle, clock).finally(() => idle.wakeOne());
+  });
+  const ends = await Promise.allSettled(workers);
+  const hint = "Tasks have been done: those that were not acknowledged come back by themselves.";
+  for (const end of ends) {
+    if (end.status === "rejected") throw hasBegun ? asUnknownOutcome(end.reason, hint) : end.reason;
+  }
+}
+
+async function doOneByOne<V extends Json>(
+  work: Work<V>,
+  claim: ClaimTask<V>,
+  idle: IdleWorkers,
+  clock: FaceClock,
+): Promise<void> {
+  const { signal, ttlMs } = work;
+  let parked: Promise<void> | undefined;
+  const onWait: OnWait = (stop) =>
+    idle.waits(() => {
+      parked = idle.park();
+      stop();
+    });
+  const isOver = (): boolean => signal?.aborted === true;
+  while (!isOver()) {
+    try {
+      const task = await claim({ ttlMs, signal, timeoutMs: limits.callTimeoutMsMax }, onWait);
+      // The signal may have aborted while the claim was answered.
+      if (isOver()) await task?.decline();
+      else if (task === undefined) await parked;
+      else {
+        idle.gotTask();
+        await attempt(work, task);
+      }
+    } catch (error) {
+      if (isOver()) return;
+      // While other queues fill the table, a worker can't register at an empty one.
+      if (!isTemporary(error) && thrownMessage(error) !== queuesAreFull) throw error;
+      await pause(clock, pausedMs, signal);
+    }
+  }
+}
+
+async function attempt<V extends Json>(
+  { run, retryMs, signal, onError }: Work<V>,
+  task: HeldTask<V>,
+): Promise<void> {
+  try {
+    await run(task);
+    await task.acknowledge();
+  } catch (error) {
+    const reason = thrownMessage(error);
+    if (signal?.aborted === true) {
+      await task.handBack(reason);
+      return;
+    }
+    const delayMs = retryMs * 2 ** (task.attempt - 1);
+    await task.giveBack({ delayMs: Math.min(delayMs, limits.leaseMsMax), reason });
+    onError(error, task);
+  }
+}
+
+/** Ends early if the signal aborts. */
+function pause(clock: FaceClock, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+  return new Promise((resolve) => {
+    const listener = { aborted: () => end() };
+    const timer = clock.after(delayMs, () => end());
+    const end = (): void => {
+      timer.clear();
+      stopListeningToAbort(signal, listener);
+      resolve();
+    };
+    timer.ref();
+    listenToAbort(signal, listener);
+  });
+}

@@ -1,0 +1,48 @@
+import { Queue } from "../../core/queue.ts";
+import type { PendingCommand } from "./pending-command.ts";
+
+/** Commands that wait for a place in the session's window, in FIFO order. It skips those whose callers have left. */
+export class CommandQueue {
+  #items = new Queue<PendingCommand>();
+  /** How many of the callers have left. */
+  #left = 0;
+
+  /** The number of commands whose callers still wait. */
+  get count(): number {
+    return this.#items.count - this.#left;
+  }
+
+  push(pending: PendingCommand): void {
+    pending.place = "queue";
+    this.#items.push(pending);
+  }
+
+  /** Puts commands back at the front, in this order. */
+  putBack(pending: readonly PendingCommand[]): void {
+    for (const one of [...pending, ...this.clear()]) this.push(one);
+  }
+
+  /** Call this once for each queued command whose caller has left, after the command is settled. */
+  callerLeft(): void {
+    this.#left += 1;
+    // Drop settled commands when there are many: the first command may wait for long, and they would pile up behind it.
+    if (this.#left > this.count + 1024) this.putBack([]);
+  }
+
+  shift(): PendingCommand | undefined {
+    while (this.#items.count > 0) {
+      const pending = this.#items.take();
+      if (!pending.settled) return pending;
+      this.#left -= 1;
+    }
+    return undefined;
+  }
+
+  /** Removes and returns all commands whose callers still wait. */
+  clear(): PendingCommand[] {
+    const waiting = this.#items.toArray().filter((one) => !one.settled);
+    this.#items = new Queue();
+    this.#left = 0;
+    return waiting;
+  }
+}

@@ -1,0 +1,133 @@
+import type { Refusal } from "../../core/boundary.ts";
+import type { ByteWriter } from "../../core/bytes.ts";
+import type { ProgressState } from "../../core/decision.ts";
+import type { QuorateError } from "../../core/errors.ts";
+import { Waiter } from "../waiters.ts";
+
+/**
+ * A kind of command: how to encode it, and how to decode its answer. It holds no per-call data. That keeps pending commands
+ * small, which matters because the garbage collector copies them.
+ */
+export interface Command<T, Content> {
+  readonly machine: string;
+  /** Writes the command's bytes. Called once, during the call. Must not make another call meanwhile. */
+  write(writer: ByteWriter, content: Content): void;
+  /** `index` is the log index at which the command was first applied. Throws `MalformedError`. */
+  decode(answer: Uint8Array, index: number): T;
+  /** If set, only the leader may append the command. If this agent does not lead, the call resolves to `value`. */
+  readonly unlessLeader?: { readonly value: T };
+  /** If set, called with each state that is observed until the call is over. A state may be reported twice. */
+  readonly progressed?: ((state: ProgressState) => void) | undefined;
+}
+
+/** The `write` of a command whose content is its bytes. */
+export function writeBytes(writer: ByteWriter, bytes: Uint8Array): void {
+  writer.raw(bytes);
+}
+
+/** Receives time-outs and aborts of commands. */
+export interface CommandOwner {
+  expired(pending: PendingCommand): void;
+  aborted(pending: PendingCommand): void;
+}
+
+type Resolve = (value: unknown) => void;
+type Reject = (error: unknown) => void;
+
+// One executor for all promises: a closure for each would double what a call allocates.
+let newResolve: Resolve;
+let newReject: Reject;
+const capture = (resolve: Resolve, reject: Reject): void => {
+  newResolve = resolve;
+  newReject = reject;
+};
+
+/**
+ * A command from its call until its answer. The caller may leave earlier (time-out, abort). The command then keeps its
+ * place in the session, because later ones are applied only after it.
+ */
+export class PendingCommand extends Waiter {
+  readonly promise: Promise<unknown> = new Promise(capture);
+  readonly command: Command<unknown, never>;
+  /** Chosen by the caller or generated. Empty: only (session, sequence) identifies the command. */
+  readonly requestId: string;
+  /** The whole log entry. Its header is zero until the command has a sequence. */
+  entry: Uint8Array;
+  /** Size of the original entry, even after a filler has replaced it. */
+  readonly byteLength: number;
+  /**
+   * `queue`: waits for a place in the session's window. `window`: in it. `retrying`: waits for the answer to an earlier
+   * command.
+   */
+  place: "queue" | "window" | "retrying" = "queue";
+  session = 0;
+  /** 0 until the command has one. */
+  sequence = 0;
+  /** The entry's header must be written before it is sent. */
+  needsHeader = true;
+  /** Sent, and neither answered nor refused since. */
+  outstanding = false;
+  /** Sent again while outstanding, so that a refusal no longer proves that it was never appended. */
+  mayBeAppended = false;
+  /** The caller gave a request id, under which the command may have been applied before. */
+  isRepeat = false;
+  refusal: Refusal | undefined = undefined;
+  /** The caller has its answer or has left. */
+  settled = false;
+  readonly #owner: CommandOwner;
+  readonly #resolve: Resolve = newResolve;
+  readonly #reject: Reject = newReject;
+
+  constructor(
+    owner: CommandOwner,
+    command: Command<unknown, never>,
+    entry: Uint8Array,
+    requestId: string,
+    signal: AbortSignal | undefined,
+  ) {
+    super();
+    this.#owner = owner;
+    this.command = command;
+    this.entry = entry;
+    this.byteLength = entry.length;
+    this.requestId = requestId;
+    this.signal = signal;
+  }
+
+  /** Certainly never appended: it was refused each time it was sent. */
+  get neverAppended(): boolean {
+    return !this.outstanding && !this.mayBeAppended;
+  }
+
+  /** Only the leader may append it. Ignored once the command may have been appended. */
+  get isForLeaderOnly(): boolean {
+    return this.command.unlessLeader !== undefined && !this.mayBeAppended;
+  }
+
+  /** A caller that still waits wants to observe its progress. */
+  get isTracked(): boolean {
+    return this.command.progressed !== undefined && !this.settled;
+  }
+
+  progressed(state: ProgressState): void {
+    if (!this.settled) this.command.progressed?.(state);
+  }
+
+  override expire(): void {
+    this.#owner.expired(this);
+  }
+
+  override aborted(): void {
+    this.#owner.aborted(this);
+  }
+
+  resolve(value: unknown): void {
+    this.settled = true;
+    this.#resolve(value);
+  }
+
+  reject(error: QuorateError): void {
+    this.settled = true;
+    this.#reject(error);
+  }
+}

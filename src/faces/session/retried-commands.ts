@@ -1,0 +1,92 @@
+/**
+ * Callers that retry an earlier command by the request id of its error (`@session.sequence`). Unless we have the answer
+ * already, we propose the command under that same session and sequence, whether the session is ours or another client's:
+ * the session table then returns the first answer, or applies the command now.
+ */
+import type { ProgressState } from "../../core/decision.ts";
+import { writeCommandHeader } from "../../core/entry.ts";
+import { limits } from "../../core/limits.ts";
+import { requestIdOf } from "../call.ts";
+import type { PendingCommand } from "./pending-command.ts";
+
+const uint32Max = 0xffff_ffff;
+
+interface RetriedCommand {
+  readonly entry: Uint8Array;
+  waiting: PendingCommand[];
+}
+
+export class RetriedCommands {
+  readonly #late = new Map<string, Uint8Array>();
+  readonly #asked = new Map<string, RetriedCommand>();
+
+  get isWaiting(): boolean {
+    return this.#asked.size > 0;
+  }
+
+  /** Whether a caller wants to observe the progress of its command. */
+  get isTracked(): boolean {
+    for (const { waiting } of this.#asked.values()) if (waiting.some((one) => one.isTracked)) return true;
+    return false;
+  }
+
+  progressed(session: number, sequence: number, state: ProgressState): void {
+    if (this.#asked.size === 0) return;
+    for (const one of this.#asked.get(requestIdOf(session, sequence))?.waiting ?? []) one.progressed(state);
+  }
+
+  /** Keeps an answer whose caller has left, for a later retry. Copies the bytes. */
+  keepLate(session: number, sequence: number, answer: Uint8Array): void {
+    this.#late.set(requestIdOf(session, sequence), answer.slice());
+    if (this.#late.size <= limits.lateAnswersMax) return;
+    for (const oldest of this.#late.keys()) {
+      this.#late.delete(oldest);
+      break;
+    }
+  }
+
+  late(requestId: string): Uint8Array | undefined {
+    return this.#late.get(requestId);
+  }
+
+  /** Waits for the answer to that sequence. Returns the entry to propose. */
+  retry(pending: PendingCommand, session: number, sequence: number): Uint8Array {
+    const asked = this.#asked.get(pending.requestId);
+    if (asked !== undefined) {
+      asked.waiting = asked.waiting.filter((one) => !one.settled);
+      asked.waiting.push(pending);
+      return asked.entry;
+    }
+    // Declare every sequence up to this one unsettled, so that the session table forgets no answer: the session's own
+    // client may still need them.
+    const unsettled = Math.min(sequence, uint32Max);
+    const { entry } = pending;
+    writeCommandHeader(entry, { kind: "command", session, sequence, unsettled });
+    this.#asked.set(pending.requestId, { entry, waiting: [pending] });
+    return entry;
+  }
+
+  /** Removes and returns the callers that wait for this answer. */
+  take(session: number, sequence: number): readonly PendingCommand[] {
+    const requestId = requestIdOf(session, sequence);
+    const waiting = this.#asked.get(requestId)?.waiting ?? [];
+    this.#asked.delete(requestId);
+    return waiting.filter((one) => !one.settled);
+  }
+
+  callerLeft(pending: PendingCommand): void {
+    const asked = this.#asked.get(pending.requestId);
+    if (asked?.waiting.every((one) => one.settled) === true) this.#asked.delete(pending.requestId);
+  }
+
+  entries(): Uint8Array[] {
+    return [...this.#asked.values()].map((one) => one.entry);
+  }
+
+  /** Removes and returns all callers that wait. */
+  clear(): PendingCommand[] {
+    const waiting = [...this.#asked.values()].flatMap((one) => one.waiting).filter((one) => !one.settled);
+    this.#asked.clear();
+    return waiting;
+  }
+}

@@ -1,0 +1,597 @@
+/**
+ * One client's session with one group. Every command is applied exactly once, in the order of the calls, whatever is
+ * lost, repeated or interrupted on the way to the group's log.
+ *
+ * Each command carries (session, sequence) in its header and is sent again until its answer is known. The replicated
+ * session table answers a repeat with the first answer, and applies n only after n−1 (Ongaro, "Consensus: Bridging
+ * Theory and Practice", 2014, section 6.3). All calls of one tick are sent together.
+ */
+import { assert, unreachable } from "../../core/assert.ts";
+import type { Refusal } from "../../core/boundary.ts";
+import type { ProgressState } from "../../core/decision.ts";
+import { emptyBytes, readUint53 } from "../../core/bytes.ts";
+import { encodeCommand, writeCommandHeader } from "../../core/entry.ts";
+import { QuorateError, type ErrorOutcome } from "../../core/errors.ts";
+import { limits } from "../../core/limits.ts";
+import { decodeAnswer, type Answer } from "../../state/index.ts";
+import { batchPartMin, type Gateway, type ProposeOptions } from "../../net/gateway.ts";
+import { RetriedCommands } from "./retried-commands.ts";
+import {
+  abortedError,
+  closedError,
+  isLeaderless,
+  malformedAnswerError,
+  notYetError,
+  parseRequestId,
+  rejectedError,
+  rejection,
+  requestIdOf,
+  errorForCall,
+  tooLargeError,
+  unansweredError,
+  unknownMachineError,
+} from "../call.ts";
+import type { FaceClock } from "../../platform/face-clock.ts";
+import { CommandEncoder } from "./command-encoder.ts";
+import type { LastSeen } from "./last-seen.ts";
+import { ordinaryCall, type CheckedCall } from "../options.ts";
+import { PendingCommand, type Command, type CommandOwner } from "./pending-command.ts";
+import { Retransmitter } from "./retransmitter.ts";
+import { SessionWindow } from "./session-window.ts";
+import { CommandQueue } from "./command-queue.ts";
+import type { Waiters } from "../waiters.ts";
+
+/**
+ * After this long without an answer the group may have closed the session. New commands then get a request id, which
+ * stays valid in a new session.
+ */
+const quietMs = 10_000;
+/**
+ * Backpressure: once this many bytes are unanswered, further commands wait here. The connection and the leader have higher
+ * limits, but refuse the excess, and resending large values costs more than waiting.
+ */
+const unsettledBytesMax = 4 * limits.entryBytesMax;
+/** If more bytes are unanswered, we send a probe rather than a copy. */
+const copyBytesMax = 16 * 1024;
+/** The time that we leave for the answer to the last retry of a command that was only refused. */
+const lastAnswerMs = 50;
+
+const toAnyMember: ProposeOptions = { onlyAsLeader: false, tracked: false };
+const toLeaderOnly: ProposeOptions = { onlyAsLeader: true, tracked: false };
+const tracked: ProposeOptions = { onlyAsLeader: false, tracked: true };
+const trackedToLeaderOnly: ProposeOptions = { onlyAsLeader: true, tracked: true };
+
+/** How to propose a command. Commands for which this returns the same object may share a batch. */
+function proposeOptionsFor(pending: PendingCommand): ProposeOptions {
+  if (pending.isTracked) return pending.isForLeaderOnly ? trackedToLeaderOnly : tracked;
+  return pending.isForLeaderOnly ? toLeaderOnly : toAnyMember;
+}
+
+export interface SessionOptions {
+  readonly gateway: Gateway;
+  readonly proposer: string;
+  readonly clock: FaceClock;
+  readonly waiters: Waiters;
+  readonly lastSeen: LastSeen;
+  /** Smaller limits, for tests. */
+  readonly unsettledMax?: number;
+  readonly queuedMax?: number;
+}
+
+export class SessionClient implements CommandOwner {
+  readonly #gateway: Gateway;
+  readonly #encoder: CommandEncoder;
+  readonly #clock: FaceClock;
+  readonly #waiters: Waiters;
+  readonly #lastSeen: LastSeen;
+  readonly #unsettledMax: number;
+  readonly #queuedMax: number;
+  readonly #queue: CommandQueue = new CommandQueue();
+  readonly #retried: RetriedCommands = new RetriedCommands();
+  readonly #retransmitter: Retransmitter;
+  #window: SessionWindow<PendingCommand>;
+  /** The session's number; 0 if none is open. */
+  #session = 0;
+  /** Identifies the session that is being opened; 0 if none is. */
+  #nonce = 0;
+  #openRefusal: Refusal | undefined;
+  /** The sequence of the next probes. It falls whenever earlier probes no longer say anything about the window. */
+  #probeSequence = Number.MAX_SAFE_INTEGER;
+  #flushIsDue = false;
+  #partSize = batchPartMin;
+  /** How many commands of this tick were sent before the flush. */
+  #leftEarly = 0;
+  #heardMs = 0;
+  /** How many calls of `hold` have not been released. */
+  #holds = 0;
+  #closed: QuorateError | undefined;
+
+  constructor(options: SessionOptions) {
+    this.#gateway = options.gateway;
+    this.#encoder = new CommandEncoder(options.proposer);
+    this.#clock = options.clock;
+    this.#waiters = options.waiters;
+    this.#lastSeen = options.lastSeen;
+    this.#unsettledMax = options.unsettledMax ?? limits.sessionUnsettledMax;
+    this.#queuedMax = options.queuedMax ?? limits.waitingCallsMax;
+    this.#window = this.#newWindow();
+    this.#retransmitter = new Retransmitter(
+      options.clock,
+      (from, isGuess) =>
+        isGuess && this.#window.byteLength > copyBytesMax
+          ? this.#probe()
+          : this.#retransmit(from, lastAnswerMs),
+      () => this.#isWaiting,
+    );
+  }
+
+  /** Applies the command exactly once. Resolves to the state machine's answer. */
+  run<T, Content>(
+    command: Command<T, Content>,
+    content: Content,
+    call: CheckedCall = ordinaryCall,
+  ): Promise<T> {
+    try {
+      return this.#accept(command, content, call).promise as Promise<T>;
+    } catch (error) {
+      return rejection(error);
+    }
+  }
+
+  /** Holds back commands that were not sent yet, until `release` was called as often. */
+  hold(): void {
+    this.#holds += 1;
+  }
+
+  release(): void {
+    this.#holds -= 1;
+    if (this.#holds === 0) this.#flushSoon();
+  }
+
+  // ── events of the gateway ──
+
+  answered(session: number, sequence: number, bytes: Uint8Array): void {
+    if (sequence === 0) {
+      if (this.#nonce !== 0 && session === this.#nonce) this.#opened(bytes);
+      return;
+    }
+    const pending = session === this.#session ? this.#window.get(sequence) : undefined;
+    if (sequence === this.#probeSequence && session === this.#session) this.#retransmit(0);
+    if (pending === undefined && !this.#retried.isWaiting) return;
+    const answer = tryDecode(bytes);
+    if (pending !== undefined) this.#answerPending(pending, answer, bytes);
+    if (!this.#retried.isWaiting || answer.kind === "outOfOrder") return;
+    for (const one of this.#retried.take(session, sequence)) this.#deliver(one, answer);
+  }
+
+  refused(session: number, sequence: number, refusal: Refusal): void {
+    if (sequence === 0) {
+      if (this.#nonce === 0 || session !== this.#nonce) return;
+      this.#openRefusal = refusal;
+      this.#retransmitter.rewind(0, "refused");
+      return;
+    }
+    const pending = session === this.#session ? this.#window.get(sequence) : undefined;
+    if (pending === undefined) return;
+    pending.outstanding = false;
+    pending.refusal = refusal;
+    const { unlessLeader } = pending.command;
+    // Nothing has happened, so a caller that still waits can have its answer now.
+    const canEnd = pending.neverAppended && !pending.settled;
+    if (canEnd && refusal.kind === "notLeader" && unlessLeader !== undefined) {
+      this.#waiters.remove(pending);
+      pending.resolve(unlessLeader.value);
+      this.#abandon(pending);
+    } else if (canEnd && refusal.kind === "notReady" && refusal.agents.length > 0) {
+      this.#reject(pending, notYetError(refusal.agents));
+      this.#abandon(pending);
+    } else {
+      this.#retransmitter.rewind(sequence, "refused");
+    }
+  }
+
+  progressed(session: number, sequence: number, state: ProgressState): void {
+    const pending = session === this.#session ? this.#window.get(sequence) : undefined;
+    pending?.progressed(state);
+    this.#retried.progressed(session, sequence, state);
+  }
+
+  interrupted(): void {
+    if (this.#closed !== undefined) return;
+    this.#retransmitter.cancelRewind();
+    if (this.#isWaiting) this.#clock.soon(() => this.#retransmit(0));
+  }
+
+  /** Rejects everything that waits, with `error` as the reason. Idempotent. */
+  close(error: QuorateError = closedError()): void {
+    if (this.#closed !== undefined) return;
+    this.#closed = error;
+    this.#retransmitter.close();
+    const waiting = [...this.#window.from(0), ...this.#queue.clear(), ...this.#retried.clear()];
+    for (const pending of waiting) {
+      if (pending.settled) continue;
+      const outcome = this.#outcomeOf(pending);
+      this.#reject(pending, errorForCall(error, outcome, this.#idOf(pending, outcome)));
+    }
+    if (this.#session !== 0 && this.#window.isEmpty) {
+      const { next } = this.#window;
+      const header = { kind: "closeSession", session: this.#session, sequence: next, unsettled: 1 } as const;
+      this.#gateway.propose([encodeCommand(header, emptyBytes)], toAnyMember);
+    }
+    this.#session = 0;
+    this.#nonce = 0;
+  }
+
+  // ── time-outs and aborts ──
+
+  expired(pending: PendingCommand): void {
+    const outcome = this.#outcomeOf(pending);
+    const id = this.#idOf(pending, outcome);
+    this.#leave(pending, this.#noAnswer(pending, outcome, id));
+  }
+
+  aborted(pending: PendingCommand): void {
+    const outcome = this.#outcomeOf(pending);
+    this.#waiters.remove(pending);
+    this.#leave(pending, abortedError(outcome, this.#idOf(pending, outcome)));
+  }
+
+  #leave(pending: PendingCommand, error: QuorateError): void {
+    pending.reject(error);
+    switch (pending.place) {
+      case "queue":
+        this.#queue.callerLeft();
+        break;
+      case "window":
+        if (pending.neverAppended) this.#abandon(pending);
+        break;
+      case "retrying":
+        this.#retried.callerLeft(pending);
+        break;
+    }
+  }
+
+  /**
+   * The command was never appended, and its caller was told so: it must not be applied later. But the group applies
+   * later sequences only after this one. So we take back the sequence if it is the last, and otherwise send a command
+   * without effect under it.
+   */
+  #abandon(pending: PendingCommand): void {
+    pending.entry = this.#encoder.filler();
+    pending.needsHeader = true;
+    for (;;) {
+      const last = this.#window.get(this.#window.next - 1);
+      if (last === undefined || !last.settled || !last.neverAppended || !last.needsHeader) break;
+      this.#window.retract();
+    }
+    if (this.#window.get(pending.sequence) === pending)
+      this.#retransmitter.rewind(pending.sequence, "refused");
+    this.#flushSoon();
+  }
+
+  /** What a caller that leaves now can know about its command. */
+  #outcomeOf(pending: PendingCommand): ErrorOutcome {
+    if (pending.place === "retrying") return "unknown";
+    return pending.neverAppended && !pending.isRepeat ? "notDone" : "unknown";
+  }
+
+  #idOf(pending: PendingCommand, outcome: ErrorOutcome): string | undefined {
+    if (pending.requestId !== "") return pending.requestId;
+    return outcome === "unknown" ? requestIdOf(pending.session, pending.sequence) : undefined;
+  }
+
+  #noAnswer(pending: PendingCommand, outcome: ErrorOutcome, requestId: string | undefined): QuorateError {
+    const problem = this.#gateway.problem();
+    if (problem !== undefined) return errorForCall(problem, outcome, requestId);
+    const refusal = pending.refusal ?? (this.#session === 0 ? this.#openRefusal : undefined);
+    if (pending.neverAppended && pending.place !== "retrying" && refusal !== undefined) {
+      if (refusal.kind === "overloaded") return unansweredError("OVERLOADED", outcome, requestId);
+      if (refusal.kind === "diskFull") return unansweredError("DISK_FULL", outcome, requestId);
+    }
+    if (isLeaderless(this.#gateway, pending.outstanding ? undefined : refusal))
+      return unansweredError("NO_QUORUM", outcome, requestId);
+    if (pending.place === "queue" && this.#session !== 0 && this.#holds === 0)
+      return unansweredError("OVERLOADED", outcome, requestId);
+    return unansweredError("TIMEOUT", outcome, requestId);
+  }
+
+  // ── answers ──
+
+  #answerPending(pending: PendingCommand, answer: AnswerRead, bytes: Uint8Array): void {
+    switch (answer.kind) {
+      case "answered":
+      case "rejected":
+      case "unknownMachine":
+        if (pending.settled && !pending.neverAppended)
+          this.#retried.keepLate(pending.session, pending.sequence, bytes);
+        this.#settle(pending, answer);
+        return;
+      case "forgotten":
+      case "malformed":
+        this.#settle(pending, answer);
+        return;
+      case "outOfOrder":
+        this.#retransmitter.rewind(answer.expected, "outOfOrder");
+        return;
+      case "sessionExpired":
+        this.#sessionLost();
+        return;
+      default:
+        unreachable(answer);
+    }
+  }
+
+  /** The answer is known, so the window can move on. */
+  #settle(pending: PendingCommand, answer: AnswerRead): void {
+    this.#window.settle(pending.sequence);
+    if (!pending.settled) this.#deliver(pending, answer);
+    this.#heardMs = this.#clock.nowMs();
+    if (answer.kind === "answered") this.#lastSeen.wrote(answer.index, this.#heardMs);
+    if (this.#retransmitter.answered() || this.#queue.count > 0) this.#flushSoon();
+  }
+
+  #deliver(pending: PendingCommand, answer: AnswerRead): void {
+    this.#waiters.remove(pending);
+    const result = resultOf(pending, answer);
+    if (result instanceof QuorateError) pending.reject(result);
+    else pending.resolve(result.value);
+  }
+
+  #reject(pending: PendingCommand, error: QuorateError): void {
+    this.#waiters.remove(pending);
+    pending.reject(error);
+  }
+
+  // ── new commands ──
+
+  #accept<Content>(command: Command<unknown, Content>, content: Content, call: CheckedCall): PendingCommand {
+    const { timeoutMs, requestId: chosenId, signal } = call;
+    const askedFor = chosenId === "" ? undefined : chosenId;
+    // An earlier call, or another process, may have used this id.
+    const isRepeat = chosenId !== "" && call.isFirst !== true;
+    const outcome = isRepeat ? "unknown" : "notDone";
+    if (this.#closed !== undefined) throw errorForCall(this.#closed, outcome, askedFor);
+    if (signal?.aborted === true) throw abortedError(outcome, askedFor);
+    const nowMs = this.#clock.nowMs();
+    const earlier = parseRequestId(chosenId);
+    const requestId = chosenId === "" && this.#isQuiet(nowMs) ? this.#clock.unique() : chosenId;
+    const idInPayload = earlier === undefined ? requestId : "";
+    const entry = this.#encoder.encode(command, content, idInPayload);
+    if (entry.length > limits.entryBytesMax) throw tooLargeError(entry.length);
+    if (this.#queue.count >= this.#queuedMax) throw unansweredError("OVERLOADED", outcome, askedFor);
+    const pending = new PendingCommand(this, command, entry, requestId, signal);
+    pending.isRepeat = isRepeat;
+    pending.deadlineMs = nowMs + timeoutMs;
+    this.#waiters.add(pending, nowMs);
+    if (earlier === undefined) {
+      this.#queue.push(pending);
+      this.#flushSoon();
+      const isPart = this.#queue.count >= this.#partSize && this.#gateway.prefersParts === true;
+      if (isPart && this.#session !== 0) this.#leftEarly += this.#send();
+    } else {
+      this.#retry(pending, earlier.session, earlier.sequence);
+    }
+    return pending;
+  }
+
+  #newWindow(): SessionWindow<PendingCommand> {
+    return new SessionWindow(this.#unsettledMax, unsettledBytesMax, ({ byteLength }) => byteLength);
+  }
+
+  #isQuiet(nowMs: number): boolean {
+    return this.#session !== 0 && nowMs - this.#heardMs > quietMs;
+  }
+
+  #retry(pending: PendingCommand, session: number, sequence: number): void {
+    pending.place = "retrying";
+    const late = this.#retried.late(pending.requestId);
+    if (late !== undefined) {
+      this.#deliver(pending, tryDecode(late));
+      return;
+    }
+    const first = session === this.#session ? this.#window.get(sequence) : undefined;
+    // A refusal of one copy says nothing about the other.
+    if (first !== undefined) first.mayBeAppended = true;
+    const entry = this.#retried.retry(pending, session, sequence);
+    this.#gateway.propose([entry], pending.isTracked ? tracked : toAnyMember);
+    this.#retransmitter.watch();
+  }
+
+  #flushSoon(): void {
+    if (this.#flushIsDue || this.#closed !== undefined) return;
+    this.#flushIsDue = true;
+    this.#clock.soon(() => this.#flush());
+  }
+
+  #flush(): void {
+    this.#flushIsDue = false;
+    this.#partSize = Math.max(batchPartMin, Math.ceil((this.#leftEarly + this.#queue.count) / 4));
+    this.#leftEarly = 0;
+    if (this.#closed !== undefined || this.#queue.count === 0) return;
+    if (this.#session === 0) {
+      if (this.#nonce === 0 || !this.#retransmitter.isWatching) this.#open();
+    } else this.#send();
+  }
+
+  /** Sends as many queued commands as fit into the window. Returns their number. */
+  #send(): number {
+    if (this.#retransmitter.isBackingOff || this.#holds > 0) return 0;
+    const batch: PendingCommand[] = [];
+    while (!this.#window.isFull) {
+      const pending = this.#queue.shift();
+      if (pending === undefined) break;
+      pending.place = "window";
+      pending.session = this.#session;
+      pending.sequence = this.#window.add(pending);
+      batch.push(pending);
+    }
+    this.#propose(batch);
+    return batch.length;
+  }
+
+  #propose(batch: readonly PendingCommand[]): void {
+    let entries: Uint8Array[] = [];
+    let batchOptions = toAnyMember;
+    for (const pending of batch) {
+      if (pending.outstanding) pending.mayBeAppended = true;
+      const options = proposeOptionsFor(pending);
+      if (entries.length > 0 && options !== batchOptions) {
+        this.#gateway.propose(entries, batchOptions);
+        entries = [];
+      }
+      batchOptions = options;
+      entries.push(this.#entryOf(pending));
+      pending.outstanding = true;
+    }
+    if (entries.length === 0) return;
+    this.#probeSequence -= 1;
+    this.#gateway.propose(entries, batchOptions);
+    this.#retransmitter.watch();
+  }
+
+  #entryOf(pending: PendingCommand): Uint8Array {
+    if (!pending.needsHeader) return pending.entry;
+    const { session, sequence, entry } = pending;
+    assert(session === this.#session && sequence > 0, "a command is sent under the open session");
+    const unsettled = this.#window.unsettledAt(sequence);
+    writeCommandHeader(entry, { kind: "command", session, sequence, unsettled });
+    pending.needsHeader = false;
+    return entry;
+  }
+
+  get #isWaiting(): boolean {
+    const isOpening = this.#nonce !== 0 && this.#queue.count > 0;
+    return isOpening || !this.#window.isEmpty || this.#retried.isWaiting;
+  }
+
+  /**
+   * A large command may be unanswered only because a link is slow, and each copy would delay all later calls. So we send a small command
+   * after it, under a sequence that the session never reaches. It has no effect. What is unanswered when its answer comes was lost.
+   */
+  #probe(): void {
+    const entry = this.#encoder.filler();
+    writeCommandHeader(entry, {
+      kind: "command",
+      session: this.#session,
+      sequence: this.#probeSequence,
+      unsettled: 1,
+    });
+    this.#gateway.propose([entry], toAnyMember);
+  }
+
+  /** Sends all unanswered commands again, in order, from this sequence on. */
+  #retransmit(from: number, answerMs = 0): void {
+    if (this.#closed !== undefined) return;
+    if (this.#nonce !== 0 && this.#queue.count > 0) this.#open();
+    // A retry that is unanswered at its deadline turns "not done" into "unknown". We can leave out only the last ones, because of the order.
+    const answeredAtMs = this.#clock.nowMs() + answerMs;
+    const again = [...this.#window.from(from)];
+    const last = again.findLastIndex(
+      (one) => one.settled || !one.neverAppended || one.deadlineMs > answeredAtMs,
+    );
+    this.#propose(again.slice(0, last + 1));
+    const asked = this.#retried.entries();
+    if (asked.length > 0) {
+      this.#gateway.propose(asked, this.#retried.isTracked ? tracked : toAnyMember);
+      this.#retransmitter.watch();
+    }
+    this.#flushSoon();
+  }
+
+  // ── the session ──
+
+  #open(): void {
+    if (this.#nonce === 0) this.#nonce = 1 + Math.floor(this.#clock.random() * (Number.MAX_SAFE_INTEGER - 1));
+    const header = { kind: "openSession", session: this.#nonce, sequence: 0, unsettled: 0 } as const;
+    this.#gateway.propose([encodeCommand(header, emptyBytes)], toAnyMember);
+    this.#retransmitter.watch();
+  }
+
+  #opened(bytes: Uint8Array): void {
+    const answer = tryDecode(bytes);
+    if (answer.kind === "rejected") {
+      // This client's role allows no session.
+      const error = rejectedError(answer.message);
+      for (const pending of this.#queue.clear()) {
+        const outcome = pending.neverAppended ? "notDone" : "unknown";
+        this.#reject(pending, errorForCall(error, outcome, this.#idOf(pending, outcome)));
+      }
+      this.#nonce = 0;
+    }
+    if (answer.kind !== "answered" || answer.bytes.length !== 8) return;
+    this.#session = readUint53(answer.bytes, 0);
+    this.#nonce = 0;
+    this.#openRefusal = undefined;
+    this.#window = this.#newWindow();
+    this.#heardMs = this.#clock.nowMs();
+    this.#retransmitter.cancelRewind();
+    this.#retransmitter.answered();
+    this.#flushSoon();
+  }
+
+  /**
+   * The group has closed the session and applies nothing more of it. Commands with a request id, and those that were
+   * never appended, move to a new session. The outcome of the others can't be known.
+   */
+  #sessionLost(): void {
+    const movable: PendingCommand[] = [];
+    for (const pending of this.#window.from(0)) {
+      const goesOn = pending.requestId !== "" || pending.neverAppended;
+      if (pending.settled) continue;
+      if (!goesOn) {
+        const id = this.#idOf(pending, "unknown");
+        this.#reject(pending, unansweredError("SESSION_EXPIRED", "unknown", id));
+        continue;
+      }
+      // Copy the entry: the one with the old session's header may still be in use by the network.
+      pending.entry = pending.entry.slice();
+      pending.needsHeader = true;
+      pending.mayBeAppended = pending.mayBeAppended || pending.outstanding;
+      pending.outstanding = false;
+      pending.sequence = 0;
+      movable.push(pending);
+    }
+    this.#session = 0;
+    this.#window = this.#newWindow();
+    this.#queue.putBack(movable);
+    this.#retransmitter.cancelRewind();
+    this.#flushSoon();
+  }
+}
+
+function resultOf(pending: PendingCommand, answer: AnswerRead): { readonly value: unknown } | QuorateError {
+  switch (answer.kind) {
+    case "answered":
+      try {
+        return { value: pending.command.decode(answer.bytes, answer.index) };
+      } catch (error) {
+        return malformedAnswerError(error);
+      }
+    case "rejected":
+      return rejectedError(answer.message);
+    case "unknownMachine":
+      return unknownMachineError(pending.command.machine);
+    case "malformed":
+      return malformedAnswerError(answer.cause);
+    case "outOfOrder":
+    case "forgotten":
+    case "sessionExpired": {
+      const id =
+        pending.requestId === "" ? requestIdOf(pending.session, pending.sequence) : pending.requestId;
+      return unansweredError("SESSION_EXPIRED", "unknown", id);
+    }
+    default:
+      return unreachable(answer);
+  }
+}
+
+type AnswerRead = Answer | { readonly kind: "malformed"; readonly cause: unknown };
+
+/** An unreadable answer is final too: the command was applied, and a retry would get the same bytes. */
+function tryDecode(bytes: Uint8Array): AnswerRead {
+  try {
+    return decodeAnswer(bytes);
+  } catch (cause) {
+    return { kind: "malformed", cause };
+  }
+}

@@ -1,0 +1,347 @@
+import { describe, expect, test } from "vitest";
+import { rejectionOf } from "../../../test/support/rejection-of.ts";
+import { QuorateError } from "../../core/errors.ts";
+import { GroupClient } from "../group-client.ts";
+import { checkCall } from "../options.ts";
+import { writeBytes } from "./pending-command.ts";
+import { world, opened, run, runAsLeader, texts } from "./test-session.ts";
+
+describe("refusals", () => {
+  const overloaded = { kind: "overloaded", inFlight: 9, inFlightMax: 9 } as const;
+
+  test("overloaded: it retries with back-off, and holds back new calls that would arrive out of order", async () => {
+    const it = await opened();
+    const one = run(it, "one");
+    it.clock.tick();
+    it.gateway.refuse(overloaded);
+    const two = run(it, "two");
+    it.clock.tick();
+    expect(it.gateway.inFlight).toHaveLength(0);
+    it.clock.advance(20);
+    it.gateway.deliverAll();
+    it.clock.tick();
+    it.gateway.deliverAll();
+    expect(await Promise.all([one, two])).toEqual(["one", "two"]);
+    expect(texts(it.gateway.applied)).toEqual(["one", "two"]);
+  });
+
+  test("overloaded until the time-out: OVERLOADED, notDone, and its sequence is filled", async () => {
+    const it = await opened();
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 100 }));
+    const kept = run(it, "kept");
+    it.clock.tick();
+    for (let round = 0; round < 10; round++) {
+      while (it.gateway.inFlight.length > 0) it.gateway.refuse(overloaded);
+      it.clock.advance(20);
+    }
+    expect(await lost).toMatchObject({ code: "OVERLOADED", outcome: "notDone" });
+    expect((await lost).retryAfterMs).toBeGreaterThan(0);
+    it.clock.advance(1000);
+    it.gateway.deliverAll();
+    expect(await kept).toBe("kept");
+    expect(texts(it.gateway.applied)).toEqual(["kept"]);
+  });
+
+  test("no leader until the time-out: NO_QUORUM, notDone, and never appended later", async () => {
+    const it = await opened();
+    it.gateway.setStatus({ noLeader: true });
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 200 }));
+    for (let round = 0; round < 30; round++) {
+      it.clock.advance(10);
+      while (it.gateway.inFlight.length > 0) it.gateway.refuse({ kind: "notLeader" });
+    }
+    expect(await lost).toMatchObject({ code: "NO_QUORUM", outcome: "notDone" });
+    it.gateway.setStatus({ leader: "b" });
+    const kept = run(it, "kept");
+    it.clock.advance(2000);
+    it.gateway.deliverAll();
+    it.clock.advance(2000);
+    it.gateway.deliverAll();
+    expect(await kept).toBe("kept");
+    expect(texts(it.gateway.applied)).toEqual(["kept"]);
+  });
+
+  test("a write that is always refused is notDone, although each refusal takes 30 ms", async () => {
+    for (let timeoutMs = 200; timeoutMs < 2000; timeoutMs += 20) {
+      const it = await opened();
+      it.gateway.setStatus({ noLeader: true });
+      const lost = rejectionOf(run(it, "lost", { timeoutMs }));
+      for (let passedMs = 0; passedMs < timeoutMs + 100; passedMs += 5) {
+        it.clock.advance(5);
+        if (it.gateway.inFlight.length === 0) continue;
+        it.clock.advance(30);
+        while (it.gateway.inFlight.length > 0) it.gateway.refuse({ kind: "notLeader" });
+      }
+      expect(await lost, `${timeoutMs} ms`).toMatchObject({ code: "NO_QUORUM", outcome: "notDone" });
+    }
+  });
+
+  test("sent, lost, then no leader: NO_QUORUM with an unknown outcome", async () => {
+    const it = await opened();
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 200 }));
+    it.clock.tick();
+    it.gateway.lose();
+    it.gateway.setStatus({ noLeader: true });
+    it.clock.advance(250);
+    expect(await lost).toMatchObject({ code: "NO_QUORUM", outcome: "unknown", requestId: "@1.2" });
+  });
+
+  test("a full disk until the time-out: DISK_FULL, not done", async () => {
+    const it = await opened();
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 100 }));
+    for (let round = 0; round < 120; round++) {
+      it.clock.advance(1);
+      while (it.gateway.inFlight.length > 0) it.gateway.refuse({ kind: "diskFull" });
+    }
+    expect(await lost).toMatchObject({ code: "DISK_FULL", outcome: "notDone" });
+  });
+
+  test("with a request id, an earlier call may have had the effect, so the outcome is unknown", async () => {
+    const it = await opened();
+    const first = rejectionOf(run(it, "paid", { requestId: "refund-1", timeoutMs: 100 }));
+    it.clock.tick();
+    it.gateway.losesAnswers = true;
+    it.gateway.deliver();
+    it.clock.advance(150);
+    expect(await first).toMatchObject({ outcome: "unknown", requestId: "refund-1" });
+    const refused = rejectionOf(
+      run(await opened(), "paid", { requestId: "refund-1", signal: AbortSignal.abort() }),
+    );
+    expect(await refused).toMatchObject({ code: "ABORTED", outcome: "unknown", requestId: "refund-1" });
+    const other = await opened();
+    const again = rejectionOf(run(other, "paid", { requestId: "refund-1", timeoutMs: 100 }));
+    for (let round = 0; round < 10; round++) {
+      other.clock.advance(20);
+      while (other.gateway.inFlight.length > 0) other.gateway.refuse(overloaded);
+    }
+    expect(await again).toMatchObject({ code: "OVERLOADED", outcome: "unknown", requestId: "refund-1" });
+    other.session.close();
+    const closed = await rejectionOf(run(other, "paid", { requestId: "refund-1" }));
+    expect(closed).toMatchObject({ code: "CLOSED", outcome: "unknown", requestId: "refund-1" });
+  });
+
+  test("if the gateway knows why no answer comes, the error has that code", async () => {
+    const it = world();
+    it.gateway.currentProblem = new QuorateError("CANNOT_CONNECT", "No agent answers at 10.0.0.1.", {
+      outcome: "unknown",
+      hint: "Start it.",
+    });
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 100 }));
+    it.clock.advance(150);
+    expect(await lost).toMatchObject({ code: "CANNOT_CONNECT", outcome: "notDone", hint: "Start it." });
+  });
+
+  test("for the leader only, on a follower: nothing is appended, and the session continues", async () => {
+    const it = await opened();
+    const before = run(it, "before");
+    const asLeader = runAsLeader(it, "as leader");
+    const after = run(it, "after");
+    it.clock.tick();
+    expect(it.gateway.inFlight.map(({ onlyAsLeader }) => onlyAsLeader)).toEqual([false, true, false]);
+    it.gateway.deliver();
+    it.gateway.refuse({ kind: "notLeader", leader: "b" as never });
+    expect(await asLeader).toBe(false);
+    it.gateway.deliver();
+    it.clock.advance(100);
+    it.gateway.deliverAll();
+    expect(await Promise.all([before, after])).toEqual(["before", "after"]);
+    expect(texts(it.gateway.applied)).toEqual(["before", "after"]);
+  });
+
+  test("for the leader only, refused as the last command: its sequence is used again", async () => {
+    const it = await opened();
+    const asLeader = runAsLeader(it, "as leader");
+    it.clock.tick();
+    it.gateway.refuse({ kind: "notLeader" });
+    expect(await asLeader).toBe(false);
+    const after = run(it, "after");
+    it.clock.tick();
+    it.gateway.deliverAll();
+    expect(await after).toBe("after");
+    expect(it.gateway.applied).toMatchObject([{ sequence: 2, text: "after" }]);
+  });
+
+  test("the sequence of a command that may be retried by id is never used for another", async () => {
+    const it = await opened();
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 50 }));
+    const asLeader = runAsLeader(it, "as leader");
+    it.clock.advance(60);
+    const { requestId } = await lost;
+    it.gateway.refuse({ kind: "notLeader" });
+    it.gateway.refuse({ kind: "notLeader" });
+    expect(await asLeader).toBe(false);
+    const other = run(it, "other");
+    it.clock.advance(1000);
+    it.gateway.deliverAll();
+    it.clock.advance(1000);
+    it.gateway.deliverAll();
+    expect(await other).toBe("other");
+    expect(await run(it, "lost", { requestId })).toBe("lost");
+    expect(it.gateway.applied).toMatchObject([
+      { sequence: 2, text: "lost" },
+      { sequence: 3, text: "other" },
+    ]);
+  });
+
+  test("for the leader only, but possibly appended: any leader may append it, and it is applied once", async () => {
+    const it = await opened();
+    const asLeader = runAsLeader(it, "as leader");
+    it.clock.tick();
+    it.gateway.lose();
+    it.gateway.interrupted();
+    it.clock.tick();
+    expect(it.gateway.inFlight).toMatchObject([{ onlyAsLeader: false }]);
+    it.gateway.deliver();
+    expect(await asLeader).toBe(true);
+    expect(texts(it.gateway.applied)).toEqual(["as leader"]);
+  });
+});
+
+describe("time-outs, aborts and retries by request id", () => {
+  test("a time-out has an unknown outcome and a request id for a retry", async () => {
+    const it = await opened();
+    const lost = rejectionOf(run(it, "x", { timeoutMs: 50 }));
+    it.clock.advance(60);
+    expect(await lost).toMatchObject({ code: "TIMEOUT", outcome: "unknown", requestId: "@1.2" });
+  });
+
+  test("a retry while the command is unanswered waits for the same answer", async () => {
+    const it = await opened();
+    const lost = rejectionOf(run(it, "x", { timeoutMs: 50 }));
+    it.clock.advance(60);
+    const { requestId } = await lost;
+    const again = run(it, "x", { requestId });
+    it.clock.tick();
+    it.gateway.deliverAll();
+    expect(await again).toBe("x");
+    expect(texts(it.gateway.applied)).toEqual(["x"]);
+  });
+
+  test("a retry after the answer came returns that answer", async () => {
+    const it = await opened();
+    const lost = rejectionOf(run(it, "x", { timeoutMs: 50 }));
+    it.clock.advance(60);
+    const { requestId } = await lost;
+    it.gateway.deliverAll();
+    expect(await run(it, "x", { requestId })).toBe("x");
+    expect(texts(it.gateway.applied)).toEqual(["x"]);
+  });
+
+  test("another client may retry: it gets the first answer, or the command is applied now", async () => {
+    const it = await opened();
+    const lost = rejectionOf(run(it, "x", { timeoutMs: 50 }));
+    it.clock.advance(60);
+    const { requestId } = await lost;
+    it.gateway.inFlight.length = 0;
+    const other = new GroupClient({ gateway: it.gateway, proposer: "bob", clock: it.clock });
+    const bytes = new TextEncoder().encode("x");
+    const command = {
+      machine: "m",
+      write: writeBytes,
+      decode: (answer: Uint8Array) => answer.byteLength,
+    };
+    const again = other.session.run(command, bytes, checkCall({ requestId }));
+    it.gateway.deliverAll();
+    expect(await again).toBe(1);
+    // The session's own client may still retry its commands, so the table must not forget their answers.
+    expect(it.gateway.applied).toMatchObject([{ sequence: 2, unsettled: 2 }]);
+    const third = other.session.run(command, bytes, checkCall({ requestId }));
+    it.gateway.deliverAll();
+    expect(await third).toBe(1);
+    expect(texts(it.gateway.applied)).toEqual(["x"]);
+  });
+
+  test("a command with a request id is applied once, whatever the session", async () => {
+    const it = await opened();
+    const first = run(it, "x", { requestId: "refund-1" });
+    it.clock.tick();
+    it.gateway.deliverAll();
+    await first;
+    const other = new GroupClient({ gateway: it.gateway, proposer: "bob", clock: it.clock });
+    const bytes = new TextEncoder().encode("x");
+    const again = other.session.run(
+      { machine: "m", write: writeBytes, decode: () => "got it" },
+      bytes,
+      checkCall({ requestId: "refund-1" }),
+    );
+    it.clock.tick();
+    it.gateway.deliverAll();
+    it.clock.tick();
+    it.gateway.deliverAll();
+    expect(await again).toBe("got it");
+    expect(texts(it.gateway.applied)).toEqual(["x"]);
+  });
+
+  test("SESSION_EXPIRED, unknown, if the id's session or answer is gone", async () => {
+    const it = await opened();
+    const gone = rejectionOf(run(it, "x", { requestId: "@77.1" }));
+    it.gateway.deliverAll();
+    expect(await gone).toMatchObject({ code: "SESSION_EXPIRED", outcome: "unknown", requestId: "@77.1" });
+    const early = rejectionOf(run(it, "x", { requestId: "@1.9", timeoutMs: 1000 }));
+    it.gateway.deliverAll();
+    it.clock.advance(1500);
+    expect(await early).toMatchObject({ code: "TIMEOUT", outcome: "unknown", requestId: "@1.9" });
+    expect(texts(it.gateway.applied)).toEqual([]);
+  });
+
+  test("an abandoned command does not hold up those behind it", async () => {
+    const it = await opened();
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 50 }));
+    const kept = run(it, "kept");
+    it.clock.tick();
+    it.gateway.lose();
+    it.clock.advance(60);
+    await lost;
+    it.clock.advance(700);
+    it.gateway.deliverAll();
+    expect(await kept).toBe("kept");
+  });
+
+  test("aborted before the call: nothing is sent", async () => {
+    const it = await opened();
+    const aborted = await rejectionOf(run(it, "x", { signal: AbortSignal.abort() }));
+    expect(aborted).toMatchObject({ code: "ABORTED", outcome: "notDone" });
+    it.clock.tick();
+    expect(it.gateway.inFlight).toHaveLength(0);
+  });
+
+  test("aborted before its batch was sent: nothing is sent", async () => {
+    const it = await opened();
+    const controller = new AbortController();
+    const aborted = rejectionOf(run(it, "x", { signal: controller.signal }));
+    controller.abort();
+    expect(await aborted).toMatchObject({ code: "ABORTED", outcome: "notDone" });
+    it.clock.tick();
+    expect(it.gateway.inFlight).toHaveLength(0);
+  });
+
+  test("aborted after it was sent: the outcome is unknown", async () => {
+    const it = await opened();
+    const controller = new AbortController();
+    const aborted = rejectionOf(run(it, "x", { signal: controller.signal }));
+    it.clock.tick();
+    controller.abort();
+    expect(await aborted).toMatchObject({ code: "ABORTED", outcome: "unknown", requestId: "@1.2" });
+    expect(it.clock.keepsAlive).toBe(false);
+  });
+
+  test("bad options are refused before anything is sent", async () => {
+    const it = await opened();
+    for (const call of [
+      { timeoutMs: 0 },
+      { timeoutMs: Number.NaN },
+      { requestId: "" },
+      { requestId: "x".repeat(65) },
+      { requestId: "@mine" },
+      { requestId: "half \ud800" },
+    ]) {
+      expect(() => run(it, "x", call)).toThrow(
+        expect.objectContaining({ code: "BAD_OPTION", outcome: "notDone" }),
+      );
+    }
+    const huge = await rejectionOf(run(it, "x".repeat(1024 * 1024)));
+    expect(huge).toMatchObject({ code: "TOO_LARGE", outcome: "notDone" });
+    it.clock.tick();
+    expect(it.gateway.inFlight).toHaveLength(0);
+  });
+});

@@ -1,0 +1,261 @@
+/** The handle of motions: questions that people and programs decide by vote. */
+import { badOption, isList, isRecord, reading, shown } from "../../core/arguments.ts";
+import {
+  checkedJson,
+  type CastAnswer,
+  type GivenBallot,
+  motionError,
+  type MotionState as StoredMotion,
+  motionTopic,
+  type OpenAnswer,
+} from "../../state/index.ts";
+import { usualQuorum, type Ballot, type Outcome, type Rule, type Scale } from "../../voting/index.ts";
+import { unlessEnded } from "../call.ts";
+import { orderedFor } from "./choice-order.ts";
+import { Claim, claimChecks, silenceMsMax } from "../claim.ts";
+import type { GroupClient } from "../group-client.ts";
+import { clockTickMs } from "../keep-alive.ts";
+import {
+  asGiven,
+  type Call,
+  callChecks,
+  checkCall,
+  checker,
+  checkFlag,
+  optional,
+  checkFrom,
+  checkRead,
+  type Checks,
+  type WatchOptions,
+  type ReadCall,
+  readChecks,
+} from "../options.ts";
+import { derived } from "../stream.ts";
+import { TableClient, type Details } from "../table-client.ts";
+import type { SignAnswer } from "../../state/motions.ts";
+import { ballotContent } from "../../state/signed-ballots.ts";
+import { fetchFile, sendNumbered } from "../signed-calls.ts";
+
+/** The options that all motions share. */
+export interface AskedMotion {
+  readonly question: string;
+  /** Names of clients, or names with integer weights. Fixed when the motion opens. */
+  readonly voters: readonly string[] | Readonly<Record<string, number>>;
+  /** The total weight that must vote, abstentions included. Default: more than half. */
+  readonly quorum?: number | undefined;
+  /** Hides all ballots until the motion closes. Default true, because voters tend to follow the votes that they see. */
+  readonly sealed?: boolean | undefined;
+  /** Voters sign their ballots, so that `record` can prove the outcome. Default false. */
+  readonly signed?: boolean | undefined;
+  /** Default 10 minutes. */
+  readonly closesInMs?: number | undefined;
+  /** Voters with a veto: no choice wins against their ballot. */
+  readonly vetoes?: readonly string[] | undefined;
+}
+
+/** A question with choices. `rule`: by default, more than half of what was cast. */
+export interface ChoiceMotion extends AskedMotion {
+  readonly choices: readonly string[];
+  readonly rule?: Rule | undefined;
+}
+
+/** A question for a number. */
+export interface NumberMotion extends AskedMotion {
+  readonly number: Scale;
+  /** How many values to trim at each end, as outliers or lies. Default: as many as possible, which gives the median. */
+  readonly outliers?: number | undefined;
+}
+
+export interface MotionState {
+  readonly name: string;
+  readonly question: string;
+  /** Shuffled for each client, to counter position bias. */
+  readonly choices?: readonly string[] | undefined;
+  readonly rule?: Rule | undefined;
+  readonly number?: Scale | undefined;
+  /** The deadline, while the motion is open. */
+  readonly closesAtMs: number;
+  /** The motion's hash, which signed ballots refer to. */
+  readonly sha256?: string | undefined;
+  /** Voters that have not answered. */
+  readonly missing: readonly string[];
+  /** Absent while the motion is open. */
+  readonly outcome?: Outcome | undefined;
+  /** Absent while a sealed motion is open, and if the motion exceeds 3 MiB. */
+  readonly ballots?: readonly GivenBallot[] | undefined;
+}
+
+/** Motions by name, made by `motions()`. */
+export interface MotionFace {
+  /** Opens a vote. Idempotent: the same name with the same question is the same motion. */
+  open(name: string, motion: ChoiceMotion | NumberMotion, call?: Call): Promise<OpenAnswer>;
+  /** Votes under this client's name. The last ballot before the close counts. A signed ballot ignores `requestId`: a repeat is a new ballot. */
+  cast(
+    name: string,
+    ballot: Ballot,
+    call?: Call & { readonly reason?: string | undefined },
+  ): Promise<CastAnswer>;
+  /** Waits until the motion closes: at its deadline, or once no missing ballot can change the outcome. */
+  outcome(name: string, call?: Call): Promise<Outcome>;
+  /** Closes a motion early. Resolves to false if it is closed already. */
+  close(name: string, call?: Call): Promise<boolean>;
+  /** Deletes a closed motion, so that its name is free. Resolves to false if it is open. */
+  forget(name: string, call?: Call): Promise<boolean>;
+  /** A certificate of a closed motion with signed ballots, for `verifyCertificate`. */
+  record(name: string, call?: ReadCall): Promise<Uint8Array>;
+  get(name: string, call?: ReadCall): Promise<MotionState | undefined>;
+  /** All motions, sorted by name. `mine`: open ones that wait for this client's ballot. */
+  list(call?: ReadCall & { readonly mine?: boolean | undefined }): Promise<readonly MotionState[]>;
+  /** Streams motions as they open, get ballots and close. */
+  watch(options?: WatchOptions): AsyncIterable<MotionState & { readonly index: number }>;
+}
+
+const closesInMsDefault = 600_000;
+
+const like = '{ question: "Merge?", choices: ["merge", "reject"], voters: ["ann", "bob"] }';
+
+/** The state machine checks the values: see {@link motionError}. */
+const checkMotion = checker("a motion", like, {
+  question: asGiven,
+  choices: asGiven,
+  rule: asGiven,
+  number: asGiven,
+  outliers: asGiven,
+  voters: asGiven,
+  quorum: asGiven,
+  vetoes: (vetoes = []) => vetoes,
+  sealed: (sealed = true) => checkFlag(sealed, "sealed"),
+  signed: optional(checkFlag),
+  closesInMs: (closesInMs = closesInMsDefault) => closesInMs,
+} satisfies Checks<ChoiceMotion & NumberMotion>);
+
+const closeMarginMs = 20;
+
+const checkCast = checker("a ballot", '{ reason: "the tests fail" }', { ...callChecks, reason: asGiven });
+const checkWait = checker("outcome", "{ timeoutMs: 60_000 }", {
+  ...callChecks,
+  timeoutMs: claimChecks.timeoutMs,
+});
+const checkList = checker("a list of motions", "{ mine: true }", { ...readChecks, mine: checkFlag });
+
+export function motionFace(client: GroupClient, machine: string): MotionFace {
+  const table = new TableClient(client, machine, { of: "motion", endOf });
+  const { proposer } = client;
+  const get: MotionFace["get"] = async (name, call) => {
+    const stored = await table.get(name, checkRead(call));
+    return stored && seenBy(proposer, stored);
+  };
+  return {
+    open: async (name, motion, call) => table.change("open", name, motionArgument(motion), checkCall(call)),
+    cast: async (name, ballot, options) => {
+      const { reason, ...call } = checkCast(options);
+      const details = {
+        ballot: checkedJson(ballot),
+        ...(reason !== undefined && { reason: checkedJson(reason) }),
+      };
+      const answer = await table.change<CastAnswer | Extract<SignAnswer, { kind: "sign" }>>(
+        "cast",
+        name,
+        details,
+        call,
+      );
+      if (answer.kind !== "sign") return answer;
+      const given = { ...details, voter: proposer } as GivenBallot;
+      return sendNumbered<CastAnswer>(
+        client,
+        (number) => ballotContent({ name, sha256: answer.sha256 }, given, number),
+        async (signed) => table.change("cast", name, { signed }, { ...call, requestId: "" }),
+      );
+    },
+    record: async (name, call) => {
+      // This read makes the machine notice a deadline that has passed.
+      await get(name, call);
+      const found = await fetchFile<string>(table, { name }, checkRead(call));
+      if ("bytes" in found) return found.bytes;
+      throw badOption(
+        `The motion ${shown(name)} ${found.none}.`,
+        "Only a closed motion with signed ballots has a record.",
+      );
+    },
+    outcome: async (name, call) => awaitOutcome(table, name, call),
+    close: async (name, call) => table.change("close", name, {}, checkCall(call)),
+    forget: async (name, call) => table.change("forget", name, {}, checkCall(call)),
+    get,
+    list: async (call) => {
+      const { mine, ...read } = checkList(call);
+      const all = await table.list(read);
+      const waits = ({ outcome, missing }: StoredMotion): boolean =>
+        outcome === undefined && missing.includes(proposer);
+      return (mine ? all.filter(waits) : all).map((motion) => seenBy(proposer, motion));
+    },
+    watch: (options) => {
+      const from = checkFrom("watch", options);
+      const news = table.news<{ readonly name: string }>("", from);
+      return derived(async function* (follow) {
+        for await (const { name, index } of follow(news)) {
+          // A long timeout, so that the watch survives an election.
+          const motion = await unlessEnded(get(name, { signal: from.signal, timeoutMs: silenceMsMax }));
+          if (motion !== undefined) yield { ...motion, index };
+        }
+      });
+    },
+  };
+}
+
+async function awaitOutcome(
+  table: TableClient<StoredMotion>,
+  name: string,
+  call: Call | undefined,
+): Promise<Outcome> {
+  const { requestId: _, ...options } = checkWait(call);
+  const claim = new Claim(table, name, { ...options, ttlMs: clockTickMs });
+  for (;;) {
+    const { answer, index } = await claim.ask<StoredMotion | null>("look", {});
+    if (answer === null) throw badOption(`There is no motion ${shown(name)}.`, "Open it first.");
+    if (answer.outcome !== undefined) return answer.outcome;
+    // Our clock may be ahead of the group's: past the deadline, the pauses grow again.
+    const untilCloseMs = Math.abs(answer.closesAtMs - Date.now()) + closeMarginMs;
+    const timeoutMs = Math.min(clockTickMs, claim.leftMs, untilCloseMs);
+    await table.waitForNews(motionTopic(name, "closed"), index, { ...options, timeoutMs });
+  }
+}
+
+function seenBy(
+  proposer: string,
+  { name, question, about, closesAtMs, missing, outcome, ballots, sha256 }: StoredMotion,
+): MotionState {
+  const asked =
+    "number" in about
+      ? { number: about.number }
+      : { choices: orderedFor(proposer, name, about.choices), rule: about.rule };
+  return {
+    name,
+    question,
+    ...asked,
+    closesAtMs,
+    missing,
+    ...(outcome !== undefined && { outcome }),
+    ...(ballots !== undefined && { ballots }),
+    ...(sha256 !== undefined && { sha256 }),
+  };
+}
+
+function endOf({ outcome, closesAtMs }: StoredMotion): number {
+  return outcome === undefined ? closesAtMs : Number.POSITIVE_INFINITY;
+}
+
+/** The motion in the form that the state machine takes. Throws `BAD_OPTION`. */
+function motionArgument(motion: unknown): Details {
+  const given = checkMotion(motion);
+  const voters = reading("The voters", () => {
+    if (isList(given.voters)) return given.voters.map((name) => [name, 1]);
+    return isRecord(given.voters) ? Object.entries(given.voters) : given.voters;
+  });
+  const rule = given.number === undefined ? (given.rule ?? "majority") : undefined;
+  const weights = new Map((isList(voters) ? voters : []) as readonly [string, number][]);
+  const quorum = given.quorum ?? usualQuorum(weights);
+  const argument = checkedJson({ ...given, rule, voters, quorum }) as Details;
+  const error = motionError(argument);
+  if (error === undefined) return argument;
+  throw badOption(`The motion can't be opened: ${error}.`, `A motion is like ${like}.`);
+}
