@@ -206,7 +206,7 @@ function diskOf(folder: string): number {
 }
 
 function arrivalsAt(cluster: QuorateCluster, agent: number): number {
-  return readFileSync(cluster.logs[agent] ?? "", "utf8").split("has got the snapshot up to").length - 1;
+  return readFileSync(cluster.logs[agent] ?? "", "utf8").split("has received the snapshot up to").length - 1;
 }
 
 function summed(phase: Phase, windows: readonly Window[]): PhaseResult {

@@ -72,7 +72,10 @@ test("a hanging disk is logged once, and so is its recovery", () => {
   expect(told).toEqual(["the disk hangs"]);
   disk.syncingMs = 3;
   time.pass(2000);
-  expect(told).toEqual(["the disk hangs", "the disk goes on, after a sync that took 29500 ms or more"]);
+  expect(told).toEqual([
+    "the disk hangs",
+    "the disk responds again, after a sync that took 29500 ms or more",
+  ]);
 });
 
 test("an agent with a full disk hands over its leadership, but not over and over if the others' disks are full, too", () => {

@@ -87,7 +87,9 @@ export class DiskWatch {
       );
     }
     if (!hangs && this.#hungMs > 0) {
-      this.#log.warn(`the disk goes on, after a sync that took ${Math.round(this.#hungMs)} ms or more`);
+      this.#log.warn(
+        `the disk responds again, after a sync that took ${Math.round(this.#hungMs)} ms or more`,
+      );
     }
     this.#hungMs = hangs ? syncingMs : 0;
   }

@@ -473,7 +473,7 @@ export class GroupHub implements GroupObserver {
         if (index <= this.appliedIndex) this.#checkPollsIn(recordCheckMs);
         return false;
       } else if (held.kind === "compacted") done(held);
-      // The members signed the entry, but it was denied, so it is no decision.
+      // The members signed the entry, but it was denied, so it is not a decision.
       else if (this.#access?.wasDenied(index) === true) done({ kind: "noCommand" });
       else if (Math.max(index, 1) < earliest) done({ kind: "compacted", earliest });
       else {

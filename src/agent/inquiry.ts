@@ -88,7 +88,7 @@ export class Inquiry {
   async #askWhoTakesPart(groups: readonly GroupName[], refused: AgentId): Promise<void> {
     const { self, cluster, credentials, decided } = this.#options;
     const { signal } = this.#end;
-    // The refused agent knows best whether it was re-added. If it is no member, it has no snapshot, and we ask the next one.
+    // The refused agent knows best whether it was re-added. If it is not a member, it has no snapshot, and we ask the next one.
     const known = this.#options.agents();
     const isRefused = ({ id }: AgentAddress): boolean => id === refused;
     const inOrder = [...known.filter(isRefused), ...known.filter((agent) => !isRefused(agent))];

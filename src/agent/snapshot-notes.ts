@@ -18,7 +18,7 @@ export function noteSnapshot(log: Logger, group: GroupName, news: SnapshotNews):
       return;
     case "notTaken":
       log.warn(
-        `${group}: no snapshot was taken at index ${news.index}, so its log goes on growing: ${news.error.message}`,
+        `${group}: no snapshot was taken at index ${news.index}, so its log keeps growing: ${news.error.message}`,
       );
       return;
     case "damaged":
@@ -28,7 +28,7 @@ export function noteSnapshot(log: Logger, group: GroupName, news: SnapshotNews):
       log.info(`${group}: gets ${described(news.snapshot)} from ${news.from}${goingOn(news.bytesHere)}`);
       return;
     case "received":
-      log.info(`${group}: has got ${described(news.snapshot)} from ${news.from}`);
+      log.info(`${group}: has received ${described(news.snapshot)} from ${news.from}`);
       return;
     case "notReceived":
       log.warn(
@@ -45,5 +45,5 @@ function described({ index, byteLength }: Snapshot): string {
 }
 
 function goingOn(bytesHere: number): string {
-  return bytesHere === 0 ? "" : `, and goes on with the ${bytesHere} bytes of it that are here`;
+  return bytesHere === 0 ? "" : `, and resumes with the ${bytesHere} bytes of it that are here`;
 }

@@ -36,7 +36,7 @@ export class WarmGroup implements WarmState {
   #recordedBase = 0;
   /** What we had at the indexes of the active replica's snapshots. */
   readonly #marks = new Map<LogIndex, { readonly digest: Uint8Array; readonly totalBytes: number }>();
-  /** The journal's number of the first record that we have not read. It is no log index. */
+  /** The journal's number of the first record that we have not read. It is not a log index. */
   #nextRecord = 1;
 
   constructor(options: ReturnType<MakeGroup>, cluster: Uint8Array) {

@@ -99,7 +99,7 @@ describe("one name, one group", () => {
     await a.ready();
   });
 
-  test("peer() of an id that is no member is a clear error", () => {
+  test("peer() of an id that is not a member is a clear error", () => {
     const error = errorOf(() => abc().peer("d"));
     expect(error).toMatchObject({ code: "BAD_OPTION" });
     expect(error.hint).toContain("a, b, c");

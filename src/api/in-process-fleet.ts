@@ -105,7 +105,7 @@ class InProcessFleet {
 
   #bringBack(id: AgentId): Member {
     if (!this.#options.members.includes(id)) {
-      throw badOption(`${shown(id)} is no member of this fleet.`, "Name one that it was made with.");
+      throw badOption(`${shown(id)} is not a member of this fleet.`, "Name one that it was made with.");
     }
     const member = this.#launch(
       cardOf(id),

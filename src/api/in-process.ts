@@ -199,7 +199,7 @@ class InProcessGroup {
     const member = this.#members.get(id);
     if (member === undefined) {
       throw badOption(
-        `${shown(id)} is no member of this group.`,
+        `${shown(id)} is not a member of this group.`,
         `Its members are ${[...this.#members.keys()].join(", ")}.`,
       );
     }

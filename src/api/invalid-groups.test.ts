@@ -246,7 +246,7 @@ describe("createConsensus", () => {
     ["a bigint", 5n],
     ["a symbol", Symbol("b")],
     ["an object", {}],
-  ])("peer() of %s is no member", async (_what, id) => {
+  ])("peer() of %s is not a member", async (_what, id) => {
     const group = createConsensus("raft", "a", ["b"], { network: new MemoryNetwork() });
     opened.push(group);
     await expectRefusal(() => untyped(group).peer(id), "BAD_OPTION", "no member");

@@ -43,7 +43,7 @@ describe("within one process", () => {
     await c.close();
   });
 
-  test("refuses an id that is no member, a group of one, and an invalid name", async () => {
+  test("refuses an id that is not a member, a group of one, and an invalid name", async () => {
     await using a = createConsensus("raft", "a", ["b", "c"], { network: new MemoryNetwork() });
     await a.ready();
     await expect(a.transferLeadership("x")).rejects.toMatchObject({

@@ -172,7 +172,7 @@ async function readRest(stdout: Readable | null, print: (chunk: Buffer) => void)
   stdout.unpipe().on("data", print).resume();
   for (let turn = 0; turn < turnsToRead; turn++) await setImmediate();
   if (stdout.readableEnded) return;
-  // What goes on in the background may print more, and would end with an error if nobody read that.
+  // Background children may print more, and would end with an error if nobody read that.
   spawn("cat", { stdio: [stdout.pause(), "ignore", "ignore"], detached: true })
     .on("error", () => {})
     .unref();

@@ -46,7 +46,7 @@ export function lockCommand(context: CommandContext): Command {
     .argument("<command...>", "what to run; quorate ends with its exit code")
     .option("--wait <time>", "how long to wait for the lease (default: no limit)", timeMs)
     .option("--no-wait", "fail at once if the lease is taken")
-    .addOption(timeOption("--ttl <time>", "it expires if this process is not heard from for so long", "10s"))
+    .addOption(timeOption("--ttl <time>", "it expires if this process is silent for this long", "10s"))
     .option("--places <number>", "how many can hold it at a time", wholeNumber(1, placesMax), 1)
     .addHelpText(
       "after",

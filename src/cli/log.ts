@@ -28,7 +28,7 @@ export function logCommand(context: CommandContext): Command {
     .argument("[prefix]", "how the keys and names begin", "")
     .option("--from <index>", "begin at this entry", wholeNumber(1, Number.MAX_SAFE_INTEGER))
     .option("--by <name>", "only commands of this name, given or proven")
-    .option("-f, --follow", "go on with new commands until Ctrl-C")
+    .option("-f, --follow", "keep showing new commands until Ctrl-C")
     .option("--group <name>", "the group", groupDefault)
     .option("--all", "also renewals and other routine");
   return useGroup(context, command, async ({ log, call }, prefix: string, options: LogOptions) => {

@@ -69,7 +69,7 @@ export function membersCommand(context: CommandContext): Command {
 }
 
 function listCommand(context: CommandContext): Command {
-  const command = newCommand("list", "list the members and how far their logs are (the default)", [
+  const command = newCommand("list", "list the members and their log positions (the default)", [
     "quorate members",
     "quorate members list --json",
     "quorate members --fleet    # all running agents, members or not",

@@ -21,7 +21,7 @@ const refusals: Readonly<Record<Operation, readonly [why: string, toDo: string]>
     "Every agent has all of the data on its disk. To prove a decision elsewhere, use a certificate: quorate cert get.",
   ],
   recover: [
-    "With pbft no agent can go on alone: its decisions would lack the other members' signatures.",
+    "With pbft no agent can continue alone: its decisions would lack the other members' signatures.",
     "Start the others again with their latest data folders. If these are lost for good, create another group.",
   ],
   electionPriority: [

@@ -17,7 +17,7 @@ Exit codes:
   1  certainly not done, or the answer is no (no such key, a conflict, a damaged journal)
   2  the command line is wrong
   3  unknown: the answer did not come in time; it may or may not have taken effect
-  130  ended by Ctrl-C before it was through
+  130  ended by Ctrl-C before it finished
 
 QUORATE_DATA names the agents' folder where --data is not given. Programs use it, too.
 QUORATE_ACCESS_TOKEN proves who you are, for commands and programs: see quorate access.

@@ -24,7 +24,7 @@ export class MemberOrder {
   readonly #change: MemberChange;
   /** The status of an agent in whose log the change is complete. */
   #seenAtRest: GroupStatus | undefined;
-  /** An agent that has yet to join is no member either, but knows nothing of the change. */
+  /** An agent that has yet to join is not a member either, but knows nothing of the change. */
   #wasMember = false;
   #cancel: Cancel | undefined;
 

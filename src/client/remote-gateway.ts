@@ -444,7 +444,7 @@ function unanswered(kind: HubRequest, failure: LinkFailure | undefined): Results
 }
 
 function noMember(group: GroupName, agent: string): QuorateError {
-  return new QuorateError("GROUP_MISMATCH", `Agent ${agent} is no member of the group ${group}.`, {
+  return new QuorateError("GROUP_MISMATCH", `Agent ${agent} is not a member of the group ${group}.`, {
     outcome: "notDone",
     hint: "It was removed, or waits to be taken in (`quorate members add`): connect to one of the members.",
   });

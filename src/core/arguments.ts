@@ -42,7 +42,7 @@ export function readOptions<T>(list: OptionList<T>, options: unknown): Given<T> 
       count += 1;
     }
     name = "";
-    // A promise or a `Map` has none of the options and is no options object: the caller forgot something.
+    // A promise or a `Map` has none of the options and is not an options object: the caller forgot something.
     if (count === 0 && !isPlain(options)) throw noOptions(list, options, `not like ${list.like}`);
   } catch (error) {
     throw unreadable(

@@ -56,7 +56,7 @@ export type Refusal =
   | { readonly kind: "overloaded"; readonly inFlight: number; readonly inFlightMax: number }
   | { readonly kind: "busy"; readonly because: "memberChange" | "transfer" | "election" }
   | { readonly kind: "badChange"; readonly fault: MemberFault }
-  /** The target of a transfer is no voter or too far behind, or too few of the new voters are reachable. */
+  /** The target of a transfer is not a voter or too far behind, or too few of the new voters are reachable. */
   | { readonly kind: "notReady"; readonly agents: readonly AgentId[] }
   | { readonly kind: "diskFull" }
   | { readonly kind: "closed" };

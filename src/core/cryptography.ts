@@ -24,7 +24,7 @@ const smallOrderPoints = new Set([0n, 1n, fieldOrder - 1n, ofOrder8, fieldOrder 
 /**
  * Whether these 32 bytes are a valid Ed25519 key. All members must judge each signature alike, whatever library they use, or
  * a Byzantine member could divide them. So there is one rule, which honest signers always meet:
- * - The key is encoded as in RFC 8032 (y below the field's order) and is no point of small order: for such keys anyone can
+ * - The key is encoded as in RFC 8032 (y below the field's order) and is not a point of small order: for such keys anyone can
  *   forge signatures.
  * - S is below the group's order, and the encoding of S·B - k·A equals R. OpenSSL verifies this way and can't be configured
  *   otherwise. Libraries that multiply by the cofactor accept some more signatures.

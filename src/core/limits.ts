@@ -2,7 +2,8 @@
  * All limits, each with what happens when it is reached. Sizes are in bytes, times in milliseconds.
  *
  * `npm run limits` writes LIMITS.md from the limits that users, wire, disk or state depend on. Their comments begin with what a
- * change affects, as LIMITS.md explains: `agent`, `wire`, `disk`, `state`. All others only pace one agent's work.
+ * change affects, as LIMITS.md explains: `agent`, `wire`, `disk`, `state`. All others only pace one agent's work. They stay
+ * here because `limits` is a released export; put a new pacing constant beside its code.
  * `limits.test.ts` checks what has to fit into what.
  */
 const declared = {
@@ -17,7 +18,7 @@ const declared = {
   uncommittedBytesMax: 33_554_432, // 32 MiB
   /** Committed entries handed to the state machine but not yet applied. */
   applyBytesMax: 4_194_304, // 4 MiB
-  /** The same, in runs of entries. */
+  /** Runs of committed entries handed to the state machine but not yet applied. */
   applyRunsMax: 1024,
   /** Entries from one checkpoint to the next. At checkpoints the members compare the digests of their states. */
   checkpointEntriesMax: 4096,
@@ -383,7 +384,7 @@ const declared = {
   decisionFileBytesMax: 268_435_456, // 256 MiB
   /** Ids of a file of decisions that are compared before any is sent. The group finds later repeats. */
   decisionIdsMax: 1_048_576,
-  /** Text of one line. A value of that size is too large in any case. */
+  /** agent: Characters in one line of a file of decisions or tasks. More: `TOO_LARGE`. */
   lineCharactersMax: 8_388_608,
 };
 

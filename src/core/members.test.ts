@@ -234,7 +234,7 @@ describe("every configuration", () => {
     ["a voter that is also a learner, without a plan", "a b | learners b"],
     ["a voter that is also a learner, and planned to stay a voter", "a b c | learners b | next a b"],
     ["an incoming voter that is also a learner", "a b | outgoing a | learners b"],
-    ["planned voters that are no members", "a b | next a x"],
+    ["planned voters that are not members", "a b | next a x"],
     ["a plan with the current voters", "a b | next b a"],
     ["a joint configuration of two equal sets", "a b | outgoing b a"],
     ["a plan during a joint configuration", "a b | outgoing a | next a"],

@@ -187,7 +187,7 @@ export function byzantineQuorum(count: number): ByzantineQuorum {
 
 // ── weighted quorums ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Voters with their weights (whole numbers, so that sums are exact in any order), and the weight that is enough. */
+/** Voters with their weights (whole numbers, so that sums are exact in any order), and the weight that is enough. No core uses weights; this part stays as a released export. */
 export interface WeightedQuorum {
   readonly weights: ReadonlyMap<AgentId, number>;
   readonly threshold: number;
@@ -244,6 +244,6 @@ export function weightedVoteResult(quorum: WeightedQuorum, voteOf: VoteOf): Vote
 function badQuorum(message: string): QuorateError {
   return new QuorateError("BAD_OPTION", message, {
     outcome: "notDone",
-    hint: "Choose sizes of which any two that must meet add up to more than the whole.",
+    hint: "Raise the quorum sizes until the quorums always overlap.",
   });
 }

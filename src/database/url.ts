@@ -38,7 +38,7 @@ export async function openEngine(text: string): Promise<Engine> {
   query.delete("folder");
   if (!/^[\w.-]{1,64}$/.test(folder))
     throw badOption(
-      `${shown(folder)} is no name for a folder in a database.`,
+      `${shown(folder)} is not a name for a folder in a database.`,
       "Use 1 to 64 letters, digits, dots, hyphens and underscores.",
     );
   const name = `${scheme}://${hosts}${path}${isNamed ? `?folder=${folder}` : ""}`;

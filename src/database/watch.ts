@@ -93,6 +93,6 @@ function wentBack({ name }: Engine, how: string): QuorateError {
   return notDone(
     "DIVERGED",
     `${name} has gone back in time: ${how}.`,
-    "Put the newer data back if you can. To go on from what is there, stop all replicas and run `quorate recover --data URL --force`.",
+    "Put the newer data back if you can. To continue with the data that is there, stop all replicas and run `quorate recover --data URL --force`.",
   );
 }

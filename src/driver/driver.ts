@@ -407,7 +407,7 @@ export class Driver {
   #fail(thrown: unknown): void {
     if (this.#state === "failed") return;
     const error =
-      thrown instanceof Error ? thrown : new Error("what was thrown is no error", { cause: thrown });
+      thrown instanceof Error ? thrown : new Error("what was thrown is not an error", { cause: thrown });
     const wasRunning = this.#state === "running";
     this.#state = "failed";
     if (wasRunning) this.#stop();

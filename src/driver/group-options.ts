@@ -113,7 +113,7 @@ function founders(self: AgentId, group: GroupName, options: GroupOptions): Membe
   const voters = checkMembers(options.members);
   if (!voters.includes(self)) {
     throw badOption(
-      `Agent ${self} is no member of the group ${group}.`,
+      `Agent ${self} is not a member of the group ${group}.`,
       `Its members are ${voters.join(", ")}: add ${self} if it founds the group with them, or have it join the group.`,
     );
   }

@@ -270,7 +270,7 @@ function checkName(name: string): string {
   const isText = !/\p{Surrogate}/u.test(name);
   if (name !== "" && name !== accessMachine && isText && utf8Length(name) <= 255) return name;
   throw badOption(
-    `${shown(name)} is no name for a state.`,
+    `${shown(name)} is not a name for a state.`,
     `Use 1 to 255 bytes of text; the empty name and ${accessMachine} are the group's own.`,
   );
 }
@@ -284,7 +284,7 @@ function checkKind(name: string, kind: unknown): StateKind {
     if (!isRecord(kind)) {
       const uncalled = [...logKinds, ...sharedKinds].find((make) => make === kind);
       throw badOption(
-        `The state ${shown(name)} is ${shown(kind)}, which is no kind of state.`,
+        `The state ${shown(name)} is ${shown(kind)}, which is not a kind of state.`,
         uncalled === undefined ? statesByName : `Call it: ${uncalled.name}().`,
       );
     }

@@ -111,6 +111,6 @@ function unreadableError(cause: unknown): QuorateError {
 export function compactedError(from: number, earliest: number): QuorateError {
   return new QuorateError("COMPACTED", `The history at index ${from} is gone; it begins at ${earliest}.`, {
     outcome: "notDone",
-    hint: `Read the present state, then go on from an index of at least ${earliest}.`,
+    hint: `Read the present state, then resume from an index of at least ${earliest}.`,
   });
 }

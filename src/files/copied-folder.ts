@@ -15,7 +15,7 @@ export interface Original {
   readonly usedBy: number | undefined;
 }
 
-/** The folder that this one was copied from. Undefined if it is no copy, or if the original is gone. */
+/** The folder that this one was copied from. Undefined if it is not a copy, or if the original is gone. */
 export async function originalOf(path: string): Promise<Original | undefined> {
   const key = keyIn(path);
   const owner = key === undefined ? undefined : readOwner(path, newestIn(path));

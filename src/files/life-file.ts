@@ -1,5 +1,5 @@
 /**
- * Numbers the starts ("lives") of an agent. Each number must be higher than all before, or peers would apply old information
+ * Numbers the starts of an agent, which gossip calls generations. Each number must be higher than all before, or peers would apply old information
  * to the new process. We use the time of day, and store the last number in case the clock is set back.
  */
 import { readFileSync, writeFileSync } from "node:fs";

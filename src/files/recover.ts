@@ -167,7 +167,7 @@ function forced(agent: AgentId, journal: Journal, group: GroupName, wallMs = 0, 
 function nothingLeft(agent: AgentId): QuorateError {
   return notDone(
     "DATA_MISSING",
-    `${agent} has nothing to go on from: its disk holds no entry of any group.`,
-    "Take another survivor, or go on from a backup with `quorate restore`. Nothing was changed.",
+    `${agent} has nothing to recover from: its disk holds no entry of any group.`,
+    "Take another survivor, or start from a backup with `quorate restore`. Nothing was changed.",
   );
 }

@@ -17,7 +17,7 @@ export function readSigningKey(path: string): Signer {
     const why =
       (cause as NodeJS.ErrnoException).code === "ENOENT" ? "there is no such file" : (cause as Error).message;
     throw badOption(
-      `${path} is no signing key: ${why}.`,
+      `${path} is not a signing key: ${why}.`,
       "`quorate attest key FILE` makes one, of Ed25519.",
       cause,
     );

@@ -44,7 +44,7 @@ export class Ledger implements Version {
   floor: number = 0;
   /** As in {@link Delta}. */
   receiptAt: number = 0;
-  /** Of keys and contents. */
+  /** Total size of keys and contents. */
   byteLength: number = 0;
 
   constructor(writer: AgentId, generation: number) {

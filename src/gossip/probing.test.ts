@@ -213,7 +213,7 @@ describe("a request for an indirect probe", () => {
     ]);
   });
 
-  test("G11: is ignored for targets that are no members", () => {
+  test("G11: is ignored for targets that are not members", () => {
     const { agent } = relaying();
     agent.hear("n1", request("stranger"));
     expect(agent.said("ping")).toHaveLength(1);

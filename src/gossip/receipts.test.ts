@@ -15,7 +15,7 @@ describe("G12: a wait for receipts", () => {
     receipts.note(b, 4);
     expect(receipts.settle([b, c, d])).toEqual([]);
     receipts.note(b, 5);
-    // Two of four are no majority.
+    // Two of four are not a majority.
     expect(receipts.settle([b, c, d])).toEqual([]);
     receipts.note(c, 9);
     expect(receipts.settle([b, c, d])).toEqual([{ sequence: 5, by: "majority" }]);

@@ -23,7 +23,7 @@ import { guarded, lastKind, maximumKind, partsOf, type Kind, type LastWrite } fr
 import type { Delta, Ledger, Version } from "./ledger.ts";
 import { Ledgers } from "./ledgers.ts";
 
-/** `full`: this agent's ledger has reached its limit. `badKey`: the key is too long, or is no well-formed text. */
+/** `full`: this agent's ledger has reached its limit. `badKey`: the key is too long, or is not well-formed text. */
 export type WriteError = "full" | "badKey";
 
 export type Presence = "there" | "gone" | "unknown";
@@ -54,7 +54,7 @@ const clockReportMicros = 60_000_000;
 const clockReportsMax = 16;
 
 interface MergedState {
-  /** Of the key's kind. Undefined if the kind is unknown here, or no ledger has a valid state. */
+  /** A state of the key's kind. Undefined if the kind is unknown here, or no ledger has a valid state. */
   state: unknown;
   /** Ledgers with an entry for the key. */
   sources: readonly Ledger[];

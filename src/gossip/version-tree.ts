@@ -11,7 +11,7 @@ export class VersionTree {
   /** Each is the exclusive or of all versions below, so an update costs the same however many there are. */
   readonly #hashes = new Int32Array(nodeCount);
 
-  /** Of the root. 0 if there are no entries. */
+  /** The root's hash. 0 if there are no entries. */
   get hash(): number {
     return this.#hashes[0]! >>> 0;
   }
@@ -35,7 +35,7 @@ export function leafOf(writer: AgentId): number {
   return firstLeaf + (hashOfText(writer) % (branches * branches));
 }
 
-/** Empty for a leaf, and for numbers that are no node. */
+/** Empty for a leaf, and for numbers that are not nodes. */
 export function childrenOf(node: number): readonly number[] {
   if (node < 0 || node >= firstLeaf) return [];
   return Array.from({ length: branches }, (_, branch) => node * branches + branch + 1);

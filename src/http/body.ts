@@ -9,7 +9,7 @@ import { HttpError } from "./problem.ts";
 
 /** A body of this size is always read, so that stalled uploads don't block ordinary writes. */
 const smallBytesMax = 65_536;
-/** Of all bodies in this process that have not ended yet. */
+/** Total size of the request bodies that are still arriving in this process. */
 let unfinishedBytes = 0;
 
 export function readBody(request: IncomingMessage, mayBeAbsent: boolean): Buffer | Promise<Buffer> {

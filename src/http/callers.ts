@@ -47,10 +47,10 @@ export interface SharedValues {
   readonly space: string;
 }
 
-/** Throws `NOT_READY` if the agent is no member. A removed one still knows a leader, but hears of no more decisions. */
+/** Throws `NOT_READY` if the agent is not a member. A removed one still knows a leader, but hears of no more decisions. */
 export function checkMember({ id }: AgentRuntime, { name, members }: GroupHub): void {
   if (members === undefined || allMembers(members).has(id)) return;
-  throw notDone("NOT_READY", `Agent ${id} is no member of ${name}.`, "Ask another agent.");
+  throw notDone("NOT_READY", `Agent ${id} is not a member of ${name}.`, "Ask another agent.");
 }
 
 /** HTTP reaches only the states that are named after their kinds. */

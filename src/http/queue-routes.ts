@@ -214,7 +214,7 @@ export const queueRoutes: readonly Route[] = [
     run: async (request) => {
       const { name, id: text } = request.path;
       if (!v.safeParse(whole, text).success)
-        throw new HttpError("BAD_REQUEST", `${text} is no task's id.`, "Give a whole number.");
+        throw new HttpError("BAD_REQUEST", `${text} is not a task's id.`, "Give a whole number.");
       const call = { ...callOf(request), at: atOf(request) };
       const found = await request.group().log.state.queues.find(name, Number(text), call);
       if (found !== undefined) return found;

@@ -157,7 +157,7 @@ test("a stream resumes after its timeout if the group can't tell where its log e
   expect(status).toBe(200);
 });
 
-test("an agent that is no member is not ready, ends its streams at the next heartbeat, and takes no new ones", async () => {
+test("an agent that is not a member is not ready, ends its streams at the next heartbeat, and takes no new ones", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   onTestFinished(() => void vi.useRealTimers());
   const accept = { accept: "text/event-stream" };

@@ -1,15 +1,15 @@
 /**
  * Hibernation: the members of an idle group stop sending heartbeats, so that an agent can host thousands of idle groups.
- * Agents with sleeping groups in common watch each other instead, once for all of these groups (`Hibernation` at the
+ * Agents with hibernating groups in common watch each other instead, once for all of these groups (`Hibernation` at the
  * boundary). CockroachDB's quiescence and TiKV's hibernating regions are similar; here each member agrees for itself, and
- * every sleep has an end.
+ * every hibernation has an end.
  *
  * An idle leader sends `hibernate` in place of a heartbeat. A follower that has the whole log, committed, durable and
- * applied, answers `hibernating`, sleeps, and gets no more heartbeats. Once all available members sleep, the leader does,
+ * applied, answers `hibernating`, hibernates, and gets no more heartbeats. Once all available members hibernate, the leader does,
  * too. A member that lags, joins or runs an older version keeps only the leader awake, and a lost answer costs one heartbeat.
  *
- * This is safe. No confirmation from before the sleep counts afterwards, so reads need a new round, and a sleeping leader is
- * deposed like any other. A sleeping member has the whole log, and any new entry wakes it. The leader must renew the sleep in
+ * This is safe. No confirmation from before the hibernation counts afterwards, so reads need a new round, and a hibernating leader is
+ * deposed like any other. A hibernating member has the whole log, and any new entry wakes it. The leader must renew the hibernation in
  * time, otherwise the followers wake up by themselves.
  */
 import {
@@ -37,7 +37,7 @@ const askBackOffBeatsMax = 256;
 const beatsToAnswerMax = 4;
 /**
  * Both in longest election timeouts: how often watching agents send each other a pulse, and how long one may be silent. Long
- * times are fine. A process that ends closes its links, so its peers know at once. And a request to a sleeping group wakes
+ * times are fine. A process that ends closes its links, so its peers know at once. And a request to a hibernating group wakes
  * it, so the usual timeouts apply again. Short ones would wake idle agents too often.
  */
 const timeoutsPerPulse = 4;
@@ -54,20 +54,20 @@ export function newIdleState(state: LogState, last: LogIndex | undefined): IdleS
     askAtBeat: state.quietBeats,
     last,
     round: 0,
-    asleep: false,
+    hibernating: false,
     asked: new Map(),
-    sleepers: new Set(),
+    hibernatingPeers: new Set(),
   };
 }
 
-/** Whether this member itself sleeps. A leader can be awake while its peers sleep. */
-export function isAsleep({ role, hibernation }: LogState): boolean {
-  return role.kind === "leader" ? role.idle.asleep : hibernation !== undefined;
+/** Whether this member itself hibernates. A leader can be awake while its peers hibernate. */
+export function isHibernating({ role, hibernation }: LogState): boolean {
+  return role.kind === "leader" ? role.idle.hibernating : hibernation !== undefined;
 }
 
 // ── the leader ──
 
-/** Runs at each beat: sends heartbeats to all peers that are awake, or asks them to sleep if the group is idle. */
+/** Runs at each beat: sends heartbeats to all peers that are awake, or asks them to hibernate if the group is idle. */
 export function beat(state: LogState, leading: LeaderState): void {
   leading.beat += 1;
   noteSilent(state, leading);
@@ -75,7 +75,7 @@ export function beat(state: LogState, leading: LeaderState): void {
   const isQuiet = idle.last === state.log.last && idle.round === leading.round && isIdle(state, leading);
   idle.last = state.log.last;
   if (isQuiet) idleBeat(state, leading);
-  else if (idle.sleepers.size > 0) wakeUp(state, "other");
+  else if (idle.hibernatingPeers.size > 0) wakeUp(state, "other");
   else {
     idle.quietBeats = 0;
     startRound(state, leading);
@@ -88,7 +88,7 @@ function noteSilent(state: LogState, { peers, idle, awakeSince }: LeaderState): 
   const heardSince = state.now.monotonic - silentBeatsMax * state.heartbeatInterval;
   if (awakeSince >= heardSince) return;
   for (const peer of peers.values()) {
-    const isSilent = peer.heardAt < heardSince && !idle.sleepers.has(peer);
+    const isSilent = peer.heardAt < heardSince && !idle.hibernatingPeers.has(peer);
     if (isSilent && state.isMember(peer.id)) state.absent.add(peer.id);
   }
 }
@@ -103,11 +103,11 @@ function idleBeat(state: LogState, leading: LeaderState): void {
   const answersBy = leading.beat - beatsToAnswer(state);
   for (const peer of leading.peers.values()) {
     const askedAtBeat = idle.asked.get(peer) ?? Number.NEGATIVE_INFINITY;
-    if (idle.sleepers.has(peer) || askedAtBeat > answersBy) continue;
+    if (idle.hibernatingPeers.has(peer) || askedAtBeat > answersBy) continue;
     if (asks && mayBeAsked(state, peer)) ask(state, leading, peer);
     else sendHeartbeat(state, leading, peer);
   }
-  sleepIfOthersSleep(state, leading);
+  hibernateAfterPeers(state, leading);
 }
 
 /** How many beats to wait for an answer to `hibernate` before sending heartbeats again. Allows for slow links. */
@@ -138,7 +138,7 @@ function isSettled(state: LogState): boolean {
   );
 }
 
-/** The peer must have reported its priority: the group does not sleep before the preferred voter leads. */
+/** The peer must have reported its priority: the group does not hibernate before the preferred voter leads. */
 function mayBeAsked(state: LogState, peer: Progress): boolean {
   return peer.mode === "replicate" && peer.matched === state.log.last && peer.priority !== undefined;
 }
@@ -159,9 +159,9 @@ export function receiveHibernating(
   const { idle } = leading;
   // The peer got another message after `hibernate`, which wakes it, or the group is no longer idle.
   if (message.last !== state.log.last || !idle.asked.delete(peer) || !isIdle(state, leading)) return;
-  idle.sleepers.add(peer);
+  idle.hibernatingPeers.add(peer);
   updateHibernation(state, idle);
-  sleepIfOthersSleep(state, leading);
+  hibernateAfterPeers(state, leading);
 }
 
 /** The peer answered `hibernate` with a heartbeat answer: it stays awake. */
@@ -169,22 +169,22 @@ export function noteStaysAwake(leading: LeaderState, peer: Progress, message: He
   if (message.round === refusalRound) leading.idle.asked.delete(peer);
 }
 
-/** Puts the leader to sleep if all peers sleep or are absent. */
-function sleepIfOthersSleep(state: LogState, leading: LeaderState): void {
+/** The leader hibernates if all peers hibernate or are absent. */
+function hibernateAfterPeers(state: LogState, leading: LeaderState): void {
   const { idle } = leading;
   if (idle.quietBeats < state.quietBeats) return;
   for (const peer of leading.peers.values()) {
-    if (!state.absent.has(peer.id) && !idle.sleepers.has(peer)) return;
+    if (!state.absent.has(peer.id) && !idle.hibernatingPeers.has(peer)) return;
   }
   if (!sleepersAreQuorum(state, leading)) return;
-  idle.asleep = true;
+  idle.hibernating = true;
   endLease(leading);
   updateHibernation(state, idle);
   state.deadline = renewalAt(state);
 }
 
 /**
- * When to renew the sleep. Random, so that not all leaders of a cluster renew at once, but rounded, so that one agent renews
+ * When to renew the hibernation. Random, so that not all leaders of a cluster renew at once, but rounded, so that one agent renews
  * many of its groups together: wake-ups are the main cost of an idle agent.
  */
 function renewalAt(state: LogState): Micros {
@@ -193,14 +193,14 @@ function renewalAt(state: LogState): Micros {
   return (at - (at % Math.ceil(interval / renewalTurns))) as Micros;
 }
 
-/** Whether the leader and its sleeping peers form a quorum. */
+/** Whether the leader and its hibernating peers form a quorum. */
 function sleepersAreQuorum(state: LogState, { peers, idle }: LeaderState): boolean {
-  return state.isQuorum((id) => idle.sleepers.has(peers.get(id)!));
+  return state.isQuorum((id) => idle.hibernatingPeers.has(peers.get(id)!));
 }
 
-function updateHibernation(state: LogState, { sleepers, asleep }: IdleState): void {
-  const present = Array.from(sleepers, ({ id }) => id);
-  if (present.length > 0 || asleep) hibernateWatching(state, present);
+function updateHibernation(state: LogState, { hibernatingPeers, hibernating }: IdleState): void {
+  const present = Array.from(hibernatingPeers, ({ id }) => id);
+  if (present.length > 0 || hibernating) hibernateWatching(state, present);
   else state.hibernation = undefined;
 }
 
@@ -212,24 +212,24 @@ function hibernateWatching(state: LogState, present: readonly AgentId[]): void {
 
 // ── followers ──
 
-/** `hibernate` counts as a heartbeat with commit index `last`, and is answered as one if this member can't sleep. */
+/** `hibernate` counts as a heartbeat with commit index `last`, and is answered as one if this member can't hibernate. */
 export function receiveHibernate(state: LogState, from: AgentId, message: Hibernate): void {
   const isLeader = acceptLeader(state, from, message.term);
   if (isLeader) {
     commitMatched(state, message.last);
-    if (!mayFollowerSleep(state, message.last)) {
+    if (!mayFollowerHibernate(state, message.last)) {
       wakeUp(state, "leader");
       answerHeartbeat(state, from, refusalRound);
       return;
     }
-    // Keep the same object if the sleep is only renewed.
+    // Keep the same object if the hibernation is only renewed.
     if (state.hibernation === undefined) hibernateWatching(state, [from]);
     state.deadline = (state.now.monotonic + 2 * state.renewalInterval) as Micros;
   }
   state.send(from, { kind: "hibernating", term: state.term, last: message.last });
 }
 
-function mayFollowerSleep(state: LogState, last: LogIndex): boolean {
+function mayFollowerHibernate(state: LogState, last: LogIndex): boolean {
   const { role } = state;
   return (
     state.quietBeats < never &&
@@ -246,7 +246,7 @@ function mayFollowerSleep(state: LogState, last: LogIndex): boolean {
 /** `leader`: it sent a message. `leaderGone`: its agent is silent, or it asks for votes itself. `other`: anything else. */
 export type WakeReason = "leader" | "leaderGone" | "other";
 
-/** Ends the sleep of this member. A leader also wakes the whole group with a heartbeat round. */
+/** Ends the hibernation of this member. A leader also wakes the whole group with a heartbeat round. */
 export function wakeUp(state: LogState, by: WakeReason): void {
   if (state.hibernation === undefined) return;
   state.hibernation = undefined;
@@ -258,7 +258,7 @@ export function wakeUp(state: LogState, by: WakeReason): void {
     return;
   }
   const leader = state.leader;
-  assert(leader !== undefined, "R50: a sleeping member leads or follows a leader");
+  assert(leader !== undefined, "R50: a hibernating member leads or follows a leader");
   startElectionTimer(state);
   if (by === "leader") return;
   if (by === "leaderGone") {
@@ -279,14 +279,14 @@ function leaderWakes(state: LogState, leading: LeaderState): void {
   state.deadline = leading.heartbeatAt;
 }
 
-/** Wakes the leader and one peer. The others sleep on. */
+/** Wakes the leader and one peer. The others keep hibernating. */
 function wakeForPeer(state: LogState, leading: LeaderState, peer: Progress): void {
   const { idle } = leading;
-  if (idle.asleep) {
-    idle.asleep = false;
+  if (idle.hibernating) {
+    idle.hibernating = false;
     leaderWakes(state, leading);
   }
-  idle.sleepers.delete(peer);
+  idle.hibernatingPeers.delete(peer);
   updateHibernation(state, idle);
   idle.askAtBeat = state.quietBeats;
   idle.quietBeats = Math.min(idle.quietBeats, idle.askAtBeat - 1);
@@ -307,7 +307,7 @@ export function wakeForMessage(state: LogState, from: AgentId, message: LogMessa
 
 /**
  * Proposals and reads wake the whole group. A request for votes, or any message of an absent peer, wakes only the leader for
- * that peer. Any other message of a sleeping peer is a late answer.
+ * that peer. Any other message of a hibernating peer is a late answer.
  */
 function wakeLeaderForMessage(
   state: LogState,
@@ -317,8 +317,8 @@ function wakeLeaderForMessage(
 ): void {
   const peer = state.isMember(from) ? leading.peers.get(from) : undefined;
   if (peer === undefined) return;
-  const { asleep, sleepers } = leading.idle;
-  const wasAway = asleep && !sleepers.has(peer);
+  const { hibernating, hibernatingPeers } = leading.idle;
+  const wasAway = hibernating && !hibernatingPeers.has(peer);
   if (kind === "forward" || kind === "readRequest") wakeUp(state, "other");
   else if (asksForVotes(kind) || wasAway) wakeForPeer(state, leading, peer);
 }
@@ -329,7 +329,7 @@ function asksForVotes(kind: (LogMessage | LogPromise)["kind"]): boolean {
   );
 }
 
-/** Undefined: the message does not end the sleep, because it has nothing new or its sender is not a member. */
+/** Undefined: the message does not end the hibernation, because it has nothing new or its sender is not a member. */
 function followerWakeReason(
   state: LogState,
   from: AgentId,
@@ -372,7 +372,7 @@ function followerWakeReason(
     case "appendRejected":
     case "forwardRefused":
     case "readAnswer":
-      // A late answer: a sleeping follower has asked for nothing.
+      // A late answer: a hibernating follower has asked for nothing.
       return undefined;
     default:
       return unreachable(message);
@@ -386,7 +386,7 @@ export function receiveWakeUp(state: LogState, from: AgentId): void {
   if (peer !== undefined) wakeForPeer(state, state.role, peer);
 }
 
-/** After a restart: in a sleeping group, no heartbeat would tell this member who leads. */
+/** After a restart: in a hibernating group, no heartbeat would tell this member who leads. */
 export function sendWakeUps(state: LogState): void {
   if (state.quietBeats === never || state.term === 0) return;
   const message = { kind: "wakeUp", term: state.term } as const;
@@ -395,7 +395,7 @@ export function sendWakeUps(state: LogState): void {
 
 /**
  * The link to a watched agent changed. A follower wakes if that agent is its leader; a leader wakes if it loses its quorum of
- * sleepers. If a link comes up, the leader sends that peer a heartbeat.
+ * hibernatingPeers. If a link comes up, the leader sends that peer a heartbeat.
  */
 export function watchedLinkChanged(state: LogState, id: AgentId, up: boolean): void {
   if (!up && state.isMember(id)) state.absent.add(id);
@@ -412,26 +412,26 @@ export function watchedLinkChanged(state: LogState, id: AgentId, up: boolean): v
     return;
   }
   const { idle } = role;
-  idle.sleepers.delete(peer);
+  idle.hibernatingPeers.delete(peer);
   // From now on the peer must answer again.
-  if (!idle.asleep) role.awakeSince = state.now.monotonic;
-  if (idle.asleep && !sleepersAreQuorum(state, role)) wakeUp(state, "other");
+  if (!idle.hibernating) role.awakeSince = state.now.monotonic;
+  if (idle.hibernating && !sleepersAreQuorum(state, role)) wakeUp(state, "other");
   else updateHibernation(state, idle);
 }
 
 /**
- * The sleep must be renewed. The leader asks all peers again, as in any idle beat. Absent ones get a heartbeat, and answer if
+ * The hibernation must be renewed. The leader asks all peers again, as in any idle beat. Absent ones get a heartbeat, and answer if
  * they are available after all. A follower wakes up.
  */
-export function sleepTimerFired(state: LogState): void {
+export function hibernationTimerFired(state: LogState): void {
   const { role } = state;
   if (role.kind !== "leader") {
     wakeUp(state, "other");
     return;
   }
   const { idle } = role;
-  idle.asleep = false;
-  idle.sleepers.clear();
+  idle.hibernating = false;
+  idle.hibernatingPeers.clear();
   idle.asked.clear();
   idle.askAtBeat = idle.quietBeats;
   updateHibernation(state, idle);

@@ -48,29 +48,34 @@ export function checkInvariants(state: LogState): void {
   else if (state.woken && hasElectionTimer(state)) {
     assert(state.deadline !== never, "R90: the election timer of an eligible agent runs");
   }
-  if (state.hibernation !== undefined) checkSleep(state, state.hibernation);
+  if (state.hibernation !== undefined) checkHibernation(state, state.hibernation);
 }
 
-function checkSleep(state: LogState, { present }: Hibernation): void {
+function checkHibernation(state: LogState, { present }: Hibernation): void {
   const { last } = state.log;
-  assert(state.commitIndex === last, "R50: the whole log of a sleeping member is committed");
-  assert(state.pending.durableIndex === last, "R50: the whole log of a sleeping member is durable");
-  assert(state.delivery.applied === last, "R50: a sleeping member has applied its whole log");
-  assert(state.deadline !== never, "R52: a sleep ends by itself");
+  assert(state.commitIndex === last, "R50: the whole log of a hibernating member is committed");
+  assert(state.pending.durableIndex === last, "R50: the whole log of a hibernating member is durable");
+  assert(state.delivery.applied === last, "R50: a hibernating member has applied its whole log");
+  assert(state.deadline !== never, "R52: a hibernation ends by itself");
   if (state.role.kind === "leader") {
     const { peers, transfer, idle } = state.role;
-    assert(transfer === undefined, "R40: no leader sleeps during a transfer");
+    assert(transfer === undefined, "R40: no leader hibernates during a transfer");
     for (const id of present)
-      assert(peers.get(id)?.matched === last, "R51: sleeping peers have the whole log");
-    assert(present.length === idle.sleepers.size, "R51: a leader watches all sleeping peers");
+      assert(peers.get(id)?.matched === last, "R51: hibernating peers have the whole log");
+    assert(present.length === idle.hibernatingPeers.size, "R51: a leader watches all hibernating peers");
     const vouched = state.isQuorum((id) => present.includes(id));
-    assert(!idle.asleep || vouched, "R51: a leader sleeps only with a quorum");
-    const areAway = [...peers.values()].every((peer) => idle.sleepers.has(peer) || state.absent.has(peer.id));
-    assert(!idle.asleep || areAway, "R51: a leader sleeps only while all peers sleep or are absent");
+    assert(!idle.hibernating || vouched, "R51: a leader hibernates only with a quorum");
+    const areAway = [...peers.values()].every(
+      (peer) => idle.hibernatingPeers.has(peer) || state.absent.has(peer.id),
+    );
+    assert(
+      !idle.hibernating || areAway,
+      "R51: a leader hibernates only while all peers hibernate or are absent",
+    );
   } else {
     const leader = state.leader;
-    assert(leader !== undefined, "R50: a sleeping member leads or follows a leader");
-    assert(present.length === 1 && present[0] === leader, "R51: a sleeping follower watches its leader");
+    assert(leader !== undefined, "R50: a hibernating member leads or follows a leader");
+    assert(present.length === 1 && present[0] === leader, "R51: a hibernating follower watches its leader");
   }
 }
 

@@ -61,8 +61,8 @@ function hearsQuorum(state: LogState, leading: LeaderState): boolean {
   if (leading.awakeSince >= since) return true;
   const hears = (id: AgentId): boolean => {
     const peer = leading.peers.get(id);
-    // The driver watches sleeping peers.
-    return peer !== undefined && (peer.heardAt >= since || leading.idle.sleepers.has(peer));
+    // The driver watches hibernating peers.
+    return peer !== undefined && (peer.heardAt >= since || leading.idle.hibernatingPeers.has(peer));
   };
   return state.isQuorum(hears);
 }

@@ -104,7 +104,7 @@ function isInForce({ from, duration }: Pledge, { monotonic, wall }: Now): boolea
   return monotonic < from.monotonic + duration && from.wall <= wall && wall < from.wall + duration;
 }
 
-/** The leader falls asleep. Old pledges must not count when it wakes. */
+/** The leader hibernates. Old pledges must not count when it wakes. */
 export function endLease(leading: LeaderState): void {
   leading.lease.leftAt.length = 0;
   for (const peer of leading.peers.values()) peer.pledge = undefined;

@@ -104,7 +104,7 @@ export interface CampaignNow {
   readonly term: Term;
 }
 
-/** Replaces a heartbeat in an idle group: the receiver has the whole log, all of it is committed, so it may sleep. */
+/** Replaces a heartbeat in an idle group: the receiver has the whole log, all of it is committed, so it may hibernate. */
 export interface Hibernate {
   readonly kind: "hibernate";
   readonly term: Term;
@@ -112,7 +112,7 @@ export interface Hibernate {
   readonly last: LogIndex;
 }
 
-/** The sender sleeps until it hears from the leader again. If its term is higher, the leader steps down instead. */
+/** The sender hibernates until it hears from the leader again. If its term is higher, the leader steps down instead. */
 export interface Hibernating {
   readonly kind: "hibernating";
   readonly term: Term;

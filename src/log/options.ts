@@ -71,7 +71,7 @@ export interface LogOptions {
   /** The platform's faster CRC-32. Must give the same results as `crc32Range`, the default. */
   readonly checksum?: RangeChecksum | undefined;
   readonly limits?: Partial<LogLimits>;
-  /** Absent: an idle group keeps sending heartbeats. Else the host must watch the peers of a sleeping group (`Hibernation`). */
+  /** Absent: an idle group keeps sending heartbeats. Else the host must watch the peers of a hibernating group (`Hibernation`). */
   readonly hibernation?: HibernationOptions | undefined;
 }
 
@@ -84,9 +84,9 @@ export interface ThriftOptions {
 }
 
 export interface HibernationOptions {
-  /** The leader puts its group to sleep after this many idle heartbeats. */
+  /** The leader makes its group hibernate after this many idle heartbeats. */
   readonly quietBeats: number;
-  /** The leader renews a sleep within this time. A follower wakes if that has not happened after twice this time. */
+  /** The leader renews a hibernation within this time. A follower wakes if that has not happened after twice this time. */
   readonly renewalMs: number;
 }
 
@@ -95,7 +95,7 @@ export const priorityDefault = 50;
 /** The paper suggests these for networks with latencies well below 15 ms (section 9.3). */
 export const logTimings = { electionTimeoutMs: [150, 300], heartbeatMs: 50 } as const;
 
-/** Falling asleep and waking cost about as much as two heartbeats, so a group should sleep for longer than that. */
+/** Entering and leaving hibernation cost about as much as two heartbeats, so a group should hibernate for longer than that. */
 export const logHibernation: HibernationOptions = { quietBeats: 1, renewalMs: 180_000 };
 
 /** With one caller, 3 ms give 10 % more writes, and 10 ms give 17 %. */

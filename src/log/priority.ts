@@ -23,7 +23,7 @@ export function transferToPreferred(state: LogState, leading: LeaderState): void
   let preferred: Progress | undefined;
   for (const peer of leading.peers.values()) {
     if (!state.isVoter(peer.id)) continue;
-    const isThere = leading.idle.sleepers.has(peer) || isCaughtUp(state, leading, peer);
+    const isThere = leading.idle.hibernatingPeers.has(peer) || isCaughtUp(state, leading, peer);
     const priority = peer.priority ?? 0;
     if (isThere && priority > leading.nextPriority) leading.nextPriority = priority;
     if (!isThere || priority <= state.priority) peer.stableAt = undefined;

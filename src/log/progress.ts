@@ -38,7 +38,7 @@ export class Progress {
   priority: number | undefined;
   /** For a caught-up voter of higher priority: when it becomes eligible for a leadership transfer. */
   stableAt: Micros | undefined;
-  /** The vote pledge that ends last. Undefined: none since the last sleep. */
+  /** The vote pledge that ends last. Undefined: none since the last hibernation. */
   pledge: Pledge | undefined;
   /** The highest heartbeat round that the peer answered. Never falls. */
   roundAnswered = 0;

@@ -56,7 +56,7 @@ function readByLease(state: LogState, leading: LeaderState): Ticket {
   return ticket;
 }
 
-/** Such a read sends no message, so reset the idle state here: otherwise a busy group could fall asleep. */
+/** Such a read sends no message, so reset the idle state here: otherwise a busy group could hibernate. */
 function confirmedByLease(state: LogState, leading: LeaderState): LogIndex {
   leading.idle.last = undefined;
   return state.commitIndex;
@@ -70,7 +70,7 @@ function queueAtLeader(leading: LeaderState): ReadBatch {
 function startRoundIfIdle(state: LogState, leading: LeaderState): void {
   if (leading.queuedReads === undefined || leading.confirmingReads.length > 0) return;
   const { readQuorum, idle } = leading;
-  // Send the round to all if peers were asked to sleep: it cancels those requests.
+  // Send the round to all if peers were asked to hibernate: it cancels those requests.
   if (readQuorum === undefined || idle.asked.size > 0) {
     startRound(state, leading);
     return;
@@ -109,7 +109,7 @@ export function sendHeartbeat(state: LogState, leading: LeaderState, peer: Progr
   const retainedAfter = neededAfter(leading);
   const commit = peer.matched < state.commitIndex ? peer.matched : state.commitIndex;
   if (peer.commitSent < commit) peer.commitSent = commit;
-  // A heartbeat cancels an open request to sleep.
+  // A heartbeat cancels an open request to hibernate.
   leading.idle.asked.delete(peer);
   state.send(peer.id, {
     kind: "heartbeat",

@@ -40,12 +40,12 @@ import {
   sendWakeUps,
   wakeUp,
   wakeForMessage,
-  isAsleep,
+  isHibernating,
   watchedLinkChanged,
   receiveHibernate,
   receiveHibernating,
   receiveWakeUp,
-  sleepTimerFired,
+  hibernationTimerFired,
 } from "./hibernation.ts";
 import { checkInvariants } from "./invariants.ts";
 import { countsOn, holdsLease, keepEarlierPledge } from "./lease.ts";
@@ -240,7 +240,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
       durable: pending.durableIndex,
       committed: commitIndex,
       applied: delivery.applied,
-      hibernating: isAsleep(this.#state),
+      hibernating: isHibernating(this.#state),
       electionPriority: this.#state.priority,
       members,
       decidedMembers: configurations.at(commitIndex),
@@ -280,7 +280,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
 
   #timerFired(): void {
     const state = this.#state;
-    if (isAsleep(state)) sleepTimerFired(state);
+    if (isHibernating(state)) hibernationTimerFired(state);
     else if (state.role.kind === "leader") heartbeatDue(state, state.role);
     else electionTimerFired(state, this.#election);
   }

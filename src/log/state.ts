@@ -91,21 +91,21 @@ export interface ReadBatch {
   round: number;
 }
 
-/** How far the leader's group has fallen asleep; see `hibernation.ts`. */
+/** How far the leader's group has entered hibernation; see `hibernation.ts`. */
 export interface IdleState {
   /** Consecutive heartbeats without any activity in between. */
   quietBeats: number;
-  /** The value of `quietBeats` at which the leader asks its peers to sleep. */
+  /** The value of `quietBeats` at which the leader asks its peers to hibernate. */
   askAtBeat: number;
   /** The end of the log and the round at the last heartbeat. Undefined: there was a read since. */
   last: LogIndex | undefined;
   round: number;
   /** Peers that have yet to answer `hibernate`, and the beat at which it was sent. Any other message to a peer removes it. */
   readonly asked: Map<Progress, number>;
-  /** Peers that sleep. They have the whole log and get no heartbeats. */
-  readonly sleepers: Set<Progress>;
-  /** The leader sleeps, too. */
-  asleep: boolean;
+  /** Peers that hibernate. They have the whole log and get no heartbeats. */
+  readonly hibernatingPeers: Set<Progress>;
+  /** The leader hibernates, too. */
+  hibernating: boolean;
 }
 
 /** A leadership transfer in progress; see `transfer.ts`. */
@@ -200,7 +200,7 @@ export class LogState extends MemberState<LogProtocol> {
   /** See `ThriftOptions`. 0: no append is deferred. */
   readonly deferralMax: Micros;
   readonly steadyAfter: Micros;
-  /** The group sleeps after so many idle heartbeats. Infinity: never. */
+  /** The group hibernates after so many idle heartbeats. Infinity: never. */
   readonly quietBeats: number;
   readonly renewalInterval: Micros;
 
@@ -270,7 +270,7 @@ export class LogState extends MemberState<LogProtocol> {
   earlierPledgeEnds = Number.NEGATIVE_INFINITY as Micros;
   /** The record with the present `pledge`. 0: it was written before the restart. */
   pledgeRecord = 0 as RecordNumber;
-  /** Set while this member or any of its peers sleeps. Only a leader, or a follower with a known leader, has it. */
+  /** Set while this member or any of its peers hibernates. Only a leader, or a follower with a known leader, has it. */
   hibernation: Hibernation | undefined;
   /** Members whose link is down, or that did not answer their leader for long, and that have not been heard from since. */
   readonly absent: Set<AgentId> = new Set();
@@ -411,7 +411,7 @@ export class LogState extends MemberState<LogProtocol> {
 
   /**
    * Whether a leader was heard within the shortest election timeout: then this agent votes for no one else (thesis, section
-   * 4.2.3). While it sleeps, the driver watches the leader's agent instead.
+   * 4.2.3). While it hibernates, the driver watches the leader's agent instead.
    */
   get hearsLeader(): boolean {
     if (this.role.kind === "leader" || this.hibernation !== undefined) return true;

@@ -40,7 +40,7 @@ function isBetter(peer: Progress, other: Progress): boolean {
   return peer.matched === other.matched ? priority > othersPriority : peer.matched > other.matched;
 }
 
-/** Whether this peer is an available voter that needs no snapshot. If the group slept, the driver watched its peers. */
+/** Whether this peer is an available voter that needs no snapshot. If the group hibernated, the driver watched its peers. */
 function maySucceed(state: LogState, leading: LeaderState, peer: Progress): boolean {
   const heardAt = Math.max(peer.heardAt, leading.awakeSince);
   const isHeard = peer.hasAnswered && heardAt + state.electionTimeoutMin > state.now.monotonic;

@@ -20,7 +20,7 @@ export class Line<Held extends Lease> {
     return this.#places.has(key);
   }
 
-  /** Resolves to undefined if it is not granted within `waitMs`, or before the call is cancelled. The next call with the same key goes on waiting. */
+  /** Resolves to undefined if it is not granted within `waitMs`, or before the call is cancelled. The next call with the same key keeps waiting. */
   async wait(
     key: string,
     acquire: (signal: AbortSignal) => Promise<Held>,

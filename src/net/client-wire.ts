@@ -119,7 +119,7 @@ export interface StatusReport {
   readonly links?: readonly LinkReport[];
   /** In hexadecimal digits. */
   readonly cluster?: string;
-  /** Of this package, and of the Node that runs it. */
+  /** The versions of this package, and of the Node that runs it. */
   readonly version?: string;
   readonly node?: string;
   /** The agent's wall clock as it says this, in milliseconds since 1970. */

@@ -229,7 +229,7 @@ export class Connection {
     return !this.#closed;
   }
 
-  /** Whether data arrives, and we have written nothing for a while. A pong is no data: the two sides would never rest. */
+  /** Whether data arrives, and we have written nothing for a while. A pong is not data: the two sides would never rest. */
   #isOnlyListening({ length }: Buffer): boolean {
     return this.#heardAtMs - this.#wroteAtMs >= assuranceMs && length > pongFrame.length && this.#isGreeted;
   }

@@ -150,7 +150,7 @@ function withoutTrust(where: string, error: NodeJS.ErrnoException): QuorateError
   if (error.code === "ECONNRESET") {
     return notDone(
       "CANNOT_CONNECT",
-      `What listens at ${where} closed the connection before there was TLS.`,
+      `The server at ${where} closed the connection before the TLS handshake finished.`,
       "If it is an agent, it has no keys, or is just ending. Start it with keys, or leave them out here.",
       error,
     );
@@ -158,7 +158,7 @@ function withoutTrust(where: string, error: NodeJS.ErrnoException): QuorateError
   if (error.code?.startsWith("ERR_SSL") === true) {
     return notDone(
       "PROTOCOL",
-      `What listens at ${where} does not speak TLS 1.3, as agents with keys do.`,
+      `The server at ${where} does not speak TLS 1.3, as agents with keys do.`,
       "Check the address; another program may listen there.",
       error,
     );

@@ -52,7 +52,7 @@ export interface GroupStatus {
   readonly base?: { readonly index: number; readonly bytes: number };
   /** Milliseconds since it last heard from the leader; 0 at the leader. */
   readonly lagMs: number;
-  /** Of the state at `applied`, in hexadecimal digits. */
+  /** The digest of the state at `applied`, in hexadecimal digits. */
   readonly digest: string;
   /** The disk has no room, so nothing more is decided there. Absent where the agent's program does not say it. */
   readonly diskFull?: boolean;

@@ -10,7 +10,7 @@ export function newToken(): string {
   return tokenStart + randomBytes(32).toString("hex");
 }
 
-/** Undefined if the text is no token. White space around it, as from a file, is ignored. */
+/** Undefined if the text is not a token. White space around it, as from a file, is ignored. */
 export function tokenBytes(text: string): Uint8Array | undefined {
   const token = text.trim();
   return tokenForm.test(token) ? Buffer.from(token.slice(tokenStart.length), "hex") : undefined;
@@ -21,7 +21,7 @@ export function checkToken(text: unknown, name: string): Uint8Array {
   const token = typeof text === "string" ? tokenBytes(text) : undefined;
   if (token !== undefined) return token;
   throw badOption(
-    `${name} is no token.`,
+    `${name} is not a token.`,
     `A token is ${tokenStart} and 64 hexadecimal digits, as \`quorate access token\` prints it.`,
   );
 }

@@ -147,7 +147,7 @@ function actions({ film, mechanism }) {
   const isUp = condition !== "down";
   const lines = [
     isUp ? ["Kill", `crash ${name}`] : ["Restart", `restart ${name}`],
-    condition === "paused" ? ["Let go on", `resume ${name}`] : ["Stop", isUp && `pause ${name}`],
+    condition === "paused" ? ["Resume", `resume ${name}`] : ["Stop", isUp && `pause ${name}`],
     ["Cut off", `cut ${name} <-> others`],
     ["Heal all links", film.cutAt(time).size > 0 && "heal"],
     isSlow ? ["Speed up", `speed up ${name}`] : ["Slow down", `slow down ${name}`],

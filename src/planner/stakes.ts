@@ -64,7 +64,7 @@ interface Reasons {
 export interface PlanChoice {
   /** A name for `createConsensus`. */
   readonly mechanism: string;
-  /** Of a vote or an attestation: the voters, or those who check. */
+  /** The voters of a vote, or the checkers of an attestation. */
   readonly members: number;
   /** How many have to say yes. With `paxos`: the `replicationQuorum`. */
   readonly threshold?: number | undefined;

@@ -74,13 +74,13 @@ function checkSchemas(given: unknown, names: ReadonlySet<string>): void {
   for (const [name, schema] of entriesOf("schemas", given)) {
     if (!names.has(name)) {
       throw badOption(
-        `There is a schema for "${name}", which is no command or query of the machine.`,
+        `There is a schema for "${name}", which is not a command or query of the machine.`,
         `Its commands and queries are: ${[...names].toSorted().join(", ") || "none"}.`,
       );
     }
     if (schema !== undefined && !isStandardSchema(schema)) {
       throw badOption(
-        `The schema for "${name}" is no Standard Schema.`,
+        `The schema for "${name}" is not a Standard Schema.`,
         "Use one of zod, valibot or arktype.",
       );
     }

@@ -111,7 +111,7 @@ export function machineFrom(definition: Machine): CallMachine {
   return new PlainMachine(definition);
 }
 
-/** Of a snapshot: its version, and the last command that took effect. */
+/** A snapshot's version, and the last command that took effect. */
 const headLayout: Layout<{ version: number; index: number; time: number }> = struct({
   version: uint32,
   index: uint53,

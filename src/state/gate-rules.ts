@@ -68,7 +68,7 @@ export function setRule(table: Table, fields: Fields, { index }: TableContext): 
   return null;
 }
 
-/** Gates that have asked under the rule go on waiting for its approvers. */
+/** Gates that have asked under the rule keep waiting for its approvers. */
 export function removeRule(table: Table, fields: Fields): Json {
   const gates = fields.name("name");
   const all = patternsIn(table);

@@ -166,7 +166,7 @@ export class Machines implements RulesView {
   }
 }
 
-/** Throws `DATA_VERSION` if a migration fails. Later entries need its result, so the agent can't go on. */
+/** Throws `DATA_VERSION` if a migration fails. Later entries need its result, so the agent can't continue. */
 function switchVersion({ name, machine, version }: NamedMachine): void {
   try {
     machine.follow?.(version);

@@ -47,7 +47,7 @@ export interface Task {
   readonly readyAt?: number;
   /** Token of the last claim; 0 if there was none. */
   readonly token: number;
-  /** Of the last claim: the client, and when it claimed and last extended, in logged time. Absent in version 1. */
+  /** The client of the last claim, and when it claimed and last extended, in logged time. Absent in version 1. */
   readonly held?: readonly [holder: string, sinceMs: number, heardAtMs: number];
   /** For a dead task: why and when it failed. */
   readonly reason: string;

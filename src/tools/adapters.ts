@@ -17,7 +17,7 @@ export function guarded<Tool extends object>(tool: Tool, guard: Guard): Tool {
   );
   if (name === undefined)
     throw badOption(
-      "This is no tool that runs here.",
+      "This is not a tool that runs here.",
       "Give one of ai, langchain or @openai/agents, or an object with execute().",
     );
   const run = (Reflect.get(tool, name) as Method).bind(tool);

@@ -135,7 +135,7 @@ describe("doctor", { timeout: 60_000 }, () => {
     // The same ports are no change, so the agents may keep running.
     await place.json(start);
     const removed = ["agent_3", "agent_4"].map(
-      (id) => `group main: warning: ${id} is no member: it was removed, or is not added yet`,
+      (id) => `group main: warning: ${id} is not a member: it was removed, or is not added yet`,
     );
     const says = async (expected: unknown[], ...args: string[]) => {
       await expect

@@ -22,7 +22,7 @@ describe("quorate recover", { timeout: 120_000 }, () => {
     const identity = (): string => readFileSync(join(place.folder, "a", "identity.json"), "utf8");
     const before = identity();
     const forced = await place.run(["recover", "--data", "a", "--force"]);
-    expect([forced.code, forced.stderr]).toEqual([1, expect.stringContaining("nothing to go on from")]);
+    expect([forced.code, forced.stderr]).toEqual([1, expect.stringContaining("nothing to recover from")]);
     expect(identity()).toBe(before);
   });
 
@@ -99,6 +99,6 @@ describe("quorate recover", { timeout: 120_000 }, () => {
   test("a folder without an agent is refused, and nothing is created", async () => {
     await using place = new Workplace();
     const { code, stderr } = await place.run(["recover", "--data", ".", "--force"]);
-    expect([code, stderr]).toEqual([2, expect.stringContaining("is no agent's data folder")]);
+    expect([code, stderr]).toEqual([2, expect.stringContaining("is not an agent's data folder")]);
   });
 });

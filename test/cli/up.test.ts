@@ -286,7 +286,7 @@ describe("a member whose data is gone", { timeout: 60_000 }, () => {
     expect(await next.up.end()).toBe(0);
   });
 
-  test("stops up if the others are no majority, with their number and what to do", async () => {
+  test("stops up if the others are not a majority, with their number and what to do", async () => {
     await using place = new Workplace();
     const { up } = await place.up("--agents", "3");
     await up.end();

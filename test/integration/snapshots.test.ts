@@ -56,7 +56,7 @@ async function sizeOfMap(gateway: Gateway): Promise<number | undefined> {
   return reply?.kind === "size" ? reply.size : undefined;
 }
 
-const gets = /gets the snapshot up to (\d+) .* from (\w+)(?:, and goes on with the (\d+) bytes)?/;
+const gets = /gets the snapshot up to (\d+) .* from (\w+)(?:, and resumes with the (\d+) bytes)?/;
 
 /** The snapshots that it has begun to receive since its start. */
 const arrivals = ({ child }: Member): { index: number; from: string; bytesHere: number }[] =>

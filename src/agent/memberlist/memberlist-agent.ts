@@ -166,7 +166,7 @@ export class MemberlistAgent {
     if (await this.#host.until(({ membership }) => membership.thereCount > 1, timeoutMs)) return;
     throw new QuorateError("CANNOT_CONNECT", "No member of the fleet has answered.", {
       outcome: "unknown",
-      hint: "Check the addresses, and that the fleet has the same label and keys. The agent goes on trying.",
+      hint: "Check the addresses, and that the fleet has the same label and keys. The agent keeps trying.",
     });
   }
 

@@ -66,7 +66,7 @@ export function verifyEvidence(
 function describe({ members, group }: Roster, evidence: Evidence): EvidenceSummary {
   const nameOf = (place: number): string => {
     const member = members[place];
-    if (member === undefined) throw new MalformedError("the accused is no member of this group");
+    if (member === undefined) throw new MalformedError("the accused is not a member of this group");
     return member.id;
   };
   const accused = nameOf(evidence.place);

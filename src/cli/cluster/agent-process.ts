@@ -33,7 +33,7 @@ export type AgentReport =
   /** It is loading its data, which may take long. */
   | { readonly kind: "reading" }
   | { readonly kind: "listening"; readonly id: string; readonly address: string }
-  /** It can't start, or can't go on. */
+  /** It can't start, or can't continue. */
   | { readonly kind: "failed"; readonly failure: Failure };
 
 /** `stop`: shut down cleanly. `letGo`: run on without a parent until a signal comes. `lie`: the tour's liar starts lying. */

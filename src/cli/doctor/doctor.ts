@@ -30,7 +30,7 @@ import { memberFindings } from "../../client/diagnosis/group-findings.ts";
 import { hookScriptPath, hostNames } from "../setup/hosts.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
 
-/** Of further groups we show only what is wrong. */
+/** For further groups we show only what is wrong. */
 const groupsShownMax = 32;
 
 interface DoctorOptions extends ConnectionOptions {

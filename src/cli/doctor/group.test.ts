@@ -28,7 +28,7 @@ test("a healthy group", () => {
 
 test("an agent counts as removed only by its own word, or while there is a leader", () => {
   const status = { members: ["a", "b"], committed: 11, applied: 11 };
-  const removed = "warning: c is no member: it was removed, or is not added yet";
+  const removed = "warning: c is not a member: it was removed, or is not added yet";
   const issues = (...views: AgentView[]): string[] => issuesIn(memberFindings("main", views));
   const deaf = leaderless("c", { lagMs: 9000 });
   expect(issues(running("a", { status }), running("b", { status }), deaf)).toEqual([removed]);
@@ -42,7 +42,7 @@ test("an agent counts as removed only by its own word, or while there is a leade
 
 test("an agent that knows no members yet is not taken for a group without a leader", () => {
   expect(issuesIn(memberFindings("main", [leaderless("c", { members: [] })]))).toEqual([
-    "warning: c is no member: it was removed, or is not added yet",
+    "warning: c is not a member: it was removed, or is not added yet",
   ]);
 });
 

@@ -46,7 +46,7 @@ export function onceCommand(context: CommandContext): Command {
     .argument("<name>", "name of the action; it runs once per name")
     .argument("<command...>", "what to run; the same name with other arguments is refused")
     .option("--wait <time>", "how long to wait for another run, or for approvals (default: no limit)", timeMs)
-    .addOption(timeOption("--ttl <time>", "in doubt if this process is not heard from for so long", "10s"))
+    .addOption(timeOption("--ttl <time>", "in doubt if this process is silent for this long", "10s"))
     .addOption(
       new Option("--approver <name>", "who must approve it first (`quorate gates approve`); may be repeated")
         .argParser(collected)

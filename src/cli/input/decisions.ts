@@ -183,7 +183,7 @@ function fromCells(cells: Readonly<Record<string, string>>, line: number, name: 
       throw badLine(
         name,
         line,
-        `has cells below ${column}, which is no name`,
+        `has cells below ${column}, which is not a name`,
         "Put a row with the columns' names above.",
       );
     }
@@ -248,7 +248,7 @@ function idOf(value: Json, line: number, name: string): string | undefined {
     throw badLine(
       name,
       line,
-      "has an id that is no text and no whole number",
+      "has an id that is neither a string nor a whole number",
       "Write it as a text, or leave it out.",
     );
   }

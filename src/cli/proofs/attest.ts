@@ -199,7 +199,7 @@ function keysCommand(context: CommandContext): Command {
   return useGroup(context, withOut(command), async ({ log, call }, options: OutOptions) => {
     if (saveFile(await log.state.statements.keys(call), options, context))
       context.result({ file: options.out }, [
-        `${options.out} has the public keys. Hand it over by a way that verifiers trust.`,
+        `${options.out} has the public keys. Send it to verifiers over a trusted channel.`,
       ]);
   });
 }

@@ -29,7 +29,7 @@ export function queueWorkCommand(context: CommandContext): Command {
     .option("--once", "do one task; ends with the command's exit code, or with 1 if there is no task")
     .addOption(timeOption("--wait <time>", "with --once: how long to wait for a task", "1ms", "not at all"))
     .addOption(
-      timeOption("--ttl <time>", "others get the task if this process is not heard from for so long", "30s"),
+      timeOption("--ttl <time>", "others get the task if this process is silent for this long", "30s"),
     )
     .addHelpText(
       "after",
@@ -37,7 +37,7 @@ export function queueWorkCommand(context: CommandContext): Command {
 The command gets the task on standard input, and in QUORATE_TASK unless it is very large; also QUORATE_TASK_ID, QUORATE_ATTEMPT
 and QUORATE_TOKEN. With an exit code other than 0 the task is tried again, here or by another worker: after one second, then
 two, and so on. After its last attempt it is a dead letter: quorate queue dead.
-Ctrl-C and SIGTERM end the command, too. The task then goes back into the queue, which is no failed attempt.
+Ctrl-C and SIGTERM end the command, too. The task then goes back into the queue, which is not a failed attempt.
 If this process dies, another worker repeats the task. So let whatever the command changes refuse a lower token than it has
 seen, or make sure that doing it twice does no harm. To do several tasks at a time, start several workers.`,
     );

@@ -28,7 +28,7 @@ interface SetupOptions extends Pick<SetupChoice, "worktrees"> {
 export function setupCommand(context: CommandContext): Command {
   const command = newCommand(
     "setup",
-    "give coding agents the tools of `quorate mcp`, and hooks that refuse a second edit",
+    "give coding agents the tools of `quorate mcp`, and hooks that block edits to files that another agent holds",
     [
       "quorate setup claude-code",
       "quorate setup codex --remove",

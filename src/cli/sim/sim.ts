@@ -81,7 +81,7 @@ function withOptions(command: Command): Command {
     .optionsGroup("Details of one run:")
     .option("--log <file>", "with --seed: write all events in words, one per line; - for standard output")
     .option("--page", "show the run in a browser; without --seed, stories to watch and to break")
-    .option("--trace <file>", "the same as lines of JSON (docs/simulation.md)")
+    .option("--trace <file>", "like --log, but as JSON lines (docs/simulation.md)")
     .option(
       "--shrink [file]",
       "with --seed: reduce the failure as far as possible, and write it to a file (default: seed-<n>.json)",

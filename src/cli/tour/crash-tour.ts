@@ -111,7 +111,7 @@ async function retry(run: TourRun, log: OpenLog, from: number): Promise<void> {
   });
 }
 
-/** Half of the agents are no majority: nothing is decided, and the caller gets a certain refusal. */
+/** Half of the agents are not a majority: nothing is decided, and the caller gets a certain refusal. */
 async function loseQuorum(run: TourRun): Promise<void> {
   const { cluster, report, name, call, interrupts } = run;
   const stopped = cluster.agents.slice(2);

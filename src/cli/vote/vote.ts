@@ -83,7 +83,7 @@ interface OpenOptions extends ConnectionOptions {
 }
 
 function openCommand(context: CommandContext): Command {
-  const command = newCommand("open", "open a vote; the same again is the same vote", [
+  const command = newCommand("open", "open a vote; safe to repeat", [
     'quorate vote open merge:17 "Merge 17?" --voters ann,bob,cyd',
     'quorate vote open name "Which name?" --choices a,b,c --rule schulze --voters ann=2,bob,cyd',
     'quorate vote open replicas "How many replicas?" --number 1..100 --voters ann,bob,cyd',
@@ -157,7 +157,7 @@ function motionFrom(question: string, options: OpenOptions): ChoiceMotion | Numb
   };
   if (number === undefined) return { ...asked, choices: listed(choices ?? "yes,no"), rule: ruleFrom(rule) };
   const [, min, max] = /^(-?\d+)\.\.(-?\d+)$/.exec(number) ?? [];
-  if (max === undefined) throw usageFailure(`${number} is no range.`, "Write it like 1..100.");
+  if (max === undefined) throw usageFailure(`${number} is not a range.`, "Write it like 1..100.");
   return { ...asked, number: { min: Number(min), max: Number(max), step: 1 } };
 }
 

@@ -31,7 +31,7 @@ interface MemberStatus {
   readonly status: GroupStatus;
 }
 
-/** Names the agents that are no members of the group, and compares the others. A removed agent may not know of its removal. */
+/** Names the agents that are not members of the group, and compares the others. A removed agent may not know of its removal. */
 export function memberFindings(group: string, views: readonly AgentView[]): readonly Finding[] {
   const found = new Findings(`group ${group}`);
   // Without a leader, even the newest status may lack members that were added since.
@@ -45,7 +45,7 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
     if (own === undefined ? !isStopped : own.role === "leader" || own.contradiction !== undefined)
       return true;
     found.warning(
-      `${id} is no member: it was removed, or is not added yet`,
+      `${id} is not a member: it was removed, or is not added yet`,
       `It decides nothing. Take it in: quorate members add ${id}. If it is not needed: quorate down ${id}, and move its folder away.`,
     );
     return false;

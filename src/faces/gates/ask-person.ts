@@ -12,7 +12,7 @@ export interface TerminalQuestion {
 
 /** A voter for a panel: shows the question and its choices on stderr, and reads lines from stdin until one is a valid choice. */
 export const askPerson: Voter = async ({ question, choices, signal }) => {
-  if (!process.stdin.isTTY) throw new Error("nobody can be asked, because stdin is no terminal");
+  if (!process.stdin.isTTY) throw new Error("nobody can be asked, because stdin is not a terminal");
   for (;;) {
     const words = await askInTerminal({ question, choices, signal });
     if (words === undefined) throw new Error("nobody answered");

@@ -111,5 +111,5 @@ function checkChange(change: ValueChange): ValueChange {
   if ("value" in change) return { ...change, value: checkedJson(change.value) };
   const amount = change.kind === "raise" ? change.to : change.kind === "add" ? change.amount : 0;
   if (typeof amount === "number" && Number.isFinite(amount)) return change;
-  throw badOption(`${shown(amount)} is no amount.`, "Give a number.");
+  throw badOption(`${shown(amount)} is not an amount.`, "Give a number.");
 }

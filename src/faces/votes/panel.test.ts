@@ -191,7 +191,7 @@ describe("a panel", () => {
     [{ voters: {} }, "a vote needs at least one voter"],
     [{ choices: ["merge"] }, "a vote needs at least two choices"],
     [{ voters: { a: "merge" } }, 'The voter a is "merge"'],
-    [{ weights: { b: 3 } }, 'There is a weight for "b", which is no voter'],
+    [{ weights: { b: 3 } }, 'There is a weight for "b", which is not a voter'],
     [{ voterTimeoutMs: -1 }, "voterTimeoutMs is -1"],
     [{ chioces: [] }, "There is no option"],
   ])("is refused with %j", (changes, message) => {

@@ -91,7 +91,7 @@ export function createPanel(options: PanelOptions): Panel {
   } = checkPanel(options);
   const stranger = [...given.keys()].find((name) => !voters.has(name));
   if (stranger !== undefined)
-    throw badOption(`There is a weight for ${shown(stranger)}, which is no voter.`, "Check its spelling.");
+    throw badOption(`There is a weight for ${shown(stranger)}, which is not a voter.`, "Check its spelling.");
   const question: Choice = { choices, rule };
   const weights = new Map([...voters.keys()].map((name) => [name, (given.get(name) ?? 1) as number]));
   const quorum = (checked.quorum ?? usualQuorum(weights)) as number;
@@ -236,7 +236,7 @@ function ballotFrom(answer: unknown, choices: readonly string[]): Ballot {
       Object.entries(answer).filter(([, value]) => (value ?? false) !== false),
     );
     if (["choice", "choices", "ranking", "abstain"].some((key) => key in ballot)) return ballot as Ballot;
-    throw new Error('the answer is no ballot like { choice: "merge" }');
+    throw new Error('the answer is not a ballot like { choice: "merge" }');
   }
   const said = String(answer);
   if (choices.includes(said)) return { choice: said };

@@ -67,7 +67,7 @@ export function recoveredLog(
     throw notDone(
       "DATA_FOREIGN",
       `The journal of the group ${group} is not one of raft or paxos.`,
-      "With pbft no agent can go on alone: start the other members again. Nothing was changed.",
+      "With pbft no agent can continue alone: start the other members again. Nothing was changed.",
     );
   return {
     options: { self, members: membersOf([self]), prng: new Prng(1), ...logTimings },

@@ -86,7 +86,7 @@ describe("persist before promise", () => {
     cluster.isolate(cluster.agent(3));
     cluster.propose(leader, "x");
     cluster.settle();
-    expect(leader.core.commitIndex, "one peer and a leader without a sync are no majority").toBe(1);
+    expect(leader.core.commitIndex, "one peer and a leader without a sync are not a majority").toBe(1);
     cluster.heal();
     cluster.run(120);
     expect(leader.core.commitIndex, "two peers are a majority").toBe(2);

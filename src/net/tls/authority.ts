@@ -102,7 +102,7 @@ export class Authority {
       );
     } catch (cause) {
       throw badOption(
-        `That is no authority: ${(cause as Error).message}.`,
+        `That is not an authority: ${(cause as Error).message}.`,
         "It is the file authority.pem, which `quorate keys` made the first time.",
         cause,
       );

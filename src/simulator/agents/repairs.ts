@@ -1,6 +1,6 @@
 /**
  * Repairs agents with damaged disks, which have lost votes and acknowledgements. As in production (`agent/repair.ts`), the group
- * first removes such an agent; then it begins anew with an empty log and is added again.
+ * first removes such an agent; then it restarts with an empty log and is added again.
  */
 import { present } from "../../core/assert.ts";
 import { allMembers, isAtRest, type MemberStep } from "../../core/members.ts";

@@ -239,7 +239,7 @@ const stall: Fault = (stormy, agent, random) => {
   stormy.fleet.stall(agent, ms);
 };
 
-/** Writes values. This is no fault itself, but other faults affect how they spread. */
+/** Writes values. This is not a fault itself, but other faults affect how they spread. */
 const write: Fault = (stormy, agent, random) => {
   for (let times = random.between(1, 5); times > 0 && agent.isPresent; times--) {
     stormy.note(stormy.values.change(stormy.fleet, agent, random));

@@ -96,7 +96,7 @@ export class TaskLedger {
     this.#removing.push(id);
   }
 
-  /** `index`: undefined if it was no dead letter. */
+  /** `index`: undefined if it was not a dead letter. */
   removed(id: number, index: number | undefined): void {
     this.#removing.splice(this.#removing.indexOf(id), 1);
     if (index !== undefined) this.#removed.set(id, index);
@@ -110,7 +110,7 @@ export class TaskLedger {
     return found;
   }
 
-  /** The queue is empty, and this open task is no dead letter. */
+  /** The queue is empty, and this open task is not a dead letter. */
   missing(id: number): void {
     if (!this.#acknowledging.has(id))
       throw new Violation("tasksAreKept", `task ${id} disappeared, but no worker has acknowledged it`);

@@ -75,7 +75,7 @@ export class ClusterChecker {
   readonly #leaders = new Map<number, number>();
   /** Terms whose leader has asked another agent to take over (`campaignNow`). */
   readonly #transferTerms = new Set<number>();
-  /** Agents that were asked for a vote. Such an agent may lead although it is no voter by its own log. */
+  /** Agents that were asked for a vote. Such an agent may lead although it is not a voter by its own log. */
   readonly #askedForVote = new Set<string>();
   readonly #votes: Map<number, string>[];
   /** By agent. Until the disk has a record of the new life, a crash brings the old records back. */
@@ -424,7 +424,7 @@ export class ClusterChecker {
     const leaving = configuration.index > core.commitIndex ? previousConfiguration?.members : undefined;
     const mayVote = votersOf(configuration.members).includes(name) || votersOf(leaving).includes(name);
     if (!mayVote && !this.#askedForVote.has(name))
-      throw new Violation("electionQuorum", `${name} leads in term ${core.term} but is no voter`);
+      throw new Violation("electionQuorum", `${name} leads in term ${core.term} but is not a voter`);
     if (this.#isQuorum(configuration.members, "election", (at) => this.#votes[at]?.get(core.term) === name))
       return;
     throw new Violation(

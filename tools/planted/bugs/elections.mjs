@@ -202,9 +202,9 @@ export const electionBugs = [
     pitfall: 28,
     bug: "silent followers get fewer heartbeats while the group is idle",
     file: "src/log/hibernation.ts",
-    text: "    if (idle.sleepers.has(peer) || askedAtBeat > answersBy) continue;",
+    text: "    if (idle.hibernatingPeers.has(peer) || askedAtBeat > answersBy) continue;",
     becomes: `    const isLost = leading.round - peer.roundAnswered > 2 && leading.round % 8 !== 0;
-    if (idle.sleepers.has(peer) || askedAtBeat > answersBy || isLost) continue;`,
+    if (idle.hibernatingPeers.has(peer) || askedAtBeat > answersBy || isLost) continue;`,
     unseen: "it costs an election, and nothing else",
     test: unit,
     title: "pitfall 28: R93: a follower that restarts hears the leader before its election timeout ends",

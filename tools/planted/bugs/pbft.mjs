@@ -238,7 +238,7 @@ const requests = [
   ),
   mutant(
     43,
-    "requests that were executed meanwhile go on waiting",
+    "requests that were executed meanwhile keep waiting",
     "execution.ts",
     "for (const request of batch.requests) state.requests.executed(request);",
     "if (state.isActive) for (const request of batch.requests) state.requests.executed(request);",

@@ -135,7 +135,7 @@ export const swarmBugs = [
   },
   {
     pitfall: 26,
-    bug: "a member that begins anew campaigns although it is no voter any more",
+    bug: "a member that begins anew campaigns although it is not a voter any more",
     file: "src/log/state.ts",
     text: "  if (this.isStillJoining) return false;\n",
     becomes: "",
