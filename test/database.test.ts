@@ -228,7 +228,7 @@ it("a URL is named without its secrets, and refused with the cause", async () =>
     ["postgres://db/app?foldr=b", "mean folder"],
     ["postgres://db/app?sslrootcert=/nowhere", "ENOENT"],
     ["etcds://a?cacert=/nowhere", "ENOENT"],
-    ["etcd://a?folder=x/y", "no name"],
+    ["etcd://a?folder=x/y", "not a name"],
     ["etcd://a?quote=1", "option"],
   ])
     await expect(openEngine(url!)).rejects.toSatisfy(

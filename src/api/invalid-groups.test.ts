@@ -249,7 +249,7 @@ describe("createConsensus", () => {
   ])("peer() of %s is not a member", async (_what, id) => {
     const group = createConsensus("raft", "a", ["b"], { network: new MemoryNetwork() });
     opened.push(group);
-    await expectRefusal(() => untyped(group).peer(id), "BAD_OPTION", "no member");
+    await expectRefusal(() => untyped(group).peer(id), "BAD_OPTION", "not a member");
   });
 
   test.each([

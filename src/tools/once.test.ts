@@ -28,5 +28,5 @@ test("a tool runs again only after NothingDone or notRun from look; a streaming 
   await expect(wrapped.execute({})).resolves.toEqual(new Date(0));
   await expect(wrapped.execute({})).resolves.toBe("1970-01-01T00:00:00.000Z");
   expect(runs).toBe(3);
-  expect(() => once({}, { key: () => "" })).toThrow("no tool");
+  expect(() => once({}, { key: () => "" })).toThrow("not a tool");
 });

@@ -151,7 +151,7 @@ describe("a panel", () => {
     expect(await vote({ choice: "reject", abstain: false })).toMatchObject({ choice: "reject" });
     for (const ballot of [{ answer: "reject" }, { choice: undefined }, { abstain: false }]) {
       const { cast, reasons } = await vote(ballot);
-      expect([cast, reasons["a"]]).toEqual([0, expect.stringContaining("no ballot")]);
+      expect([cast, reasons["a"]]).toEqual([0, expect.stringContaining("not a ballot")]);
     }
   });
 
