@@ -51,7 +51,7 @@ class AgentHost extends GroupHost implements RunningAgent {
     this.#bringUp(group, spec);
     const found = this.#runtime.hub(group)?.proofs;
     return {
-      gateway: this.#runtime.gateway(group),
+      openGateway: () => this.#runtime.gateway(group),
       proposer: this.id,
       isMember: true,
       proofs: found && { signers: () => found.roster, found: () => found },

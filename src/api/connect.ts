@@ -10,6 +10,8 @@ import {
   runningSocketsIn,
   strangersNotice,
 } from "../client/find-socket.ts";
+import { SharedGateway } from "../client/shared-gateway.ts";
+import { Siblings } from "../faces/siblings.ts";
 import type { AskingGateway } from "../net/asking-gateway.ts";
 import type { FleetGateway } from "../net/fleet-gateway.ts";
 import type { RemoteFleet } from "../client/remote-fleet.ts";
@@ -70,20 +72,28 @@ export type FleetAccess = Pick<GossipHandleOptions<StateKinds>, "report"> & {
 
 /** What a log handle needs from its host. */
 export interface LogAccess extends Pick<PbftHandleOptions<StateKinds>, "isMember" | "proofs"> {
-  readonly gateway: AskingGateway;
+  readonly openGateway: () => AskingGateway;
   readonly proposer: string;
   readonly signer?: Signer | undefined;
 }
 
+interface OpenGroup {
+  readonly shared: SharedGateway;
+  readonly siblings: Siblings;
+}
+
+let standardSpec: CheckedSpec | CheckedGossip | undefined;
+
 /** What agents and clients share: they track their open handles, and close them on `close`. */
 export abstract class GroupHost implements Host {
+  readonly #groups = new Map<GroupName, OpenGroup>();
   readonly #clients = new Set<WeakRef<GroupClient>>();
   /**
    * Cleans up after handles that were garbage-collected without `close`. Their sessions stay open in the group, because a
    * request id may still refer to one.
    */
   readonly #dropped = new FinalizationRegistry<() => void>((end) => end());
-  readonly #fleets = new Set<GossipHandle>();
+  readonly #fleets = new Set<WeakRef<FleetClient>>();
   #isClosed = false;
 
   /** Opens a gateway to a group with a log. `isChosen`: the caller gave a specification, so an existing group must match it. */
@@ -99,17 +109,21 @@ export abstract class GroupHost implements Host {
   group(name?: string, spec?: AnySpec): unknown {
     const isChosen = spec !== undefined;
     const group = groupName(isChosen ? name : (name ?? groupDefault));
-    const checked = checkSpec(isChosen ? spec : { mechanism: "raft", state: standardState });
+    const checked = isChosen
+      ? checkSpec(spec)
+      : (standardSpec ??= checkSpec({ mechanism: "raft", state: standardState }));
     if (this.#isClosed) throw closedError();
     if (checked.mechanism === "gossip") return this.#fleetHandle(group, checked);
-    const { gateway, proposer, signer, ...access } = this.openLog(group, checked, isChosen);
+    const { openGateway, proposer, signer, ...access } = this.openLog(group, checked, isChosen);
+    const { shared, siblings } = this.#share(group, openGateway);
+    const gateway = shared.view();
     const { mechanism, kinds } = checked;
     // No closure here may mention `client`: they share one scope, so all of them would keep it alive.
     const onClose = (): void => {
       this.#clients.delete(weak);
       gateway.close();
     };
-    const client = new GroupClient({ gateway, proposer, signer, onClose });
+    const client = new GroupClient({ gateway, proposer, signer, siblings, onClose });
     const { weak } = client;
     this.#clients.add(weak);
     this.#dropped.register(client, onClose);
@@ -118,7 +132,7 @@ export abstract class GroupHost implements Host {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.all(Array.from(this.#fleets, async (handle) => handle.close()));
+    for (const fleet of this.#fleets) fleet.deref()?.close();
     await Promise.all(Array.from(this.#clients, async (client) => client.deref()?.closeGracefully()));
     await this.end();
   }
@@ -127,18 +141,26 @@ export abstract class GroupHost implements Host {
     await this.close();
   }
 
+  #share(group: GroupName, openGateway: () => AskingGateway): OpenGroup {
+    const known = this.#groups.get(group);
+    if (known?.shared.isHealthy === true) return known;
+    const shared = new SharedGateway(openGateway(), () => {
+      if (this.#groups.get(group) === opened) this.#groups.delete(group);
+    });
+    const opened: OpenGroup = { shared, siblings: new Siblings(nodeFaceClock.unique()) };
+    this.#groups.set(group, opened);
+    return opened;
+  }
+
   /** The name only separates its shared values from those of other groups: all agents take part. */
   #fleetHandle(name: string, { kinds }: CheckedGossip): GossipHandle {
     const { gateway, report } = this.openFleet();
-    const handle: GossipHandle = new GossipHandle({
-      client: new FleetClient(gateway),
-      name,
-      kinds,
-      report,
-      onClose: async () => void this.#fleets.delete(handle),
-    });
-    this.#fleets.add(handle);
-    return handle;
+    const client = new FleetClient(gateway);
+    const weak = new WeakRef(client);
+    const forget = (): void => void this.#fleets.delete(weak);
+    this.#fleets.add(weak);
+    this.#dropped.register(client, forget);
+    return new GossipHandle({ client, name, kinds, report, onClose: async () => forget() });
   }
 }
 
@@ -166,7 +188,7 @@ export class ClientHost extends GroupHost {
 
   protected override openLog(group: GroupName, _spec: CheckedSpec): LogAccess {
     return {
-      gateway: this.#pool.gateway(group),
+      openGateway: () => this.#pool.gateway(group),
       proposer: this.#name,
       signer: this.#signer,
       isMember: false,

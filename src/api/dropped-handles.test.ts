@@ -10,6 +10,10 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { collectGarbage } from "../../test/support/collect-garbage.ts";
 import { RemoteGateway } from "../client/remote-gateway.ts";
 import { standardState } from "../faces/state-kinds.ts";
+import type { QuorateError } from "../core/errors.ts";
+import { LeaseLine } from "../faces/leases/lease-line.ts";
+import { TableClient } from "../faces/table-client.ts";
+import { nodeFaceClock } from "../platform/face-clock.ts";
 import { Agent, connect, type Host, type RunningAgent } from "./agent-face.ts";
 
 let place: string;
@@ -39,11 +43,68 @@ async function collect(): Promise<void> {
   await nextTurn();
 }
 
-test("handles that are dropped after a call give up their gateways", async () => {
+test("handles share one gateway, and give it up once all are dropped", async () => {
   const closed = vi.spyOn(RemoteGateway.prototype, "close");
-  for (let call = 0; call < 20; call++) await client.group().state.map.put("key", call);
-  for (let round = 0; round < 10 && closed.mock.calls.length < 20; round++) await collect();
-  expect(new Set(closed.mock.contexts).size).toBe(20);
+  await Promise.all(Array.from({ length: 20 }, async (_, call) => client.group().state.map.put("key", call)));
+  for (let round = 0; round < 10 && closed.mock.calls.length === 0; round++) await collect();
+  expect(new Set(closed.mock.contexts).size).toBe(1);
+});
+
+test("a dropped gossip handle is collected, unless a call waits", async () => {
+  const dropped = new WeakRef(client.group("fleet", { mechanism: "gossip" }));
+  const next = client.group("fleet", { mechanism: "gossip" }).values()[Symbol.asyncIterator]().next();
+  await collect();
+  expect(dropped.deref()).toBeUndefined();
+  await client.close();
+  expect(await next).toMatchObject({ done: true });
+});
+
+test("a handle for each write costs the log one entry, and closing one leaves the others open", async () => {
+  vi.spyOn(nodeFaceClock, "nowMs").mockReturnValue(nodeFaceClock.nowMs());
+  const first = client.group();
+  const index = await first.state.map.put("key", 0);
+  const second = client.group();
+  expect(await second.state.map.put("key", 1)).toBe(index + 1);
+  expect(await first.state.map.put("key", 2)).toBe(index + 2);
+  await second.close();
+  await expect(second.state.map.put("key", 3)).rejects.toMatchObject({ code: "CLOSED" });
+  expect(await client.group().state.map.put("key", 3)).toBe(index + 3);
+  const last = client.group();
+  await last.ready();
+  expect(last.status().applied).toBe(index + 3);
+});
+
+test("a session whose request id a caller has got is not handed on, so a retry finds the answer", async () => {
+  const { map } = client.group().state;
+  await map.put("key", 0);
+  const abort = new AbortController();
+  const written = map.put("key", 1, { signal: abort.signal }).catch((error: unknown) => error);
+  nodeFaceClock.soon(() => abort.abort());
+  const { requestId } = (await written) as QuorateError;
+  expect(requestId).toMatch(/^@/);
+  await expect.poll(async () => (await map.get("key"))?.value).toBe(1);
+  const version = (await map.get("key"))?.version;
+  await client.group().state.map.put("other", 1);
+  expect(await client.group().state.map.put("key", 1, { requestId })).toBe(version);
+});
+
+test("handles that wait for one lease share a watch, which outlasts the handle that began it", async () => {
+  const { leases } = agent.group().state;
+  const held = await leases.acquire("deploy");
+  const watches = vi.spyOn(TableClient.prototype, "follow");
+  const first = client.group();
+  const refused = first.state.leases.acquire("deploy").catch((error: unknown) => error);
+  await expect.poll(() => watches.mock.calls.length).toBe(1);
+  const waits = vi.spyOn(LeaseLine.prototype, "wait");
+  const turns = Array.from({ length: 5 }, async () =>
+    (await client.group().state.leases.acquire("deploy")).release(),
+  );
+  await expect.poll(() => waits.mock.calls.length).toBeGreaterThanOrEqual(5);
+  await first.close();
+  expect(await refused).toMatchObject({ code: "CLOSED" });
+  await held.release();
+  await Promise.all(turns);
+  expect(watches).toHaveBeenCalledTimes(2);
 });
 
 test("a call of a dropped handle gets its answer", async () => {

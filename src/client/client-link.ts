@@ -5,7 +5,6 @@
 import type { Refusal } from "../core/boundary.ts";
 import { ByteReader, emptyBytes } from "../core/bytes.ts";
 import type { ProgressState } from "../core/decision.ts";
-import { entrySession } from "../core/entry.ts";
 import { MalformedError, type QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { NumberTable } from "../core/number-table.ts";
@@ -29,7 +28,6 @@ import { batchPartMin, type Cancel, type ProposeOptions } from "../net/gateway.t
 import { requestsIn, type Answers, type Questions, type RequestKind } from "../net/requests.ts";
 import type { Welcome } from "../net/handshake.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
-import { LinkUsers } from "./link-users.ts";
 
 const pingMs = 300;
 
@@ -71,7 +69,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
   readonly #options: ClientLinkOptions;
   readonly #connection: Connection;
   readonly #writer = new FrameWriter();
-  readonly #users = new Map<string, LinkUsers<LinkUser>>();
+  readonly #users = new Map<string, Set<LinkUser>>();
   /** By group: the users that wait for the answer to `subscribe`. */
   readonly #subscribing = new Map<string, Set<LinkUser>>();
   readonly #requests = new NumberTable<Request>();
@@ -124,7 +122,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
   }
 
   use(user: LinkUser): Cancel {
-    const users = this.#users.get(user.group) ?? new LinkUsers();
+    const users = this.#users.get(user.group) ?? new Set();
     users.add(user);
     this.#users.set(user.group, users);
     return () => {
@@ -133,7 +131,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     };
   }
 
-  /** Asks for the group's status, and for its changes. Thousands of handles may come at once, so they share the request. */
+  /** Asks for the group's status, and for its changes. Users that come at once share the request. */
   subscribe(user: LinkUser): Cancel {
     const { group } = user;
     const users = this.#subscribing.get(group) ?? new Set();
@@ -153,9 +151,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
    * Sends as many commands as fit into the queue, and returns how many. With all or none, a batch larger than the queue would
    * never leave.
    */
-  propose(user: LinkUser, commands: readonly Uint8Array[], options?: ProposeOptions): number {
-    const { group } = user;
-    const users = this.#users.get(group);
+  propose(group: string, commands: readonly Uint8Array[], options?: ProposeOptions): number {
     const writer = this.#writer;
     const flags = proposeFlags(options);
     let room = limits.linkQueueBytesMax - this.queuedBytes;
@@ -165,7 +161,6 @@ export class ClientLink implements ConnectionHandler, FrameSource {
       room -= command.length;
       if (room < 0) break;
       taken += 1;
-      users?.sends(user, entrySession(command, 0));
       if (begun && writer.openBytes + command.length > limits.batchBytesMax) {
         writer.end();
         begun = false;
@@ -226,17 +221,15 @@ export class ClientLink implements ConnectionHandler, FrameSource {
       const users = this.#users.get(group);
       if (users === undefined) return;
       readAnswers(head, (session, sequence, answer) => {
-        for (const user of users.of(session)) user.answered(session, sequence, answer);
+        for (const user of users) user.answered(session, sequence, answer);
       });
     } else if (kind === "refusals") {
       readRefusals(head, this.#version, (session, sequence, refusal) => {
-        for (const user of this.#users.get(group)?.of(session) ?? [])
-          user.refused(session, sequence, refusal);
+        for (const user of this.#users.get(group) ?? []) user.refused(session, sequence, refusal);
       });
     } else if (kind === "progress") {
       readProgress(head, (session, sequence, state) => {
-        for (const user of this.#users.get(group)?.of(session) ?? [])
-          user.progressed(session, sequence, state);
+        for (const user of this.#users.get(group) ?? []) user.progressed(session, sequence, state);
       });
     } else this.#answer(frame);
   }

@@ -117,8 +117,8 @@ export class RemoteGateway extends AskingGateway {
     const contact = this.#current;
     // Without an agent they are lost; the listeners hear `interrupted` once there is one.
     if (contact?.link === undefined || this.#closed) return;
-    const { link, user } = contact;
-    const taken = link.propose(user, commands, options);
+    const { link } = contact;
+    const taken = link.propose(this.group, commands, options);
     if (taken === commands.length) return;
     const refusal = overloaded(link);
     setImmediate(() => {

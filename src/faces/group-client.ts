@@ -11,6 +11,7 @@ import { nodeFaceClock, type FaceClock, type FaceTimer } from "../platform/face-
 import { LastSeen } from "./session/last-seen.ts";
 import { QuestionSender } from "./session/questions.ts";
 import { SessionClient } from "./session/session-client.ts";
+import { Siblings } from "./siblings.ts";
 import { Waiters } from "./waiters.ts";
 import { newSigner, type Signer } from "../platform/cryptography.ts";
 
@@ -22,6 +23,8 @@ export interface GroupClientOptions {
   readonly proposer: string;
   /** Signs statements and ballots. Default: a key that lasts as long as this client. */
   readonly signer?: Signer | undefined;
+  /** Default: this client shares nothing. */
+  readonly siblings?: Siblings;
   readonly clock?: FaceClock;
   /**
    * Keeps the process alive: called when the first call begins to wait. The function that it returns is called when the
@@ -41,8 +44,7 @@ export class GroupClient {
   readonly questions: QuestionSender;
   readonly lastSeen: LastSeen = new LastSeen();
   readonly hasOwnKey: boolean;
-  /** All of its `newRequestId`s begin with this. */
-  readonly requestPrefix: string;
+  readonly siblings: Siblings;
   /** The number of the last statement or ballot that this client signed. */
   lastNumber = 0;
   #signer: Signer | undefined;
@@ -53,7 +55,6 @@ export class GroupClient {
   readonly #closingTasks = new NumberTable<() => Promise<unknown>>();
   #closingTaskCount = 0;
   #closing: AbortController | undefined;
-  #requestCount = 0;
   #closed: QuorateError | undefined;
 
   constructor(options: GroupClientOptions) {
@@ -64,9 +65,16 @@ export class GroupClient {
     this.#signer = options.signer;
     this.hasOwnKey = options.signer !== undefined;
     const { gateway, clock, waiters, lastSeen, proposer } = this;
-    this.session = new SessionClient({ gateway, clock, waiters, lastSeen, proposer });
+    this.session = new SessionClient({
+      gateway,
+      clock,
+      waiters,
+      lastSeen,
+      proposer,
+      idle: options.siblings?.idleSessions,
+    });
     this.questions = new QuestionSender(gateway, clock, waiters, lastSeen);
-    this.requestPrefix = clock.unique();
+    this.siblings = options.siblings ?? new Siblings(clock.unique());
     this.#onClose = options.onClose ?? (() => {});
     this.#stopListening = gateway.listen(listenerFor(this.weak, this.session, this.#listeners));
   }
@@ -86,8 +94,7 @@ export class GroupClient {
   }
 
   newRequestId(): string {
-    this.#requestCount += 1;
-    return `${this.requestPrefix}.${this.#requestCount.toString(36)}`;
+    return this.siblings.newRequestId();
   }
 
   /** Calls back after each change of the status. Returns a function that unsubscribes. */
@@ -160,6 +167,9 @@ export class GroupClient {
   }
 }
 
+/** For the sessions of collected clients. No caller sees it, and one for each would cost a stack trace. */
+let droppedError: QuorateError | undefined;
+
 /** Refers to the client weakly, so that an unused one is collected: applications may open a group for each request. */
 function listenerFor(
   client: WeakRef<GroupClient>,
@@ -176,7 +186,7 @@ function listenerFor(
     },
     closed: (error) => {
       client.deref()?.closed(error);
-      session.close(error);
+      session.close(error ?? (droppedError ??= closedError()));
     },
   };
 }

@@ -172,7 +172,11 @@ export class LogHandle<S> implements Log<S> {
       decode: () => {},
       isOnlyAsked: true,
     } as const;
-    await this.#client.questions.ask(question, { timeoutMs, signal, at: "linearizable" });
+    const { gateway, questions } = this.#client;
+    questions.requireOpen();
+    // Callers read `status` next, and the gateway may have it from an earlier handle. The agent answers this first.
+    const cancel = gateway.status() && gateway.refreshStatus(() => {});
+    await questions.ask(question, { timeoutMs, signal, at: "linearizable" }).finally(cancel);
   }
 
   status(): Status {

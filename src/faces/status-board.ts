@@ -1,5 +1,6 @@
 /** The status of a group, as its handle shows it. */
 import type { HostedMechanism } from "../driver/group-options.ts";
+import { statusKey } from "../net/gateway.ts";
 import type { GroupClient } from "./group-client.ts";
 import type { Pull } from "./stream.ts";
 import type { Status } from "./types.ts";
@@ -29,17 +30,12 @@ export function statusChanges(client: GroupClient, newest: () => Status): Pull<S
   return (attempt) => {
     const tell = (): void => {
       const status = newest();
-      if (identity(status) === told) return;
-      told = identity(status);
+      if (statusKey(status) === told) return;
+      told = statusKey(status);
       attempt.succeed([status]);
     };
     const stop = client.listen(tell);
     tell();
     return stop;
   };
-}
-
-function identity(status: Status): string {
-  const { self, role, term, leader, members, outgoing, learners, next } = status;
-  return JSON.stringify([self, role, term, leader, members, outgoing, learners, next]);
 }

@@ -88,6 +88,12 @@ export function takesPart({ self, members, outgoing = [], learners }: GroupStatu
   return [members, outgoing, learners].some((ids) => ids.includes(self));
 }
 
+/** The part of a status whose changes watchers hear of: leader, term and members. */
+export function statusKey(status: GroupStatus): string {
+  const { self, role, term, leader, members, outgoing, learners, next } = status;
+  return JSON.stringify([self, role, term, leader, members, outgoing, learners, next]);
+}
+
 /** What this member reports of itself; undefined if members do not sign. */
 export function ownReplicaStatus({ self, standings = [] }: GroupStatus): ReplicaStatusView | undefined {
   return standings.find(({ id }) => id === self);
@@ -186,6 +192,8 @@ export interface Gateway {
    * listeners, or never. Order is kept; commands that belong to one session must be given in the order of their sequence.
    */
   propose(commands: readonly Uint8Array[], options?: ProposeOptions): void;
+  /** Another handle has taken over this session, so our listeners need no more of its answers. */
+  forgetSession?(session: number): void;
   /** `lost`: the question may not have arrived; ask again. */
   query(question: Uint8Array, at: "linearizable" | "local", done: (result: QueryResult) => void): Cancel;
   /**

@@ -105,7 +105,7 @@ type InLine = Omit<BusyLease, "kind"> & {
 
 export function leaseFace(client: GroupClient, machine: string): LeaseFace {
   const table = new TableClient(client, machine, { of: "lease", endOf });
-  const lines = new Map<string, LeaseLine>();
+  const lines = client.siblings.linesOf(machine);
   return {
     acquire: (name, options) => {
       // Not `async`, which would add a promise and three ticks to each lock.
@@ -139,7 +139,6 @@ type AcquireResult = IndexedAnswer<AcquireAnswer> & { readonly askedAtMs: number
 
 /** One call of `acquire` or `tryAcquire`, until the lease is granted or the caller stops waiting. */
 class Acquisition {
-  readonly #table: TableClient;
   readonly #claim: Claim;
   readonly #places: number;
   /** How long the group keeps its place in line without hearing from it. */
@@ -148,13 +147,12 @@ class Acquisition {
   /** Throws `BAD_OPTION`. */
   constructor(table: TableClient, name: string, options: LeaseOptions | undefined) {
     const checked = checkLeaseOptions(options);
-    this.#table = table;
     this.#claim = new Claim(table, name, checked);
     this.#places = checked.places;
     this.#waitMs = Math.min(waitMsMax, Math.max(waitMsMin, checked.ttlMs));
   }
 
-  /** `lines`: this client's waiting callers, by lease name. */
+  /** `lines`: the waiting callers of all handles, by lease name. */
   wait(lines: Map<string, LeaseLine>): Promise<Lease> {
     this.#claim.answerTimeoutMs = silenceMsMax;
     return this.#claim.releaseUnlessAnswered(() => this.#wait(lines));
@@ -170,7 +168,7 @@ class Acquisition {
         if (reply?.kind === "held") return reply.lease;
         if (reply?.kind !== "waiting") continue;
         busy = reply;
-        line = lines.get(claim.name) ?? new LeaseLine(this.#table, claim.name);
+        line = lines.get(claim.name) ?? new LeaseLine(claim.name);
         lines.set(claim.name, line);
         const lease = await this.#waitIn(line, reply);
         if (lease !== undefined) return lease;

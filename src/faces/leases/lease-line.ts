@@ -1,9 +1,9 @@
 /**
- * The callers of one client that wait for one lease. They share one watch for grants, and only one of them polls to detect an
+ * The callers of one host that wait for one lease, through any of its handles. They share one watch for grants, and only one of them polls to detect an
  * expired holder. The others only refresh their places, so a long line costs the group little.
  */
 import type { QuorateError } from "../../core/errors.ts";
-import type { FaceTimer } from "../../platform/face-clock.ts";
+import type { FaceClock, FaceTimer } from "../../platform/face-clock.ts";
 import { type LeaseNews, leaseTopic } from "../../state/index.ts";
 import type { Attempt } from "../session/attempts.ts";
 import { unansweredError } from "../call.ts";
@@ -25,20 +25,18 @@ const stepMs = 100;
 let timeToAsk: QuorateError | undefined;
 
 export class LeaseLine {
-  readonly #table: TableClient;
   readonly #name: string;
-  /** The callers between their first `wait` and their `leave`. Keyed by topic, like the two maps below. */
-  readonly #callers = new Set<string>();
+  /** The callers between their first `wait` and their `leave`, with their handles. Keyed by topic, like the two maps below. */
+  readonly #callers = new Map<string, TableClient>();
   /** The callers without a request in flight, in the order of their last answers. */
   readonly #asleep = new Map<string, Attempt<void>>();
-  /** Grants to this client that have not ended. One may arrive before its caller waits for it. */
+  /** Grants to this host that have not ended. One may arrive before its caller waits for it. */
   readonly #grants = new Map<string, TableNews<LeaseNews>>();
   #stopWatching: (() => void) | undefined;
   #timer: FaceTimer | undefined;
   #dueAtMs = Number.POSITIVE_INFINITY;
 
-  constructor(table: TableClient, name: string) {
-    this.#table = table;
+  constructor(name: string) {
     this.#name = name;
   }
 
@@ -52,7 +50,7 @@ export class LeaseLine {
     { index, remainingMs }: LineAnswer,
     waitMs: number,
   ): Promise<LeaseNews | undefined> {
-    const { clock, questions } = this.#table.client;
+    const { clock, questions } = claim.table.client;
     const topic = leaseTopic(this.#name, claim.id);
     const grant = (): LeaseNews | undefined => {
       const told = this.#grants.get(topic);
@@ -60,10 +58,10 @@ export class LeaseLine {
     };
     const nowMs = clock.nowMs();
     const timeoutMs = Math.min(waitMs - ((nowMs + waitMs) % stepMs), claim.leftMs);
-    this.#callers.add(topic);
+    this.#callers.set(topic, claim.table);
     if (grant() !== undefined || timeoutMs <= 0) return grant();
-    this.#stopWatching ??= this.#watch(index);
-    this.#askBy(nowMs, Math.min(clockTickMs, remainingMs + 1));
+    this.#stopWatching ??= this.#watch(claim.table, index);
+    this.#askBy(clock, nowMs, Math.min(clockTickMs, remainingMs + 1));
     const sleep = (attempt: Attempt<void>): (() => void) => {
       attempt.whenLate = () => (timeToAsk ??= unansweredError("TIMEOUT", "notDone"));
       this.#asleep.set(topic, attempt);
@@ -89,17 +87,23 @@ export class LeaseLine {
     }
   }
 
-  #watch(after: number): () => void {
-    const topics = leaseTopic(this.#name) + this.#table.client.requestPrefix;
+  #watch(table: TableClient, after: number): () => void {
+    const topics = leaseTopic(this.#name) + table.client.siblings.requestPrefix;
+    let through = after;
     const heard = (all: readonly TableNews<LeaseNews>[]): void => {
       for (const told of all) {
+        through = told.index;
         if (told.news.kind === "held") this.#grants.set(told.topic, told);
         else this.#grants.delete(told.topic);
       }
       for (const { topic } of all) this.#asleep.get(topic)?.succeed();
     };
-    return this.#table.follow(topics, after, heard, (error) => {
-      this.#stopWatching = undefined;
+    return table.follow(topics, after, heard, (error) => {
+      const isOpen = ({ client }: TableClient): boolean => client.closedBecause === undefined;
+      // If only that handle has closed, continue through the last in line, which stays longest.
+      const next = isOpen(table) ? undefined : [...this.#callers.values()].findLast(isOpen);
+      this.#stopWatching = next && this.#watch(next, through);
+      if (next !== undefined) return;
       this.#grants.clear();
       // We may have missed a grant, so all ask again.
       for (const attempt of this.#asleep.values()) {
@@ -109,11 +113,11 @@ export class LeaseLine {
     });
   }
 
-  #askBy(nowMs: number, delayMs: number): void {
+  #askBy(clock: FaceClock, nowMs: number, delayMs: number): void {
     if (this.#dueAtMs <= nowMs + delayMs) return;
     this.#timer?.clear();
     this.#dueAtMs = nowMs + delayMs;
-    this.#timer = this.#table.client.clock.after(delayMs, () => {
+    this.#timer = clock.after(delayMs, () => {
       this.#timer = undefined;
       this.#dueAtMs = Number.POSITIVE_INFINITY;
       this.#wakeOne();

@@ -2,6 +2,7 @@ import type { Refusal } from "../../core/boundary.ts";
 import type { ByteWriter } from "../../core/bytes.ts";
 import type { ProgressState } from "../../core/decision.ts";
 import type { QuorateError } from "../../core/errors.ts";
+import type { ProposeOptions } from "../../net/gateway.ts";
 import { Waiter } from "../waiters.ts";
 
 /**
@@ -130,4 +131,15 @@ export class PendingCommand extends Waiter {
     this.settled = true;
     this.#reject(error);
   }
+}
+
+export const toAnyMember: ProposeOptions = { onlyAsLeader: false, tracked: false };
+const toLeaderOnly: ProposeOptions = { onlyAsLeader: true, tracked: false };
+export const tracked: ProposeOptions = { onlyAsLeader: false, tracked: true };
+const trackedToLeaderOnly: ProposeOptions = { onlyAsLeader: true, tracked: true };
+
+/** How to propose a command. Commands for which this returns the same object may share a batch. */
+export function proposeOptionsFor(pending: PendingCommand): ProposeOptions {
+  if (pending.isTracked) return pending.isForLeaderOnly ? trackedToLeaderOnly : tracked;
+  return pending.isForLeaderOnly ? toLeaderOnly : toAnyMember;
 }

@@ -13,14 +13,12 @@ import { emptyBytes, readUint53 } from "../../core/bytes.ts";
 import { encodeCommand, writeCommandHeader } from "../../core/entry.ts";
 import { QuorateError, type ErrorOutcome } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
-import { decodeAnswer, type Answer } from "../../state/index.ts";
-import { batchPartMin, type Gateway, type ProposeOptions } from "../../net/gateway.ts";
+import { batchPartMin, type Gateway } from "../../net/gateway.ts";
 import { RetriedCommands } from "./retried-commands.ts";
 import {
   abortedError,
   closedError,
   isLeaderless,
-  malformedAnswerError,
   notYetError,
   parseRequestId,
   rejectedError,
@@ -29,15 +27,22 @@ import {
   errorForCall,
   tooLargeError,
   unansweredError,
-  unknownMachineError,
 } from "../call.ts";
 import type { FaceClock } from "../../platform/face-clock.ts";
 import { CommandEncoder } from "./command-encoder.ts";
 import type { LastSeen } from "./last-seen.ts";
 import { ordinaryCall, type CheckedCall } from "../options.ts";
-import { PendingCommand, type Command, type CommandOwner } from "./pending-command.ts";
+import {
+  PendingCommand,
+  proposeOptionsFor,
+  toAnyMember,
+  tracked,
+  type Command,
+  type CommandOwner,
+} from "./pending-command.ts";
 import { Retransmitter } from "./retransmitter.ts";
 import { SessionWindow } from "./session-window.ts";
+import { type AnswerRead, resultOf, tryDecode } from "./command-results.ts";
 import { CommandQueue } from "./command-queue.ts";
 import type { Waiters } from "../waiters.ts";
 
@@ -55,17 +60,8 @@ const unsettledBytesMax = 4 * limits.entryBytesMax;
 const copyBytesMax = 16 * 1024;
 /** The time that we leave for the answer to the last retry of a command that was only refused. */
 const lastAnswerMs = 50;
-
-const toAnyMember: ProposeOptions = { onlyAsLeader: false, tracked: false };
-const toLeaderOnly: ProposeOptions = { onlyAsLeader: true, tracked: false };
-const tracked: ProposeOptions = { onlyAsLeader: false, tracked: true };
-const trackedToLeaderOnly: ProposeOptions = { onlyAsLeader: true, tracked: true };
-
-/** How to propose a command. Commands for which this returns the same object may share a batch. */
-function proposeOptionsFor(pending: PendingCommand): ProposeOptions {
-  if (pending.isTracked) return pending.isForLeaderOnly ? trackedToLeaderOnly : tracked;
-  return pending.isForLeaderOnly ? toLeaderOnly : toAnyMember;
-}
+/** Another handle takes over a session only this soon after its last answer. Later the group may have closed it. */
+const handOverMsMax = 1000;
 
 export interface SessionOptions {
   readonly gateway: Gateway;
@@ -73,6 +69,8 @@ export interface SessionOptions {
   readonly clock: FaceClock;
   readonly waiters: Waiters;
   readonly lastSeen: LastSeen;
+  /** See `Siblings.idleSessions`. The gateways of all of them must lead to the same agent. */
+  readonly idle?: SessionClient[] | undefined;
   /** Smaller limits, for tests. */
   readonly unsettledMax?: number;
   readonly queuedMax?: number;
@@ -105,10 +103,15 @@ export class SessionClient implements CommandOwner {
   /** How many calls of `hold` have not been released. */
   #holds = 0;
   #closed: QuorateError | undefined;
+  readonly #idle: SessionClient[] | undefined;
+  /** `offered`: it is in `#idle`. `never`: a caller may retry with a request id of this session, so its answers must stay. */
+  #handOver: "possible" | "offered" | "never" = "possible";
+  #wasInterrupted = false;
 
   constructor(options: SessionOptions) {
     this.#gateway = options.gateway;
     this.#encoder = new CommandEncoder(options.proposer);
+    this.#idle = options.idle;
     this.#clock = options.clock;
     this.#waiters = options.waiters;
     this.#lastSeen = options.lastSeen;
@@ -198,6 +201,7 @@ export class SessionClient implements CommandOwner {
 
   interrupted(): void {
     if (this.#closed !== undefined) return;
+    this.#wasInterrupted = true;
     this.#retransmitter.cancelRewind();
     if (this.#isWaiting) this.#clock.soon(() => this.#retransmit(0));
   }
@@ -237,6 +241,7 @@ export class SessionClient implements CommandOwner {
   }
 
   #leave(pending: PendingCommand, error: QuorateError): void {
+    if (error.outcome === "unknown") this.#handOver = "never";
     pending.reject(error);
     switch (pending.place) {
       case "queue":
@@ -328,6 +333,10 @@ export class SessionClient implements CommandOwner {
     this.#heardMs = this.#clock.nowMs();
     if (answer.kind === "answered") this.#lastSeen.wrote(answer.index, this.#heardMs);
     if (this.#retransmitter.answered() || this.#queue.count > 0) this.#flushSoon();
+    this.#wasInterrupted = false;
+    if (this.#handOver !== "possible" || !this.#window.isEmpty) return;
+    this.#handOver = "offered";
+    this.#idle?.push(this);
   }
 
   #deliver(pending: PendingCommand, answer: AnswerRead): void {
@@ -408,6 +417,7 @@ export class SessionClient implements CommandOwner {
     this.#partSize = Math.max(batchPartMin, Math.ceil((this.#leftEarly + this.#queue.count) / 4));
     this.#leftEarly = 0;
     if (this.#closed !== undefined || this.#queue.count === 0) return;
+    if (this.#session === 0 && this.#nonce === 0) this.#takeOver();
     if (this.#session === 0) {
       if (this.#nonce === 0 || !this.#retransmitter.isWatching) this.#open();
     } else this.#send();
@@ -500,6 +510,22 @@ export class SessionClient implements CommandOwner {
 
   // ── the session ──
 
+  /** Takes an idle session from another handle, if there is one. That saves a write, and a place in the group's session table. */
+  #takeOver(): void {
+    for (let other = this.#idle?.pop(); other !== undefined; other = this.#idle?.pop()) {
+      if (other.#handOver === "never") continue;
+      other.#handOver = "possible";
+      const isIdle = other.#session !== 0 && !other.#isWaiting && other.#queue.count === 0;
+      if (!isIdle || other.#wasInterrupted || this.#clock.nowMs() - other.#heardMs > handOverMsMax) continue;
+      other.#gateway.forgetSession?.(other.#session);
+      [this.#session, other.#session] = [other.#session, 0];
+      [this.#window, other.#window] = [other.#window, this.#window];
+      this.#heardMs = other.#heardMs;
+      this.#probeSequence = other.#probeSequence - 1;
+      return;
+    }
+  }
+
   #open(): void {
     if (this.#nonce === 0) this.#nonce = 1 + Math.floor(this.#clock.random() * (Number.MAX_SAFE_INTEGER - 1));
     const header = { kind: "openSession", session: this.#nonce, sequence: 0, unsettled: 0 } as const;
@@ -556,42 +582,5 @@ export class SessionClient implements CommandOwner {
     this.#queue.putBack(movable);
     this.#retransmitter.cancelRewind();
     this.#flushSoon();
-  }
-}
-
-function resultOf(pending: PendingCommand, answer: AnswerRead): { readonly value: unknown } | QuorateError {
-  switch (answer.kind) {
-    case "answered":
-      try {
-        return { value: pending.command.decode(answer.bytes, answer.index) };
-      } catch (error) {
-        return malformedAnswerError(error);
-      }
-    case "rejected":
-      return rejectedError(answer.message);
-    case "unknownMachine":
-      return unknownMachineError(pending.command.machine);
-    case "malformed":
-      return malformedAnswerError(answer.cause);
-    case "outOfOrder":
-    case "forgotten":
-    case "sessionExpired": {
-      const id =
-        pending.requestId === "" ? requestIdOf(pending.session, pending.sequence) : pending.requestId;
-      return unansweredError("SESSION_EXPIRED", "unknown", id);
-    }
-    default:
-      return unreachable(answer);
-  }
-}
-
-type AnswerRead = Answer | { readonly kind: "malformed"; readonly cause: unknown };
-
-/** An unreadable answer is final too: the command was applied, and a retry would get the same bytes. */
-function tryDecode(bytes: Uint8Array): AnswerRead {
-  try {
-    return decodeAnswer(bytes);
-  } catch (cause) {
-    return { kind: "malformed", cause };
   }
 }

@@ -9,7 +9,7 @@ export class SessionWindow<T> {
   readonly capacity: number;
   readonly #bytesMax: number;
   readonly #sizeOf: (item: T) => number;
-  #slots: (T | undefined)[] = Array.from({ length: 64 });
+  #slots: (T | undefined)[] = [undefined];
   #lowest = 1;
   #next = 1;
   #byteLength = 0;

@@ -19,7 +19,7 @@ export class FleetClient {
 
   constructor(gateway: FleetGateway, hold?: () => () => void) {
     this.#gateway = gateway;
-    this.#attempts = new Attempts(nodeFaceClock, new Waiters(nodeFaceClock, hold));
+    this.#attempts = new Attempts(nodeFaceClock, new Waiters(nodeFaceClock, hold, new WeakRef(this)));
   }
 
   /** Registers a custom kind of value. Throws `BAD_OPTION` if the agent is in another process. */

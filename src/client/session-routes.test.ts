@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { LinkUsers } from "./link-users.ts";
+import { SessionRoutes } from "./session-routes.ts";
 
 test("a session's answers go to each user that has sent in it, once, until that user leaves", () => {
-  const users = new LinkUsers<string>();
+  const users = new SessionRoutes<string>();
   for (const user of ["a", "b", "idle"]) users.add(user);
   for (const [user, session] of [
     ["a", 1],

@@ -1,0 +1,162 @@
+/** One gateway for all handles of a group. Programs may open a handle for each request, so a new one must not search for an agent again. */
+import { entrySession } from "../core/entry.ts";
+import type { QuorateError } from "../core/errors.ts";
+import type { GroupName } from "../core/ids.ts";
+import type { Order } from "../driver/orders.ts";
+import { AskingGateway, type Results } from "../net/asking-gateway.ts";
+import {
+  statusKey,
+  type Gateway,
+  type Cancel,
+  type GroupStatus,
+  type NowResult,
+  type OrderOutcome,
+  type ProposeOptions,
+  type QueryResult,
+  type StatusResult,
+} from "../net/gateway.ts";
+import type { HubRequest, Questions, ReadAt } from "../net/requests.ts";
+import { SessionRoutes } from "./session-routes.ts";
+
+/** A new handle asks for the status if it is older than this. Agents push only changes of leader and members. */
+const statusAgeMsMax = 100;
+
+export class SharedGateway {
+  readonly #inner: AskingGateway;
+  readonly #views = new SessionRoutes<GatewayView>();
+  readonly #onClose: () => void;
+  #statusAtMs = performance.now();
+
+  /** Closes `inner` with the last view. `onClose` is called then, or when `inner` closes by itself. */
+  constructor(inner: AskingGateway, onClose: () => void) {
+    this.#inner = inner;
+    this.#onClose = onClose;
+    const views = this.#views;
+    let toldKey = "";
+    inner.listen({
+      answered(session, sequence, answer) {
+        for (const view of views.of(session)) {
+          // A session is opened under a nonce, which is of no use after that.
+          if (sequence === 0) views.forget(view, session);
+          view.answered(session, sequence, answer);
+        }
+      },
+      refused(session, sequence, refusal) {
+        for (const view of views.of(session)) view.refused(session, sequence, refusal);
+      },
+      progressed(session, sequence, state) {
+        for (const view of views.of(session)) view.progressed(session, sequence, state);
+      },
+      interrupted() {
+        for (const view of views) view.interrupted();
+      },
+      statusChanged(status) {
+        // Each refresh comes here, and there may be thousands of views.
+        if (statusKey(status) === toldKey) return;
+        toldKey = statusKey(status);
+        for (const view of views) view.statusChanged(status);
+      },
+      closed(error) {
+        for (const view of views) view.close(error);
+      },
+    });
+  }
+
+  /** False while it reaches no agent. A new gateway would try at once, without this one's back-off. */
+  get isHealthy(): boolean {
+    return this.#inner.problem() === undefined;
+  }
+
+  /** The gateway of one handle. The handle must cancel its own questions before it closes the view. */
+  view(): AskingGateway {
+    const nowMs = performance.now();
+    if (nowMs - this.#statusAtMs > statusAgeMsMax) {
+      this.#statusAtMs = nowMs;
+      this.#inner.refreshStatus(() => {});
+    }
+    const view = new GatewayView(this.#inner, this.#views, this.#onClose);
+    this.#views.add(view);
+    return view;
+  }
+}
+
+class GatewayView extends AskingGateway {
+  readonly group: GroupName;
+  readonly #inner: AskingGateway & Gateway;
+  readonly #views: SessionRoutes<GatewayView>;
+  readonly #onLastClose: () => void;
+  #isClosed = false;
+
+  constructor(inner: AskingGateway, views: SessionRoutes<GatewayView>, onLastClose: () => void) {
+    super();
+    this.group = inner.group;
+    this.#inner = inner;
+    this.#views = views;
+    this.#onLastClose = onLastClose;
+  }
+
+  get prefersParts(): boolean {
+    return this.#inner.prefersParts === true;
+  }
+
+  propose(commands: readonly Uint8Array[], options?: ProposeOptions): void {
+    if (this.#isClosed) return;
+    for (const command of commands) this.#views.sends(this, entrySession(command, 0));
+    this.#inner.propose(commands, options);
+  }
+
+  forgetSession(session: number): void {
+    this.#views.forget(this, session);
+  }
+
+  ask<Kind extends HubRequest>(
+    kind: Kind,
+    question: Questions[Kind],
+    done: (result: Results[Kind]) => void,
+  ): Cancel {
+    return this.#inner.ask(kind, question, done);
+  }
+
+  override query(question: Uint8Array, at: ReadAt, done: (result: QueryResult) => void): Cancel {
+    return this.#inner.query(question, at, done);
+  }
+
+  override order(order: Order, done: (result: OrderOutcome) => void): Cancel {
+    return this.#inner.order(order, done);
+  }
+
+  status(): GroupStatus | undefined {
+    return this.#inner.status();
+  }
+
+  refreshStatus(done: (result: StatusResult) => void): Cancel {
+    return this.#inner.refreshStatus(done);
+  }
+
+  isMember(): boolean | undefined {
+    return this.#inner.isMember?.();
+  }
+
+  now(done: (result: NowResult) => void): Cancel {
+    return this.#inner.now(done);
+  }
+
+  problem(): QuorateError | undefined {
+    return this.#inner.problem();
+  }
+
+  statusChanged(status: GroupStatus): void {
+    for (const listener of this.listeners) listener.statusChanged(status);
+  }
+
+  close(error?: QuorateError): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#views.delete(this);
+    if (this.#views.size === 0) {
+      this.#onLastClose();
+      this.#inner.close();
+    }
+    for (const listener of this.listeners) listener.closed(error);
+  }
+}

@@ -1,0 +1,28 @@
+import type { LeaseLine } from "./leases/lease-line.ts";
+import type { SessionClient } from "./session/session-client.ts";
+
+/** What a host's handles of one group share, so that a handle for each request costs the group no more than a single one. */
+export class Siblings {
+  /** All of their request ids and claims begin with this. */
+  readonly requestPrefix: string;
+  /** Sessions that have had all their answers, the latest last. A handle takes one of these rather than open another. */
+  readonly idleSessions: SessionClient[] = [];
+  readonly #lines = new Map<string, Map<string, LeaseLine>>();
+  #requestCount = 0;
+
+  constructor(requestPrefix: string) {
+    this.requestPrefix = requestPrefix;
+  }
+
+  newRequestId(): string {
+    this.#requestCount += 1;
+    return `${this.requestPrefix}.${this.#requestCount.toString(36)}`;
+  }
+
+  /** The callers that wait for leases of this state machine, by lease name. */
+  linesOf(machine: string): Map<string, LeaseLine> {
+    const lines = this.#lines.get(machine) ?? new Map<string, LeaseLine>();
+    this.#lines.set(machine, lines);
+    return lines;
+  }
+}
