@@ -380,11 +380,11 @@ const declared = {
   waitingCallsMax: 65_536,
   /** Answers kept for callers that had given up before they arrived. */
   lateAnswersMax: 1024,
-  /** agent: Decisions from a stream or in a table. More: `TOO_LARGE`. A file with one decision a line may have any size. */
+  /** agent: Decisions from stdin or a pipe. More: `TOO_LARGE`. A file with one decision a line or row may have any size. */
   decisionFileBytesMax: 268_435_456, // 256 MiB
-  /** Ids of a file of decisions that are compared before any is sent. The group finds later repeats. */
+  /** agent: A repeated id in a file of decisions is refused if at most this many ids lie between. Otherwise both lines may be decided. */
   decisionIdsMax: 1_048_576,
-  /** agent: Characters in one line of a file of decisions or tasks. More: `TOO_LARGE`. */
+  /** agent: Characters in one line or row of a file of decisions or tasks. More: `TOO_LARGE`. */
   lineCharactersMax: 8_388_608,
 };
 

@@ -71,7 +71,7 @@ describe("propose", { timeout: 60_000 }, () => {
     expect(piped.stdout).toContain("decided 2 of 2");
     const other = await place.runProcess(["propose", "--file", "-"], '{"id":"a","value":2}\n');
     expect(other.stderr).toContain("Give refused lines other ids");
-    expect(other.stderr).not.toContain("Run the same command again");
+    expect(other.stderr).not.toContain("run the same command");
     writeFileSync(join(place.folder, "bad.jsonl"), '{"id":"a"}\n{"id":\n');
     const broken = await place.run(["propose", "--file", "bad.jsonl"]);
     expect(broken).toMatchObject({ code: 1, stdout: "" });

@@ -99,6 +99,6 @@ describe("quorate recover", { timeout: 120_000 }, () => {
   test("a folder without an agent is refused, and nothing is created", async () => {
     await using place = new Workplace();
     const { code, stderr } = await place.run(["recover", "--data", ".", "--force"]);
-    expect([code, stderr]).toEqual([2, expect.stringContaining("is not an agent's data folder")]);
+    expect([code, stderr]).toEqual([2, expect.stringContaining("is not an agent's folder")]);
   });
 });

@@ -47,10 +47,7 @@ also the other survivors: quorate init --join, quorate members add.`,
         context,
       );
     if (!isAgentFolder(options.data)) {
-      throw usageFailure(
-        `${options.data} is not an agent's data folder.`,
-        "Name one, like .quorate/agent_2.",
-      );
+      throw usageFailure(`${options.data} is not an agent's folder.`, "Name one, like .quorate/agent_2.");
     }
     refuseWithPbft("recover", clusterFileIfAny(options.data)?.mechanism);
     const survivor = await inspectSurvivor(options.data);

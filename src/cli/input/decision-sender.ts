@@ -52,6 +52,14 @@ export class DecisionSender {
     this.notSent = this.total;
   }
 
+  /** Call it once, after `run`: the first line that is not known to be decided. */
+  firstOpenLine(): number | undefined {
+    const lines = [...this.unknown, ...this.failed].map(({ decision }) => decision.line);
+    if (lines.length > 0) return Math.min(...lines);
+    const next = this.notSent > 0 ? this.#decisions.next() : undefined;
+    return next === undefined || next.done === true ? undefined : next.value.line;
+  }
+
   /** Each within 0.1 % of the true value. */
   get latencies(): Latencies {
     const { count, max } = this.#latencies;

@@ -252,6 +252,21 @@ describe("on disk", () => {
     await expect(readDecisions(path)).resolves.toHaveLength(1);
   });
 
+  test("a long table is read in parts, also where quoted cells span them", async () => {
+    const values = Array.from(
+      { length: 400 },
+      (_, row) => `a${',"x"\n\n'.repeat(row === 200 ? 40_000 : row)}z`,
+    );
+    const rows = values.map((value, row) => `r${row},"${value.replaceAll('"', '""')}"\n`);
+    const text = `Title\nid,value\n${rows.join("\n")}last,1`;
+    const decisions = await decisionsOf(text);
+    expect(decisions.map(({ value }) => value)).toEqual([...values, 1]);
+    const fromLine = text.split("\n").length;
+    expect([...(await readDecisions(join(folder, "d.jsonl"), { fromLine }))]).toEqual([
+      { line: fromLine, id: "last", value: 1 },
+    ]);
+  });
+
   test("a line that does not end is refused", async () => {
     const path = join(folder, "huge.jsonl");
     writeFileSync(path, "");

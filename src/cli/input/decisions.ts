@@ -51,6 +51,8 @@ export interface DecisionFile extends Iterable<FileDecision> {
 interface DecisionFileOptions {
   /** Each line is a text. */
   readonly text?: true | undefined;
+  /** Skip the decisions above this line. */
+  readonly fromLine?: number | undefined;
   readonly signal?: AbortSignal;
 }
 
@@ -64,8 +66,12 @@ const linesPerTurn = 1000;
 export async function readDecisions(path: string, options: DecisionFileOptions = {}): Promise<DecisionFile> {
   const name = path === "-" ? "stdin" : path;
   const source = await sourceOf(path, name);
-  const read = (): Iterable<FileDecision> => decisionsIn(linesOf(piecesOf(source), name), name, options);
-  const lineOfId = new Map<string, number>();
+  const { fromLine = 1 } = options;
+  function* read(): Generator<FileDecision, void, undefined> {
+    for (const decision of decisionsIn(linesOf(piecesOf(source), name), name, options))
+      if (decision.line >= fromLine) yield decision;
+  }
+  const checkId = idChecker(name);
   let [length, withoutId, noteCount] = [0, 0, 0];
   let first: FileDecision | undefined;
   let last: FileDecision | undefined;
@@ -73,7 +79,7 @@ export async function readDecisions(path: string, options: DecisionFileOptions =
     const { line, id, value, note } = decision;
     checkValue(value, line, name);
     if (id === undefined) withoutId += 1;
-    else checkId(id, line, name, lineOfId);
+    else checkId(id, line);
     if (note !== undefined) {
       first ??= decision;
       noteCount += 1;
@@ -87,7 +93,11 @@ export async function readDecisions(path: string, options: DecisionFileOptions =
     }
   }
   if (length === 0)
-    throw notDone("BAD_VALUE", `There is no decision in ${name}; nothing was proposed.`, fileHint);
+    throw notDone(
+      "BAD_VALUE",
+      `There is no decision in ${name}${fromLine > 1 ? ` from line ${fromLine} on` : ""}; nothing was proposed.`,
+      fileHint,
+    );
   const others = noteCount > 1 ? ` and ${noteCount - 1} more` : "";
   const note = first
     ? `Line ${first.line}${others}: ${first.note}`
@@ -108,7 +118,7 @@ function* again(decisions: Iterable<FileDecision>, name: string): Generator<File
   try {
     yield* decisions;
   } catch (cause) {
-    const hint = "If each line has an id, propose it again: none is decided twice.";
+    const hint = "Some of it may be decided: `quorate log` shows what. Propose the rest with --from-line.";
     throw new QuorateError("BAD_VALUE", `${name} was changed while it was read.`, {
       outcome: "unknown",
       hint,
@@ -205,14 +215,16 @@ function valueOfCell(text: string): GivenValue {
   }
 }
 
-function checkId(id: string, line: number, name: string, lineOfId: Map<string, number>): void {
-  const earlier = lineOfId.get(id);
-  if (earlier !== undefined) {
-    throw badLine(name, line, `has the id ${JSON.stringify(id)} of line ${earlier}`, "Use each id once.");
-  }
-  lineOfId.set(id, line);
-  // Remember only the latest ids; the group detects older duplicates.
-  if (lineOfId.size > limits.decisionIdsMax) lineOfId.delete(lineOfId.keys().next().value!);
+/** Returns a function that throws for a repeated id. It forgets old ids a whole `Map` at a time: deleting the first key again and again takes quadratic time. */
+function idChecker(name: string): (id: string, line: number) => void {
+  let [older, newer] = [new Map<string, number>(), new Map<string, number>()];
+  return (id, line) => {
+    const earlier = newer.get(id) ?? older.get(id);
+    if (earlier !== undefined)
+      throw badLine(name, line, `has the id ${JSON.stringify(id)} of line ${earlier}`, "Use each id once.");
+    if (newer.size === limits.decisionIdsMax) [older, newer] = [newer, new Map<string, number>()];
+    newer.set(id, line);
+  };
 }
 
 /** Checked here because a refusal by the group would come after other decisions were sent. */

@@ -1,6 +1,6 @@
 /**
- * Reads many values from a text: JSON lines, a JSON array over several lines, or a table (CSV) with a header. Keeps one line or
- * array element in memory at a time, but a table as a whole.
+ * Reads many values from a text: JSON lines, a JSON array over several lines, or a table (CSV) with a header. Keeps one line, one
+ * array element or a few rows in memory at a time.
  */
 import Papa from "papaparse";
 
@@ -41,8 +41,7 @@ export function* recordsIn(given: Iterable<string>, options: RecordOptions): Fil
   for (const text of lines) {
     line += 1;
     if (text.trim() === "") continue;
-    if (isArray === undefined && isInTable(text))
-      return yield* rowsOf([text, ...bounded(lines, options)], line, options);
+    if (isArray === undefined && isInTable(text)) return yield* rowsOf(text, lines, line, options);
     const isFirst = isArray === undefined;
     isArray ??= /^\s*\[/.test(text) && depthOf(text) > 0;
     if (!isArray) {
@@ -111,21 +110,25 @@ function depthOf(text: string): number {
   return bare.replaceAll(/[^[{]/g, "").length - bare.replaceAll(/[^\]}]/g, "").length;
 }
 
-function* rowsOf(lines: readonly string[], firstLine: number, options: RecordOptions): FileRecords {
+function* rowsOf(
+  first: string,
+  rest: Iterator<string, void>,
+  firstLine: number,
+  options: RecordOptions,
+): FileRecords {
   const { fail, isHeader = (cells) => cells.filter((cell) => cell.trim() !== "").length > 1 } = options;
   // Skip a title: it would keep Papa from detecting the delimiter.
-  const top = lines.findIndex((line) => /[,;|\t]/.test(line));
-  if (top < 0) parsed(lines[0]!, firstLine, options);
-  const text = lines.slice(top).join("\n");
-  const { delimiter } = Papa.parse(text, { preview: 1, skipEmptyLines: "greedy" }).meta;
-  let next = firstLine + top;
+  let [top, topLine] = [first, firstLine];
+  while (!/[,;|\t]/.test(top)) {
+    const next = rest.next();
+    // Without any delimiter it is not a table: say what is wrong with it as JSON.
+    if (next.done === true) return void parsed(first, firstLine, options);
+    [top, topLine] = [next.value, topLine + 1];
+  }
   let header: readonly string[] | undefined;
   /** If the header has a space after each delimiter, leading spaces in the rows are trimmed, too. */
   let isSpaced = false;
-  // Keep blank lines, so that line numbers stay right.
-  for (const cells of Papa.parse<string[]>(text, { delimiter, newline: "\n" }).data) {
-    const line = next;
-    next += 1 + newlinesIn(cells.join(""));
+  for (const { line, cells } of cellsIn(top, rest, topLine, options.name)) {
     if (cells.every((cell) => cell.trim() === "")) continue;
     if (header !== undefined) {
       const bare = isSpaced ? cells.map((cell) => cell.trimStart()) : cells;
@@ -162,12 +165,40 @@ function newlinesIn(text: string): number {
   return text.split("\n").length - 1;
 }
 
-/** A table is held as a whole, so it has a limit. */
-function* bounded(lines: Iterable<string>, { name }: RecordOptions): Generator<string, void, undefined> {
-  let size = 0;
-  for (const text of lines) {
-    size += text.length;
-    if (size > limits.decisionFileBytesMax) throw tooLong(name);
-    yield text;
+const batchCharacters = 64 * 1024;
+
+/** Parses a batch of lines at a time. Its last row may continue in a quoted cell, so we parse that again with the next batch. */
+function* cellsIn(
+  first: string,
+  rest: Iterator<string, void>,
+  firstLine: number,
+  name: string,
+): Generator<{ readonly line: number; readonly cells: readonly string[] }, void, undefined> {
+  const held = [first];
+  let line = firstLine;
+  let delimiter: string | undefined;
+  for (let isLast = false; !isLast;) {
+    const heldSize = held.reduce((sum, text) => sum + text.length + 1, 0);
+    if (heldSize > limits.lineCharactersMax)
+      throw tooLong(name, `in the row of line ${line}`, limits.lineCharactersMax);
+    // At least double a long row, so that parsing it takes linear time.
+    for (let added = 0; added < Math.max(batchCharacters, heldSize) && !isLast;) {
+      const next = rest.next();
+      if (next.done === true) isLast = true;
+      else {
+        held.push(next.value);
+        added += next.value.length + 1;
+      }
+    }
+    const text = held.join("\n");
+    delimiter ??= Papa.parse(text, { preview: 1, skipEmptyLines: "greedy" }).meta.delimiter;
+    // Keep blank lines, so that line numbers stay right.
+    const rows = Papa.parse<string[]>(text, { delimiter, newline: "\n" }).data;
+    const batchLine = line;
+    for (const cells of isLast ? rows : rows.slice(0, -1)) {
+      yield { line, cells };
+      line += 1 + newlinesIn(cells.join(""));
+    }
+    held.splice(0, line - batchLine);
   }
 }

@@ -1,5 +1,6 @@
 /** Proposes all values of a file, shows the progress, and reports the outcomes. */
 import { QuorateError } from "../../core/errors.ts";
+import { limits } from "../../core/limits.ts";
 import type { Json } from "../../state/index.ts";
 import type { OpenLog } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
@@ -13,6 +14,7 @@ export interface FileOptions {
   readonly file?: string;
   readonly text?: true;
   readonly requestId?: string;
+  readonly fromLine?: number;
   readonly concurrency: number;
 }
 
@@ -21,7 +23,7 @@ const undecidedShownMax = 5;
 
 /** `send` resolves once the value is decided. */
 export async function sendFile(
-  { file = "-", text, requestId: idOfAll, concurrency }: FileOptions,
+  { file = "-", text, fromLine, requestId: idOfAll, concurrency }: FileOptions,
   context: CommandContext,
   connect: () => Promise<OpenLog>,
   send: (group: OpenLog, value: Json, requestId: string | undefined) => Promise<unknown>,
@@ -29,8 +31,12 @@ export async function sendFile(
   if (idOfAll !== undefined) {
     throw usageFailure("--request-id is for one value.", "In a file, give each line an id of its own.");
   }
-  const decisions = await readDecisions(file, { text, signal: context.interrupts });
+  const decisions = await readDecisions(file, { text, fromLine, signal: context.interrupts });
   if (decisions.note !== undefined) context.note(decisions.note);
+  if (decisions.length - decisions.withoutId > limits.requestIdsMax)
+    context.note(
+      `The group keeps only its last ${count(limits.requestIdsMax)} ids, so sending this whole file again would decide it twice.`,
+    );
   await using group = await connect();
   // On stderr, so that the summary can be piped.
   const region = context.liveRegion("err");
@@ -68,18 +74,24 @@ function summarize(
     return { line: decision.line, id: decision.id ?? null, code, outcome, message };
   });
   const counts = { total, decided, unknown: unknown.length, failed: failed.length, notSent };
+  const fromLine = sender.firstOpenLine();
   const [p50, p99, max] = [latencies.p50Ms, latencies.p99Ms, latencies.maxMs].map(duration);
-  context.result({ ...counts, ms: Math.round(ms), perSecond, latencies, undecided }, [
+  context.result({ ...counts, ms: Math.round(ms), perSecond, latencies, undecided, fromLine }, [
     `decided ${count(decided)} of ${count(total)} in ${duration(ms)} (${count(perSecond)}/s)`,
     ...(decided > 0 ? [`latency p50 ${p50}  p99 ${p99}  max ${max}`] : []),
   ]);
   if (decided === total) return exitCodes.ok;
-  if (!context.json) tellUndecided(sender, decisions, context);
+  if (!context.json) tellUndecided(sender, decisions, fromLine, context);
   if (unknown.length > 0) return exitCodes.unknown;
   return context.interrupts.aborted && failed.length === 0 ? exitCodes.interrupted : exitCodes.failed;
 }
 
-function tellUndecided(sender: DecisionSender, decisions: DecisionFile, context: CommandContext): void {
+function tellUndecided(
+  sender: DecisionSender,
+  decisions: DecisionFile,
+  fromLine: number | undefined,
+  context: CommandContext,
+): void {
   const { err } = context.printers;
   const { unknown, failed, notSent } = sender;
   for (const { decision, error } of [...unknown, ...failed].slice(0, undecidedShownMax)) {
@@ -96,9 +108,7 @@ function tellUndecided(sender: DecisionSender, decisions: DecisionFile, context:
     err.line("Give refused lines other ids: an id stands for one value in the whole group.");
   if (refused.length === unknown.length + failed.length + notSent) return;
   const { withoutId } = decisions;
-  err.line(
-    withoutId === 0
-      ? "Run the same command again: every line has an id, so none is decided twice."
-      : `${counted(withoutId, "line")} without an id would be decided again by another run.`,
-  );
+  if (fromLine !== undefined) err.line(`To continue, run the same command with --from-line ${fromLine}.`);
+  if (withoutId > 0)
+    err.line(`${counted(withoutId, "line")} without an id would be decided again if they are sent again.`);
 }

@@ -31,8 +31,9 @@ export function withValue(
     command
       .option(
         "--file <path>",
-        "many values: one in JSON a line, or a table (CSV); with an id on each line the file can be sent again safely; - is stdin",
+        "many values: one in JSON a line, or a table (CSV); a line whose id was decided lately is not decided again; - is stdin",
       )
+      .option("--from-line <number>", "continue a file at this line", wholeNumber(1))
       .option(
         "--concurrency <number>",
         "how many of a file are in flight at a time",

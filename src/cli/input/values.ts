@@ -9,11 +9,15 @@ export interface GivenValue {
   readonly note?: string;
 }
 
+const mayBeJson = /^\s*(?:["[{]|(?:-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?|true|false|null)\s*$)/;
+
 /**
  * Parses JSON, and keeps any other text as a string: `put k 7` puts a number, `put k v42` a string. A number that would print
  * differently, like the version 1.10, stays a string, too. Throws `BAD_VALUE` for a number that would lose precision.
  */
 export function valueFromText(text: string): GivenValue {
+  // A table has millions of plain texts, and a `SyntaxError` for each would cost more than all else.
+  if (!mayBeJson.test(text)) return { value: text };
   try {
     return valueFromJson(text);
   } catch (error) {

@@ -7,7 +7,10 @@ import type { HostedMechanism } from "../../driver/group-options.ts";
 import { readClusterFolder } from "../cluster/cluster-folder.ts";
 import { type ClusterOptions, runCluster } from "../cluster/running-cluster.ts";
 import type { CommandContext } from "../context.ts";
-import { readDecisions } from "../input/decisions.ts";
+import { entryHeaderBytes } from "../../core/entry.ts";
+import { notDone } from "../../core/errors.ts";
+import { limits } from "../../core/limits.ts";
+import { type FileDecision, readDecisions } from "../input/decisions.ts";
 import { type ExitCode, exitCodes, refusal } from "../failure.ts";
 import { untilInterrupted } from "../interrupts.ts";
 import { firstPortOption, newCommand, upFolderOption, withCommands, withMechanism } from "../options.ts";
@@ -99,6 +102,23 @@ function byzantineCommand(context: CommandContext): Command {
   });
 }
 
+/** A tour reads all decisions back from the agents' logs, so they must fit before the first snapshot. */
+async function readForTour(path: string): Promise<FileDecision[]> {
+  const decisions: FileDecision[] = [];
+  let size = 0;
+  for (const decision of await readDecisions(path)) {
+    size += entryHeaderBytes + Buffer.byteLength(JSON.stringify(decision));
+    if (size > limits.snapshotLogBytes)
+      throw notDone(
+        "TOO_LARGE",
+        `${path} is too large for a tour, from line ${decision.line} on.`,
+        "Use fewer lines, or `quorate propose --file`.",
+      );
+    decisions.push(decision);
+  }
+  return decisions;
+}
+
 /** Starts the agents and runs the tour. On a terminal they then keep running until Ctrl-C. `ending`: says what becomes of their data. */
 async function guide(
   context: CommandContext,
@@ -108,7 +128,7 @@ async function guide(
   ending: string,
 ): Promise<ExitCode> {
   const path = file ?? decisionsPath();
-  const decisions = [...(await readDecisions(path))];
+  const decisions = await readForTour(path);
   await using running = await runCluster(context, {
     ...cluster,
     agents: agentsOnTour,
