@@ -13,6 +13,7 @@ import type { GroupClient } from "./group-client.ts";
 import { checker, checkFlag, checkIndex, checkSignal, type CheckedWait, type Checks } from "./options.ts";
 import type { Attempt } from "./session/attempts.ts";
 import { unlessEnded } from "./call.ts";
+import { abortable, type OrLeft } from "./stream.ts";
 import { anyQuestion, type Cancel } from "../net/gateway.ts";
 import { TableClient } from "./table-client.ts";
 
@@ -64,25 +65,24 @@ export function history(
   options: HistoryOptions | undefined,
 ): AsyncIterable<LoggedCommand> {
   const { from, follow, signal } = checkHistory(options);
-  const wait = { timeoutMs: Number.POSITIVE_INFINITY, signal };
   const now = (attempt: Attempt<number>): Cancel =>
     client.gateway.query(anyQuestion, "linearizable", (result) =>
       result.kind === "reply" ? attempt.succeed(answerIndex(result.bytes)) : attempt.again(undefined),
     );
-  return {
-    async *[Symbol.asyncIterator]() {
-      client.questions.requireOpen();
-      const reader = new History(client);
-      const last = follow ? Number.POSITIVE_INFINITY : await unlessEnded(client.questions.attempt(now, wait));
-      for (let next = from; last !== undefined && (next ?? 1) <= last;) {
-        // oxlint-disable-next-line no-await-in-loop -- one page after the other
-        const page = await unlessEnded(reader.read(next, wait));
-        if (page === undefined) return;
-        yield* page.commands;
-        next = page.next;
-      }
-    },
-  };
+  async function* commands(orLeft: OrLeft): AsyncGenerator<LoggedCommand, void, undefined> {
+    const wait = { timeoutMs: Number.POSITIVE_INFINITY, signal: orLeft(signal) };
+    client.questions.requireOpen();
+    const reader = new History(client);
+    const last = follow ? Number.POSITIVE_INFINITY : await unlessEnded(client.questions.attempt(now, wait));
+    for (let next = from; last !== undefined && (next ?? 1) <= last;) {
+      // oxlint-disable-next-line no-await-in-loop -- one page after the other
+      const page = await unlessEnded(reader.read(next, wait));
+      if (page === undefined) return;
+      yield* page.commands;
+      next = page.next;
+    }
+  }
+  return { [Symbol.asyncIterator]: () => abortable(commands) };
 }
 
 /** Size of the cache that maps sessions to their clients. */

@@ -9,6 +9,7 @@ import { QuorateError } from "../core/errors.ts";
 import type { Cancel } from "../net/gateway.ts";
 import type { Attempt, Attempts } from "./session/attempts.ts";
 import { unlessEnded } from "./call.ts";
+import { listenToAbort, stopListeningToAbort } from "./signals.ts";
 
 /** Requests the next items of a stream. After an empty list, the stream pulls again. */
 export interface Pull<T> {
@@ -43,8 +44,11 @@ function iterate<T>(
     while (!hasLeft) {
       const items = await unlessEnded(attempts.attempt(request, wait));
       if (items === undefined) return undefined;
-      // `yield*` would wait for each item once more.
-      for (const item of items) yield item;
+      let before: T | undefined;
+      for (const item of items) {
+        if (signal?.aborted === true && !isSameEntry(before, item)) return undefined;
+        yield (before = item);
+      }
       // A derived stream may have dropped items after the end.
       if (!hasLeft && signal?.aborted !== true && !attempts.isClosed) pull.handled?.();
     }
@@ -60,6 +64,44 @@ function iterate<T>(
       return items.return(undefined);
     },
   };
+}
+
+/** We end only between entries of the log, because readers resume after the index of their last item. */
+function isSameEntry(a: unknown, b: unknown): boolean {
+  const [first, second] = [a, b].map((item) => (item as { index?: number } | undefined)?.index);
+  return first !== undefined && first === second;
+}
+
+/** Takes the caller's signal, and returns one that also aborts when the reader leaves. */
+export type OrLeft = (signal: AbortSignal | undefined) => AbortSignal;
+
+/** Makes a generator end at once when its signal aborts or its reader leaves, even while it waits or has more items. */
+export function abortable<T>(read: (orLeft: OrLeft) => AsyncIterable<T>): AsyncGenerator<T, void, undefined> {
+  const end = new AbortController();
+  const listener = { aborted: () => end.abort() };
+  let given: AbortSignal | undefined;
+  const orLeft: OrLeft = (signal) => {
+    given = signal;
+    if (signal?.aborted === true) end.abort();
+    listenToAbort(signal, listener);
+    return end.signal;
+  };
+  const items = (async function* () {
+    try {
+      for await (const item of read(orLeft)) {
+        if (end.signal.aborted) return;
+        yield item;
+      }
+    } finally {
+      stopListeningToAbort(given, listener);
+    }
+  })();
+  const leave = items.return.bind(items);
+  items.return = () => {
+    end.abort();
+    return leave();
+  };
+  return items;
 }
 
 /** Marks the stream that a derived stream reads. */

@@ -4,6 +4,7 @@ import type { Json, Plain } from "../../core/json.ts";
 import type { FleetReport } from "../../net/fleet-wire.ts";
 import type { FleetClient } from "./fleet-client.ts";
 import { checkCall, checkSignal, type Call } from "../options.ts";
+import { abortable } from "../stream.ts";
 import type { SharedCall, SharedList, SharedRead, SharedSet, SharedWatch } from "./shared-options.ts";
 import {
   shared,
@@ -81,8 +82,12 @@ export class GossipHandle<S = StateKinds> implements Gossip<S> {
     return this.#report ?? unknownFleet;
   }
 
-  async *watch({ signal }: WatchStatusOptions = {}): AsyncGenerator<FleetStatus, undefined, undefined> {
-    const answers = this.#client.follow("fleet", (since) => ({ kind: "fleet", since }), checkSignal(signal));
+  watch({ signal }: WatchStatusOptions = {}): AsyncIterable<FleetStatus> {
+    return abortable((orLeft) => this.#reports(orLeft(checkSignal(signal))));
+  }
+
+  async *#reports(signal: AbortSignal): AsyncGenerator<FleetStatus, undefined, undefined> {
+    const answers = this.#client.follow("fleet", (since) => ({ kind: "fleet", since }), signal);
     for await (const { report } of answers) {
       this.#report = report;
       yield report;

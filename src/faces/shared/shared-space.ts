@@ -6,6 +6,7 @@ import { isWellFormed } from "../../core/text.ts";
 import type { ValueChange } from "../../gossip/index.ts";
 import type { Mark, SharedChange } from "../../net/fleet-wire.ts";
 import { unlessEnded } from "../call.ts";
+import { abortable, type OrLeft } from "../stream.ts";
 import type { FleetClient } from "./fleet-client.ts";
 import {
   checkSharedCall,
@@ -70,8 +71,16 @@ export class SharedSpace {
    * Yields all values, then changes. If the connection to the agent breaks, another agent starts again with all values,
    * including deleted keys. Keys that it does not know are reported as ended.
    */
-  async *watch(options: SharedWatch | undefined): AsyncGenerator<SharedChange, undefined, undefined> {
-    const { prefix: within, signal } = checkSharedWatch(options);
+  watch(options: SharedWatch | undefined): AsyncIterable<SharedChange> {
+    return abortable((orLeft) => this.#changes(options, orLeft));
+  }
+
+  async *#changes(
+    options: SharedWatch | undefined,
+    orLeft: OrLeft,
+  ): AsyncGenerator<SharedChange, undefined, undefined> {
+    const { prefix: within, signal: given } = checkSharedWatch(options);
+    const signal = orLeft(given);
     const prefix = this.#prefix + within;
     const answers = this.#client.follow("changes", (since) => ({ kind: "watch", prefix, since }), signal);
     const there = new Set<string>();
