@@ -14,7 +14,6 @@ type Crowd = readonly [sizes: readonly number[], measure: (host: Host, size: num
 
 /** Twice the time after which each waiter asks again to keep its place. */
 const lineSeconds = 4;
-const patient = { timeoutMs: 120_000 };
 
 /** Resolves to the rows of each table, by its title. */
 export async function benchCrowds(
@@ -119,7 +118,7 @@ async function keptBytes(): Promise<number> {
 async function largeValues(host: Host, size: number): Promise<Figures> {
   const { map } = host.group().state;
   const value = "x".repeat(900_000);
-  const put = async (at: number): Promise<number> => map.put(`large/${at % 16}`, value, patient);
+  const put = async (at: number): Promise<number> => map.put(`large/${at % 16}`, value);
   const inOrder = await secondsOf(async () => {
     for (let at = 0; at < size; at++) await put(at);
   });

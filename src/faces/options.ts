@@ -11,7 +11,7 @@ import { ownRequestId } from "./call.ts";
 export interface Call {
   /** Aborts the call, which then rejects with `ABORTED`. */
   readonly signal?: AbortSignal | undefined;
-  /** Time to wait for the answer, in milliseconds. Default 5,000. */
+  /** Time to wait for the answer, in milliseconds. Default 5,000, and up to a minute while this handle's earlier writes are being answered. */
   readonly timeoutMs?: number | undefined;
   /**
    * Makes the call safe to repeat: a command is applied once per request id, whichever agent sends it, and repeats get the
@@ -54,6 +54,8 @@ export interface CheckedCall extends CheckedWait {
   readonly requestId: string;
   /** The id was generated for this call, so no earlier call can have used it. */
   readonly isFirst?: true;
+  /** The caller gave no timeout; see `backlog-timeout.ts`. */
+  readonly hasDefaultTimeout?: boolean;
 }
 
 export interface CheckedRead extends CheckedWait {
@@ -119,6 +121,7 @@ export const ordinaryCall: CheckedCall = Object.freeze({
   timeoutMs: timeoutMsDefault,
   requestId: "",
   signal: undefined,
+  hasDefaultTimeout: true,
 });
 
 const ordinaryRead: CheckedRead = Object.freeze({
@@ -170,6 +173,7 @@ export function checkCall(call: Call | undefined): CheckedCall {
     timeoutMs: checkTimeoutMs(timeoutMs),
     requestId: callChecks.requestId(requestId),
     signal: checkSignal(signal),
+    hasDefaultTimeout: timeoutMs === undefined,
   };
 }
 

@@ -178,7 +178,7 @@ async function enqueue(
   value: Json,
   options: EnqueueOptions | undefined,
 ): Promise<number> {
-  const call = checkEnqueue(options);
+  const call = Object.assign(checkEnqueue(options), { hasDefaultTimeout: options?.timeoutMs === undefined });
   const { after, key, delayMs, attemptsMax } = call;
   const details = { value: checkedJson(value), key, delayMs, attemptsMax };
   try {

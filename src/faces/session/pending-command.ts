@@ -4,6 +4,7 @@ import type { ProgressState } from "../../core/decision.ts";
 import type { QuorateError } from "../../core/errors.ts";
 import type { ProposeOptions } from "../../net/gateway.ts";
 import { Waiter } from "../waiters.ts";
+import type { Burst } from "./backlog-timeout.ts";
 
 /**
  * A kind of command: how to encode it, and how to decode its answer. It holds no per-call data. That keeps pending commands
@@ -72,6 +73,8 @@ export class PendingCommand extends Waiter {
   mayBeAppended = false;
   /** The caller gave a request id, under which the command may have been applied before. */
   isRepeat = false;
+  /** Undefined if its deadline is fixed. */
+  burst: Burst | undefined = undefined;
   refusal: Refusal | undefined = undefined;
   /** The caller has its answer or has left. */
   settled = false;

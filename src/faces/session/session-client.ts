@@ -43,6 +43,7 @@ import {
 import { Retransmitter } from "./retransmitter.ts";
 import { SessionWindow } from "./session-window.ts";
 import { type AnswerRead, resultOf, tryDecode } from "./command-results.ts";
+import { type Burst, extendedDeadline } from "./backlog-timeout.ts";
 import { CommandQueue } from "./command-queue.ts";
 import type { Waiters } from "../waiters.ts";
 
@@ -96,6 +97,7 @@ export class SessionClient implements CommandOwner {
   /** The sequence of the next probes. It falls whenever earlier probes no longer say anything about the window. */
   #probeSequence = Number.MAX_SAFE_INTEGER;
   #flushIsDue = false;
+  #burst: Burst | undefined;
   #partSize = batchPartMin;
   /** How many commands of this tick were sent before the flush. */
   #leftEarly = 0;
@@ -229,6 +231,9 @@ export class SessionClient implements CommandOwner {
   // ── time-outs and aborts ──
 
   expired(pending: PendingCommand): void {
+    const nowMs = this.#clock.nowMs();
+    if (pending.burst !== undefined) pending.deadlineMs = extendedDeadline(pending.burst, this.#heardMs);
+    if (pending.deadlineMs > nowMs) return this.#waiters.add(pending, nowMs);
     const outcome = this.#outcomeOf(pending);
     const id = this.#idOf(pending, outcome);
     this.#leave(pending, this.#noAnswer(pending, outcome, id));
@@ -373,6 +378,9 @@ export class SessionClient implements CommandOwner {
     pending.deadlineMs = nowMs + timeoutMs;
     this.#waiters.add(pending, nowMs);
     if (earlier === undefined) {
+      (this.#burst ??= { lastCallMs: nowMs }).lastCallMs = nowMs;
+      if (call.hasDefaultTimeout === true && timeoutMs === ordinaryCall.timeoutMs)
+        pending.burst = this.#burst;
       this.#queue.push(pending);
       this.#flushSoon();
       const isPart = this.#queue.count >= this.#partSize && this.#gateway.prefersParts === true;
@@ -414,6 +422,7 @@ export class SessionClient implements CommandOwner {
 
   #flush(): void {
     this.#flushIsDue = false;
+    this.#burst = undefined;
     this.#partSize = Math.max(batchPartMin, Math.ceil((this.#leftEarly + this.#queue.count) / 4));
     this.#leftEarly = 0;
     if (this.#closed !== undefined || this.#queue.count === 0) return;
