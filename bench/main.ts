@@ -370,7 +370,9 @@ async function redis(folder: string, options: Options): Promise<string> {
   progress("");
   results["redis"] = rows;
   const titles = Object.entries(redisWorkloads) as [keyof typeof redisWorkloads, string][];
-  return titles.map(([workload, title]) => table(title, rows[workload])).join("\n");
+  const durability =
+    "Our agents sync each write before they answer, and so does Redis (appendfsync always).\n";
+  return [durability, ...titles.map(([workload, title]) => table(title, rows[workload]))].join("\n");
 }
 
 async function crowds(folder: string, options: Options): Promise<string> {

@@ -74,6 +74,20 @@ test("a handle for each write costs the log one entry, and closing one leaves th
   expect(last.status().applied).toBe(index + 3);
 });
 
+test("a handle gets its session back from one that closes, and keeps it while it holds a lease", async () => {
+  vi.spyOn(nodeFaceClock, "nowMs").mockReturnValue(nodeFaceClock.nowMs());
+  const { map, leases } = client.group().state;
+  const index = await map.put("key", 0);
+  const request = async (): Promise<number> => {
+    await using group = client.group();
+    return await group.state.map.put("key", 1);
+  };
+  expect([await request(), await request()]).toEqual([index + 1, index + 2]);
+  await leases.acquire("deploy", { ttlMs: 600_000 });
+  // The lease, a new session, the write.
+  expect(await request()).toBe(index + 5);
+});
+
 test("a session whose request id a caller has got is not handed on, so a retry finds the answer", async () => {
   const { map } = client.group().state;
   await map.put("key", 0);

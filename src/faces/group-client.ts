@@ -108,7 +108,11 @@ export class GroupClient {
     this.#closingTaskCount += 1;
     const number = this.#closingTaskCount;
     this.#closingTasks.add(number, task);
-    return () => void this.#closingTasks.delete(number);
+    this.session.isPinned = true;
+    return () => {
+      this.#closingTasks.delete(number);
+      this.session.isPinned = this.#closingTasks.count > 0;
+    };
   }
 
   /** Waits for `work`, which must not reject. If the client closes in the meantime, it waits for it too. */

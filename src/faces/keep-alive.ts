@@ -72,7 +72,8 @@ export class KeepAlive {
     this.#lookedAtMs = this.#clock.passedMs();
     this.#renewed(options.askedAtMs, options.firstTtlMs);
     this.#check();
-    if (giveBack !== undefined && !this.isOver) this.#cancelGiveBack = client.beforeClosing(giveBack);
+    // Also without `giveBack`: a client with such a task keeps its session.
+    if (!this.isOver) this.#cancelGiveBack = client.beforeClosing(giveBack ?? (async () => {}));
   }
 
   /** No longer held, for any reason. True from the start if the grant arrived too late. */

@@ -130,7 +130,7 @@ describe("help", () => {
       const { out } = await quorate(name, "--help");
       const text = out.replaceAll(/\s+/g, " ");
       expect(text).toMatch(/--wait <time> [^-]*\(default: no limit\) --/);
-      expect(text).toContain("not heard from for so long (default: 10s)");
+      expect(text).toContain("silent for this long (default: 10s)");
     }
   });
 

@@ -72,7 +72,7 @@ describe("a damaged journal", { timeout: 120_000 }, () => {
       "agent_3 voter",
     ]);
     // From the damage until it started empty, it took part in nothing.
-    const silence = log().slice(log().lastIndexOf("neither votes"), log().lastIndexOf("begins anew"));
+    const silence = log().slice(log().lastIndexOf("neither votes"), log().lastIndexOf("rejoins with"));
     expect(silence).not.toMatch(/leads in term|its voters/);
     const { agents } = (await place.json(["status"])) as unknown as {
       agents: { id: string; address: string }[];

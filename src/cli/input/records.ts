@@ -190,7 +190,8 @@ function* cellsIn(
         added += next.value.length + 1;
       }
     }
-    const text = held.join("\n");
+    // Papa drops a byte order mark at the start, so give it one that is not part of a cell.
+    const text = `\uFEFF${held.join("\n")}`;
     delimiter ??= Papa.parse(text, { preview: 1, skipEmptyLines: "greedy" }).meta.delimiter;
     // Keep blank lines, so that line numbers stay right.
     const rows = Papa.parse<string[]>(text, { delimiter, newline: "\n" }).data;

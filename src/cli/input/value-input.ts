@@ -11,6 +11,7 @@ import { textsOf } from "./text-lines.ts";
 interface InputOptions {
   readonly text?: true;
   readonly file?: string;
+  readonly fromLine?: number;
   readonly stdin?: true;
 }
 
@@ -57,6 +58,8 @@ export function withValue(
         throw usageFailure("Missing required argument 'value'.", hint);
       }
       if (file !== undefined && inFile === "many") return;
+      if (options.fromLine !== undefined)
+        throw usageFailure("--from-line is for a file.", "Name it with --file.");
       const text = typed ?? (await readText(file ?? "-"));
       command.processedArgs[command.processedArgs.length - 1] = context.valueFrom(text, options);
     });

@@ -1,14 +1,18 @@
-/** Turns the group's answer to a command into a value or an error for its caller. */
+/** Turns the group's answer to a command, or its silence, into a value or an error for its caller. */
 import { unreachable } from "../../core/assert.ts";
 import type { QuorateError } from "../../core/errors.ts";
 import { decodeAnswer, type Answer } from "../../state/index.ts";
 import {
+  errorForCall,
+  isLeaderless,
   malformedAnswerError,
   rejectedError,
   requestIdOf,
   unansweredError,
   unknownMachineError,
 } from "../call.ts";
+import type { Refusal } from "../../core/boundary.ts";
+import type { Gateway } from "../../net/gateway.ts";
 import type { PendingCommand } from "./pending-command.ts";
 
 export function resultOf(
@@ -49,4 +53,26 @@ export function tryDecode(bytes: Uint8Array): AnswerRead {
   } catch (cause) {
     return { kind: "malformed", cause };
   }
+}
+
+/** Says why no answer came in time. `openRefusal`: why there is no session. `isSending`: there is one, and nothing holds it back. */
+export function timeoutError(
+  pending: PendingCommand,
+  gateway: Gateway,
+  openRefusal: Refusal | undefined,
+  isSending: boolean,
+): QuorateError {
+  const { outcome } = pending;
+  const requestId = pending.idFor(outcome);
+  const problem = gateway.problem();
+  if (problem !== undefined) return errorForCall(problem, outcome, requestId);
+  const refusal = pending.refusal ?? openRefusal;
+  if (pending.neverAppended && pending.place !== "retrying" && refusal !== undefined) {
+    if (refusal.kind === "overloaded") return unansweredError("OVERLOADED", outcome, requestId);
+    if (refusal.kind === "diskFull") return unansweredError("DISK_FULL", outcome, requestId);
+  }
+  if (isLeaderless(gateway, pending.outstanding ? undefined : refusal))
+    return unansweredError("NO_QUORUM", outcome, requestId);
+  if (pending.place === "queue" && isSending) return unansweredError("OVERLOADED", outcome, requestId);
+  return unansweredError("TIMEOUT", outcome, requestId);
 }

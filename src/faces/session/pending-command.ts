@@ -1,8 +1,9 @@
 import type { Refusal } from "../../core/boundary.ts";
 import type { ByteWriter } from "../../core/bytes.ts";
 import type { ProgressState } from "../../core/decision.ts";
-import type { QuorateError } from "../../core/errors.ts";
+import type { ErrorOutcome, QuorateError } from "../../core/errors.ts";
 import type { ProposeOptions } from "../../net/gateway.ts";
+import { requestIdOf } from "../call.ts";
 import { Waiter } from "../waiters.ts";
 import type { Burst } from "./backlog-timeout.ts";
 
@@ -101,6 +102,17 @@ export class PendingCommand extends Waiter {
   /** Certainly never appended: it was refused each time it was sent. */
   get neverAppended(): boolean {
     return !this.outstanding && !this.mayBeAppended;
+  }
+
+  /** What a caller that leaves now can know. */
+  get outcome(): ErrorOutcome {
+    return this.place !== "retrying" && this.neverAppended && !this.isRepeat ? "notDone" : "unknown";
+  }
+
+  /** The request id for an error with this outcome. */
+  idFor(outcome: ErrorOutcome): string | undefined {
+    if (this.requestId !== "") return this.requestId;
+    return outcome === "unknown" ? requestIdOf(this.session, this.sequence) : undefined;
   }
 
   /** Only the leader may append it. Ignored once the command may have been appended. */

@@ -11,19 +11,17 @@ import type { Refusal } from "../../core/boundary.ts";
 import type { ProgressState } from "../../core/decision.ts";
 import { emptyBytes, readUint53 } from "../../core/bytes.ts";
 import { encodeCommand, writeCommandHeader } from "../../core/entry.ts";
-import { QuorateError, type ErrorOutcome } from "../../core/errors.ts";
+import { QuorateError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { batchPartMin, type Gateway } from "../../net/gateway.ts";
 import { RetriedCommands } from "./retried-commands.ts";
 import {
   abortedError,
   closedError,
-  isLeaderless,
   notYetError,
   parseRequestId,
   rejectedError,
   rejection,
-  requestIdOf,
   errorForCall,
   tooLargeError,
   unansweredError,
@@ -42,7 +40,7 @@ import {
 } from "./pending-command.ts";
 import { Retransmitter } from "./retransmitter.ts";
 import { SessionWindow } from "./session-window.ts";
-import { type AnswerRead, resultOf, tryDecode } from "./command-results.ts";
+import { type AnswerRead, resultOf, timeoutError, tryDecode } from "./command-results.ts";
 import { type Burst, extendedDeadline } from "./backlog-timeout.ts";
 import { CommandQueue } from "./command-queue.ts";
 import type { Waiters } from "../waiters.ts";
@@ -78,6 +76,8 @@ export interface SessionOptions {
 }
 
 export class SessionClient implements CommandOwner {
+  /** Its handle holds a claim, so it keeps the session: a release that waits for a new one may never be sent. */
+  isPinned = false;
   readonly #gateway: Gateway;
   readonly #encoder: CommandEncoder;
   readonly #clock: FaceClock;
@@ -109,6 +109,8 @@ export class SessionClient implements CommandOwner {
   /** `offered`: it is in `#idle`. `never`: a caller may retry with a request id of this session, so its answers must stay. */
   #handOver: "possible" | "offered" | "never" = "possible";
   #wasInterrupted = false;
+  /** The handle that the session came from. It gets it back when this one closes. */
+  #lender: SessionClient | undefined;
 
   constructor(options: SessionOptions) {
     this.#gateway = options.gateway;
@@ -213,11 +215,12 @@ export class SessionClient implements CommandOwner {
     if (this.#closed !== undefined) return;
     this.#closed = error;
     this.#retransmitter.close();
+    if (this.#lender !== undefined && this.#passTo(this.#lender)) this.#lender.#offer();
     const waiting = [...this.#window.from(0), ...this.#queue.clear(), ...this.#retried.clear()];
     for (const pending of waiting) {
       if (pending.settled) continue;
-      const outcome = this.#outcomeOf(pending);
-      this.#reject(pending, errorForCall(error, outcome, this.#idOf(pending, outcome)));
+      const { outcome } = pending;
+      this.#reject(pending, errorForCall(error, outcome, pending.idFor(outcome)));
     }
     if (this.#session !== 0 && this.#window.isEmpty) {
       const { next } = this.#window;
@@ -234,15 +237,14 @@ export class SessionClient implements CommandOwner {
     const nowMs = this.#clock.nowMs();
     if (pending.burst !== undefined) pending.deadlineMs = extendedDeadline(pending.burst, this.#heardMs);
     if (pending.deadlineMs > nowMs) return this.#waiters.add(pending, nowMs);
-    const outcome = this.#outcomeOf(pending);
-    const id = this.#idOf(pending, outcome);
-    this.#leave(pending, this.#noAnswer(pending, outcome, id));
+    const isSending = this.#session !== 0 && this.#holds === 0;
+    this.#leave(pending, timeoutError(pending, this.#gateway, this.#openRefusal, isSending));
   }
 
   aborted(pending: PendingCommand): void {
-    const outcome = this.#outcomeOf(pending);
+    const { outcome } = pending;
     this.#waiters.remove(pending);
-    this.#leave(pending, abortedError(outcome, this.#idOf(pending, outcome)));
+    this.#leave(pending, abortedError(outcome, pending.idFor(outcome)));
   }
 
   #leave(pending: PendingCommand, error: QuorateError): void {
@@ -279,32 +281,6 @@ export class SessionClient implements CommandOwner {
     this.#flushSoon();
   }
 
-  /** What a caller that leaves now can know about its command. */
-  #outcomeOf(pending: PendingCommand): ErrorOutcome {
-    if (pending.place === "retrying") return "unknown";
-    return pending.neverAppended && !pending.isRepeat ? "notDone" : "unknown";
-  }
-
-  #idOf(pending: PendingCommand, outcome: ErrorOutcome): string | undefined {
-    if (pending.requestId !== "") return pending.requestId;
-    return outcome === "unknown" ? requestIdOf(pending.session, pending.sequence) : undefined;
-  }
-
-  #noAnswer(pending: PendingCommand, outcome: ErrorOutcome, requestId: string | undefined): QuorateError {
-    const problem = this.#gateway.problem();
-    if (problem !== undefined) return errorForCall(problem, outcome, requestId);
-    const refusal = pending.refusal ?? (this.#session === 0 ? this.#openRefusal : undefined);
-    if (pending.neverAppended && pending.place !== "retrying" && refusal !== undefined) {
-      if (refusal.kind === "overloaded") return unansweredError("OVERLOADED", outcome, requestId);
-      if (refusal.kind === "diskFull") return unansweredError("DISK_FULL", outcome, requestId);
-    }
-    if (isLeaderless(this.#gateway, pending.outstanding ? undefined : refusal))
-      return unansweredError("NO_QUORUM", outcome, requestId);
-    if (pending.place === "queue" && this.#session !== 0 && this.#holds === 0)
-      return unansweredError("OVERLOADED", outcome, requestId);
-    return unansweredError("TIMEOUT", outcome, requestId);
-  }
-
   // ── answers ──
 
   #answerPending(pending: PendingCommand, answer: AnswerRead, bytes: Uint8Array): void {
@@ -339,9 +315,7 @@ export class SessionClient implements CommandOwner {
     if (answer.kind === "answered") this.#lastSeen.wrote(answer.index, this.#heardMs);
     if (this.#retransmitter.answered() || this.#queue.count > 0) this.#flushSoon();
     this.#wasInterrupted = false;
-    if (this.#handOver !== "possible" || !this.#window.isEmpty) return;
-    this.#handOver = "offered";
-    this.#idle?.push(this);
+    if (this.#window.isEmpty) this.#offer();
   }
 
   #deliver(pending: PendingCommand, answer: AnswerRead): void {
@@ -522,17 +496,33 @@ export class SessionClient implements CommandOwner {
   /** Takes an idle session from another handle, if there is one. That saves a write, and a place in the group's session table. */
   #takeOver(): void {
     for (let other = this.#idle?.pop(); other !== undefined; other = this.#idle?.pop()) {
-      if (other.#handOver === "never") continue;
-      other.#handOver = "possible";
-      const isIdle = other.#session !== 0 && !other.#isWaiting && other.#queue.count === 0;
-      if (!isIdle || other.#wasInterrupted || this.#clock.nowMs() - other.#heardMs > handOverMsMax) continue;
-      other.#gateway.forgetSession?.(other.#session);
-      [this.#session, other.#session] = [other.#session, 0];
-      [this.#window, other.#window] = [other.#window, this.#window];
-      this.#heardMs = other.#heardMs;
-      this.#probeSequence = other.#probeSequence - 1;
+      if (other.#handOver === "offered") other.#handOver = "possible";
+      if (other.isPinned || !other.#passTo(this)) continue;
+      this.#lender = other.#lender ?? other;
+      other.#lender = undefined;
       return;
     }
+  }
+
+  #offer(): void {
+    if (this.#handOver !== "possible") return;
+    this.#handOver = "offered";
+    this.#idle?.push(this);
+  }
+
+  /** Gives the session to a handle that has none, if it is idle and certainly still open. */
+  #passTo(next: SessionClient): boolean {
+    if (next.#session !== 0 || next.#nonce !== 0 || next.#closed !== undefined) return false;
+    if (this.#session === 0 || this.#isWaiting || this.#queue.count > 0 || this.#handOver === "never")
+      return false;
+    if (this.#wasInterrupted || this.#clock.nowMs() - this.#heardMs > handOverMsMax) return false;
+    this.#gateway.forgetSession?.(this.#session);
+    [next.#session, this.#session] = [this.#session, 0];
+    [next.#window, this.#window] = [this.#window, next.#window];
+    next.#heardMs = this.#heardMs;
+    next.#probeSequence = this.#probeSequence - 1;
+    next.#openRefusal = undefined;
+    return true;
   }
 
   #open(): void {
@@ -549,7 +539,7 @@ export class SessionClient implements CommandOwner {
       const error = rejectedError(answer.message);
       for (const pending of this.#queue.clear()) {
         const outcome = pending.neverAppended ? "notDone" : "unknown";
-        this.#reject(pending, errorForCall(error, outcome, this.#idOf(pending, outcome)));
+        this.#reject(pending, errorForCall(error, outcome, pending.idFor(outcome)));
       }
       this.#nonce = 0;
     }
@@ -574,7 +564,7 @@ export class SessionClient implements CommandOwner {
       const goesOn = pending.requestId !== "" || pending.neverAppended;
       if (pending.settled) continue;
       if (!goesOn) {
-        const id = this.#idOf(pending, "unknown");
+        const id = pending.idFor("unknown");
         this.#reject(pending, unansweredError("SESSION_EXPIRED", "unknown", id));
         continue;
       }

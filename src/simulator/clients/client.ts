@@ -102,7 +102,7 @@ export class SimulatedClient {
     return this.#unsettled.size === 0 && this.#read === undefined;
   }
 
-  /** `byChance`: makes random calls. `onErrands`: only makes the calls that it is asked for. */
+  /** `random`: makes random calls. `scripted`: only makes the calls that it is asked for. */
   start(how: "random" | "scripted"): void {
     this.#openSession();
     if (how === "random") {

@@ -139,8 +139,8 @@ export const stateBugs = [
   {
     pitfall: 27,
     bug: "what was sent and not answered counts as not done",
-    file: "src/faces/session/session-client.ts",
-    text: 'return pending.neverAppended && !pending.isRepeat ? "notDone" : "unknown";',
+    file: "src/faces/session/pending-command.ts",
+    text: 'return this.place !== "retrying" && this.neverAppended && !this.isRepeat ? "notDone" : "unknown";',
     becomes: 'return "notDone";',
     unseen: "simulated clients are not the real one",
     test: "src/api/create-consensus.test.ts",
