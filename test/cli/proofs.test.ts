@@ -12,6 +12,19 @@ import { Workplace } from "./harness.ts";
 const byPbft = ["--agents", "4", "--mechanism", "pbft"];
 const members = join(".quorate", "agent_3", "cluster.json");
 
+/** Starts the agents, writes the values, and kills the agents. Neither a slow start nor a hand-over changes the view. Returns the primary. */
+async function withSamePrimary(place: Workplace, values: readonly string[]): Promise<string> {
+  const agents = [1, 2, 3, 4].map((number) =>
+    place.start(["agent", "--data", join(".quorate", `agent_${number}`), "--election-timeout", "10s"]),
+  );
+  await Promise.all(agents.map(async (agent) => agent.shows(/listens on/)));
+  for (const value of values) await place.json(["put", "k", value, "--timeout", "40s"]);
+  expect(await place.json(["get", "k"])).toMatchObject({ value: Number(values.at(-1)) });
+  const { leader } = await place.json(["status"]);
+  await Promise.all(agents.map(async (agent) => agent.end("SIGKILL")));
+  return leader as string;
+}
+
 /** The message and the hint of a command that is refused. */
 async function refusalOf(place: Workplace, ...args: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await place.run(args);
@@ -108,34 +121,25 @@ describe("with pbft", { timeout: 120_000 }, () => {
 
   test("an agent that forgot what it signed is detected, and the others go on", async () => {
     await using place = new Workplace();
-    const journal = join(".quorate", "agent_2", "journal");
-    const first = await place.up(...byPbft);
-    await place.json(["put", "k", "1"]);
-    // A stopping leader hands over to the next member, so agent_2 leads next, and then forgets what it did as the leader.
-    await first.up.end();
+    await (await place.up(...byPbft)).up.end();
+    const leader = await withSamePrimary(place, ["1"]);
+    const journal = join(".quorate", leader, "journal");
     cpSync(journal, "old", { recursive: true });
-    const second = await place.up();
-    for (const value of ["2", "3", "4"]) await place.json(["put", "k", value]);
-    // All are killed at once, so that no hand-over takes place.
-    for (const pid of second.pids) process.kill(pid, "SIGKILL");
-    await second.up.end();
+    await withSamePrimary(place, ["2", "3", "4"]);
     rmSync(journal, { recursive: true });
     cpSync("old", journal, { recursive: true });
 
-    const third = await place.up();
-    await place.json(["put", "k", "5"]);
-    expect(await place.json(["get", "k"])).toMatchObject({ value: 5 });
-    await third.up.end();
+    await withSamePrimary(place, ["5"]);
     const { evidence } = (await place.json(["evidence"])) as {
       evidence: { accused: string; file: string }[];
     };
-    expect(new Set(evidence.map(({ accused }) => accused))).toEqual(new Set(["agent_2"]));
+    expect(new Set(evidence.map(({ accused }) => accused))).toEqual(new Set([leader]));
     const verified = await place.run(["evidence", "verify", evidence[0]?.file ?? ""]);
     expect(verified.stdout).toMatch(
-      /^✔ agent_2 lied in main: it was the primary of view \d+, and gave number/,
+      new RegExp(`^✔ ${leader} lied in main: it was the primary of view \\d+, and gave number`),
     );
     const doctor = await place.run(["doctor"]);
-    expect(doctor.stdout).toContain("✖ agent_2 lied in main");
+    expect(doctor.stdout).toContain(`✖ ${leader} lied in main`);
   });
 
   test("their ports can be changed as with other mechanisms", async () => {
