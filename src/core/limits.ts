@@ -14,7 +14,7 @@ const declared = {
   batchEntriesMax: 4096,
   /** wire: Bytes in one call of `propose`, and in one run of entries. */
   batchBytesMax: 1_048_576, // 1 MiB
-  /** agent: Proposed but uncommitted bytes in one group, at its leader. It refuses more; clients retry until their timeout, then `OVERLOADED`. */
+  /** agent: Proposed but uncommitted bytes in one group, at its leader, and as many that wait to be proposed. It refuses more; clients retry until their timeout, then `OVERLOADED`. */
   uncommittedBytesMax: 33_554_432, // 32 MiB
   /** Committed entries handed to the state machine but not yet applied. */
   applyBytesMax: 4_194_304, // 4 MiB

@@ -48,7 +48,7 @@ import { appliedEntries, currentRun, recalledRecords, recordHolding } from "./gr
 import { runOf } from "./journal-reader.ts";
 import { giveOrder, type Order, type OrderResult } from "./orders.ts";
 import { PromiseGate } from "./promise-gate.ts";
-import { batchEnd, Proposals } from "./proposals.ts";
+import { Proposals } from "./proposals.ts";
 import { Queries } from "./queries.ts";
 import { restoringState, type Restoring } from "./restoring.ts";
 import { isRulesMessage } from "./rules-messages.ts";
@@ -74,7 +74,9 @@ export class GroupRunner implements HostedGroup, Timed {
 
   readonly #promises: PromiseGate<object>;
   readonly #orders: { readonly order: Order; readonly done: (result: OrderResult) => void }[] = [];
-  readonly #proposals = new Proposals();
+  readonly #proposals: Proposals = new Proposals(this, (command, refusal) =>
+    this.#refused(entrySession(command, 0), entrySequence(command, 0), refusal),
+  );
   readonly #queries: Queries;
   readonly #tracking: Tracking;
   readonly #snapshots: GroupSnapshots;
@@ -94,7 +96,6 @@ export class GroupRunner implements HostedGroup, Timed {
   #hibernated: Hibernation | undefined;
   #campaigns = false;
   #closed = false;
-  readonly #refuseNotLeader = (command: Uint8Array): void => this.#refuse(command, this.#notLeader());
 
   constructor(
     host: DriverServices,
@@ -270,7 +271,7 @@ export class GroupRunner implements HostedGroup, Timed {
     }
     if (this.#orders.length > 0) this.#giveOrders();
     if (this.#newRules !== undefined) this.#changeRules(this.#newRules);
-    if (this.#proposals.count > 0) this.#propose();
+    if (this.#proposals.areDue) this.#proposals.propose(this.#rules);
     if (this.#queries.hasNew) this.#read();
   }
 
@@ -278,15 +279,13 @@ export class GroupRunner implements HostedGroup, Timed {
   work(): boolean {
     if (this.#restoring !== undefined && !this.#restore(this.#restoring)) return false;
     for (let count = 0; count < limits.loadsPerTurnMax && this.#loads.count > 0; count++)
-      this.#load(this.#loads.take());
+      if (this.#load(this.#loads.take()) > limits.appendBytesMax) break;
     if (this.#recalls.count > 0) this.#recall(this.#recalls.take());
     if (!this.#apply()) return false;
     if (this.#queries.hasReady) this.#queries.answerReady();
     const sends = this.#snapshots.work();
     if (sends || this.#restoring !== undefined || this.#queries.hasReady) return true;
-    return (
-      this.#loads.count + this.#recalls.count > 0 || this.applying.hasCommits || this.#proposals.count > 0
-    );
+    return this.#loads.count + this.#recalls.count > 0 || this.applying.hasCommits || this.#proposals.areDue;
   }
 
   endTurn(): void {
@@ -369,33 +368,6 @@ export class GroupRunner implements HostedGroup, Timed {
     if (kind !== "accepted") this.#rules?.changeRefused();
   }
 
-  #propose(): void {
-    const taken = this.#proposals.take(this.role === "leader", this.#refuseNotLeader);
-    const commands =
-      this.#rules?.admitted(taken, (command, refusal) => this.#refuse(command, refusal)) ?? taken;
-    // A follower only forwards commands and writes nothing.
-    if (this.role === "leader" && this.host.journal.diskFull) {
-      for (const command of commands) this.#refuse(command, { kind: "diskFull" });
-      return;
-    }
-    for (let from = 0; from < commands.length;) {
-      const to = batchEnd(commands, from);
-      const batch = from === 0 && to === commands.length ? commands : commands.slice(from, to);
-      const result = this.core.propose(batch, this.host.now, this.#out);
-      this.#drain();
-      if (result.kind === "accepted") {
-        assert(
-          result.count >= 1 && result.count <= batch.length,
-          "a core accepts some of a batch, or refuses it",
-        );
-        from += result.count;
-      } else {
-        for (const command of batch) this.#refuse(command, result);
-        from = to;
-      }
-    }
-  }
-
   /** Reads the clock again: some queries arrived after the turn began, and a core with a lease answers as of the given time (D19). */
   #read(): void {
     this.host.readClock();
@@ -406,9 +378,12 @@ export class GroupRunner implements HostedGroup, Timed {
     if (result.kind !== "ticket") this.#queries.refuseNew(result);
   }
 
-  #load({ ticket, first, bytesMax }: Load): void {
-    this.core.loaded(ticket, currentRun(this, first, bytesMax), this.host.now, this.#out);
+  /** Returns the size. One large load is enough for a turn: more would delay heartbeats. */
+  #load({ ticket, first, bytesMax }: Load): number {
+    const run = currentRun(this, first, bytesMax);
+    this.core.loaded(ticket, run, this.host.now, this.#out);
     this.#drain();
+    return run?.bytes.length ?? 0;
   }
 
   #recall({ ticket, from, bytesMax }: Recall): void {
@@ -512,6 +487,7 @@ export class GroupRunner implements HostedGroup, Timed {
     switch (event.kind) {
       case "role":
         if (event.leader !== this.leader) this.#leaderHeardAt = this.host.now.monotonic;
+        this.#proposals.roleChanged();
         this.role = event.role;
         this.leader = event.leader;
         this.#rules?.leaderChanged(event.leader);
@@ -559,17 +535,9 @@ export class GroupRunner implements HostedGroup, Timed {
     }
   }
 
-  #refuse(command: Uint8Array, refusal: Refusal): void {
-    this.#refused(entrySession(command, 0), entrySequence(command, 0), refusal);
-  }
-
   #refused(session: number, sequence: number, refusal: Refusal): void {
     this.#tracking.drop(session, sequence);
     this.options.observer.refused(session, sequence, refusal);
-  }
-
-  #notLeader(): Refusal {
-    return this.leader === undefined ? { kind: "notLeader" } : { kind: "notLeader", leader: this.leader };
   }
 
   #makeRules(): GroupRules | undefined {

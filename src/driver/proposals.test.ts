@@ -1,9 +1,9 @@
 /** How commands reach a core, and how callers hear of refused ones. */
 import { describe, expect, it } from "vitest";
-import { entrySequence } from "../core/entry.ts";
-import { term } from "../core/ids.ts";
+import { entryHeaderBytes, entrySequence } from "../core/entry.ts";
+import { logIndex, term } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
-import { command, self, World } from "./test-world.ts";
+import { command, runOf, self, World } from "./test-world.ts";
 
 describe("proposals", () => {
   it("D7: all waiting commands are proposed in one call, in order", () => {
@@ -42,13 +42,44 @@ describe("proposals", () => {
     expect(sequences).toEqual(all);
   });
 
-  it("D7: more bytes than a batch may have are proposed in several calls", () => {
+  it("D7: more bytes than a batch may have are proposed in several calls, and end the turn", () => {
     const world = new World().host();
     world.settle();
     const half = limits.batchBytesMax / 2;
-    world.group.propose([command(1, half), command(2, half), command(3, 10)], { onlyAsLeader: false });
+    world.group.propose([command(1, 10), command(2, half), command(3, half), command(4, 10)], {
+      onlyAsLeader: false,
+    });
     world.turn();
-    expect(world.core.heard).toEqual(["propose 1", "propose 2"]);
+    expect(world.core.heard).toEqual(["propose 2", "propose 1"]);
+    world.turn();
+    expect(world.core.heard).toEqual(["propose 2", "propose 1", "propose 1"]);
+  });
+
+  it("pitfall 29: D59: a leader holds large commands back until earlier ones are applied", () => {
+    const world = new World().host();
+    const hear = (onReceive: typeof world.core.onReceive): void => {
+      world.core.onReceive = onReceive;
+      world.told.length = 0;
+      world.say("news");
+      world.settle();
+    };
+    hear((_, out) => out.events.push({ kind: "role", role: "leader", term: term(1), leader: self }));
+    const status = world.core.status();
+    let last = 0;
+    world.core.status = () => ({ ...status, last: logIndex(last) });
+    world.core.onPropose = ({ length: count }) => {
+      last += count;
+      return { kind: "accepted", count };
+    };
+    const large = command(1, limits.entryBytesMax - entryHeaderBytes);
+    for (let count = 0; count < 33; count++) world.group.propose([large], { onlyAsLeader: false });
+    world.settle();
+    const refusals = (): string[] => world.told.filter((line) => line.startsWith("refused"));
+    expect([last, refusals()]).toEqual([4, ["refused 7/1 overloaded"]]);
+    hear((_, out) => out.commits.push({ run: runOf(1, 2), digestAfter: false }));
+    expect(last).toBe(6);
+    hear((_, out) => out.events.push({ kind: "role", role: "follower", term: term(2) }));
+    expect([last, refusals()]).toEqual([6, Array.from({ length: 26 }, () => "refused 7/1 notLeader")]);
   });
 
   it("D8: a refused batch is refused command by command; an accepted part is not", () => {

@@ -71,6 +71,7 @@ export class GroupClient {
       waiters,
       lastSeen,
       proposer,
+      budget: options.siblings?.budget,
       idle: options.siblings?.idleSessions,
     });
     this.questions = new QuestionSender(gateway, clock, waiters, lastSeen);

@@ -1,4 +1,5 @@
 import type { LeaseLine } from "./leases/lease-line.ts";
+import { SendBudget } from "./session/send-budget.ts";
 import type { SessionClient } from "./session/session-client.ts";
 
 /** What a host's handles of one group share, so that a handle for each request costs the group no more than a single one. */
@@ -7,6 +8,7 @@ export class Siblings {
   readonly requestPrefix: string;
   /** Sessions that have had all their answers, the latest last. A handle takes one of these rather than open another. */
   readonly idleSessions: SessionClient[] = [];
+  readonly budget: SendBudget = new SendBudget();
   readonly #lines = new Map<string, Map<string, LeaseLine>>();
   #requestCount = 0;
 

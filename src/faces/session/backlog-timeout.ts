@@ -9,10 +9,10 @@ const backlogMsMax = 60_000;
 
 /** The calls of one tick. None of them can have its answer before the last one is made. */
 export interface Burst {
-  lastCallMs: number;
+  endMs: number;
 }
 
-/** `answeredMs`: when the session last got an answer. */
-export function extendedDeadline({ lastCallMs }: Burst, answeredMs: number): number {
-  return Math.min(Math.max(lastCallMs, answeredMs) + ordinaryCall.timeoutMs, lastCallMs + backlogMsMax);
+/** `answeredMs`: when the client last got an answer. */
+export function extendedDeadline({ endMs }: Burst, answeredMs: number): number {
+  return Math.min(Math.max(endMs, answeredMs) + ordinaryCall.timeoutMs, endMs + backlogMsMax);
 }

@@ -30,9 +30,14 @@ export class CommandQueue {
   }
 
   shift(): PendingCommand | undefined {
+    return this.peek() && this.#items.take();
+  }
+
+  peek(): PendingCommand | undefined {
     while (this.#items.count > 0) {
-      const pending = this.#items.take();
+      const pending = this.#items.peek();
       if (!pending.settled) return pending;
+      this.#items.take();
       this.#left -= 1;
     }
     return undefined;

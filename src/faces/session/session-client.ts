@@ -42,6 +42,7 @@ import { Retransmitter } from "./retransmitter.ts";
 import { SessionWindow } from "./session-window.ts";
 import { type AnswerRead, resultOf, timeoutError, tryDecode } from "./command-results.ts";
 import { type Burst, extendedDeadline } from "./backlog-timeout.ts";
+import { SendBudget, unsettledBytesMax } from "./send-budget.ts";
 import { CommandQueue } from "./command-queue.ts";
 import type { Waiters } from "../waiters.ts";
 
@@ -50,11 +51,6 @@ import type { Waiters } from "../waiters.ts";
  * stays valid in a new session.
  */
 const quietMs = 10_000;
-/**
- * Backpressure: once this many bytes are unanswered, further commands wait here. The connection and the leader have higher
- * limits, but refuse the excess, and resending large values costs more than waiting.
- */
-const unsettledBytesMax = 4 * limits.entryBytesMax;
 /** If more bytes are unanswered, we send a probe rather than a copy. */
 const copyBytesMax = 16 * 1024;
 /** The time that we leave for the answer to the last retry of a command that was only refused. */
@@ -70,6 +66,7 @@ export interface SessionOptions {
   readonly lastSeen: LastSeen;
   /** See `Siblings.idleSessions`. The gateways of all of them must lead to the same agent. */
   readonly idle?: SessionClient[] | undefined;
+  readonly budget?: SendBudget | undefined;
   /** Smaller limits, for tests. */
   readonly unsettledMax?: number;
   readonly queuedMax?: number;
@@ -105,6 +102,8 @@ export class SessionClient implements CommandOwner {
   /** How many calls of `hold` have not been released. */
   #holds = 0;
   #closed: QuorateError | undefined;
+  readonly #budget: SendBudget;
+  readonly #flushNow = (): void => this.#flush();
   readonly #idle: SessionClient[] | undefined;
   /** `offered`: it is in `#idle`. `never`: a caller may retry with a request id of this session, so its answers must stay. */
   #handOver: "possible" | "offered" | "never" = "possible";
@@ -116,6 +115,7 @@ export class SessionClient implements CommandOwner {
     this.#gateway = options.gateway;
     this.#encoder = new CommandEncoder(options.proposer);
     this.#idle = options.idle;
+    this.#budget = options.budget ?? new SendBudget();
     this.#clock = options.clock;
     this.#waiters = options.waiters;
     this.#lastSeen = options.lastSeen;
@@ -207,7 +207,9 @@ export class SessionClient implements CommandOwner {
     if (this.#closed !== undefined) return;
     this.#wasInterrupted = true;
     this.#retransmitter.cancelRewind();
-    if (this.#isWaiting) this.#clock.soon(() => this.#retransmit(0));
+    // One election interrupts us two or three times. A large copy for each would overload the new leader.
+    if (this.#window.byteLength > limits.appendBytesMax) this.#clock.soon(() => this.#probe());
+    else if (this.#isWaiting) this.#clock.soon(() => this.#retransmit(0));
   }
 
   /** Rejects everything that waits, with `error` as the reason. Idempotent. */
@@ -235,7 +237,8 @@ export class SessionClient implements CommandOwner {
 
   expired(pending: PendingCommand): void {
     const nowMs = this.#clock.nowMs();
-    if (pending.burst !== undefined) pending.deadlineMs = extendedDeadline(pending.burst, this.#heardMs);
+    const answeredMs = Math.max(this.#heardMs, this.#budget.answeredMs);
+    if (pending.burst !== undefined) pending.deadlineMs = extendedDeadline(pending.burst, answeredMs);
     if (pending.deadlineMs > nowMs) return this.#waiters.add(pending, nowMs);
     const isSending = this.#session !== 0 && this.#holds === 0;
     this.#leave(pending, timeoutError(pending, this.#gateway, this.#openRefusal, isSending));
@@ -253,6 +256,8 @@ export class SessionClient implements CommandOwner {
     switch (pending.place) {
       case "queue":
         this.#queue.callerLeft();
+        // It may have held up smaller commands.
+        if (this.#session !== 0) this.#flushSoon();
         break;
       case "window":
         if (pending.neverAppended) this.#abandon(pending);
@@ -352,9 +357,8 @@ export class SessionClient implements CommandOwner {
     pending.deadlineMs = nowMs + timeoutMs;
     this.#waiters.add(pending, nowMs);
     if (earlier === undefined) {
-      (this.#burst ??= { lastCallMs: nowMs }).lastCallMs = nowMs;
       if (call.hasDefaultTimeout === true && timeoutMs === ordinaryCall.timeoutMs)
-        pending.burst = this.#burst;
+        pending.burst = this.#burst ??= { endMs: nowMs };
       this.#queue.push(pending);
       this.#flushSoon();
       const isPart = this.#queue.count >= this.#partSize && this.#gateway.prefersParts === true;
@@ -391,11 +395,13 @@ export class SessionClient implements CommandOwner {
   #flushSoon(): void {
     if (this.#flushIsDue || this.#closed !== undefined) return;
     this.#flushIsDue = true;
-    this.#clock.soon(() => this.#flush());
+    this.#clock.soon(this.#flushNow);
   }
 
   #flush(): void {
     this.#flushIsDue = false;
+    // Other handles may have made calls in this tick, too.
+    if (this.#burst !== undefined) this.#burst.endMs = this.#clock.nowMs();
     this.#burst = undefined;
     this.#partSize = Math.max(batchPartMin, Math.ceil((this.#leftEarly + this.#queue.count) / 4));
     this.#leftEarly = 0;
@@ -411,8 +417,9 @@ export class SessionClient implements CommandOwner {
     if (this.#retransmitter.isBackingOff || this.#holds > 0) return 0;
     const batch: PendingCommand[] = [];
     while (!this.#window.isFull) {
-      const pending = this.#queue.shift();
-      if (pending === undefined) break;
+      const pending = this.#queue.peek();
+      if (pending === undefined || !this.#budget.admits(pending, this.#clock, this.#flushNow)) break;
+      this.#queue.shift();
       pending.place = "window";
       pending.session = this.#session;
       pending.sequence = this.#window.add(pending);
@@ -462,6 +469,7 @@ export class SessionClient implements CommandOwner {
    * after it, under a sequence that the session never reaches. It has no effect. What is unanswered when its answer comes was lost.
    */
   #probe(): void {
+    if (this.#session === 0) return;
     const entry = this.#encoder.filler();
     writeCommandHeader(entry, {
       kind: "command",

@@ -3,7 +3,7 @@ import type { ProgressState } from "../../core/decision.ts";
 import { checkCall, type Call } from "../options.ts";
 import { writeBytes } from "./pending-command.ts";
 import { LastSeen } from "./last-seen.ts";
-import { SessionClient } from "./session-client.ts";
+import { SessionClient, type SessionOptions } from "./session-client.ts";
 import { Waiters } from "../waiters.ts";
 import { FakeClock } from "../test-clock.ts";
 import { FakeGateway, type Applied } from "../test-gateway.ts";
@@ -15,7 +15,7 @@ export interface World {
   readonly waiters: Waiters;
 }
 
-export function world(limits: { unsettledMax?: number; queuedMax?: number } = {}, seed?: number): World {
+export function world(limits: Partial<SessionOptions> = {}, seed?: number): World {
   const clock = new FakeClock(seed);
   const gateway = new FakeGateway();
   const waiters = new Waiters(clock);
@@ -33,7 +33,7 @@ export function world(limits: { unsettledMax?: number; queuedMax?: number } = {}
 }
 
 /** A client whose session is open and has no unanswered commands. */
-export async function opened(limits: { unsettledMax?: number; queuedMax?: number } = {}): Promise<World> {
+export async function opened(limits: Partial<SessionOptions> = {}): Promise<World> {
   const ready = world(limits);
   const first = run(ready, "first");
   ready.clock.tick();

@@ -5,6 +5,16 @@ const scenarioTests = "src/simulator/scenarios.test.ts";
 /** @type {readonly import("../bugs.mjs").PlantedBug[]} */
 export const flowBugs = [
   {
+    pitfall: 29,
+    bug: "a leader appends all large commands at once",
+    file: "src/driver/proposals.ts",
+    text: " && !this.#isHeld()",
+    becomes: "",
+    unseen: "copying bytes takes no simulated time",
+    test: "src/driver/proposals.test.ts",
+    title: "pitfall 29: D59: a leader holds large commands back until earlier ones are applied",
+  },
+  {
     pitfall: 21,
     bug: "a rejection hints at the entry before, and no further",
     file: "src/log/following.ts",

@@ -1,0 +1,39 @@
+/** Goal: large commands do not flood a group. Method: sessions over gateways that the test drives. */
+import { expect, test } from "vitest";
+import { SendBudget } from "./send-budget.ts";
+import { opened, run } from "./test-session.ts";
+
+const large = "x".repeat(900_000);
+
+test("a large command waits for those of other handles; a small one does not", async () => {
+  const budget = new SendBudget();
+  const [busy, other] = [await opened({ budget }), await opened({ budget })];
+  const answers = Array.from({ length: 5 }, async () => run(busy, large));
+  busy.clock.tick();
+  answers.push(run(other, "small"), run(other, large));
+  other.clock.tick();
+  other.gateway.deliverAll();
+  expect(other.gateway.applied).toHaveLength(1);
+  busy.gateway.deliverAll();
+  busy.clock.tick();
+  other.gateway.deliverAll();
+  expect(await Promise.all(answers)).toHaveLength(7);
+});
+
+test("a lost large command is sent again once, however often the client was interrupted", async () => {
+  const it = await opened();
+  const propose = it.gateway.propose.bind(it.gateway);
+  let copies = 0;
+  it.gateway.propose = (commands, options) => {
+    const isLost = commands[0]!.length > large.length && ++copies === 1;
+    if (!isLost) propose(commands, options);
+  };
+  const answer = run(it, large);
+  for (let count = 0; count < 3; count++) {
+    it.clock.tick();
+    it.session.interrupted();
+  }
+  it.clock.tick();
+  it.gateway.deliverAll();
+  expect([await answer, copies]).toEqual([large, 2]);
+});
