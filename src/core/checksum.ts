@@ -2,6 +2,8 @@
  * CRC-32 (IEEE 802.3 polynomial, as in zlib and PNG), eight bytes per step with lookup tables (Kounavis and Berry, "A Systematic
  * Approach to Building High Performance Software-Based CRC Generators", 2005). For entries of a few hundred bytes it is as fast
  * as a native call. For large blocks the runtime passes in the platform's implementation, which must give the same results.
+ *
+ * Sixteen bytes a step are no faster.
  */
 
 /** CRC-32 of `bytes`, continuing from `seed` (the CRC of the bytes before; 0 at the start). An unsigned 32-bit number. */

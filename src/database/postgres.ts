@@ -1,4 +1,8 @@
-/** A data folder in two tables. Each transaction is one statement without session state, so connection poolers work. */
+/**
+ * A data folder in two tables. Each transaction is one statement without session state, so connection poolers work.
+ *
+ * Parts without compression, or with lz4, gain at most 4 %. Answering in smaller parts only makes more transactions.
+ */
 import pg from "pg";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";

@@ -330,7 +330,7 @@ function* snapshotPieces(
   yield writer.finish();
 }
 
-/** Reads the records of a snapshot. Throws `MalformedError`. */
+/** Reads the records of a snapshot. Sizing the index in advance, or sparing the pieces' copy, is no faster. Throws `MalformedError`. */
 export function* readRecords(pieces: Iterable<Uint8Array>, hashKey: HashKey): Steps<Records> {
   const reader = new PieceReader(pieces);
   const head = new ByteReader(reader.take(headBytes));
