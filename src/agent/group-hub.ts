@@ -41,7 +41,7 @@ import { CommitTimes } from "./commit-times.ts";
 import { GroupBackups, type BackupResult } from "./group-backups.ts";
 import { decodeAnchor, decodeMembers } from "../log/fields.ts";
 import type { LogEnd } from "../log/messages.ts";
-import { GroupOrders, type OrderOptions } from "./group-orders.ts";
+import { GroupOrders } from "./group-orders.ts";
 import { problemOf } from "../net/contradiction.ts";
 import {
   anyQuestion,
@@ -52,7 +52,7 @@ import {
   type OrderOutcome,
   type ProposeOptions,
 } from "../net/gateway.ts";
-import type { GroupReporter } from "./group-reporter.ts";
+import type { HubServices, Reporter } from "./hub-services.ts";
 import { statusOf } from "./group-status.ts";
 import type { GroupProofs } from "./proofs/group-proofs.ts";
 import type { Access } from "../state/access.ts";
@@ -78,23 +78,8 @@ export type LocalEntries =
 interface LongPoll {
   /** True once it is answered. `isOver`: whether costly work must wait for the next turn. */
   readonly check: (isOver: () => boolean) => boolean;
+  readonly closed: (() => void) | undefined;
 }
-
-/** What a hub needs from the agent that hosts its group. */
-export interface HubServices extends OrderOptions {
-  readonly kinds?: GroupHub["kinds"];
-  /** False: another replica may have decided more, so we answer no read (E3). */
-  readonly isCurrent?: (() => boolean) | undefined;
-  /** Certificates and evidence, if the group's members sign their messages. */
-  readonly proofs?: GroupProofs | undefined;
-  /** Signs the reply to a query for a record. */
-  readonly seal?: ((question: Uint8Array, reply: Uint8Array) => Uint8Array) | undefined;
-  /** Clients' rights may have changed. Called before any answer from a later state. */
-  readonly accessChanged?: (() => void) | undefined;
-  readonly closed?: (failure?: QuorateError) => void;
-}
-
-type Reporter = { readonly [Event in keyof GroupReporter]?: GroupReporter[Event] | undefined };
 
 /** After this long, a watcher without changes gets an empty answer that advances its index. */
 const changesToldMs = 1000;
@@ -509,7 +494,7 @@ export class GroupHub implements GroupObserver {
     let hasCampaigned = false;
     if (hosted.role !== "leader") hosted.campaign();
     this.#checkPollsIn(campaignCheckMs);
-    return this.#poll(() => {
+    const check = (): boolean => {
       const { role, leader, term } = hosted.status();
       // A candidate follows no leader.
       const isFollowing = role !== "candidate" && leader !== undefined;
@@ -518,7 +503,8 @@ export class GroupHub implements GroupObserver {
       if (role !== "leader" && !(isFollowing && isOver)) return false;
       done({ kind: "over", leading: role === "leader" });
       return true;
-    });
+    };
+    return this.#poll(check, () => done({ kind: "lost" }));
   }
 
   /** Gives an order to the group; `notLeader` if this agent does not lead it. `done` is called later. */
@@ -553,6 +539,7 @@ export class GroupHub implements GroupObserver {
     this.#closed = true;
     this.#hosted?.close();
     this.#services.closed?.(error);
+    for (const poll of this.#polls) poll.closed?.();
     this.#polls.clear();
     this.#watchers.clear();
     this.#cancelCheck?.();
@@ -561,8 +548,8 @@ export class GroupHub implements GroupObserver {
 
   // ── inside ──
 
-  #poll(check: LongPoll["check"]): Cancel {
-    const poll: LongPoll = { check };
+  #poll(check: LongPoll["check"], closed?: () => void): Cancel {
+    const poll: LongPoll = { check, closed };
     this.#polls.add(poll);
     this.#schedulePolls();
     return () => this.#polls.delete(poll);

@@ -68,7 +68,7 @@ export interface HostingOptions extends MemberServices {
   readonly network: (events: NetworkEvents) => HostingNetwork;
   /** What the agent remembers of its groups besides journals and snapshots. Absent: nothing. */
   readonly memory?: GroupMemory;
-  /** The number of the rules that its groups began with (`core/rules.ts`). Default: today's. */
+  /** The number of the rules that its groups began with (`core/rules.ts`). Default: the first. */
   readonly firstRules?: number;
   /** Agents that an operator says are lost: newer rules need not wait for them. */
   readonly lost?: readonly AgentId[];

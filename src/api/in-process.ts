@@ -3,6 +3,7 @@
  * members, later calls return their handles. When the last open handle is closed, the group is gone and its members'
  * names are free.
  */
+import { rulesNumberMax } from "../core/rules.ts";
 import { makeMachines } from "../faces/make-machines.ts";
 import { createHash, randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -305,6 +306,7 @@ class InProcessGroup {
     };
     try {
       const hosting = new Hosting({
+        firstRules: rulesNumberMax,
         self: member.id,
         clock: systemClock,
         scheduler: this.#scheduler,

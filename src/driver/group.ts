@@ -509,6 +509,11 @@ export class GroupRunner implements HostedGroup, Timed {
         this.options.observer.diverged(event.index);
         return;
       case "contradicted":
+        // An observer without that method must hear of it, too.
+        if (this.options.observer.contradicted === undefined)
+          this.options.observer.diverged(event.contradiction.decided.index);
+        else this.options.observer.contradicted(event);
+        return;
       case "objected":
         this.options.observer.contradicted?.(event);
         return;

@@ -2,6 +2,7 @@
  * The real replicated state of a group, and real handles of several clients, in simulated time. Each client has its own
  * clock and connection: a test can pause it, as by SIGSTOP, or cut it off.
  */
+import { rulesNumberMax } from "../core/rules.ts";
 import { emptyBytes } from "../core/bytes.ts";
 import { encodeCommand, entrySequence, entrySession, stampEntry } from "../core/entry.ts";
 import type { QuorateError } from "../core/errors.ts";
@@ -35,7 +36,7 @@ export class SmallWorld {
   #events: { readonly atMs: number; readonly task: () => void }[] = [];
 
   constructor(machines: Readonly<Record<string, AnyStateMachine>>) {
-    this.state = new ReplicatedState(machines);
+    this.state = new ReplicatedState(machines, rulesNumberMax);
   }
 
   join(name: string): Participant {

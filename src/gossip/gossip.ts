@@ -274,7 +274,7 @@ export class Gossip implements Core<GossipProtocol> {
       case "deltas":
         pushAll(
           this.#keys,
-          message.deltas.flatMap((delta) => this.values.take(delta, now)),
+          message.deltas.flatMap((delta) => keysIn(this.values.take(delta, now))),
         );
         if (message.wantsReceipt) for (const delta of message.deltas) this.#sendReceipt(delta);
         return;
@@ -292,7 +292,7 @@ export class Gossip implements Core<GossipProtocol> {
     for (const rumour of news) {
       switch (rumour.kind) {
         case "delta":
-          pushAll(this.#keys, this.values.take(rumour, now));
+          pushAll(this.#keys, keysIn(this.values.take(rumour, now)));
           break;
         case "note":
           this.#sender.out.events.push({ kind: "note", note: rumour });
@@ -314,7 +314,7 @@ export class Gossip implements Core<GossipProtocol> {
     if (result === "news" && claim.member === this.#options.self) {
       // Send the refutation to the accuser directly: it may be no member that we know.
       this.#sender.send(from, { kind: "news", news: this.#sender.news() });
-    } else if (result === "refuted") {
+    } else if (result === "denied") {
       // The accuser has missed our refutation. A copy, since the check of G10 counts how often the queued rumour is sent.
       this.#sender.send(from, { kind: "news", news: [{ ...this.membership.card }] });
     } else if (result === "stale" && claim.kind === "alive" && this.#isFromMember(claim, from)) {
@@ -452,4 +452,8 @@ export class Gossip implements Core<GossipProtocol> {
     out.events.push({ kind: "values", keys: [...new Set(this.#keys)] });
     this.#keys = [];
   }
+}
+
+function keysIn(taken: readonly string[] | string): readonly string[] {
+  return typeof taken === "string" ? [] : taken;
 }

@@ -40,7 +40,7 @@ export interface MembershipOptions {
  * `stale`: an alive claim that is outranked by what is known.
  * `refuted`: an accusation against this agent that it has refuted before.
  */
-export type HearResult = "news" | "known" | "stale" | "refuted";
+export type HearResult = "news" | "known" | "stale" | "denied";
 
 /** Up to this many newer claims under our name may come from an earlier life. Further ones come from another agent. */
 const nameConflictsMax = 2;
@@ -192,7 +192,7 @@ export class Membership {
     const order = compareIncarnations(claim, this.card);
     if (this.isLeaving) return "known";
     if (order < 0) {
-      if (claim.kind !== "alive") return "refuted";
+      if (claim.kind !== "alive") return "denied";
       this.#checkOldAddress(claim, now);
       return "known";
     }

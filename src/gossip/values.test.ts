@@ -107,7 +107,7 @@ describe("shared values", () => {
     agents.change("a", "last/k", set("mine"));
     const { own } = agents.of("a");
     const forged = { ...own!.since(0), through: Number.MAX_SAFE_INTEGER };
-    expect(agents.of("a").take(forged, agents.now)).toEqual([]);
+    expect(agents.of("a").take(forged, agents.now)).toBe("known");
     agents.change("a", "last/k", set("mine again"));
     expect(own!.through).toBe(2);
   });
@@ -212,7 +212,7 @@ describe("G8: after a restart, an agent", () => {
     ]);
     expect(agents.names.map((name) => agents.of(name).ledgers.count)).toEqual([1, 1, 1]);
     expect([...agents.of("b").keys()].toSorted()).toEqual([keyFor("count/n"), keyFor("last/k")]);
-    expect([agents.of("b").take(old, agents.now), agents.of("b").has(old)]).toEqual([[], true]);
+    expect([agents.of("b").take(old, agents.now), agents.of("b").has(old)]).toEqual(["known", true]);
     expect(agents.of("b").ledgers.count).toBe(1);
   });
 

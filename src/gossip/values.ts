@@ -156,15 +156,16 @@ export class Values {
     return (this.ledgers.get(version)?.through ?? 0) >= version.through || this.#isCopied(version);
   }
 
-  /** Applies a delta from a peer. Returns the changed keys. */
-  take(delta: Delta, now: Now): readonly string[] {
-    if (this.#options.presenceOf(delta.writer) === "unknown" || this.#isCopied(delta)) return [];
+  /** Applies a delta from a peer. Returns the changed keys, or why there are none. */
+  take(delta: Delta, now: Now): readonly string[] | "known" | "gap" {
+    if (this.#options.presenceOf(delta.writer) === "unknown" || this.#isCopied(delta)) return "known";
     // Only this agent writes to its own ledger.
-    if (delta.writer === this.#options.self && delta.generation === this.own?.generation) return [];
+    if (delta.writer === this.#options.self && delta.generation === this.own?.generation) return "known";
     const before = this.ledgers.get(delta)?.through ?? 0;
     const applied = this.ledgers.apply(delta);
     const ledger = this.ledgers.get(delta);
-    if (ledger === undefined || typeof applied === "string") return [];
+    if (typeof applied === "string") return applied;
+    if (ledger === undefined) return "known";
     for (const key of applied) this.#update(key, ledger, now);
     if (ledger.through > before) this.#options.tell(ledger, before);
     for (const life of this.ledgers.of(delta.writer)) {

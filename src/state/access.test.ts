@@ -4,6 +4,7 @@
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { rulesNumberMax } from "../core/rules.ts";
 import { hex, StateLog, value } from "../../test/support/state-log.ts";
 import { encodeText, limits } from "../core/index.ts";
 import { clientIds, deniedStart } from "./access.ts";
@@ -98,7 +99,7 @@ describe("commands", () => {
           string,
           { role: string; prefix: string | undefined; token: string | undefined }
         >();
-        const copy = new state.ReplicatedState(machines());
+        const copy = new state.ReplicatedState(machines(), rulesNumberMax);
         for (const [at, each] of steps.entries()) {
           if (at === cut) copy.restore(group.log.state.snapshot());
           if ("role" in each) {
@@ -169,7 +170,7 @@ describe("commands", () => {
     const forged = state.encodeProposal(["forged"]);
     send("", forged);
     group.admin("", forged);
-    const copy = new state.ReplicatedState(machines());
+    const copy = new state.ReplicatedState(machines(), rulesNumberMax);
     copy.restore(group.log.state.snapshot());
     expect([copy.tookEffect(first), copy.tookEffect(first + 1), copy.access.readableFrom]).toEqual([
       false,

@@ -39,6 +39,11 @@ export class Fields {
     return text;
   }
 
+  /** The released name of `integer`. */
+  whole(field: string, min: number, max: number): number {
+    return this.integer(field, min, max);
+  }
+
   integer(field: string, min: number, max: number): number {
     const number = this.value(field);
     if (Number.isSafeInteger(number) && Number(number) >= min && Number(number) <= max) return Number(number);

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { rulesNumberMax } from "../core/rules.ts";
 import { applyAll, hex, recut, StateLog, value } from "../../test/support/state-log.ts";
 import { concatBytes } from "../core/index.ts";
 import { decodeAnswer } from "./answers.ts";
@@ -191,7 +192,7 @@ describe("random histories", () => {
     fc.assert(
       fc.property(history, (steps) => {
         const { log } = played(steps);
-        const other = new ReplicatedState({ map: mapMachine() });
+        const other = new ReplicatedState({ map: mapMachine() }, rulesNumberMax);
         applyAll(other, concatBytes(log.entries));
         expect(hex(other.digest())).toBe(hex(log.state.digest()));
         expect(recut(other.snapshot(), 1 << 20)).toEqual(recut(log.state.snapshot(), 1 << 20));
@@ -205,13 +206,13 @@ describe("random histories", () => {
       fc.property(history, fc.nat(60), fc.integer({ min: 1, max: 300 }), (steps, cut, pieceBytes) => {
         const { log } = played(steps);
         const at = cut % (log.entries.length + 1);
-        const first = new ReplicatedState({ map: mapMachine() });
+        const first = new ReplicatedState({ map: mapMachine() }, rulesNumberMax);
         applyAll(first, concatBytes(log.entries.slice(0, at)));
         const snapshot = first.snapshot();
         const digest = hex(first.digest());
         applyAll(first, concatBytes(log.entries.slice(at)));
 
-        const second = new ReplicatedState({ map: mapMachine() });
+        const second = new ReplicatedState({ map: mapMachine() }, rulesNumberMax);
         second.restore(recut(snapshot, pieceBytes));
         expect(hex(second.digest())).toBe(digest);
         expect(second.applied).toBe(at);

@@ -3,6 +3,7 @@
  * Method: states are moved to a later index, as a restore does, and compared with restored snapshots of them.
  */
 import { describe, expect, it } from "vitest";
+import { rulesNumberMax } from "../core/rules.ts";
 import { hex, StateLog, value } from "../../test/support/state-log.ts";
 import { callBytes } from "./calls.ts";
 import { encodeQuestion } from "./envelope.ts";
@@ -30,7 +31,7 @@ function moved(): StateLog {
 describe("a state that continues from a later index", () => {
   it("pitfall 73: S32: keeps its versions, but no history from before that index", () => {
     const { state } = moved();
-    const again = new ReplicatedState(machines());
+    const again = new ReplicatedState(machines(), rulesNumberMax);
     again.restore(state.snapshot(), { index: far, digest: state.digest() });
     for (const each of [state, again]) {
       const answer = decodeAnswer(each.query(encodeQuestion("map", mapQuestions.get("k"))));
@@ -47,7 +48,7 @@ describe("a state that continues from a later index", () => {
 
   it("S32: restores to the same state, and continues from there", () => {
     const log = moved();
-    const again = new ReplicatedState(machines());
+    const again = new ReplicatedState(machines(), rulesNumberMax);
     again.restore(log.state.snapshot());
     expect(hex(again.digest())).toBe(hex(log.state.digest()));
     const before = log.entries.length;

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { rulesNumberMax } from "../core/rules.ts";
 import { Counter } from "../../test/support/counter.ts";
 import { applyAll, type CommandOptions, hex, StateLog, value } from "../../test/support/state-log.ts";
 import { concatBytes, encodeText, limits } from "../core/index.ts";
@@ -208,7 +209,7 @@ describe("commands", () => {
     log.append("members", 0, 0, encodeText("no members"));
     log.append("forcedMembers", 0, 0, encodeText("no members"));
     expect(here).toEqual([1_700_000_000_001, 1_700_000_000_006]);
-    applyAll(new ReplicatedState({ counter: machineOf(there) }), concatBytes(log.entries));
+    applyAll(new ReplicatedState({ counter: machineOf(there) }, rulesNumberMax), concatBytes(log.entries));
     expect(there).toEqual(here);
   });
 
@@ -217,7 +218,7 @@ describe("commands", () => {
     add(1, 1);
     add(2, 2, { requestId: "r" });
     add(3, 3, { requestId: "r" });
-    const other = new ReplicatedState({ counter: new Counter() });
+    const other = new ReplicatedState({ counter: new Counter() }, rulesNumberMax);
     applyAll(other, concatBytes(log.entries));
     expect(hex(other.digest())).toBe(hex(log.state.digest()));
   });

@@ -30,7 +30,6 @@ import {
   readRules,
   type RestoredState,
   type Rules,
-  rulesNumberMax,
   type RulesView,
   runToEnd,
   type Steps,
@@ -118,13 +117,9 @@ export class ReplicatedState {
 
   /**
    * `machines`: by name, in their initial states. The name "" is reserved for plain decided values, `@access` for roles.
-   * `rules`: the number of the rules that the group started with.
+   * `rules`: the number of the rules that the group started with. Released programs give none, and their logs began with the first.
    */
-  constructor(
-    machines: Readonly<Record<string, AnyStateMachine>> = {},
-    rules: number = rulesNumberMax,
-    needs: Needs = "all",
-  ) {
+  constructor(machines: Readonly<Record<string, AnyStateMachine>> = {}, rules = 1, needs: Needs = "all") {
     this.#needs = needs;
     assert(!Object.hasOwn(machines, ""), "the machine without a name is the group's own");
     const proposals = proposalsMachine((id) => this.#requestIds.learn(id));

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { rulesNumberMax } from "../core/rules.ts";
 import { Counter } from "../../test/support/counter.ts";
 import { hex, recut, StateLog, value } from "../../test/support/state-log.ts";
 import {
@@ -134,7 +135,7 @@ describe("a snapshot", () => {
   });
 
   it("S11: with a machine that this group does not have is rejected", () => {
-    const state = new ReplicatedState({ other: mapMachine() });
+    const state = new ReplicatedState({ other: mapMachine() }, rulesNumberMax);
     expect(() => {
       state.restore(sample().state.snapshot());
     }).toThrow("a machine that this group does not have");
@@ -153,7 +154,7 @@ describe("a snapshot", () => {
     }
     const used = new StateLog({ lazy: new Lazy() });
     used.command(used.open(1), 1, Uint8Array.of(1), { machine: "lazy" });
-    const state = new ReplicatedState({ lazy: new Lazy() });
+    const state = new ReplicatedState({ lazy: new Lazy() }, rulesNumberMax);
     expect(() => {
       state.restore(used.state.snapshot());
     }).toThrow("left a part of its snapshot unread");
@@ -173,7 +174,7 @@ describe("a snapshot", () => {
   it("clears the record of entries without effect, which are before it", () => {
     const log = sample();
     log.command(9, 1, mapCommands.delete("a"));
-    const state = new ReplicatedState({ map: mapMachine() });
+    const state = new ReplicatedState({ map: mapMachine() }, rulesNumberMax);
     state.restore(log.state.snapshot());
     expect(state.tookEffect(4)).toBe(true);
     expect(log.state.tookEffect(4)).toBe(false);

@@ -218,6 +218,11 @@ export class Table {
   notify(topic: string, news: object): void {
     this.history.push("written", this.index, recordOf(topic, news));
   }
+
+  /** The released name of `notify`. */
+  tell(topic: string, news: object): void {
+    this.notify(topic, news);
+  }
 }
 
 export class TableMachine implements CallMachine {

@@ -2,6 +2,7 @@
  * Agents with many groups in simulated time: the real driver and cores, with a network and a journal that only take time. Turns take longer
  * the more messages they handle, and later inputs wait. So many active groups keep their agents as busy as real ones.
  */
+import { rulesNumberMax } from "../../src/core/rules.ts";
 import type { Encoded } from "../../src/core/boundary.ts";
 import {
   agentId,
@@ -253,7 +254,7 @@ export class BusyAgent {
           },
           recovered,
         ),
-      state: new ReplicatedState({}),
+      state: new ReplicatedState({}, rulesNumberMax),
       observer: {
         applied: () => {},
         refused: () => {},

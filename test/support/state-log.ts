@@ -11,6 +11,7 @@ import {
   stampEntry,
   term,
 } from "../../src/core/index.ts";
+import { rulesNumberMax } from "../../src/core/rules.ts";
 import { type Answer, decodeAnswer, encodeCommandEnvelope, ReplicatedState } from "../../src/state/index.ts";
 
 export interface CommandOptions {
@@ -39,7 +40,7 @@ export class StateLog {
   timeMs = 0;
 
   constructor(machines: Readonly<Record<string, AnyStateMachine>> = {}, { rules, needs }: StateOptions = {}) {
-    this.state = new ReplicatedState(machines, rules, needs);
+    this.state = new ReplicatedState(machines, rules ?? rulesNumberMax, needs);
   }
 
   /** Appends and applies an entry. Returns the bytes of its answer. */

@@ -1,6 +1,7 @@
 /** Reads backups. Nothing is created from a backup before every byte of it was checked. */
 import { existsSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
+import { rulesNumberMax } from "../../core/rules.ts";
 import { emptyBytes } from "../../core/bytes.ts";
 import { MalformedError, notDone, type QuorateError } from "../../core/errors.ts";
 import type { FiledSnapshot } from "../../journal/snapshot-format.ts";
@@ -114,7 +115,7 @@ export async function stateIn(
       isExact || names.includes(name) || found.rules.number > 1 || machine.versionAt?.(1) === 0,
   );
   const standIns = standInsFor(found, known);
-  const state = new ReplicatedState({ ...Object.fromEntries(fitting), ...standIns }, undefined, needs);
+  const state = new ReplicatedState({ ...Object.fromEntries(fitting), ...standIns }, rulesNumberMax, needs);
   await inTurns(state.restoring(read("checking"), snapshot));
   return { state, names, lacked: Object.keys(standIns) };
 }

@@ -1,4 +1,5 @@
 /** Reads a group's log and state from the data folder of a stopped agent. */
+import { rulesNumberMax } from "../../core/rules.ts";
 import type { Recovered } from "../../core/boundary.ts";
 import { entryLength } from "../../core/entry.ts";
 import type { AgentId, GroupName } from "../../core/ids.ts";
@@ -115,7 +116,7 @@ async function snapshotState(
   try {
     if (needs !== "used")
       return (await stateIn(() => reader.pieces(), reader.snapshot, machines, replay)).state;
-    const state = new ReplicatedState(machines, undefined, needs);
+    const state = new ReplicatedState(machines, rulesNumberMax, needs);
     state.restore(reader.pieces(), reader.snapshot);
     return state;
   } catch (error) {

@@ -12,7 +12,6 @@ import { motionParts } from "../../state/motions.ts";
 import { queueParts } from "../../state/queues.ts";
 import { TableMachine } from "../../state/table.ts";
 import type { DecidedEntry } from "../watches/cluster-checker.ts";
-import type { SimulationOptions } from "../options.ts";
 import type { Stage } from "../stage.ts";
 import { Violation } from "../violation.ts";
 import { watchMachine, watchState, type MachineStep, type StateObserver } from "./watched.ts";
@@ -24,8 +23,9 @@ import { simulatedVerifier } from "../byzantine/simulated-keys.ts";
 const digestEvery = 8;
 
 /** The rules version that the group starts with. With earlier agents in the cluster, it is the first. */
-export function firstRules({ earlierAgents }: SimulationOptions): number {
-  return earlierAgents > 0 ? 1 : rulesNumberMax;
+export function firstRules({ options, parts }: Pick<Stage, "options" | "parts">): number {
+  // Parts that were written for the first release take no rules.
+  return options.earlierAgents > 0 || parts.createState.length === 1 ? 1 : rulesNumberMax;
 }
 
 /** The earlier wire version that this agent speaks, if it is one of `earlierAgents`. Versions vary by agent. */
@@ -68,7 +68,7 @@ export function watchedState(stage: Stage, agent: number): AppliedState {
       areas: watched("areas", new TableMachine(areaParts)),
       statements: watched("statements", new TableMachine(statementParts, undefined, simulatedVerifier)),
     },
-    firstRules(stage.options),
+    firstRules(stage),
   );
   const observer: StateObserver = {
     before: (bytes, offset) => {

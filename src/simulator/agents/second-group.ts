@@ -61,7 +61,7 @@ export class SecondGroup {
           recovered,
         );
       },
-      state: parts.createState({ map: mapMachine() }, firstRules(options)),
+      state: parts.createState({ map: mapMachine() }, firstRules({ options, parts })),
       observer: this.#observer(agent),
       snapshotLogBytes: options.snapshots.logBytes,
     });

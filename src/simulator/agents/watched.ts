@@ -65,7 +65,8 @@ export function replacing<Inner extends object>(inner: Inner, members: Partial<I
 
 function delegateOf(inner: object): object {
   type Outer = { readonly [innerOf]: object };
-  const delegate = {};
+  // A proxy may have members that it does not list.
+  const delegate = Object.getPrototypeOf(inner) === Object.prototype ? (Object.create(inner) as object) : {};
   for (let from = inner; from !== Object.prototype; from = Object.getPrototypeOf(from) as object) {
     for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(from))) {
       if (Object.hasOwn(delegate, name)) continue;
@@ -101,7 +102,7 @@ export function watchCore(
       return result;
     };
   };
-  const inputs = (Object.keys(inputNumbers) as CoreInput[]).filter((input) => input in core);
+  const inputs = (Object.keys(inputNumbers) as CoreInput[]).filter((input) => core[input] !== undefined);
   return replacing(core, Object.fromEntries(inputs.map((input) => [input, watched(input)])));
 }
 

@@ -8,6 +8,7 @@ import { ClientCalls } from "../clients/client-calls.ts";
 import { SimulatedClient } from "../clients/client.ts";
 import type { Stage } from "../stage.ts";
 import { streamOf } from "../world/streams.ts";
+import { firstRules } from "../agents/agent-state.ts";
 import { GatedActions } from "./gated-actions.ts";
 import { passGate } from "./gate-use.ts";
 import { LeaseLedger } from "./lease-ledger.ts";
@@ -46,7 +47,7 @@ export class Holders {
     const { count, wanted, ttlMillis } = options.holders;
     this.ledger = new LeaseLedger(events);
     this.#areaLedger = new LeaseLedger(events);
-    this.tasks = new TaskLedger(events, options.earlierAgents === 0);
+    this.tasks = new TaskLedger(events, firstRules(stage) > 1);
     const lastsMicros = areClocksTrue(options) ? ttlMillis * 1000 * promisedShare : 0;
     this.calls = new ClientCalls(events, "oneLease", (calls) =>
       checkLinearizable(leaseModel, withExpiries(calls, lastsMicros)),
@@ -107,10 +108,9 @@ export class Holders {
     const name = `${process.name}/${this.#uses}`;
     // A group with earlier agents follows rules without motions and areas at first.
     // Processes that vote also attest, in turns.
-    if (what === "vote" && this.#stage.options.earlierAgents === 0)
+    if (what === "vote" && firstRules(this.#stage) > 1)
       return this.#uses % 2 === 0 ? attest(process, this.statements) : vote(process, this.votes);
-    if (what === "areas" && this.#stage.options.earlierAgents === 0)
-      return useAreas(process, this.#areaLedger, name);
+    if (what === "areas" && firstRules(this.#stage) > 1) return useAreas(process, this.#areaLedger, name);
     if (what === "gate" || what === "vote" || what === "areas") return passGate(process, this.actions, name);
     if (what === "task") return useQueue(process, this.tasks, name, this.#stage.faultSchedule.isOver);
     return useLease({ process, lease: what, claim: name, ledger: this.ledger, calls: this.calls });

@@ -6,6 +6,8 @@ import { DeadlineHeap, type Timed } from "../../driver/heap.ts";
 
 export interface Scheduled {
   readonly time: number;
+  /** Counts the calls of `after`. */
+  readonly order: number;
   task: (() => void) | undefined;
 }
 
@@ -20,6 +22,7 @@ export class EventQueue {
   #now = 0;
   #happened = 0;
   #waiting = 0;
+  #scheduled = 0;
 
   /** Microseconds since the run began. */
   get now(): number {
@@ -38,7 +41,7 @@ export class EventQueue {
   /** Schedules `task`. Delays are rounded up to whole microseconds. */
   after(delayMicros: number, task: () => void): Scheduled {
     assert(delayMicros >= 0, "an event can't be in the past");
-    const event: Scheduled = { time: this.#now + Math.ceil(delayMicros), task };
+    const event: Scheduled = { time: this.#now + Math.ceil(delayMicros), order: this.#scheduled++, task };
     let instant = this.#instants.get(event.time);
     if (instant === undefined) {
       instant = { deadline: never, heapPosition: -1, events: new Queue() };

@@ -115,8 +115,8 @@ export const gossipStateBugs = [
     pitfall: 66,
     bug: "what an agent said in an earlier life is taken in again and again",
     file: values,
-    text: 'if (this.#options.presenceOf(delta.writer) === "unknown" || this.#isCopied(delta)) return [];',
-    becomes: 'if (this.#options.presenceOf(delta.writer) === "unknown") return [];',
+    text: 'if (this.#options.presenceOf(delta.writer) === "unknown" || this.#isCopied(delta)) return "known";',
+    becomes: 'if (this.#options.presenceOf(delta.writer) === "unknown") return "known";',
     test: valuesTest,
     title:
       "pitfall 66: copies its earlier ledger, which then disappears everywhere and is not accepted again",

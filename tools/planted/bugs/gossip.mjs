@@ -34,7 +34,7 @@ export const gossipBugs = [
     pitfall: 55,
     bug: "a member refutes the same suspicion only once",
     file: "src/gossip/membership.ts",
-    text: 'if (claim.kind !== "alive") return "refuted";',
+    text: 'if (claim.kind !== "alive") return "denied";',
     becomes: 'if (claim.kind !== "alive") return "known";',
     unseen: "exchanges tell it as well, only later",
     test: "src/gossip/gossip.test.ts",
