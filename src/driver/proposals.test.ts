@@ -73,13 +73,14 @@ describe("proposals", () => {
     };
     const large = command(1, limits.entryBytesMax - entryHeaderBytes);
     for (let count = 0; count < 33; count++) world.group.propose([large], { onlyAsLeader: false });
+    world.group.propose([command(1)], { onlyAsLeader: false });
     world.settle();
     const refusals = (): string[] => world.told.filter((line) => line.startsWith("refused"));
     expect([last, refusals()]).toEqual([4, ["refused 7/1 overloaded"]]);
     hear((_, out) => out.commits.push({ run: runOf(1, 2), digestAfter: false }));
     expect(last).toBe(6);
     hear((_, out) => out.events.push({ kind: "role", role: "follower", term: term(2) }));
-    expect([last, refusals()]).toEqual([6, Array.from({ length: 26 }, () => "refused 7/1 notLeader")]);
+    expect([last, refusals()]).toEqual([6, Array.from({ length: 27 }, () => "refused 7/1 notLeader")]);
   });
 
   it("D8: a refused batch is refused command by command; an accepted part is not", () => {

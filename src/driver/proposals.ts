@@ -16,6 +16,8 @@ const bytesPerTurnMax = limits.batchBytesMax;
 const unappliedBytesMax = limits.inFlightBytesMax;
 /** Smaller turns don't count, so that they cost nothing. */
 const countedBytesMin = 64 * 1024;
+const smallBytesMax = 1024;
+const reserveBytes = 2 * limits.batchBytesMax;
 
 export class Proposals {
   readonly #group: GroupRunner;
@@ -40,7 +42,11 @@ export class Proposals {
 
   add(commands: readonly Uint8Array[], leaderOnly: boolean): void {
     const [inFlight, inFlightMax] = [this.#waitingBytes, limits.uncommittedBytesMax];
-    if (inFlight >= inFlightMax) {
+    // Leave room for small commands, such as renewals.
+    const isFull =
+      inFlight >= inFlightMax &&
+      (inFlight >= inFlightMax + reserveBytes || commands.some(({ length }) => length > smallBytesMax));
+    if (isFull) {
       this.#group.host.soon(() => this.#refuseAll(commands, { kind: "overloaded", inFlight, inFlightMax }));
       return;
     }

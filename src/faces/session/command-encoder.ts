@@ -1,5 +1,5 @@
 import { ByteWriter, emptyBytes } from "../../core/bytes.ts";
-import { entryHeaderBytes } from "../../core/entry.ts";
+import { entryHeaderBytes, writeCommandHeader } from "../../core/entry.ts";
 import { encodeText } from "../../core/text.ts";
 import { encodeCommandEnvelope } from "../../state/index.ts";
 import type { Command } from "./pending-command.ts";
@@ -46,6 +46,13 @@ export class CommandEncoder {
    */
   filler(): Uint8Array {
     return this.encode(filler, undefined, "");
+  }
+
+  /** A filler with its header, under a sequence that the session never reaches. */
+  probe(session: number, sequence: number): Uint8Array {
+    const entry = this.filler();
+    writeCommandHeader(entry, { kind: "command", session, sequence, unsettled: 1 });
+    return entry;
   }
 
   #prefix(machine: string): Uint8Array {

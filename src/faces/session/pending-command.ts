@@ -79,7 +79,8 @@ export class PendingCommand extends Waiter {
   refusal: Refusal | undefined = undefined;
   /** The caller has its answer or has left. */
   settled = false;
-  onSettled: ((isAnswered: boolean) => void) | undefined = undefined;
+  /** Its size counts in the `SendBudget`. */
+  isCharged = false;
   readonly #owner: CommandOwner;
   readonly #resolve: Resolve = newResolve;
   readonly #reject: Reject = newReject;
@@ -139,13 +140,11 @@ export class PendingCommand extends Waiter {
   }
 
   resolve(value: unknown): void {
-    if (!this.settled) this.onSettled?.(true);
     this.settled = true;
     this.#resolve(value);
   }
 
   reject(error: QuorateError): void {
-    if (!this.settled) this.onSettled?.(false);
     this.settled = true;
     this.#reject(error);
   }

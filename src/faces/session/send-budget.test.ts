@@ -20,6 +20,27 @@ test("a large command waits for those of other handles; a small one does not", a
   expect(await Promise.all(answers)).toHaveLength(7);
 });
 
+test("commands in flight count after their callers have left, but a holder does not wait for them", async () => {
+  const budget = new SendBudget();
+  const [busy, other, holder] = [
+    await opened({ budget }),
+    await opened({ budget }),
+    await opened({ budget }),
+  ];
+  const left = Promise.allSettled(Array.from({ length: 5 }, async () => run(busy, large, { timeoutMs: 10 })));
+  busy.clock.advance(20);
+  await left;
+  holder.session.isPinned = true;
+  for (const it of [other, holder]) {
+    void run(it, large);
+    it.clock.tick();
+  }
+  expect([other.gateway.proposals, holder.gateway.proposals]).toEqual([0, 1]);
+  busy.session.close();
+  busy.clock.tick();
+  expect(other.gateway.proposals).toBe(1);
+});
+
 test("a lost large command is sent again once, however often the client was interrupted", async () => {
   const it = await opened();
   const propose = it.gateway.propose.bind(it.gateway);

@@ -11,30 +11,33 @@ import type { PendingCommand } from "./pending-command.ts";
  * limits, but refuse the excess, and resending large values costs more than waiting.
  */
 export const unsettledBytesMax: number = 4 * limits.entryBytesMax;
-/** Smaller commands, such as renewals, never wait for those of another handle. */
+/** Smaller commands don't count. */
 const largeBytesMin = 16 * 1024;
 
 export class SendBudget {
-  /** When a large command last succeeded. */
+  /** When a large command was last answered. */
   answeredMs = 0;
   #byteLength = 0;
   readonly #waiting = new Set<() => void>();
 
-  /** False: there is no room for the command, and `retry` is called when there is. */
-  admits(pending: PendingCommand, clock: FaceClock, retry: () => void): boolean {
-    // After a lost session, a command comes here again.
-    if (pending.byteLength < largeBytesMin || pending.onSettled !== undefined) return true;
-    if (this.#byteLength >= unsettledBytesMax) {
+  /** False: there is no room for the command, and `retry` is called when there is. Without `retry` it may not wait. */
+  admits(pending: PendingCommand, retry: (() => void) | undefined): boolean {
+    if (pending.byteLength < largeBytesMin) return true;
+    if (this.#byteLength >= unsettledBytesMax && retry !== undefined) {
       this.#waiting.add(retry);
       return false;
     }
     this.#byteLength += pending.byteLength;
-    pending.onSettled = (isAnswered) => {
-      this.#byteLength -= pending.byteLength;
-      if (isAnswered) this.answeredMs = clock.nowMs();
-      clock.soon(() => this.#wake());
-    };
+    pending.isCharged = true;
     return true;
+  }
+
+  /** The command will not be sent again. That its caller has left is not enough. Idempotent. */
+  release(pending: PendingCommand, clock: FaceClock): void {
+    if (!pending.isCharged) return;
+    pending.isCharged = false;
+    this.#byteLength -= pending.byteLength;
+    clock.soon(() => this.#wake());
   }
 
   #wake(): void {

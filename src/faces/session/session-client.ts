@@ -220,6 +220,7 @@ export class SessionClient implements CommandOwner {
     if (this.#lender !== undefined && this.#passTo(this.#lender)) this.#lender.#offer();
     const waiting = [...this.#window.from(0), ...this.#queue.clear(), ...this.#retried.clear()];
     for (const pending of waiting) {
+      this.#budget.release(pending, this.#clock);
       if (pending.settled) continue;
       const { outcome } = pending;
       this.#reject(pending, errorForCall(error, outcome, pending.idFor(outcome)));
@@ -274,6 +275,7 @@ export class SessionClient implements CommandOwner {
    * without effect under it.
    */
   #abandon(pending: PendingCommand): void {
+    this.#budget.release(pending, this.#clock);
     pending.entry = this.#encoder.filler();
     pending.needsHeader = true;
     for (;;) {
@@ -317,6 +319,8 @@ export class SessionClient implements CommandOwner {
     this.#window.settle(pending.sequence);
     if (!pending.settled) this.#deliver(pending, answer);
     this.#heardMs = this.#clock.nowMs();
+    if (pending.isCharged) this.#budget.answeredMs = this.#heardMs;
+    this.#budget.release(pending, this.#clock);
     if (answer.kind === "answered") this.#lastSeen.wrote(answer.index, this.#heardMs);
     if (this.#retransmitter.answered() || this.#queue.count > 0) this.#flushSoon();
     this.#wasInterrupted = false;
@@ -416,9 +420,11 @@ export class SessionClient implements CommandOwner {
   #send(): number {
     if (this.#retransmitter.isBackingOff || this.#holds > 0) return 0;
     const batch: PendingCommand[] = [];
+    // A holder must not wait for other handles: its renewals are in the same queue.
+    const retry = this.isPinned ? undefined : this.#flushNow;
     while (!this.#window.isFull) {
       const pending = this.#queue.peek();
-      if (pending === undefined || !this.#budget.admits(pending, this.#clock, this.#flushNow)) break;
+      if (pending === undefined || !this.#budget.admits(pending, retry)) break;
       this.#queue.shift();
       pending.place = "window";
       pending.session = this.#session;
@@ -470,14 +476,7 @@ export class SessionClient implements CommandOwner {
    */
   #probe(): void {
     if (this.#session === 0) return;
-    const entry = this.#encoder.filler();
-    writeCommandHeader(entry, {
-      kind: "command",
-      session: this.#session,
-      sequence: this.#probeSequence,
-      unsettled: 1,
-    });
-    this.#gateway.propose([entry], toAnyMember);
+    this.#gateway.propose([this.#encoder.probe(this.#session, this.#probeSequence)], toAnyMember);
   }
 
   /** Sends all unanswered commands again, in order, from this sequence on. */
@@ -569,6 +568,7 @@ export class SessionClient implements CommandOwner {
   #sessionLost(): void {
     const movable: PendingCommand[] = [];
     for (const pending of this.#window.from(0)) {
+      this.#budget.release(pending, this.#clock);
       const goesOn = pending.requestId !== "" || pending.neverAppended;
       if (pending.settled) continue;
       if (!goesOn) {
