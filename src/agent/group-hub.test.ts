@@ -449,7 +449,7 @@ describe("closing a hub", () => {
     expect(group.closes).toBe(1);
     expect(listener.log).toEqual(["closed CLOSED"]);
     const refused = { kind: "refused", refusal: { kind: "closed" } };
-    expect(got).toEqual([refused, refused]);
+    expect(got).toEqual([{ kind: "lost" }, refused, refused]);
     expect(hub.status()).toBeUndefined();
     expect(hub.isClosed).toBe(true);
   });
