@@ -101,7 +101,12 @@ class GatewayView extends AskingGateway {
 
   propose(commands: readonly Uint8Array[], options?: ProposeOptions): void {
     if (this.#isClosed) return;
-    for (const command of commands) this.#views.sends(this, entrySession(command, 0));
+    let before: number | undefined;
+    for (const command of commands) {
+      const session = entrySession(command, 0);
+      if (session !== before) this.#views.sends(this, session);
+      before = session;
+    }
     this.#inner.propose(commands, options);
   }
 
