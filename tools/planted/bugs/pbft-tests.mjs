@@ -84,6 +84,14 @@ const seen = {
   ],
   checkpoints: [
     [
+      "after a restart a member says no more of the checkpoint that its state is of",
+      "B8: makes its member repeat its checkpoint vote after a restart, because others may need it",
+    ],
+    [
+      "the journal lets go of records while those that replace them are not on disk",
+      "releases old records only once their replacements are on disk",
+    ],
+    [
       "a snapshot does not say which requests were executed",
       "pitfall 41: B14: contains the executed requests, so that none is executed again",
     ],
@@ -105,6 +113,10 @@ const seen = {
     ],
   ],
   "new-views": [
+    [
+      "of two batches for a number a new view takes the older one",
+      "B6: for each number, the batch that was prepared in the highest view",
+    ],
     [
       "a new view goes on behind the first checkpoint that it finds",
       "pitfall 34: only numbers after the highest checkpoint, even if some members show an older one",
@@ -175,6 +187,14 @@ const seen = {
   ],
   restarts: [
     [
+      "after a restart, a member does not repeat its messages",
+      "votes are resent in the same bytes to a member that lacks them",
+    ],
+    [
+      "a member's own word counts before it is on disk",
+      "a group of one decides the batches that it had accepted",
+    ],
+    [
       "a restart has forgotten batches without entries",
       "pitfall 39: a batch without requests is remembered, so that the next one gets the next number",
     ],
@@ -184,6 +204,7 @@ const seen = {
     ],
   ],
   "view-change": [
+    ["one member alone has the others change the view", "B12: complains, but keeps voting in its view"],
     [
       "a member waits for requests that were executed already",
       "pitfall 43: does not wait for a request that was executed before it arrived",
