@@ -517,7 +517,7 @@ export class SessionClient implements CommandOwner {
     this.#idle?.push(this);
   }
 
-  /** Gives the session to a handle that has none, if it is idle and certainly still open. */
+  /** Gives the session to a handle that has none, if it is idle and had an answer just now. */
   #passTo(next: SessionClient): boolean {
     if (next.#session !== 0 || next.#nonce !== 0 || next.#closed !== undefined) return false;
     if (this.#session === 0 || this.#isWaiting || this.#queue.count > 0 || this.#handOver === "never")
