@@ -65,17 +65,17 @@ export class GroupClient {
     this.#signer = options.signer;
     this.hasOwnKey = options.signer !== undefined;
     const { gateway, clock, waiters, lastSeen, proposer } = this;
+    this.siblings = options.siblings ?? new Siblings(clock.unique());
     this.session = new SessionClient({
       gateway,
       clock,
       waiters,
       lastSeen,
       proposer,
-      budget: options.siblings?.budget,
+      budget: this.siblings.budget,
       idle: options.siblings?.idleSessions,
     });
     this.questions = new QuestionSender(gateway, clock, waiters, lastSeen);
-    this.siblings = options.siblings ?? new Siblings(clock.unique());
     this.#onClose = options.onClose ?? (() => {});
     this.#stopListening = gateway.listen(listenerFor(this.weak, this.session, this.#listeners));
   }

@@ -20,7 +20,7 @@ import {
 import { isNestedWithin } from "../core/json.ts";
 import { HybridClock, isOfClock } from "./hybrid-clock.ts";
 import { guarded, lastKind, maximumKind, partsOf, type Kind, type LastWrite } from "./kinds.ts";
-import type { Delta, Ledger, Version } from "./ledger.ts";
+import type { DeltaResult, Delta, Ledger, Version } from "./ledger.ts";
 import { Ledgers } from "./ledgers.ts";
 
 /** `full`: this agent's ledger has reached its limit. `badKey`: the key is too long, or is not well-formed text. */
@@ -157,7 +157,7 @@ export class Values {
   }
 
   /** Applies a delta from a peer. Returns the changed keys, or why there are none. */
-  take(delta: Delta, now: Now): readonly string[] | "known" | "gap" {
+  take(delta: Delta, now: Now): DeltaResult {
     if (this.#options.presenceOf(delta.writer) === "unknown" || this.#isCopied(delta)) return "known";
     // Only this agent writes to its own ledger.
     if (delta.writer === this.#options.self && delta.generation === this.own?.generation) return "known";

@@ -213,7 +213,7 @@ interface Attempt {
 function start(table: Table, fields: Fields, context: TableContext, attempt: Attempt): Json {
   const { name, hash, claim, ttlMs, row } = attempt;
   const kept = row?.hash === hash ? row.approvals : undefined;
-  const objection = whyDenied(attempt, kept, fields);
+  const objection = objectionTo(attempt, kept, fields);
   if (objection !== undefined) return objection;
   const approvals = kept ?? firstRequest(fields, context, attempt);
   const asked = { hash, by: context.proposer, since: context.time, ...(approvals && { approvals }) };
@@ -236,7 +236,7 @@ function start(table: Table, fields: Fields, context: TableContext, attempt: Att
 }
 
 /** `kept`: the request that the gate has for these arguments. */
-function whyDenied(
+function objectionTo(
   { row, hash, rule, named }: Attempt,
   kept: Approvals | undefined,
   fields: Fields,

@@ -7,7 +7,6 @@ import {
   isLeaderless,
   malformedAnswerError,
   rejectedError,
-  requestIdOf,
   unansweredError,
   unknownMachineError,
 } from "../call.ts";
@@ -34,11 +33,8 @@ export function resultOf(
       return malformedAnswerError(answer.cause);
     case "outOfOrder":
     case "forgotten":
-    case "sessionExpired": {
-      const id =
-        pending.requestId === "" ? requestIdOf(pending.session, pending.sequence) : pending.requestId;
-      return unansweredError("SESSION_EXPIRED", "unknown", id);
-    }
+    case "sessionExpired":
+      return unansweredError("SESSION_EXPIRED", "unknown", pending.idFor("unknown"));
     default:
       return unreachable(answer);
   }
