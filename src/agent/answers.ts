@@ -20,7 +20,7 @@ export const answers: { readonly [Kind in HubRequest]: RequestHandler<Kind> } = 
     return undefined;
   },
   changes: (hub, { filter, from }, settle, resume) =>
-    hub.changes(filter, from, settle, (through) => resume({ filter, from: through + 1 })),
+    hub.changes(filter, from, settle, undefined, (through) => resume({ filter, from: through + 1 })),
   entries: (hub, { from }, settle) => hub.entries(from, settle),
   certificate: (hub, { index }, settle) => hub.certificate(index, settle),
   campaign: (hub, _, settle) =>

@@ -91,13 +91,13 @@ describe("three thousand calls that wait for one key", () => {
     const waiters = new ChangeWaiters();
     const filter = encodeQuestion("map", encodeMapFilter("a"));
     const heard: Changes[] = [];
-    const passed = vi.fn<(through: number) => void>();
+    const cancelled = vi.fn<(through: number) => void>();
     const cancels = Array.from({ length: 3000 }, () =>
-      waiters.add({ filter, from: 1, dueAt: 1, done: (found) => void heard.push(found), passed }),
+      waiters.add({ filter, from: 1, dueAt: 1, done: (found) => void heard.push(found), cancelled }),
     );
     do state.write("map", "b");
     while (waiters.look(state, 0, slice()));
-    return { state, waiters, heard, passed, cancels };
+    return { state, waiters, heard, cancelled, cancels };
   }
 
   test("cost one search when another key changes", () => {
@@ -109,13 +109,13 @@ describe("three thousand calls that wait for one key", () => {
   });
 
   test("pitfall 70: S14: are answered in several turns, and none passes over the change meanwhile", () => {
-    const { state, waiters, heard, passed, cancels } = crowd();
+    const { state, waiters, heard, cancelled, cancels } = crowd();
     state.write("map", "a");
     const index = state.applied;
     expect(waiters.look(state, 1, slice())).toBe(true);
     expect(heard).toHaveLength(1024);
     cancels.at(-1)!();
-    expect(passed).toHaveBeenCalledExactlyOnceWith(index - 1);
+    expect(cancelled).toHaveBeenCalledExactlyOnceWith(index - 1);
     do state.write("map", "a");
     while (waiters.look(state, 1, slice()));
     expect(

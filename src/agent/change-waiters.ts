@@ -21,6 +21,8 @@ export interface ChangesWanted {
   readonly dueAt: number;
   readonly done: (changes: Changes) => void;
   /** Called on cancellation, with the index up to which nothing matched. */
+  readonly cancelled?: ((through: number) => void) | undefined;
+  /** Called with that index whenever it rises. Such a waiter costs time at every `look`. */
   readonly passed?: ((through: number) => void) | undefined;
 }
 
@@ -53,6 +55,8 @@ export class ChangeWaiters {
   readonly #waiters = new Set<Waiter>();
   /** The waiters that are new or may have a change, each with the index to read from. */
   readonly #pending = new Map<Waiter, number>();
+  /** The waiters with `passed`, each with the first index that it has not been told of. */
+  readonly #following = new Map<Waiter, number>();
 
   /** As of the last `look`: a waiter is not due yet. */
   hasEarly = false;
@@ -61,13 +65,13 @@ export class ChangeWaiters {
     return this.#waiters.size;
   }
 
-  add({ filter, from, dueAt, done, passed }: ChangesWanted): Cancel {
+  add({ filter, from, dueAt, done, cancelled, passed }: ChangesWanted): Cancel {
     const start = textOf(filter);
     const name = start.slice(0, 1 + (filter[0] ?? 0));
     const machine = this.#machines.get(name) ?? new Machine(name);
     this.#machines.set(name, machine);
     // No spread: V8 would give each of these objects a hidden class of its own.
-    const waiter: Waiter = { filter, from, dueAt, done, passed, machine, start };
+    const waiter: Waiter = { filter, from, dueAt, done, cancelled, passed, machine, start };
     const same = machine.byStart.get(start);
     if (same === undefined) {
       machine.byStart.set(start, new Set([waiter]));
@@ -75,11 +79,12 @@ export class ChangeWaiters {
     } else same.add(waiter);
     this.#waiters.add(waiter);
     this.#pending.set(waiter, from);
+    if (passed !== undefined) this.#following.set(waiter, from);
     return () => {
       if (!this.#waiters.has(waiter)) return;
       const next = this.#nextOf(waiter);
       this.#delete(waiter);
-      if (next > from) passed?.(next - 1);
+      if (next > from) cancelled?.(next - 1);
     };
   }
 
@@ -87,6 +92,7 @@ export class ChangeWaiters {
     this.#machines.clear();
     this.#waiters.clear();
     this.#pending.clear();
+    this.#following.clear();
   }
 
   /** Answers the waiters that have a change or are due, until `isOver`. `now`: in the unit of `dueAt`. True: some are left. */
@@ -105,6 +111,11 @@ export class ChangeWaiters {
       if (applied < next) continue;
       const found = state.changes(waiter.filter, next, limits.watchAnswerChangesMax);
       if (isNews(found)) this.#answer(waiter, found);
+    }
+    for (const [waiter, untold] of this.#following) {
+      if (this.#nextOf(waiter) <= untold) continue;
+      this.#following.set(waiter, applied + 1);
+      waiter.passed?.(applied);
     }
     this.hasEarly = false;
     for (const waiter of this.#waiters) {
@@ -131,6 +142,7 @@ export class ChangeWaiters {
     const { machine, start } = waiter;
     this.#waiters.delete(waiter);
     this.#pending.delete(waiter);
+    this.#following.delete(waiter);
     const same = machine.byStart.get(start);
     same?.delete(waiter);
     if (same?.size !== 0) return;

@@ -261,17 +261,13 @@ describe("long polls for changes and entries", () => {
     const { group, hub } = hosted(clock, { soon: setImmediate, at: () => () => {} }); // No timer fires.
     const got: ChangesResult[] = [];
     const passed: number[] = [];
-    const cancel = hub.changes(
-      question,
-      1,
-      (changes) => got.push(changes),
-      (through) => passed.push(through),
-    );
+    const note = (through: number): unknown => passed.push(through);
+    const cancel = hub.changes(question, 1, (changes) => got.push(changes), note, note);
     group.apply(1, 1, answer);
     await turn();
     group.apply(1, 2, answer);
     await turn();
-    expect(got).toEqual([]);
+    expect([got, passed.splice(0)]).toEqual([[], [1, 2]]);
     cancel();
     cancel();
     expect(passed).toEqual([2]);

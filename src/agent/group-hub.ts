@@ -413,17 +413,18 @@ export class GroupHub implements GroupObserver {
 
   /**
    * Answers asynchronously, once there is a change or the history at `from` is compacted. If only other keys change, it answers
-   * without changes after a while: otherwise the caller might later ask another agent for a compacted index. On cancellation,
-   * `passed` gets the index up to which nothing changed.
+   * without changes after a while: otherwise the caller might later ask another agent for a compacted index.
+   * `ChangesWanted` explains the callbacks.
    */
   changes(
     filter: Uint8Array,
     from: number,
     done: (changes: Changes) => void,
     passed?: (through: number) => void,
+    cancelled?: (through: number) => void,
   ): Cancel {
     const dueAt = this.#clock.monotonic() + microsFromMs(changesToldMs);
-    const cancel = this.#watchers.add({ filter, from, dueAt, done, passed });
+    const cancel = this.#watchers.add({ filter, from, dueAt, done, passed, cancelled });
     this.#schedulePolls();
     return cancel;
   }

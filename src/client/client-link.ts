@@ -46,11 +46,12 @@ export interface LinkUser {
 /** `notInVersion`: not sent, because the agent's wire version lacks this request. `unreadable`: the answer was malformed. */
 export type LinkFailure = RequestFailure | "notInVersion" | "unreadable";
 
-interface Request<Kind extends RequestKind = RequestKind> {
-  readonly kind: Kind;
+/** `head` is undefined if the link broke, or if the request failed with `failure`. */
+type Settle = (head: ByteReader | undefined, tail: Uint8Array, failure?: LinkFailure) => void;
+
+interface Request {
   readonly answerKind: FrameKind;
-  /** `answer` is undefined if the link broke, or if the request failed with `failure`. */
-  readonly settle: (answer: Answers[Kind] | undefined, failure?: LinkFailure) => void;
+  readonly settle: Settle;
 }
 
 export interface ClientLinkOptions {
@@ -182,14 +183,36 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     question: Questions[Kind],
     settle: (answer: Answers[Kind] | undefined, failure?: LinkFailure) => void,
   ): Cancel {
+    const layouts = requestsIn[this.#version][kind];
+    const write = (writer: FrameWriter): unknown => writer.fields(layouts.question, question);
+    return this.request(kind, `${kind}Answer`, group, write, (head, tail, failure) => {
+      let answer: Answers[Kind] | undefined;
+      try {
+        answer = head && readToEnd(layouts.answer, head, tail);
+      } catch (error) {
+        // A malformed frame closes the connection, but the caller must still be told.
+        if (error instanceof MalformedError) settle(undefined, "unreadable");
+        throw error;
+      }
+      settle(answer, failure);
+    });
+  }
+
+  /** Like `ask`, but the caller encodes the question and decodes the answer. */
+  request(
+    kind: FrameKind,
+    answerKind: FrameKind,
+    group: string,
+    write: (writer: FrameWriter) => void,
+    settle: Settle,
+  ): Cancel {
     if (!hasFrame(this.#version, kind)) {
-      const refusing = setImmediate(() => settle(undefined, "notInVersion"));
+      const refusing = setImmediate(() => settle(undefined, emptyBytes, "notInVersion"));
       return () => clearImmediate(refusing);
     }
     const number = this.#nextNumber();
-    const request: Request<Kind> = { kind, answerKind: `${kind}Answer`, settle };
-    this.#requests.add(number, request as unknown as Request);
-    this.#writer.begin(kind, group).uint32(number).fields(requestsIn[this.#version][kind].question, question);
+    this.#requests.add(number, { answerKind, settle });
+    write(this.#writer.begin(kind, group).uint32(number));
     this.#writer.end();
     this.#flushSoon();
     return () => {
@@ -239,7 +262,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     this.#writer.take();
     const waiting = this.#requests.toArray();
     this.#requests.clear();
-    for (const { settle } of waiting) settle(undefined);
+    for (const { settle } of waiting) settle(undefined, emptyBytes);
     this.#users.clear();
     this.#options.closed(unreachableAgent(this.#options.to, reason));
   }
@@ -261,21 +284,11 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     }
     if (frame.kind === "failed") {
       this.#requests.delete(number);
-      request.settle(undefined, readToEnd(failureLayout, reader, emptyBytes));
+      request.settle(undefined, emptyBytes, readToEnd(failureLayout, reader, emptyBytes));
     } else if (frame.kind === request.answerKind) {
       this.#requests.delete(number);
-      request.settle(this.#read(request, reader, frame.tail));
+      request.settle(reader, frame.tail);
     } else throw new MalformedError(`a frame of kind ${frame.kind} answers something else`);
-  }
-
-  #read({ kind, settle }: Request, reader: ByteReader, tail: Uint8Array): Answers[RequestKind] {
-    try {
-      return readToEnd<Answers[RequestKind]>(requestsIn[this.#version][kind].answer, reader, tail);
-    } catch (error) {
-      // A malformed frame closes the connection, but the caller must still be told.
-      if (error instanceof MalformedError) settle(undefined, "unreadable");
-      throw error;
-    }
   }
 
   /** Handles a frame that the agent pushed without a request. */

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type * as Runtime from "../../src/runtime/index.ts";
+import type * as Simulator from "../../src/simulator/index.ts";
 import type * as State from "../../src/state/index.ts";
 import { agentId, groupName } from "../../src/core/ids.ts";
 import { root } from "../cli/harness.ts";
@@ -43,4 +44,31 @@ test.each(builds)("%s: a campaign is lost when its hub closes", async (_, folder
   const result = new Promise((resolve) => hub.campaign(resolve));
   hub.close();
   expect(await result).toEqual({ kind: "lost" });
+});
+
+test.each(builds)("%s: a scenario's script can be a function", async (_, folder) => {
+  const { Simulation, drawOptions } = (await import(
+    join(folder, "dist/simulator/index.js")
+  )) as typeof Simulator;
+  const scenario: Simulator.Scenario = {
+    name: "by-hand",
+    title: "A value outlives its leader",
+    world: (usual) => usual,
+    *script(run) {
+      yield run.put("key", "kept");
+      const leader = run.cast.leader();
+      run.cast.leaderGoes();
+      yield* run.insist(
+        "another agent leads",
+        () => run.faults.partition((from, to) => from !== leader && to !== leader),
+        () => run.cast.isNew(run.leader),
+      );
+      run.end(leader, "powerFailure");
+      run.faults.heal();
+      run.later(0, () => run.faults.restart(leader));
+      yield* run.get("key", (answer) => answer === "kept");
+    },
+  };
+  const { failure, counts } = new Simulation(drawOptions(1, { scenario }), { scenario }).run();
+  expect([failure, counts.crashes]).toEqual([undefined, 1]);
 });

@@ -70,6 +70,10 @@ export class Faults {
     return this.#stage.faultSchedule;
   }
 
+  get counts(): FaultSchedule["counts"] {
+    return this.#schedule.counts;
+  }
+
   /** Whether a requested membership change has no answer yet. */
   get areMembersChanging(): boolean {
     return [...this.#asked].some(({ agent, crashes }) => agent.crashes === crashes);
@@ -107,7 +111,7 @@ export class Faults {
     for (let left = prng.pick(faultsPerMoment); left > 0; left--) {
       const isRunning = (): boolean => agent.condition === "running";
       this.#schedule.atMoment(prng.pick(momentMicros), isRunning, () => {
-        this.#schedule.counts.badMoments += 1;
+        this.counts.badMoments += 1;
         this.#schedule.prng.pick(this.#momentFaults)(agent);
       });
     }
@@ -125,7 +129,7 @@ export class Faults {
       else agent.crash("kill");
       return;
     }
-    this.#schedule.counts.diskFailures += 1;
+    this.counts.diskFailures += 1;
     this.#stage.trace?.write("diskFailure", agent.name);
     if (this.disks.areByChance) this.#restartLater(agent, lastsOr(diskFaults.failures, 0.5));
   }
@@ -175,7 +179,7 @@ export class Faults {
   /** A process that is down can't be killed again, but its machine can still lose power. */
   crash(agent: SimulatedAgent, how: "kill" | "powerFailure"): void {
     if (how === "kill" && agent.condition === "down") return;
-    this.#schedule.counts.crashes += 1;
+    this.counts.crashes += 1;
     this.#stage.trace?.write("crash", agent.name, { how });
     agent.crash(how);
     this.links.notifyOthers(agent, false);
@@ -188,7 +192,7 @@ export class Faults {
 
   pause(agent: SimulatedAgent, what: "process" | "machine"): void {
     if (agent.condition !== "running") return;
-    this.#schedule.counts.pauses += 1;
+    this.counts.pauses += 1;
     this.#stage.trace?.write("pause", agent.name, { what });
     agent.pause(what);
   }
@@ -198,6 +202,12 @@ export class Faults {
     this.#stage.trace?.write("resume", agent.name);
     agent.resume();
   }
+
+  readonly hangDisk: DiskFaults["hang"] = (agent, micros) => this.disks.hang(agent, micros);
+  readonly rot: DiskFaults["rot"] = (agent) => this.disks.rot(agent);
+  readonly partition: LinkFaults["partition"] = (linked) => this.links.partition(linked);
+  readonly setLost: LinkFaults["setLost"] = (from, to, isLost) => this.links.setLost(from, to, isLost);
+  readonly heal: LinkFaults["heal"] = () => this.links.heal();
 
   // ── processes ──
 
@@ -273,7 +283,7 @@ export class Faults {
     this.#asked.add(asked);
     agent.changeMembers({ steps }, (isAccepted) => {
       this.#asked.delete(asked);
-      if (isAccepted) this.#schedule.counts.memberChanges += 1;
+      if (isAccepted) this.counts.memberChanges += 1;
     });
     this.#stage.trace?.write("memberChange", agent.name, { steps });
   }

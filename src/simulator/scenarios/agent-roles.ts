@@ -10,6 +10,9 @@ export class AgentRoles {
   #follower: SimulatedAgent | undefined;
   /** Agents that the current line has named. */
   #named = new Set<SimulatedAgent>();
+  /** Released names. */
+  readonly befalls = (): void => this.noteAffected();
+  readonly leaderGoes = (): void => this.noteLeaderChange();
 
   constructor(agents: readonly SimulatedAgent[], leaderNow: () => SimulatedAgent | undefined) {
     this.all = agents;

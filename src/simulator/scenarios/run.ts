@@ -51,6 +51,10 @@ export class ScenarioRun implements StoryRun {
   readonly checker: ClusterChecker;
   readonly faults: Faults;
   readonly roles: AgentRoles;
+  /** `cast`, `end` and `insist` are released names, which scripts written as functions may use. */
+  readonly cast: AgentRoles;
+  readonly end: ScenarioRun["crash"] = this.crash.bind(this);
+  readonly insist: ScenarioRun["requestUntil"] = this.requestUntil.bind(this);
   readonly #stage: Stage;
   readonly #clients: SimulatedClient[];
   /** The client for `put` and `get` commands. It makes no calls by itself. */
@@ -65,7 +69,7 @@ export class ScenarioRun implements StoryRun {
     this.trace = stage.trace;
     this.checker = stage.checker;
     this.faults = faults;
-    this.roles = new AgentRoles(stage.agents, () => this.leader);
+    this.roles = this.cast = new AgentRoles(stage.agents, () => this.leader);
   }
 
   /** In seconds since the run began. */
@@ -94,16 +98,20 @@ export class ScenarioRun implements StoryRun {
     return client;
   }
 
-  crash(agent: SimulatedAgent): void {
-    this.faults.crash(agent, "kill");
+  later(seconds: number, task: () => void): void {
+    this.#stage.events.after(seconds * 1_000_000, task);
+  }
+
+  crash(agent: SimulatedAgent, how: "kill" | "powerFailure" = "kill"): void {
+    this.faults.crash(agent, how);
   }
 
   restart(agent: SimulatedAgent): void {
     this.faults.restart(agent);
   }
 
-  pause(agent: SimulatedAgent): void {
-    this.faults.pause(agent, "process");
+  pause(agent: SimulatedAgent, what: "process" | "machine" = "process"): void {
+    this.faults.pause(agent, what);
   }
 
   resume(agent: SimulatedAgent): void {
@@ -111,7 +119,7 @@ export class ScenarioRun implements StoryRun {
   }
 
   hangDisk(agent: SimulatedAgent, micros: number): void {
-    this.faults.disks.hang(agent, micros);
+    this.faults.hangDisk(agent, micros);
   }
 
   setSlow({ index }: SimulatedAgent, isSlow: boolean): void {
@@ -119,15 +127,15 @@ export class ScenarioRun implements StoryRun {
   }
 
   partition(linked: (from: SimulatedAgent, to: SimulatedAgent) => boolean): void {
-    this.faults.links.partition(linked);
+    this.faults.partition(linked);
   }
 
   setLost(from: SimulatedAgent, to: SimulatedAgent, isLost: boolean): void {
-    this.faults.links.setLost(from, to, isLost);
+    this.faults.setLost(from, to, isLost);
   }
 
   heal(): void {
-    this.faults.links.heal();
+    this.faults.heal();
   }
 
   lie(): void {
@@ -152,7 +160,7 @@ export class ScenarioRun implements StoryRun {
   pauseFor(agent: SimulatedAgent, seconds: number): void {
     this.faults.pause(agent, "process");
     const { crashes } = agent;
-    this.#stage.events.after(seconds * 1_000_000, () => {
+    this.later(seconds, () => {
       if (agent.crashes === crashes) this.faults.resume(agent);
     });
   }
