@@ -73,7 +73,7 @@ export class GroupClient {
       lastSeen,
       proposer,
       budget: this.siblings.budget,
-      idle: options.siblings?.idleSessions,
+      pool: options.siblings?.sessions,
     });
     this.questions = new QuestionSender(gateway, clock, waiters, lastSeen);
     this.#onClose = options.onClose ?? (() => {});

@@ -1,13 +1,13 @@
 import type { LeaseLine } from "./leases/lease-line.ts";
 import { SendBudget } from "./session/send-budget.ts";
 import type { SessionClient } from "./session/session-client.ts";
+import { SessionPool } from "./session/session-pool.ts";
 
 /** What a host's handles of one group share, so that a handle for each request costs the group no more than a single one. */
 export class Siblings {
   /** All of their request ids and claims begin with this. */
   readonly requestPrefix: string;
-  /** Sessions that have had all their answers, the latest last. A handle takes one of these rather than open another. */
-  readonly idleSessions: SessionClient[] = [];
+  readonly sessions: SessionPool<SessionClient> = new SessionPool();
   readonly budget: SendBudget = new SendBudget();
   readonly #lines = new Map<string, Map<string, LeaseLine>>();
   #requestCount = 0;

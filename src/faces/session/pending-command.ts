@@ -127,6 +127,16 @@ export class PendingCommand extends Waiter {
     return this.command.progressed !== undefined && !this.settled;
   }
 
+  /** Prepares it to be sent in another session. */
+  leaveSession(): void {
+    // Copy the entry: the one with the old session's header may still be in use by the network.
+    this.entry = this.entry.slice();
+    this.needsHeader = true;
+    this.mayBeAppended = this.mayBeAppended || this.outstanding;
+    this.outstanding = false;
+    this.sequence = 0;
+  }
+
   progressed(state: ProgressState): void {
     if (!this.settled) this.command.progressed?.(state);
   }

@@ -39,6 +39,7 @@ import {
   type CommandOwner,
 } from "./pending-command.ts";
 import { Retransmitter } from "./retransmitter.ts";
+import { SessionPool } from "./session-pool.ts";
 import { SessionWindow } from "./session-window.ts";
 import { type AnswerRead, resultOf, timeoutError, tryDecode } from "./command-results.ts";
 import { type Burst, extendedDeadline } from "./backlog-timeout.ts";
@@ -64,8 +65,8 @@ export interface SessionOptions {
   readonly clock: FaceClock;
   readonly waiters: Waiters;
   readonly lastSeen: LastSeen;
-  /** See `Siblings.idleSessions`. The gateways of all of them must lead to the same agent. */
-  readonly idle?: SessionClient[] | undefined;
+  /** The gateways of all its clients must lead to the same agent. */
+  readonly pool?: SessionPool<SessionClient> | undefined;
   readonly budget?: SendBudget | undefined;
   /** Smaller limits, for tests. */
   readonly unsettledMax?: number;
@@ -90,7 +91,6 @@ export class SessionClient implements CommandOwner {
   #session = 0;
   /** Identifies the session that is being opened; 0 if none is. */
   #nonce = 0;
-  #openRefusal: Refusal | undefined;
   /** The sequence of the next probes. It falls whenever earlier probes no longer say anything about the window. */
   #probeSequence = Number.MAX_SAFE_INTEGER;
   #flushIsDue = false;
@@ -104,8 +104,8 @@ export class SessionClient implements CommandOwner {
   #closed: QuorateError | undefined;
   readonly #budget: SendBudget;
   readonly #flushNow = (): void => this.#flush();
-  readonly #idle: SessionClient[] | undefined;
-  /** `offered`: it is in `#idle`. `never`: a caller may retry with a request id of this session, so its answers must stay. */
+  readonly #pool: SessionPool<SessionClient>;
+  /** `offered`: it is in the pool. `never`: a caller may retry with a request id of this session, so its answers must stay. */
   #handOver: "possible" | "offered" | "never" = "possible";
   #wasInterrupted = false;
   /** The handle that the session came from. It gets it back when this one closes. */
@@ -114,7 +114,7 @@ export class SessionClient implements CommandOwner {
   constructor(options: SessionOptions) {
     this.#gateway = options.gateway;
     this.#encoder = new CommandEncoder(options.proposer);
-    this.#idle = options.idle;
+    this.#pool = options.pool ?? new SessionPool();
     this.#budget = options.budget ?? new SendBudget();
     this.#clock = options.clock;
     this.#waiters = options.waiters;
@@ -174,7 +174,7 @@ export class SessionClient implements CommandOwner {
   refused(session: number, sequence: number, refusal: Refusal): void {
     if (sequence === 0) {
       if (this.#nonce === 0 || session !== this.#nonce) return;
-      this.#openRefusal = refusal;
+      this.#pool.refusal = refusal;
       this.#retransmitter.rewind(0, "refused");
       return;
     }
@@ -217,6 +217,7 @@ export class SessionClient implements CommandOwner {
     if (this.#closed !== undefined) return;
     this.#closed = error;
     this.#retransmitter.close();
+    this.#pool.leave(this.#flushNow, this.#clock);
     if (this.#lender !== undefined && this.#passTo(this.#lender)) this.#lender.#offer();
     const waiting = [...this.#window.from(0), ...this.#queue.clear(), ...this.#retried.clear()];
     for (const pending of waiting) {
@@ -238,11 +239,16 @@ export class SessionClient implements CommandOwner {
 
   expired(pending: PendingCommand): void {
     const nowMs = this.#clock.nowMs();
-    const answeredMs = Math.max(this.#heardMs, this.#budget.answeredMs);
+    const answeredMs = Math.max(
+      this.#heardMs,
+      this.#budget.answeredMs,
+      this.#session === 0 ? this.#pool.openedMs : 0,
+    );
     if (pending.burst !== undefined) pending.deadlineMs = extendedDeadline(pending.burst, answeredMs);
     if (pending.deadlineMs > nowMs) return this.#waiters.add(pending, nowMs);
     const isSending = this.#session !== 0 && this.#holds === 0;
-    this.#leave(pending, timeoutError(pending, this.#gateway, this.#openRefusal, isSending));
+    const refusal = this.#session === 0 ? this.#pool.refusal : undefined;
+    this.#leave(pending, timeoutError(pending, this.#gateway, refusal, isSending));
   }
 
   aborted(pending: PendingCommand): void {
@@ -259,6 +265,7 @@ export class SessionClient implements CommandOwner {
         this.#queue.callerLeft();
         // It may have held up smaller commands.
         if (this.#session !== 0) this.#flushSoon();
+        else if (this.#queue.count === 0) this.#pool.leave(this.#flushNow, this.#clock);
         break;
       case "window":
         if (pending.neverAppended) this.#abandon(pending);
@@ -411,9 +418,10 @@ export class SessionClient implements CommandOwner {
     this.#leftEarly = 0;
     if (this.#closed !== undefined || this.#queue.count === 0) return;
     if (this.#session === 0 && this.#nonce === 0) this.#takeOver();
-    if (this.#session === 0) {
-      if (this.#nonce === 0 || !this.#retransmitter.isWatching) this.#open();
-    } else this.#send();
+    if (this.#session !== 0) this.#send();
+    else if (this.#nonce !== 0) {
+      if (!this.#retransmitter.isWatching) this.#open();
+    } else if (this.isPinned || this.#pool.mayOpen(this.#flushNow)) this.#open();
   }
 
   /** Sends as many queued commands as fit into the window. Returns their number. */
@@ -502,7 +510,7 @@ export class SessionClient implements CommandOwner {
 
   /** Takes an idle session from another handle, if there is one. That saves a write, and a place in the group's session table. */
   #takeOver(): void {
-    for (let other = this.#idle?.pop(); other !== undefined; other = this.#idle?.pop()) {
+    for (let other = this.#pool.idle.pop(); other !== undefined; other = this.#pool.idle.pop()) {
       if (other.#handOver === "offered") other.#handOver = "possible";
       if (other.isPinned || !other.#passTo(this)) continue;
       this.#lender = other.#lender ?? other;
@@ -514,7 +522,7 @@ export class SessionClient implements CommandOwner {
   #offer(): void {
     if (this.#handOver !== "possible") return;
     this.#handOver = "offered";
-    this.#idle?.push(this);
+    this.#pool.idle.push(this);
   }
 
   /** Gives the session to a handle that has none, if it is idle and had an answer just now. */
@@ -528,7 +536,7 @@ export class SessionClient implements CommandOwner {
     [next.#window, this.#window] = [this.#window, next.#window];
     next.#heardMs = this.#heardMs;
     next.#probeSequence = this.#probeSequence - 1;
-    next.#openRefusal = undefined;
+    this.#pool.refusal = undefined;
     return true;
   }
 
@@ -541,6 +549,7 @@ export class SessionClient implements CommandOwner {
 
   #opened(bytes: Uint8Array): void {
     const answer = tryDecode(bytes);
+    this.#pool.leave(this.#flushNow, this.#clock);
     if (answer.kind === "rejected") {
       // This client's role allows no session.
       const error = rejectedError(answer.message);
@@ -553,9 +562,9 @@ export class SessionClient implements CommandOwner {
     if (answer.kind !== "answered" || answer.bytes.length !== 8) return;
     this.#session = readUint53(answer.bytes, 0);
     this.#nonce = 0;
-    this.#openRefusal = undefined;
+    this.#pool.refusal = undefined;
     this.#window = this.#newWindow();
-    this.#heardMs = this.#clock.nowMs();
+    this.#heardMs = this.#pool.openedMs = this.#clock.nowMs();
     this.#retransmitter.cancelRewind();
     this.#retransmitter.answered();
     this.#flushSoon();
@@ -576,12 +585,7 @@ export class SessionClient implements CommandOwner {
         this.#reject(pending, unansweredError("SESSION_EXPIRED", "unknown", id));
         continue;
       }
-      // Copy the entry: the one with the old session's header may still be in use by the network.
-      pending.entry = pending.entry.slice();
-      pending.needsHeader = true;
-      pending.mayBeAppended = pending.mayBeAppended || pending.outstanding;
-      pending.outstanding = false;
-      pending.sequence = 0;
+      pending.leaveSession();
       movable.push(pending);
     }
     this.#session = 0;
