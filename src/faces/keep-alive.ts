@@ -158,7 +158,7 @@ export class KeepAlive {
     const askedAtMs = this.#clock.passedMs();
     const timeoutMs = Math.max(1, this.#certainUntilMs - askedAtMs);
     try {
-      const isHeld = await renew({ timeoutMs, signal: this.signal, requestId: "" });
+      const isHeld = await renew({ timeoutMs, signal: this.signal, requestId: "", overtakes: true });
       if (this.isOver) return;
       if (isHeld) this.#renewed(askedAtMs);
       else this.end("is no longer held by this client");

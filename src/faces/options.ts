@@ -56,6 +56,8 @@ export interface CheckedCall extends CheckedWait {
   readonly isFirst?: true;
   /** The caller gave no timeout; see `backlog-timeout.ts`. */
   readonly hasDefaultTimeout?: boolean;
+  /** A renewal is sent before the commands that wait in the client: a holder's own writes must not cost it its lease. */
+  readonly overtakes?: true;
 }
 
 export interface CheckedRead extends CheckedWait {

@@ -8,6 +8,7 @@ import { Prng } from "../../core/prng.ts";
 import { marginMsOf, type Lease, regain } from "./held-lease.ts";
 import { leaseFace, type LeaseFace } from "./lease-face.ts";
 import { leaseParts, TableMachine } from "../../state/index.ts";
+import { writeBytes } from "../session/pending-command.ts";
 import { type Participant, SmallWorld } from "../test-world.ts";
 import { seedsTo } from "../../../test/support/seeds.ts";
 
@@ -48,6 +49,21 @@ describe("a lease", () => {
     expect(lease.remainingMs).toBeGreaterThan(5000);
     const other = await during(100, bob.leases.tryAcquire("deploy"));
     expect(other).toMatchObject({ kind: "busy", holder: "ann" });
+  });
+
+  it("is renewed ahead of its holder's backlog", async () => {
+    const { join, during } = world();
+    const ann = join("ann");
+    const lease = await during(100, ann.leases.acquire("deploy", { ttlMs: 150 }));
+    const [bulk, bytes] = [
+      { machine: "other", write: writeBytes, decode: () => {} },
+      new Uint8Array(900_000),
+    ];
+    await during(
+      400,
+      Promise.allSettled(Array.from({ length: 60 }, () => ann.client.session.run(bulk, bytes))),
+    );
+    expect(lease.signal.aborted).toBe(false);
   });
 
   it("S19: is reported as lost before another client can hold it", async () => {

@@ -1,20 +1,25 @@
 import { Queue } from "../../core/queue.ts";
 import type { PendingCommand } from "./pending-command.ts";
 
-/** Commands that wait for a place in the session's window, in FIFO order. It skips those whose callers have left. */
+/** Commands that wait for a place in the session's window, in FIFO order, but those that overtake first. It skips those whose callers have left. */
 export class CommandQueue {
   #items = new Queue<PendingCommand>();
+  #overtaking = new Queue<PendingCommand>();
   /** How many of the callers have left. */
   #left = 0;
 
   /** The number of commands whose callers still wait. */
   get count(): number {
-    return this.#items.count - this.#left;
+    return this.#overtaking.count + this.#items.count - this.#left;
+  }
+
+  get #front(): Queue<PendingCommand> {
+    return this.#overtaking.count > 0 ? this.#overtaking : this.#items;
   }
 
   push(pending: PendingCommand): void {
     pending.place = "queue";
-    this.#items.push(pending);
+    (pending.overtakes ? this.#overtaking : this.#items).push(pending);
   }
 
   /** Puts commands back at the front, in this order. */
@@ -30,14 +35,14 @@ export class CommandQueue {
   }
 
   shift(): PendingCommand | undefined {
-    return this.peek() && this.#items.take();
+    return this.peek() && this.#front.take();
   }
 
   peek(): PendingCommand | undefined {
-    while (this.#items.count > 0) {
-      const pending = this.#items.peek();
+    while (this.#front.count > 0) {
+      const pending = this.#front.peek();
       if (!pending.settled) return pending;
-      this.#items.take();
+      this.#front.take();
       this.#left -= 1;
     }
     return undefined;
@@ -45,8 +50,9 @@ export class CommandQueue {
 
   /** Removes and returns all commands whose callers still wait. */
   clear(): PendingCommand[] {
-    const waiting = this.#items.toArray().filter((one) => !one.settled);
+    const waiting = [...this.#overtaking.toArray(), ...this.#items.toArray()].filter((one) => !one.settled);
     this.#items = new Queue();
+    this.#overtaking = new Queue();
     this.#left = 0;
     return waiting;
   }

@@ -74,6 +74,8 @@ export class PendingCommand extends Waiter {
   mayBeAppended = false;
   /** The caller gave a request id, under which the command may have been applied before. */
   isRepeat = false;
+  /** See `CheckedCall`. */
+  overtakes = false;
   /** Undefined if its deadline is fixed. */
   burst: Burst | undefined = undefined;
   refusal: Refusal | undefined = undefined;

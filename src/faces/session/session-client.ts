@@ -362,9 +362,11 @@ export class SessionClient implements CommandOwner {
     const idInPayload = earlier === undefined ? requestId : "";
     const entry = this.#encoder.encode(command, content, idInPayload);
     if (entry.length > limits.entryBytesMax) throw tooLargeError(entry.length);
-    if (this.#queue.count >= this.#queuedMax) throw unansweredError("OVERLOADED", outcome, askedFor);
+    if (this.#queue.count >= this.#queuedMax && call.overtakes !== true)
+      throw unansweredError("OVERLOADED", outcome, askedFor);
     const pending = new PendingCommand(this, command, entry, requestId, signal);
     pending.isRepeat = isRepeat;
+    pending.overtakes = call.overtakes === true;
     pending.deadlineMs = nowMs + timeoutMs;
     this.#waiters.add(pending, nowMs);
     if (earlier === undefined) {
@@ -428,7 +430,7 @@ export class SessionClient implements CommandOwner {
   #send(): number {
     if (this.#retransmitter.isBackingOff || this.#holds > 0) return 0;
     const batch: PendingCommand[] = [];
-    // A holder must not wait for other handles: its renewals are in the same queue.
+    // A holder must not wait for other handles: its release is in the same queue.
     const retry = this.isPinned ? undefined : this.#flushNow;
     while (!this.#window.isFull) {
       const pending = this.#queue.peek();
