@@ -1,7 +1,7 @@
 /**
  * The election timer: how long an agent waits for a leader before it starts a pre-vote. The timeout is random. It is longer
  * if a voter of higher priority should lead (`priority.ts`), and grows while pre-votes reach no quorum: otherwise an isolated
- * agent with many groups would send thousands of requests a second.
+ * agent with many groups would send thousands of requests a second. It also grows while elections fail.
  */
 import { limits, never, type AgentId, type Micros } from "../core/index.ts";
 import type { LogState } from "./state.ts";
@@ -9,6 +9,9 @@ import type { LogState } from "./state.ts";
 /** This many pre-votes may fail because of a lost message or a short pause. */
 const preVotesBeforeBackOff = 4;
 const backOffFactorMax = 8;
+/** This many elections may fail because of a split vote. */
+const votesBeforeBackOff = 2;
+const voteBackOffFactorMax = 16;
 
 /**
  * Whether this agent campaigns by itself. With priority 0 it does so only if its log is needed or it was the only voter; once
@@ -76,4 +79,22 @@ export function endBackOff(state: LogState): void {
   state.preVotesWithoutQuorum = 0;
   state.heardSincePreVote.clear();
   if (isStretched && state.deadline !== never) resetElectionTimer(state);
+}
+
+/**
+ * This agent has voted and restarted its timer. An election takes two syncs in a row. On slow disks that is longer than the timeout,
+ * and each election would interrupt the one before. So we wait twice as long after each further vote (R100).
+ */
+export function waitForResult(state: LogState): void {
+  const beyond = state.votesWithoutLeader - votesBeforeBackOff;
+  if (beyond <= 0 || state.deadline === never) return;
+  const factor = Math.min(2 ** beyond, voteBackOffFactorMax) / backOffFactor(state);
+  state.electionTimeout = (state.electionTimeout * Math.max(factor, 1)) as Micros;
+  state.deadline = electionDeadline(state);
+}
+
+/** A leader is heard. If it fails, we must notice that as soon as ever. */
+export function electionSucceeded(state: LogState): void {
+  if (state.votesWithoutLeader > votesBeforeBackOff && state.deadline !== never) resetElectionTimer(state);
+  state.votesWithoutLeader = 0;
 }

@@ -17,7 +17,13 @@ import {
 } from "../core/index.ts";
 import { isPledged } from "./lease.ts";
 import type { CampaignNow, ElectionMessage, LogEnd, LogMessage, LogPromise } from "./messages.ts";
-import { hasElectionTimer, notePreVote, electionDeadline, resetElectionTimer } from "./election-timer.ts";
+import {
+  hasElectionTimer,
+  notePreVote,
+  electionDeadline,
+  resetElectionTimer,
+  waitForResult,
+} from "./election-timer.ts";
 import { hasWaitingReads, refuseReads, refuseUncommittedReads } from "./reads.ts";
 import { persistTerm } from "./records.ts";
 import {
@@ -139,7 +145,9 @@ export function becomeCandidate(
     if (state.role === role) countVotes(state);
   });
   state.role = role;
+  state.votesWithoutLeader += 1;
   resetElectionTimer(state);
+  waitForResult(state);
 }
 
 /** Records an answer to a candidate. False: it does not count. */
@@ -199,13 +207,17 @@ export function voteFor(
   if (isTaken && transfer !== true) return undefined;
   const isFree = isNewTerm || state.votedFor === candidate || hasVoteLeft(state, term);
   const granted = isFree && term >= state.term && isElectable;
+  if (granted && (isNewTerm || state.votedFor === undefined)) state.votesWithoutLeader += 1;
   if (isNewTerm) {
     enterTerm(state, term, granted ? candidate : undefined);
   } else if (granted) {
     if (state.votedFor === undefined) persistTerm(state, state.term, candidate);
     if (state.role.kind === "preCandidate") state.role = followerOf(undefined);
   }
-  if (granted) startElectionTimer(state);
+  if (granted) {
+    startElectionTimer(state);
+    waitForResult(state);
+  }
   return granted;
 }
 

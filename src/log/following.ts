@@ -14,7 +14,7 @@ import { stopOnEntryConflict, provesContradiction, sendObjection } from "./contr
 import { retainFrom } from "./compaction.ts";
 import { pledgeVote } from "./lease.ts";
 import type { Append, Commit, Heartbeat } from "./messages.ts";
-import { endBackOff } from "./election-timer.ts";
+import { electionSucceeded, endBackOff } from "./election-timer.ts";
 import { resendReadRequest } from "./reads.ts";
 import { hardStateOf, persist } from "./records.ts";
 import type { LogState } from "./state.ts";
@@ -33,6 +33,7 @@ export function acceptLeader(state: LogState, from: AgentId, term: Term): boolea
   }
   state.timerStartedAt = state.now.monotonic;
   state.attempts = 0;
+  electionSucceeded(state);
   state.isNeededAsLeader = false;
   state.leaderHeardAt = state.now.monotonic;
   return true;

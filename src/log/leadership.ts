@@ -10,6 +10,7 @@ import { transferToPreferred } from "./priority.ts";
 import { appendOwn } from "./proposals.ts";
 import { noteReadQuorum } from "./reads.ts";
 import { noteHeartbeatAnswered, replicate } from "./replication.ts";
+import { isDiskTooSlow, timeCommits } from "./slow-disk.ts";
 import { LeaderState, type LogState } from "./state.ts";
 import { continueTransfer } from "./transfer.ts";
 import { becomeFollower } from "./transitions.ts";
@@ -21,6 +22,7 @@ export function becomeLeader(state: LogState): void {
   const idle = newIdleState(state, (state.log.last + 1) as LogIndex);
   const leading = new LeaderState(state, initialPeers(state), idle);
   state.role = leading;
+  state.votesWithoutLeader = 0;
   appendOwn(state, leading, "noop", emptyBytes);
   state.deadline = leading.heartbeatAt;
   replicate(state, leading);
@@ -34,7 +36,8 @@ export function becomeLeader(state: LogState): void {
 export function heartbeatDue(state: LogState, leading: LeaderState): void {
   const lateness = state.now.monotonic - state.deadline;
   const wasPaused = lateness > state.electionTimeoutMax;
-  if (!state.isSoleVoter && (wasPaused || state.diskStalls || !hearsQuorum(state, leading))) {
+  timeCommits(state, leading);
+  if (!state.isSoleVoter && (wasPaused || isDiskTooSlow(state, leading) || !hearsQuorum(state, leading))) {
     becomeFollower(state, undefined);
     return;
   }

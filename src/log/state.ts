@@ -148,6 +148,12 @@ export class LeaderState {
   markedEnd: LogIndex;
   markedAt: Micros;
   earlierEnd: LogIndex;
+  /** The entry whose commit is being timed, and when a commit was last slow; see `slow-disk.ts`. */
+  readonly commitTimer: { index: number; startedAt: number; slowAt: number } = {
+    index: 0,
+    startedAt: 0,
+    slowAt: Number.NEGATIVE_INFINITY,
+  };
   readonly clock: LeaderClock;
   /** The highest priority among the other available voters at the last beat. */
   nextPriority = 0;
@@ -253,6 +259,8 @@ export class LogState extends MemberState<LogProtocol> {
   retainedAfter = 0 as LogIndex;
   /** Pre-votes started since it last heard a leader. */
   attempts = 0;
+  /** In how many terms this agent has voted since it last knew a leader. */
+  votesWithoutLeader = 0;
   /** There is no leader, and another candidate may be unable to win. So this agent may have to campaign (R45). */
   isNeededAsLeader = false;
   /** When it last transferred leadership to a preferred voter, and how many transfers in a row soon came back to it. */

@@ -1,5 +1,6 @@
 /** Elections, leaders and reads: pitfalls 9, 10, 12, 13, 19, 20, 23, 28 and 30. */
 const unit = "src/log/cluster/pitfalls.test.ts";
+const slowDisks = "src/log/cluster/slow-disks.test.ts";
 const scenarioTests = "src/simulator/scenarios.test.ts";
 
 /** @type {readonly import("../bugs.mjs").PlantedBug[]} */
@@ -173,7 +174,7 @@ export const electionBugs = [
     pitfall: 23,
     bug: "a leader goes on until it hears of another",
     file: "src/log/leadership.ts",
-    text: "if (!state.isSoleVoter && (wasPaused || state.diskStalls || !hearsQuorum(state, leading))) {",
+    text: "if (!state.isSoleVoter && (wasPaused || isDiskTooSlow(state, leading) || !hearsQuorum(state, leading))) {",
     becomes: "if (lateness < 0) {",
     test: scenarioTests,
     title: "pitfall 23: a leader that was paused and can then only reach its clients steps down",
@@ -279,5 +280,41 @@ export const electionBugs = [
     test: scenarioTests,
     title:
       "pitfall 30, a limit: if only an agent with an old log reaches the others, there is no leader until a link heals",
+  },
+  {
+    pitfall: 28,
+    bug: "a leader steps down although all disks are slow",
+    file: "src/log/slow-disk.ts",
+    text: " && commitTimer.slowAt < since",
+    becomes: "",
+    test: slowDisks,
+    title: "pitfall 28: R90: a leader stays if all disks are slow",
+  },
+  {
+    pitfall: 28,
+    bug: "a leader waits for its disk for ever",
+    file: "src/log/slow-disk.ts",
+    text: "microsFromMs(1500)",
+    becomes: "microsFromMs(1e9)",
+    test: slowDisks,
+    title: "pitfall 28: R90: a leader steps down in the end if all disks hang",
+  },
+  {
+    pitfall: 28,
+    bug: "each election interrupts the one before",
+    file: "src/log/election-timer.ts",
+    text: "voteBackOffFactorMax = 16",
+    becomes: "voteBackOffFactorMax = 1",
+    test: slowDisks,
+    title: "pitfall 28: R100: an election ends although it takes longer than the timeout",
+  },
+  {
+    pitfall: 28,
+    bug: "a follower keeps the long timeout of its election",
+    file: "src/log/following.ts",
+    text: "electionSucceeded(state);",
+    becomes: "",
+    test: slowDisks,
+    title: "pitfall 28: R100: after a long election, followers have their usual timeout again",
   },
 ];
