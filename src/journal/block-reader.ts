@@ -52,8 +52,10 @@ export class BlockReader {
     if (this.#last?.place === place) return this.#last.bytes;
     let bytes = this.#readAhead(place);
     // The read-ahead buffer may predate the block's write.
-    if (!this.#isValid(place, bytes)) bytes = this.#readAlone(place);
-    if (!this.#isValid(place, bytes)) throw damagedBlock(place);
+    if (!this.#isValid(place, bytes)) {
+      bytes = this.#readAlone(place);
+      if (!this.#isValid(place, bytes)) throw damagedBlock(place);
+    }
     this.#last = { place, bytes };
     return bytes;
   }
