@@ -475,7 +475,7 @@ describe("what up refuses", { timeout: 60_000 }, () => {
       expect(stderr).not.toContain("    at ");
       // There is not even room for a key. The message is the same.
       writeFileSync(join(small, "fill"), "");
-      spawnSync("dd", ["if=/dev/zero", `of=${join(small, "fill")}`, "bs=1k"]);
+      spawnSync("dd", ["if=/dev/zero", `of=${join(small, "fill")}`, "bs=1k", "count=2048"]);
       const init = await place.run([
         "init",
         "--id",
