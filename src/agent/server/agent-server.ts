@@ -35,6 +35,8 @@ import type { TcpNetwork } from "../../net/tcp-network.ts";
 import type { Credentials } from "../../net/tls/credentials.ts";
 import { Entrance, placeOf, type Visitor } from "../../net/tls/entrance.ts";
 import type { ClientId } from "../../state/access.ts";
+import type { GroupHub } from "../group-hub.ts";
+import { LargeCommands } from "./large-commands.ts";
 import type { ClientGuard } from "../client-guard.ts";
 import type { BrowserCertificate } from "../../net/tls/browser-certificate.ts";
 
@@ -78,6 +80,7 @@ export class AgentServer {
   /** Authenticated parties have their own budget of log lines, so that strangers can't use it up. */
   readonly #refusals: { readonly members: Refusals; readonly strangers: Refusals };
   readonly #entrance: Entrance | undefined;
+  readonly #largeCommands = new WeakMap<GroupHub, LargeCommands>();
   /** Bytes of decided answers that are buffered, for all clients together. */
   #heldBytes = 0;
   #closed = false;
@@ -99,6 +102,12 @@ export class AgentServer {
 
   get httpCount(): number {
     return this.#http.size;
+  }
+
+  largeCommandsOf(hub: GroupHub): LargeCommands {
+    const large = this.#largeCommands.get(hub) ?? new LargeCommands();
+    this.#largeCommands.set(hub, large);
+    return large;
   }
 
   /** Rejects with `ADDRESS_IN_USE`, `DENIED` or `BAD_OPTION`. Resolves to the address with its actual port. */

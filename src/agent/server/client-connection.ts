@@ -219,7 +219,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
   #use(hub: GroupHub): GroupUse {
     const known = this.#uses.get(hub.name);
     if (known !== undefined) return known;
-    const use = new GroupUse(this, hub);
+    const use = new GroupUse(this, hub, this.#server.largeCommandsOf(hub));
     this.#uses.set(hub.name, use);
     return use;
   }
@@ -232,7 +232,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     else if (commands.length > 0) {
       const use = this.#use(hub);
       if (options.tracked) use.tracks = true;
-      this.#commands.add(hub, use, commands, options);
+      this.#commands.add(use, commands, options);
       this.#handIn();
     }
   }
@@ -340,7 +340,7 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
   }
 
   #handIn(): void {
-    if (!this.#isBehind) this.#commands.handIn();
+    if (this.#connection !== undefined && !this.#isBehind) this.#commands.handIn();
   }
 
   #fail(group: string, request: number, failure: RequestFailure): void {

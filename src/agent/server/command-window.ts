@@ -6,8 +6,7 @@
 import { limits } from "../../core/limits.ts";
 import { Queue } from "../../core/queue.ts";
 import type { ProposeOptions } from "../../net/gateway.ts";
-import type { GroupHub } from "../group-hub.ts";
-import type { Subscriber } from "../subscribers.ts";
+import type { GroupUse } from "./group-use.ts";
 
 /** Half: the other half is for answers that are larger than the ones before. */
 const bytesUnderWayMax: number = limits.clientAnswersBytesMax / 2;
@@ -15,8 +14,7 @@ const bytesUnderWayMax: number = limits.clientAnswersBytesMax / 2;
 const forgottenPart = 1 / 32;
 
 interface Batch {
-  readonly hub: GroupHub;
-  readonly subscriber: Subscriber;
+  readonly use: GroupUse;
   readonly commands: readonly Uint8Array[];
   readonly options: ProposeOptions;
   /** How many of them are already proposed. */
@@ -42,8 +40,8 @@ export class CommandWindow {
     return Math.min(size, limits.clientRequestsMax) - this.#underWay;
   }
 
-  add(hub: GroupHub, subscriber: Subscriber, commands: readonly Uint8Array[], options: ProposeOptions): void {
-    this.#waiting.push({ hub, subscriber, commands, options, begun: 0 });
+  add(use: GroupUse, commands: readonly Uint8Array[], options: ProposeOptions): void {
+    this.#waiting.push({ use, commands, options, begun: 0 });
   }
 
   /** Proposes as many waiting commands as there is room for. */
@@ -51,23 +49,22 @@ export class CommandWindow {
     while (this.#waiting.count > 0) {
       const batch = this.#waiting.peek();
       // They would get no answer, and only take up room.
-      if (batch.hub.isClosed) {
+      if (batch.use.hub.isClosed) {
         this.#waiting.take();
         continue;
       }
       const room = this.#room;
       if (room <= 0) return;
-      const { hub, subscriber, commands, options, begun } = batch;
-      const end = Math.min(commands.length, begun + room);
+      const { use, commands, options, begun } = batch;
+      const endMax = Math.min(commands.length, begun + room);
+      let end = begun;
+      while (end < endMax && use.admits(commands[end]!)) end += 1;
+      if (end === begun) return;
       batch.begun = end;
       if (end === commands.length) this.#waiting.take();
       this.#underWay += end - begun;
       this.#recent += end - begun;
-      hub.propose(
-        subscriber,
-        end - begun === commands.length ? commands : commands.slice(begun, end),
-        options,
-      );
+      use.hub.propose(use, end - begun === commands.length ? commands : commands.slice(begun, end), options);
     }
   }
 

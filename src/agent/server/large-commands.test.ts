@@ -1,0 +1,44 @@
+/** Goal: connections take turns with large commands, and none waits for ever. Method: senders that always have more, and a fake clock. */
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { command } from "../../../test/support/raw-client.ts";
+import { limits } from "../../core/limits.ts";
+import { LargeCommands } from "./large-commands.ts";
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+/** Three connections, with the sessions 1 to 3. The first has taken all the room. */
+function crowd() {
+  const large = new LargeCommands();
+  const admitted: number[] = [];
+  const senders = [1, 2, 3].map((session) => {
+    let sequence = 1;
+    const send = (): void => {
+      for (; large.admits(command(session, sequence, 1_000_000), send); sequence++) admitted.push(session);
+    };
+    send();
+    return send;
+  });
+  expect(admitted.splice(0)).toEqual(Array.from({ length: 9 }, () => 1));
+  return { large, admitted, first: senders[0]! };
+}
+
+test("each answer admits a command of the next connection, and small ones don't wait", () => {
+  const { large, admitted, first } = crowd();
+  expect(large.admits(command(4, 1, 100), () => {})).toBe(true);
+  for (const sequence of [1, 2, 3, 4]) {
+    large.settled(1, sequence);
+    first();
+    vi.advanceTimersByTime(1);
+  }
+  expect(admitted).toEqual([1, 2, 3, 1]);
+});
+
+test("commands stop counting when they may be lost, or if nothing is answered", () => {
+  const { large, admitted, first } = crowd();
+  large.forget(first);
+  vi.advanceTimersByTime(1);
+  expect(admitted).toHaveLength(9);
+  vi.advanceTimersByTime(limits.clientPausedMsMax);
+  expect(admitted).toHaveLength(18);
+});

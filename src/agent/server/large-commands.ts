@@ -1,0 +1,80 @@
+/**
+ * Lets the connections of one group take turns with large commands. The excess waits in their sockets, where it costs nothing.
+ * Otherwise the leader would refuse it, and reading the clients' retries would delay its heartbeats. Small commands of other
+ * connections, such as renewals, don't wait here.
+ */
+import { entrySequence, entrySession } from "../../core/entry.ts";
+import { limits } from "../../core/limits.ts";
+
+/** More than a single client sends, so that one never waits. */
+const bytesMax = 2 * limits.inFlightBytesMax;
+const largeBytesMin = 16 * 1024;
+
+/** Makes a connection propose its waiting commands. Also identifies that connection. */
+type Resume = () => void;
+
+export class LargeCommands {
+  /** By session and sequence. */
+  readonly #inFlight = new Map<string, { readonly owner: Resume; readonly byteLength: number }>();
+  #byteLength = 0;
+  readonly #line = new Set<Resume>();
+  #hasTurn: Resume | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  /** False: the command must wait until `owner` is called. */
+  admits(command: Uint8Array, owner: Resume): boolean {
+    if (command.length < largeBytesMin) return true;
+    if (this.#byteLength >= bytesMax || (this.#line.size > 0 && owner !== this.#hasTurn)) {
+      this.#line.add(owner);
+      this.#watch();
+      return false;
+    }
+    const key = `${entrySession(command, 0)} ${entrySequence(command, 0)}`;
+    // One answer settles all copies.
+    const byteLength = command.length + (this.#inFlight.get(key)?.byteLength ?? 0);
+    this.#inFlight.set(key, { owner, byteLength });
+    this.#byteLength += command.length;
+    return true;
+  }
+
+  /** A command of any size was answered or refused. */
+  settled(session: number, sequence: number): void {
+    if (this.#byteLength > 0) this.#release(`${session} ${sequence}`);
+  }
+
+  /** The commands of this connection may never be answered. */
+  forget(owner: Resume): void {
+    for (const [key, command] of this.#inFlight) if (command.owner === owner) this.#release(key);
+  }
+
+  #release(key: string): void {
+    const command = this.#inFlight.get(key);
+    if (command === undefined) return;
+    this.#inFlight.delete(key);
+    this.#byteLength -= command.byteLength;
+    // Later, because the group is in the middle of its turn.
+    if (this.#line.size > 0) setImmediate(() => this.#giveTurns());
+  }
+
+  #giveTurns(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    for (const resume of this.#line) {
+      if (this.#byteLength >= bytesMax) break;
+      this.#line.delete(resume);
+      this.#hasTurn = resume;
+      resume();
+    }
+    this.#hasTurn = undefined;
+    if (this.#line.size > 0) this.#watch();
+  }
+
+  /** A forwarded command can be lost without notice. So we stop counting if nothing is answered for a while. */
+  #watch(): void {
+    this.#timer ??= setTimeout(() => {
+      this.#inFlight.clear();
+      this.#byteLength = 0;
+      this.#giveTurns();
+    }, limits.clientPausedMsMax).unref();
+  }
+}
