@@ -42,6 +42,7 @@ import { programVersion } from "../platform/program-version.ts";
 import {
   agentSocketName,
   findSocketPath,
+  linkShortPath,
   socketExists,
   prepareSocketPath,
   removeSocket,
@@ -118,6 +119,7 @@ export class AgentRuntime {
   #listensOn = "";
   #address = "";
   #closing: Promise<void> | undefined;
+  #shortSocketPath: string | undefined;
 
   /**
    * Creates all parts. Nothing listens, dials, hosts a group or calls back before `#open`.
@@ -210,7 +212,7 @@ export class AgentRuntime {
 
   /** The path of its Unix socket. */
   get socketPath(): string {
-    return findSocketPath(this.#checked.folder.path, agentSocketName);
+    return this.#shortSocketPath ?? findSocketPath(this.#checked.folder.path, agentSocketName);
   }
 
   /** Undefined if it has no keys. */
@@ -462,7 +464,9 @@ export class AgentRuntime {
 
   /** For the programs of this machine, which need no port. */
   async #listenInFolder(): Promise<void> {
-    await this.#server.listenAt(prepareSocketPath(this.#checked.folder.path, agentSocketName));
+    const path = prepareSocketPath(this.#checked.folder.path, agentSocketName);
+    this.#shortSocketPath = linkShortPath(path);
+    await this.#server.listenAt(path);
   }
 }
 

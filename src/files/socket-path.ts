@@ -13,6 +13,7 @@ import {
   rmSync,
   rmdirSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -52,7 +53,26 @@ export function throughShortPath<T>(path: string, use: (short: string) => T): T 
 export function prepareSocketPath(folder: string, name: string): string {
   const direct = directPath(folder, name);
   removeSocket(folder, name);
-  if (fits(direct) || hasDescriptorPaths) return direct;
+  return fits(direct) || hasDescriptorPaths ? direct : makeShortPath(folder, name);
+}
+
+/**
+ * Links a short path to a socket with a long one, for programs that don't use descriptors: curl, and clients of earlier versions.
+ * Undefined if that is not needed or not possible.
+ */
+export function linkShortPath(path: string): string | undefined {
+  if (fits(path) || !hasDescriptorPaths) return undefined;
+  try {
+    const short = makeShortPath(dirname(path), basename(path));
+    symlinkSync(path, short);
+    return short;
+  } catch {
+    // The temporary folder may be read-only. Our own clients don't need it.
+    return undefined;
+  }
+}
+
+function makeShortPath(folder: string, name: string): string {
   // `mkdtemp` creates it with access for this user only.
   const short = join(mkdtempSync(`${shortFolders}${inodeOf(folder)}-`), name);
   const pointer = pointerPath(folder, name);
@@ -64,7 +84,7 @@ export function prepareSocketPath(folder: string, name: string): string {
 /** The path of the socket `name` of `folder`, which may not exist. */
 export function findSocketPath(folder: string, name: string): string {
   const direct = directPath(folder, name);
-  if (fits(direct)) return direct;
+  if (fits(direct) || (hasDescriptorPaths && existsSync(direct))) return direct;
   const elsewhere = readPointer(folder, name);
   if (elsewhere === undefined) return direct;
   const inode = inodeServedBy(elsewhere);

@@ -13,7 +13,7 @@ ask() {
     # From within the folder, because the path of a socket must be short.
     cd "$agent" 2>/dev/null || continue
     socket=agent.sock
-    [ -f agent.sock.path ] && socket=$(cat agent.sock.path)
+    [ -f agent.sock.path ] && [ ! -d /proc/self/fd ] && socket=$(cat agent.sock.path)
     [ -S "$socket" ] || continue
     printf %s "$event" | curl -q -sf --noproxy '*' --max-time 8 --unix-socket "$socket" \\
       -H 'Content-Type: application/json' --data-binary @- "$url"

@@ -147,6 +147,6 @@ function otherVersion(path: string, version: number): QuorateError {
 }
 
 /** `what`: the subject of the sentence. */
-export function damaged(what: string, cause?: Error): QuorateError {
+function damaged(what: string, cause?: Error): QuorateError {
   return notDone("DATA_CORRUPT", `${what} is damaged.`, "Use another backup. Nothing was changed.", cause);
 }
