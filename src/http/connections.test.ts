@@ -187,7 +187,13 @@ test("pipelined requests take effect in their order, also if the client has clos
   expect(client.text.match(/(?<=HTTP\/1.1 )\d+/g)).toEqual(["200", "200", "200", "404"]);
 });
 
-test("a client that pipelines too many requests is disconnected", async () => {
+test("the ninth pipelined request is refused, and the eight before it are answered", async () => {
+  const client = new Client(await runningAgent(), health.repeat(9));
+  await once(client.socket.end(), "close");
+  expect(client.text.match(/(?<=HTTP\/1.1 )\d+/g)?.join(" ")).toBe(`${"200 ".repeat(8)}429`);
+});
+
+test("a client that pipelines far too many requests is disconnected", async () => {
   const agent = await runningAgent();
   const client = new Client(agent, longPoll.repeat(100));
   await once(client.socket, "close");

@@ -23,6 +23,8 @@ import { turnAway } from "./turn-away.ts";
 
 /** The limit on pipelined requests per connection. Hardly any client pipelines. */
 const waitingMax = 8;
+/** We answer this many more with an error. Node keeps each request in memory, so after that we disconnect. */
+const refusedMax = 24;
 
 interface Guest {
   readonly visitor: Visitor;
@@ -63,17 +65,20 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
   };
   const server = createServer(options, (request, response) => {
     const guest = guests.get(request.socket);
-    if (guest === undefined || guest.waiting.length >= waitingMax) return void request.socket.destroy();
+    if (guest === undefined || guest.waiting.length >= waitingMax + refusedMax)
+      return void request.socket.destroy();
     const { waiting } = guest;
     const before = waiting.at(-1);
-    waiting.push(response);
+    const isTooMany = waiting.push(response) > waitingMax;
     response.on("close", () => {
       if (waiting.includes(response)) waiting.splice(waiting.indexOf(response), 1);
     });
     if (before === undefined) return inBatch(() => serve(request, response, guest));
     // Pipelined requests take effect in their order (RFC 9112, section 9.3.2).
     before.once("close", () => {
-      if (request.socket.writable) serve(request, response, guest);
+      if (!request.socket.writable) return;
+      if (isTooMany) refuse(response, tooManyRequests());
+      else serve(request, response, guest);
     });
   });
   // Answer a client that has sent its request and closed its side, as `nc -N` does.
@@ -115,6 +120,10 @@ function batching(agent: AgentRuntime): (serve: () => void) => void {
     scheduler.soon(serve);
     agent.expectCalls();
   };
+}
+
+function tooManyRequests(): QuorateError {
+  return notDone("OVERLOADED", `More than ${waitingMax} requests are pipelined.`, "Use more connections.");
 }
 
 function tooManyClients(): QuorateError {
