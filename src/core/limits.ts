@@ -258,7 +258,7 @@ const declared = {
   pieceBytesMax: 1_048_576, // 1 MiB
   /** Runs of records copied into one piece. Each may lie in a block of its own. */
   runsCopiedMax: 256,
-  /** Zeros written to the next segment in one step. */
+  /** Zeros written to the next segment in one step, unless the log is ahead. */
   zeroedBytesMax: 262_144, // 256 KiB
   /** Read-ahead when blocks are read back from the journal. */
   readAheadBytes: 65_536, // 64 KiB

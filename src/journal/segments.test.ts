@@ -50,6 +50,23 @@ describe("the next segment", () => {
     );
   });
 
+  it("J18: catches up with a log of large blocks, by at most a block's worth in a step", () => {
+    const stage = new JournalStage({
+      segmentBytes: limits.segmentBytes,
+      blockBytesMax: limits.blockBytesMax,
+    }).open();
+    for (let count = 0; count < 6; count++) stage.append("a", filler("value", 1_000_000));
+    stage.flush();
+    const temporary = stage.disk.list().find((name) => name.endsWith(".temporary"))!;
+    const lengths = new Set([0]);
+    do lengths.add(stage.disk.contents(temporary).byteLength);
+    while (stage.clock.step());
+    const steps = [...lengths].map((length, at, all) => length - (all[at - 1] ?? 0));
+    expect(Math.max(...lengths)).toBeGreaterThan(12_000_000);
+    expect(Math.max(...steps)).toBe(limits.blockBytesMax);
+    expect(steps.length).toBeLessThan(8);
+  });
+
   it("is zeroed without a pause if a block waits for it", () => {
     const stage = new JournalStage().open();
     // The last record does not fit into the first segment, which has not been filled further since the next one was started.

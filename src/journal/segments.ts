@@ -219,11 +219,16 @@ export class SegmentStore {
   #fill(draft: Draft): void {
     if (draft.waits || draft.isOver) return;
     const { end, byteLength } = this.active;
-    const isAhead = this.#filledBytes / this.#o.segmentBytes > (2 * end) / byteLength;
-    if (isAhead && !this.#urgent && !this.diskFull) return;
-    const zeros = this.#zerosFrom(this.#filledBytes);
-    if (!draft.write(this.#filledBytes, zeros)) return;
-    this.#filledBytes += zeros.length;
+    const { segmentBytes } = this.#o;
+    const dueBytes = ((2 * end) / byteLength) * segmentBytes;
+    if (this.#filledBytes > dueBytes && !this.#urgent && !this.diskFull) return;
+    // If the log writes more with each sync than we do, we must catch up. On a slow disk it would otherwise wait for dozens of syncs.
+    const until = Math.min(dueBytes, segmentBytes, this.#filledBytes + limits.blockBytesMax);
+    do {
+      const zeros = this.#zerosFrom(this.#filledBytes);
+      if (!draft.write(this.#filledBytes, zeros)) return;
+      this.#filledBytes += zeros.length;
+    } while (this.#filledBytes + limits.zeroedBytesMax <= until);
     if (this.#filledBytes < this.#o.segmentBytes) draft.sync(() => this.#fill(draft));
     else if (draft.write(0, this.#label)) draft.publish(segmentFileName(this.#highest), this.#ready);
   }
