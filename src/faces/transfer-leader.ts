@@ -61,7 +61,8 @@ export function transferLeadership(
   };
   const lateError = (refusal: Refusal | undefined): QuorateError => {
     if (refusal?.kind === "notReady") return notReadyError(to, refusal.agents);
-    if (refusal?.kind === "busy") return busyError(refusal.because);
+    // The leader may be busy with our own earlier order.
+    if (refusal?.kind === "busy") return begun ? unfinishedError(to) : busyError(refusal.because);
     return refusal === undefined && begun ? unfinishedError(to) : questions.noAnswer(refusal);
   };
   // If the leader gave up the transfer, we order it again until the deadline.

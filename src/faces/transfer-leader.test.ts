@@ -1,0 +1,27 @@
+/** Goal: a transfer that runs out of time says whether it may still happen. Method: a gateway with fixed answers, in simulated time. */
+import { expect, test } from "vitest";
+import { agentId } from "../core/ids.ts";
+import { SmallWorld } from "./test-world.ts";
+import { transferLeadership } from "./transfer-leader.ts";
+
+const busy = { kind: "busy", because: "transfer" };
+
+test.each([
+  ["another client's", busy, { code: "BUSY", outcome: "notDone" }],
+  ["our own", { kind: "accepted" }, { code: "TIMEOUT", outcome: "unknown" }],
+])("the leader stays busy with %s order", async (_, first, error) => {
+  const world = new SmallWorld({});
+  const { client, connection } = world.join("ann");
+  const answers = [first];
+  type Done = (result: object) => void;
+  const reply = (done: Done, result: object): (() => void) => {
+    world.after(1, () => done(result));
+    return () => {};
+  };
+  Object.assign(connection, {
+    refreshStatus: (done: Done) => reply(done, { kind: "status", status: { leader: "a" } }),
+    order: (_order: object, done: Done) => reply(done, answers.shift() ?? busy),
+  });
+  const transfer = transferLeadership(client, agentId("b"), { timeoutMs: 500, signal: undefined });
+  await expect(world.during(600, transfer)).rejects.toMatchObject(error);
+});
