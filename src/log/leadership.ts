@@ -10,7 +10,7 @@ import { transferToPreferred } from "./priority.ts";
 import { appendOwn } from "./proposals.ts";
 import { noteReadQuorum } from "./reads.ts";
 import { noteHeartbeatAnswered, replicate } from "./replication.ts";
-import { isDiskTooSlow, timeCommits } from "./slow-disk.ts";
+import { isDiskTooSlow, notePace } from "./slow-disk.ts";
 import { LeaderState, type LogState } from "./state.ts";
 import { continueTransfer } from "./transfer.ts";
 import { becomeFollower } from "./transitions.ts";
@@ -36,7 +36,7 @@ export function becomeLeader(state: LogState): void {
 export function heartbeatDue(state: LogState, leading: LeaderState): void {
   const lateness = state.now.monotonic - state.deadline;
   const wasPaused = lateness > state.electionTimeoutMax;
-  timeCommits(state, leading);
+  notePace(state, leading);
   if (!state.isSoleVoter && (wasPaused || isDiskTooSlow(state, leading) || !hearsQuorum(state, leading))) {
     becomeFollower(state, undefined);
     return;

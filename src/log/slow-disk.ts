@@ -9,17 +9,22 @@ import type { LeaderState, LogState } from "./state.ts";
 const extraWait = microsFromMs(1500);
 
 /** Call this at each heartbeat. We time one entry after the other, so that writes pay nothing. */
-export function timeCommits(state: LogState, { commitTimer }: LeaderState): void {
+export function notePace(state: LogState, { pace }: LeaderState): void {
   const now = state.now.monotonic;
-  if (state.commitIndex >= commitTimer.index) {
-    commitTimer.index = state.log.last;
-    commitTimer.startedAt = now;
-  } else if (now - commitTimer.startedAt > state.electionTimeoutMin / 2) commitTimer.slowAt = now;
+  if (state.pending.durableRecord > pace.durableRecord) {
+    pace.durableRecord = state.pending.durableRecord;
+    pace.syncedAt = now;
+  }
+  if (state.commitIndex >= pace.index) {
+    pace.index = state.log.last;
+    pace.startedAt = now;
+  } else if (now - pace.startedAt > state.electionTimeoutMin / 2) pace.slowAt = now;
 }
 
-export function isDiskTooSlow(state: LogState, { commitTimer }: LeaderState): boolean {
+export function isDiskTooSlow(state: LogState, { pace }: LeaderState): boolean {
   if (!state.diskStalls) return false;
   const since = state.now.monotonic - extraWait;
-  const othersDoBetter = state.commitIndex > state.pending.durableIndex && commitTimer.slowAt < since;
-  return othersDoBetter || state.pending.oldestPushedAt + state.electionTimeoutMax < since;
+  const othersDoBetter = state.commitIndex > state.pending.durableIndex && pace.slowAt < since;
+  const progressAt = Math.max(state.pending.oldestPushedAt, pace.syncedAt);
+  return othersDoBetter || progressAt + state.electionTimeoutMax < since;
 }

@@ -117,6 +117,18 @@ export interface Transfer {
   readonly last: LogIndex;
 }
 
+/** How quickly a leader commits and syncs, as seen at its heartbeats; see `slow-disk.ts`. */
+interface Pace {
+  /** The entry whose commit is being timed, and since when. */
+  index: number;
+  startedAt: number;
+  /** When a commit was last slow. */
+  slowAt: number;
+  /** The last durable record, and since when it is. */
+  durableRecord: number;
+  syncedAt: number;
+}
+
 export class LeaderState {
   readonly kind = "leader";
   /** The no-op entry at the start of its term. Once it is committed, so is everything before it. */
@@ -148,11 +160,12 @@ export class LeaderState {
   markedEnd: LogIndex;
   markedAt: Micros;
   earlierEnd: LogIndex;
-  /** The entry whose commit is being timed, and when a commit was last slow; see `slow-disk.ts`. */
-  readonly commitTimer: { index: number; startedAt: number; slowAt: number } = {
+  readonly pace: Pace = {
     index: 0,
     startedAt: 0,
     slowAt: Number.NEGATIVE_INFINITY,
+    durableRecord: 0,
+    syncedAt: 0,
   };
   readonly clock: LeaderClock;
   /** The highest priority among the other available voters at the last beat. */

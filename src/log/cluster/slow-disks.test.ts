@@ -24,9 +24,9 @@ function runSlowly(cluster: TestCluster, syncMs: readonly number[], forMs: numbe
 
 test("pitfall 28: R90: a leader stays if all disks are slow", () => {
   for (const seed of seedsTo(8)) {
-    for (const ms of [200, 600]) {
+    for (const ms of [200, 600, 1200]) {
       const cluster = new TestCluster({ seed }).start();
-      runSlowly(cluster, [ms, ms, ms], 5000);
+      runSlowly(cluster, [ms, ms, ms], 7000);
       const { core, committed } = cluster.agent(1);
       expect([core.role, core.term], `seed ${seed}`).toEqual(["leader", 1]);
       expect(texts(committed).length).toBeGreaterThan(30);

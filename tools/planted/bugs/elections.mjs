@@ -285,7 +285,7 @@ export const electionBugs = [
     pitfall: 28,
     bug: "a leader steps down although all disks are slow",
     file: "src/log/slow-disk.ts",
-    text: " && commitTimer.slowAt < since",
+    text: " && pace.slowAt < since",
     becomes: "",
     test: slowDisks,
     title: "pitfall 28: R90: a leader stays if all disks are slow",
