@@ -1,7 +1,6 @@
 /** Goal: connections take turns with large commands, and none waits for ever. Method: senders that always have more, and a fake clock. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { command } from "../../../test/support/raw-client.ts";
-import { limits } from "../../core/limits.ts";
 import { LargeCommands } from "./large-commands.ts";
 
 beforeEach(() => void vi.useFakeTimers());
@@ -34,11 +33,20 @@ test("each answer admits a command of the next connection, and small ones don't 
   expect(admitted).toEqual([1, 2, 3, 1]);
 });
 
+test("a connection skips the line with one modest command at a time", () => {
+  const { large } = crowd();
+  const owner = vi.fn<() => void>();
+  const admits = (sequence: number): boolean => large.admits(command(4, sequence, 100_000), owner);
+  expect([admits(1), admits(2)]).toEqual([true, false]);
+  large.settled(4, 1);
+  expect(admits(2)).toBe(true);
+});
+
 test("commands stop counting when they may be lost, or if nothing is answered", () => {
   const { large, admitted, first } = crowd();
   large.forget(first);
   vi.advanceTimersByTime(1);
   expect(admitted).toHaveLength(9);
-  vi.advanceTimersByTime(limits.clientPausedMsMax);
+  vi.advanceTimersByTime(3000);
   expect(admitted).toHaveLength(18);
 });

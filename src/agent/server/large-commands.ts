@@ -9,6 +9,10 @@ import { limits } from "../../core/limits.ts";
 /** More than a single client sends, so that one never waits. */
 const bytesMax = 2 * limits.inFlightBytesMax;
 const largeBytesMin = 16 * 1024;
+/** A connection may have one command of this size in flight without waiting: all its other calls would wait, too. */
+const modestBytesMax = 128 * 1024;
+/** Longer than a commit takes on a slow disk. */
+const lostMs = 3000;
 
 /** Makes a connection propose its waiting commands. Also identifies that connection. */
 type Resume = () => void;
@@ -24,27 +28,34 @@ export class LargeCommands {
   /** False: the command must wait until `owner` is called. */
   admits(command: Uint8Array, owner: Resume): boolean {
     if (command.length < largeBytesMin) return true;
-    if (this.#byteLength >= bytesMax || (this.#line.size > 0 && owner !== this.#hasTurn)) {
+    const isCrowded = this.#byteLength >= bytesMax || (this.#line.size > 0 && owner !== this.#hasTurn);
+    if (isCrowded && (command.length > modestBytesMax || this.#hasInFlight(owner))) {
       this.#line.add(owner);
       this.#watch();
       return false;
     }
     const key = `${entrySession(command, 0)} ${entrySequence(command, 0)}`;
+    // Commands that skip the line don't count, or many of them would starve it.
+    const counted = isCrowded ? 0 : command.length;
     // One answer settles all copies.
-    const byteLength = command.length + (this.#inFlight.get(key)?.byteLength ?? 0);
-    this.#inFlight.set(key, { owner, byteLength });
-    this.#byteLength += command.length;
+    this.#inFlight.set(key, { owner, byteLength: counted + (this.#inFlight.get(key)?.byteLength ?? 0) });
+    this.#byteLength += counted;
     return true;
   }
 
   /** A command of any size was answered or refused. */
   settled(session: number, sequence: number): void {
-    if (this.#byteLength > 0) this.#release(`${session} ${sequence}`);
+    if (this.#inFlight.size > 0) this.#release(`${session} ${sequence}`);
   }
 
   /** The commands of this connection may never be answered. */
   forget(owner: Resume): void {
     for (const [key, command] of this.#inFlight) if (command.owner === owner) this.#release(key);
+  }
+
+  #hasInFlight(owner: Resume): boolean {
+    for (const command of this.#inFlight.values()) if (command.owner === owner) return true;
+    return false;
   }
 
   #release(key: string): void {
@@ -53,7 +64,7 @@ export class LargeCommands {
     this.#inFlight.delete(key);
     this.#byteLength -= command.byteLength;
     // Later, because the group is in the middle of its turn.
-    if (this.#line.size > 0) setImmediate(() => this.#giveTurns());
+    if (this.#line.size > 0 && command.byteLength > 0) setImmediate(() => this.#giveTurns());
   }
 
   #giveTurns(): void {
@@ -75,6 +86,6 @@ export class LargeCommands {
       this.#inFlight.clear();
       this.#byteLength = 0;
       this.#giveTurns();
-    }, limits.clientPausedMsMax).unref();
+    }, lostMs).unref();
   }
 }
