@@ -21,6 +21,13 @@ describe("the command queue", () => {
     expect(line.count).toBe(0);
   });
 
+  test("lets renewals overtake, but not for ever", () => {
+    const [line, ordinary] = [new CommandQueue(), pending()];
+    line.push(ordinary);
+    for (let count = 0; count < 300; count++) line.push(Object.assign(pending(), { overtakes: true }));
+    expect(Array.from({ length: 301 }, () => line.shift()).indexOf(ordinary)).toBe(256);
+  });
+
   test("drops settled commands behind one that stays", () => {
     const line = new CommandQueue();
     const first = pending();

@@ -1,10 +1,14 @@
 import { Queue } from "../../core/queue.ts";
 import type { PendingCommand } from "./pending-command.ts";
 
+/** Renewals must not starve the acknowledgements and releases that would end them. */
+const overtakesInRowMax = 256;
+
 /** Commands that wait for a place in the session's window, in FIFO order, but those that overtake first. It skips those whose callers have left. */
 export class CommandQueue {
   #items = new Queue<PendingCommand>();
   #overtaking = new Queue<PendingCommand>();
+  #overtakenCount = 0;
   /** How many of the callers have left. */
   #left = 0;
 
@@ -14,7 +18,8 @@ export class CommandQueue {
   }
 
   get #front(): Queue<PendingCommand> {
-    return this.#overtaking.count > 0 ? this.#overtaking : this.#items;
+    const yields = this.#overtakenCount >= overtakesInRowMax && this.#items.count > 0;
+    return this.#overtaking.count > 0 && !yields ? this.#overtaking : this.#items;
   }
 
   push(pending: PendingCommand): void {
@@ -35,7 +40,9 @@ export class CommandQueue {
   }
 
   shift(): PendingCommand | undefined {
-    return this.peek() && this.#front.take();
+    const next = this.peek() && this.#front.take();
+    this.#overtakenCount = next?.overtakes === true && this.#items.count > 0 ? this.#overtakenCount + 1 : 0;
+    return next;
   }
 
   peek(): PendingCommand | undefined {
