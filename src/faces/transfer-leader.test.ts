@@ -7,9 +7,15 @@ import { transferLeadership } from "./transfer-leader.ts";
 const busy = { kind: "busy", because: "transfer" };
 
 test.each([
-  ["another client's", busy, { code: "BUSY", outcome: "notDone" }],
-  ["our own", { kind: "accepted" }, { code: "TIMEOUT", outcome: "unknown" }],
-])("the leader stays busy with %s order", async (_, first, error) => {
+  ["busy with another client's order", busy, busy, { code: "BUSY", outcome: "notDone" }],
+  [
+    "without its successor",
+    { kind: "accepted" },
+    { kind: "notReady", agents: ["b"] },
+    { code: "NOT_READY", outcome: "unknown" },
+  ],
+  ["busy with our own order", { kind: "accepted" }, busy, { code: "TIMEOUT", outcome: "unknown" }],
+])("the leader stays %s", async (_, first, later, error) => {
   const world = new SmallWorld({});
   const { client, connection } = world.join("ann");
   const answers = [first];
@@ -20,7 +26,7 @@ test.each([
   };
   Object.assign(connection, {
     refreshStatus: (done: Done) => reply(done, { kind: "status", status: { leader: "a" } }),
-    order: (_order: object, done: Done) => reply(done, answers.shift() ?? busy),
+    order: (_order: object, done: Done) => reply(done, answers.shift() ?? later),
   });
   const transfer = transferLeadership(client, agentId("b"), { timeoutMs: 500, signal: undefined });
   await expect(world.during(600, transfer)).rejects.toMatchObject(error);

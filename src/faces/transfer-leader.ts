@@ -57,10 +57,10 @@ export function transferLeadership(
     }
     notReadySinceMs ??= clock.nowMs();
     if (clock.nowMs() - notReadySinceMs < notReadyMs) attempt.again(refusal);
-    else attempt.fail(notReadyError(to, refusal.agents));
+    else attempt.fail(notReadyError(to, refusal.agents, begun));
   };
   const lateError = (refusal: Refusal | undefined): QuorateError => {
-    if (refusal?.kind === "notReady") return notReadyError(to, refusal.agents);
+    if (refusal?.kind === "notReady") return notReadyError(to, refusal.agents, begun);
     // The leader may be busy with our own earlier order.
     if (refusal?.kind === "busy") return begun ? unfinishedError(to) : busyError(refusal.because);
     return refusal === undefined && begun ? unfinishedError(to) : questions.noAnswer(refusal);
@@ -74,10 +74,10 @@ export function transferLeadership(
   }, wait);
 }
 
-function notReadyError(to: AgentId | undefined, agents: readonly string[]): QuorateError {
+function notReadyError(to: AgentId | undefined, agents: readonly string[], begun: boolean): QuorateError {
   const who = agents.length === 0 ? "There is no other voter" : `${agents.join(", ")}: not ready`;
   return new QuorateError("NOT_READY", `${to === undefined ? who : `${to} is not ready`} to take over.`, {
-    outcome: "notDone",
+    outcome: begun ? "unknown" : "notDone",
     hint: "The new leader must be a voter that runs, that the leader can reach, and that can catch up from its log.",
   });
 }
