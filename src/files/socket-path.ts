@@ -6,6 +6,7 @@
 import {
   closeSync,
   existsSync,
+  lstatSync,
   mkdtempSync,
   openSync,
   readFileSync,
@@ -14,6 +15,7 @@ import {
   rmdirSync,
   statSync,
   symlinkSync,
+  unlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -106,11 +108,12 @@ export function removeSocket(folder: string, name: string): void {
   rmSync(pointerPath(folder, name), { force: true });
   // Don't delete files of other programs, or of the folder that this one was copied from.
   if (!elsewhere.startsWith(shortFolders) || inodeServedBy(elsewhere) !== inodeOf(folder)) return;
-  rmSync(elsewhere, { force: true });
   try {
+    // Not `rmSync`, which skips a dangling link in some versions of Node.
+    if (lstatSync(elsewhere, { throwIfNoEntry: false }) !== undefined) unlinkSync(elsewhere);
     rmdirSync(dirname(elsewhere));
   } catch {
-    // The folder has other files, or is gone.
+    // The folder has other files, belongs to another user, or is gone.
   }
 }
 
