@@ -13,6 +13,9 @@ import { releasedProgram, releases } from "./released-program.ts";
 
 type Program = "released" | "today";
 
+/** On a busy machine, a view change can take longer than the default timeout of a call. */
+const patient = { timeoutMs: 30_000 };
+
 class MixedCluster implements AsyncDisposable {
   readonly places: Readonly<Record<Program, Workplace>>;
   readonly #agents = new Map<number, Running>();
@@ -92,14 +95,14 @@ describe.each(releases)("from %s to today's program", { timeout: 180_000 }, (rel
     const numbers = Array.from({ length: count }, (_, at) => at + 1);
     for (const number of numbers) await cluster.run(number, "released");
 
-    await using agents = await connect({ timeoutMs: 30_000 });
+    await using agents = await connect(patient);
     const { state } = agents.group("main", { mechanism, state: { map: map<number>() } });
     let acknowledged = 0;
     let goesOn = true;
     const load = (async () => {
       // With pauses, so that the load leaves the processors to agents that start.
       for (; goesOn; acknowledged += 1)
-        await Promise.all([state.map.put(`n${acknowledged}`, acknowledged), sleep(20)]);
+        await Promise.all([state.map.put(`n${acknowledged}`, acknowledged, patient), sleep(20)]);
     })();
     const progress = async (): Promise<void> => {
       const before = acknowledged;
@@ -135,7 +138,10 @@ describe.each(releases)("from %s to today's program", { timeout: 180_000 }, (rel
     expect(await today.json(revoke)).toMatchObject({ role: "none" });
     await cluster.agree(count);
     const kept = await Promise.all(
-      Array.from({ length: acknowledged }, async (_, n) => (await state.map.get(`n${n}`))?.value === n),
+      Array.from(
+        { length: acknowledged },
+        async (_, n) => (await state.map.get(`n${n}`, patient))?.value === n,
+      ),
     );
     expect(kept.filter((isKept) => !isKept)).toEqual([]);
 
