@@ -120,7 +120,7 @@ export class GroupHub implements GroupObserver {
   #leaderChanges = 0;
   #closed = false;
 
-  /** Released programs pass one object as both `services` and `reporter`. */
+  /** Programs written for the first release pass one object as both `services` and `reporter`. */
   constructor(
     name: GroupName,
     clock: Clock,

@@ -67,6 +67,8 @@ export interface ClientLinkOptions {
 }
 
 export class ClientLink implements ConnectionHandler, FrameSource {
+  /** The agent's cluster, once the link is open. */
+  cluster: Uint8Array = new Uint8Array(0);
   readonly #options: ClientLinkOptions;
   readonly #connection: Connection;
   readonly #writer = new FrameWriter();
@@ -102,6 +104,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
         this.#isOpen = true;
         this.#version = version;
         connection.keepAlive(pingMs, limits.clientSilenceMsMax);
+        this.cluster = Uint8Array.from(welcome.cluster);
         options.opened(welcome);
         return this;
       },

@@ -205,8 +205,8 @@ export class ClientPool {
       token: this.#options.token,
       cluster: isGiven ? (cluster ?? anyCluster) : this.#cluster,
       name: this.#options.name ?? "",
-      opened: (welcome) => {
-        this.#cluster = Uint8Array.from(welcome.cluster);
+      opened: () => {
+        this.#cluster = link.cluster;
         // Deferred, so that the link finishes opening first.
         setImmediate(() => {
           for (const watcher of watchers) if (link.isOpen) watcher.opened(link);

@@ -4,6 +4,7 @@
  * open requests.
  */
 import type { Refusal } from "../core/boundary.ts";
+import { equalBytes } from "../core/bytes.ts";
 import { entrySequence, entrySession } from "../core/entry.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
 import type { GroupName } from "../core/ids.ts";
@@ -83,6 +84,8 @@ export class RemoteGateway extends AskingGateway {
   #current: Contact | undefined;
   /** Being tried: the first agent, the next one after a loss, or the leader. */
   #candidate: Contact | undefined;
+  /** The cluster of the last agent in use. */
+  #cluster: Uint8Array | undefined;
   #tried = 0;
   #retry: NodeJS.Timeout | undefined;
   #answerTimer: NodeJS.Timeout | undefined;
@@ -385,6 +388,8 @@ export class RemoteGateway extends AskingGateway {
   #settle(contact: Contact): void {
     const link = contact.link;
     if (link === undefined) return;
+    if (this.#cluster !== undefined && !equalBytes(this.#cluster, link.cluster)) this.clusterChanged();
+    this.#cluster = link.cluster;
     const before = this.#current;
     this.#candidate = undefined;
     this.#current = contact;

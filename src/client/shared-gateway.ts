@@ -50,6 +50,9 @@ export class SharedGateway {
       interrupted() {
         for (const view of views) view.interrupted();
       },
+      clusterChanged() {
+        for (const view of views) view.clusterChanged();
+      },
       statusChanged(status) {
         // Each refresh comes here, and there may be thousands of views.
         if (statusKey(status) === toldKey) return;

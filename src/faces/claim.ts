@@ -5,6 +5,7 @@
  * With `timeoutMs`, the client stops asking after that time. Without it, it waits for other clients as long as needed, but each
  * request to the group still has a timeout.
  */
+import { QuorateError } from "../core/errors.ts";
 import { asNotDone, closedError, unansweredError } from "./call.ts";
 import { checkTtlMs } from "./keep-alive.ts";
 import { checkSignal, checkTimeoutMs, optional, ordinaryCall, type CheckedCall } from "./options.ts";
@@ -31,6 +32,11 @@ type ClaimOptions = { readonly [Name in keyof ClaimChecks]: ReturnType<ClaimChec
  * agents.
  */
 export const silenceMsMax = 60_000;
+
+type GiveUp = "release" | "withdraw";
+
+/** A request with an unknown outcome may be applied after an outage of any length. So the command that undoes it must be, too. */
+const undoingCall: CheckedCall = { ...ordinaryCall, outlivesTimeout: true };
 
 const ignore = (): void => {};
 
@@ -85,27 +91,27 @@ export class Claim {
   }
 
   /** Gives up the claim, held or waiting. If the command is lost, the claim expires by itself. */
-  giveUp(command: "release" | "withdraw"): Promise<void> {
-    return this.send(command, {}).then(ignore, ignore);
+  giveUp(command: GiveUp, call?: CheckedCall): Promise<void> {
+    return this.send(command, {}, call).then(ignore, ignore);
   }
 
   /**
-   * Runs `ask`, and releases the claim if it fails or the client closes: it may have been granted without the
+   * Runs `ask`, and gives up the claim if it fails or the client closes: it may have been granted without the
    * caller knowing.
    */
-  async releaseUnlessAnswered<T>(ask: () => Promise<T>): Promise<T> {
+  async giveUpUnlessAnswered<T>(command: GiveUp, ask: () => Promise<T>): Promise<T> {
     const { client } = this.table;
-    const giveUp = (): Promise<void> => this.giveUp("release");
     const cancelTask = client.beforeClosing(() => {
       this.#isClosing = true;
-      return giveUp();
+      return this.giveUp(command);
     });
     try {
       const reply = await ask();
       if (this.#isClosing) throw closedError();
       return reply;
     } catch (error) {
-      if (client.closedBecause === undefined) await client.waitBriefly(giveUp());
+      const call = error instanceof QuorateError && error.outcome === "unknown" ? undoingCall : ordinaryCall;
+      if (client.closedBecause === undefined) await client.waitBriefly(this.giveUp(command, call));
       throw asNotDone(error);
     } finally {
       cancelTask();

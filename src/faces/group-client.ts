@@ -186,6 +186,7 @@ function listenerFor(
     refused: (number, sequence, refusal) => session.refused(number, sequence, refusal),
     progressed: (number, sequence, state) => session.progressed(number, sequence, state),
     interrupted: () => session.interrupted(),
+    clusterChanged: () => session.clusterChanged(),
     statusChanged: () => {
       for (const listener of listeners) listener();
     },

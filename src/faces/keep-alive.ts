@@ -72,7 +72,7 @@ export class KeepAlive {
     this.#lookedAtMs = this.#clock.passedMs();
     this.#renewed(options.askedAtMs, options.firstTtlMs);
     this.#check();
-    // Also without `giveBack`: a client with such a task keeps its session.
+    // Also without `giveBack`, because `beforeClosing` pins the client's session.
     if (!this.isOver) this.#cancelGiveBack = client.beforeClosing(giveBack ?? (async () => {}));
   }
 

@@ -58,6 +58,8 @@ export interface CheckedCall extends CheckedWait {
   readonly hasDefaultTimeout?: boolean;
   /** A renewal is sent before the commands that wait in the client: a holder's own writes must not cost it its lease. */
   readonly overtakes?: true;
+  /** Only the call ends at the timeout: the command is sent until it is applied. So ignore the error's `outcome`. */
+  readonly outlivesTimeout?: true;
 }
 
 export interface CheckedRead extends CheckedWait {

@@ -73,6 +73,10 @@ export abstract class AskingGateway implements Gateway {
     for (const listener of this.listeners) listener.interrupted();
   }
 
+  clusterChanged(): void {
+    for (const listener of this.listeners) listener.clusterChanged?.();
+  }
+
   // ── released shorthands for `ask`; a new question needs none ──
 
   query(question: Uint8Array, at: "linearizable" | "local", done: (result: QueryResult) => void): Cancel {

@@ -240,6 +240,8 @@ export interface GatewayListener {
   progressed(session: number, sequence: number, state: ProgressState): void;
   /** Unanswered commands may be lost: hand them in again, in order. */
   interrupted(): void;
+  /** Another cluster answers from now on, as after a restore. Sessions and indexes of the old one mean nothing there. */
+  clusterChanged?(): void;
   statusChanged(status: GroupStatus): void;
   /** The last call. With an error where it was not the owner who closed. */
   closed(error?: QuorateError): void;

@@ -12,7 +12,6 @@ import {
   gateTopic,
   type Json,
 } from "../../state/index.ts";
-import { asNotDone } from "../call.ts";
 import type { Claim } from "../claim.ts";
 import { clockTickMs } from "../keep-alive.ts";
 import { checkName, checkWhole } from "../options.ts";
@@ -66,7 +65,7 @@ export async function enter(
 ): Promise<EnterResult> {
   const { name, signal, table } = claim;
   let waitsFor = "";
-  try {
+  const wait = async (): Promise<EnterResult> => {
     for (;;) {
       const { answer, index, askedAtMs } = await ask();
       if (!isWaiting(answer) || (answer.kind !== "running" && whenAsked === "return"))
@@ -81,10 +80,11 @@ export async function enter(
       const timeoutMs = Math.min(untilMs, claim.leftMs);
       await table.waitForNews(gateTopic(name), index, { timeoutMs, signal });
     }
+  };
+  try {
+    return await claim.giveUpUnlessAnswered("withdraw", wait);
   } catch (error) {
-    // The gate may have admitted us although no answer arrived. The action has not begun, so withdraw.
-    await table.client.waitBriefly(claim.giveUp("withdraw"));
-    if (waitsFor === "" || claim.leftMs > 0) throw asNotDone(error);
+    if (waitsFor === "" || claim.leftMs > 0) throw error;
     throw notDone(
       "TIMEOUT",
       `The gate ${shown(name)} ${waitsFor}.`,

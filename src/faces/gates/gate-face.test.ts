@@ -2,8 +2,9 @@
  * Goal: an action behind a gate runs at most once, and its caller gets a truthful result. Method: real handles and
  * state in simulated time; the client that runs the action is paused or cut off at each step.
  */
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { assert } from "../../core/assert.ts";
+import { entrySequence, entrySession } from "../../core/entry.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { gateFace, type GateFace } from "./gate-face.ts";
 import { NothingDone } from "./gate-hold.ts";
@@ -267,5 +268,48 @@ describe("an action behind a gate", () => {
     expect(gate).toMatchObject({ name: "refund:17", kind: "ran", by: "ann", receipt: "by ann" });
     expect(await during(100, ann.gates.forget("refund:17"))).toBe(true);
     expect(await during(100, ann.gates.list())).toEqual([]);
+  });
+});
+
+describe("a caller that is told that nothing was done leaves no doubt", () => {
+  async function askedByAnn() {
+    const { small, join, during } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    await during(
+      100,
+      ann.gates.once("earlier", 1, () => 1),
+    );
+    const outcome = ann.gates.once("refund", 1, () => 1).catch((error: QuorateError) => error.outcome);
+    ann.clock.tick();
+    const results = async () => [
+      await outcome,
+      (
+        await during(
+          12_000,
+          bob.gates.once("refund", 1, () => 1),
+        )
+      ).kind,
+    ];
+    return { small, ann, results };
+  }
+
+  it("if it closes", async () => {
+    const { small, ann, results } = await askedByAnn();
+    await small.during(100, ann.client.closeGracefully());
+    expect(await results()).toEqual(["notDone", "ran"]);
+  });
+
+  it("if there is no leader for longer than its timeouts", async () => {
+    const { small, ann, results } = await askedByAnn();
+    ann.connection.cut();
+    const refusing = vi.spyOn(ann.connection, "propose").mockImplementation((commands) => {
+      for (const entry of commands)
+        ann.connection.refused(entrySession(entry, 0), entrySequence(entry, 0), { kind: "notLeader" });
+    });
+    await small.pass(12_000);
+    refusing.mockRestore();
+    ann.connection.mend();
+    await small.pass(100);
+    expect(await results()).toEqual(["notDone", "ran"]);
   });
 });

@@ -113,7 +113,7 @@ export class GateHold {
       const isUnfit = code === "BAD_VALUE" || code === "TOO_LARGE";
       if (isUnfit) await this.#reportDoubt(new Error("it has run, and its receipt can't be kept"));
       throw new QuorateError(
-        isUnfit || code === "DENIED" ? code : "TIMEOUT",
+        isUnfit || code === "DENIED" || code === "CLOSED" ? code : "TIMEOUT",
         `The action of ${gate} has run, but its receipt could not be kept. ${thrownMessage(cause)}.`,
         {
           outcome: "unknown",

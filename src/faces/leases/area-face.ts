@@ -182,7 +182,7 @@ async function take(
       }
     }
   };
-  return claim.releaseUnlessAnswered(ask).catch((error: unknown) => {
+  return claim.giveUpUnlessAnswered("release", ask).catch((error: unknown) => {
     if (busy === undefined || claim.leftMs > 0) throw error;
     return busy;
   });

@@ -155,7 +155,7 @@ class Acquisition {
   /** `lines`: the waiting callers of all handles, by lease name. */
   wait(lines: Map<string, LeaseLine>): Promise<Lease> {
     this.#claim.answerTimeoutMs = silenceMsMax;
-    return this.#claim.releaseUnlessAnswered(() => this.#wait(lines));
+    return this.#claim.giveUpUnlessAnswered("release", () => this.#wait(lines));
   }
 
   async #wait(lines: Map<string, LeaseLine>): Promise<Lease> {
@@ -182,7 +182,7 @@ class Acquisition {
   }
 
   async try(): ReturnType<LeaseFace["tryAcquire"]> {
-    const reply = await this.#claim.releaseUnlessAnswered(async () => {
+    const reply = await this.#claim.giveUpUnlessAnswered("release", async () => {
       for (;;) {
         const found = this.#replyIn(await this.#ask(0));
         if (found !== undefined) return found;

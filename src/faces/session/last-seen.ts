@@ -20,6 +20,10 @@ export class LastSeen {
     this.#atMs = nowMs;
   }
 
+  forget(): void {
+    this.read(0, Number.NEGATIVE_INFINITY);
+  }
+
   /** The index, or undefined if no call was answered since `atMs`. */
   since(atMs: number): number | undefined {
     return this.#atMs >= atMs ? this.#index : undefined;

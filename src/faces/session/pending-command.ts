@@ -2,7 +2,6 @@ import type { Refusal } from "../../core/boundary.ts";
 import type { ByteWriter } from "../../core/bytes.ts";
 import type { ProgressState } from "../../core/decision.ts";
 import type { ErrorOutcome, QuorateError } from "../../core/errors.ts";
-import type { ProposeOptions } from "../../net/gateway.ts";
 import { requestIdOf } from "../call.ts";
 import { Waiter } from "../waiters.ts";
 import type { Burst } from "./backlog-timeout.ts";
@@ -76,6 +75,7 @@ export class PendingCommand extends Waiter {
   isRepeat = false;
   /** See `CheckedCall`. */
   overtakes = false;
+  outlivesTimeout = false;
   /** Undefined if its deadline is fixed. */
   burst: Burst | undefined = undefined;
   refusal: Refusal | undefined = undefined;
@@ -119,9 +119,9 @@ export class PendingCommand extends Waiter {
     return outcome === "unknown" ? requestIdOf(this.session, this.sequence) : undefined;
   }
 
-  /** Only the leader may append it. Ignored once the command may have been appended. */
+  /** Only the leader may append it. Ignored once it may have been appended or its caller has left: later commands wait for it. */
   get isForLeaderOnly(): boolean {
-    return this.command.unlessLeader !== undefined && !this.mayBeAppended;
+    return this.command.unlessLeader !== undefined && !this.mayBeAppended && !this.settled;
   }
 
   /** A caller that still waits wants to observe its progress. */
@@ -156,19 +156,13 @@ export class PendingCommand extends Waiter {
     this.#resolve(value);
   }
 
+  goOnWithoutCaller(error: QuorateError): void {
+    this.deadlineMs = Number.POSITIVE_INFINITY;
+    this.#reject(error);
+  }
+
   reject(error: QuorateError): void {
     this.settled = true;
     this.#reject(error);
   }
-}
-
-export const toAnyMember: ProposeOptions = { onlyAsLeader: false, tracked: false };
-const toLeaderOnly: ProposeOptions = { onlyAsLeader: true, tracked: false };
-export const tracked: ProposeOptions = { onlyAsLeader: false, tracked: true };
-const trackedToLeaderOnly: ProposeOptions = { onlyAsLeader: true, tracked: true };
-
-/** How to propose a command. Commands for which this returns the same object may share a batch. */
-export function proposeOptionsFor(pending: PendingCommand): ProposeOptions {
-  if (pending.isTracked) return pending.isForLeaderOnly ? trackedToLeaderOnly : tracked;
-  return pending.isForLeaderOnly ? toLeaderOnly : toAnyMember;
 }

@@ -6,11 +6,11 @@
  * session table answers a repeat with the first answer, and applies n only after n−1 (Ongaro, "Consensus: Bridging
  * Theory and Practice", 2014, section 6.3). All calls of one tick are sent together.
  */
-import { assert, unreachable } from "../../core/assert.ts";
+import { unreachable } from "../../core/assert.ts";
 import type { Refusal } from "../../core/boundary.ts";
 import type { ProgressState } from "../../core/decision.ts";
 import { emptyBytes, readUint53 } from "../../core/bytes.ts";
-import { encodeCommand, writeCommandHeader } from "../../core/entry.ts";
+import { encodeCommand } from "../../core/entry.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { batchPartMin, type Gateway } from "../../net/gateway.ts";
@@ -30,14 +30,8 @@ import type { FaceClock } from "../../platform/face-clock.ts";
 import { CommandEncoder } from "./command-encoder.ts";
 import type { LastSeen } from "./last-seen.ts";
 import { ordinaryCall, type CheckedCall } from "../options.ts";
-import {
-  PendingCommand,
-  proposeOptionsFor,
-  toAnyMember,
-  tracked,
-  type Command,
-  type CommandOwner,
-} from "./pending-command.ts";
+import { PendingCommand, type Command, type CommandOwner } from "./pending-command.ts";
+import { proposeBatch, toAnyMember, tracked } from "./propose-batch.ts";
 import { Retransmitter } from "./retransmitter.ts";
 import { SessionPool } from "./session-pool.ts";
 import { SessionWindow } from "./session-window.ts";
@@ -58,6 +52,7 @@ const copyBytesMax = 16 * 1024;
 const lastAnswerMs = 50;
 /** Another handle takes over a session only this soon after its last answer. Later the group may have closed it. */
 const handOverMsMax = 1000;
+const ofFormerCluster: AnswerRead = { kind: "sessionExpired", index: 0 };
 
 export interface SessionOptions {
   readonly gateway: Gateway;
@@ -84,14 +79,14 @@ export class SessionClient implements CommandOwner {
   readonly #unsettledMax: number;
   readonly #queuedMax: number;
   readonly #queue: CommandQueue = new CommandQueue();
-  readonly #retried: RetriedCommands = new RetriedCommands();
+  #retried: RetriedCommands = new RetriedCommands();
   readonly #retransmitter: Retransmitter;
   #window: SessionWindow<PendingCommand>;
   /** The session's number; 0 if none is open. */
   #session = 0;
   /** Identifies the session that is being opened; 0 if none is. */
   #nonce = 0;
-  /** The sequence of the next probes. It falls whenever earlier probes no longer say anything about the window. */
+  /** See `#probe`. It falls with each batch, so that we ignore the answers to probes that were sent before it. */
   #probeSequence = Number.MAX_SAFE_INTEGER;
   #flushIsDue = false;
   #burst: Burst | undefined;
@@ -210,6 +205,16 @@ export class SessionClient implements CommandOwner {
     // One election interrupts us two or three times. A large copy for each would overload the new leader.
     if (this.#window.byteLength > limits.appendBytesMax) this.#clock.soon(() => this.#probe());
     else if (this.#isWaiting) this.#clock.soon(() => this.#retransmit(0));
+    else if (this.#queue.count > 0) this.#flushSoon();
+  }
+
+  /** The new cluster may have an older copy of our session, or may have given its number to another client. */
+  clusterChanged(): void {
+    if (this.#handOver === "never" || !this.#window.isEmpty) this.#pool.ofFormerClusters.add(this.#session);
+    for (const pending of this.#retried.clear()) this.#deliver(pending, ofFormerCluster);
+    this.#retried = new RetriedCommands();
+    this.#lastSeen.forget();
+    this.#sessionLost();
   }
 
   /** Rejects everything that waits, with `error` as the reason. Idempotent. */
@@ -226,7 +231,7 @@ export class SessionClient implements CommandOwner {
       const { outcome } = pending;
       this.#reject(pending, errorForCall(error, outcome, pending.idFor(outcome)));
     }
-    if (this.#session !== 0 && this.#window.isEmpty) {
+    if (this.#session !== 0 && this.#window.isEmpty && this.#handOver !== "never") {
       const { next } = this.#window;
       const header = { kind: "closeSession", session: this.#session, sequence: next, unsettled: 1 } as const;
       this.#gateway.propose([encodeCommand(header, emptyBytes)], toAnyMember);
@@ -248,7 +253,9 @@ export class SessionClient implements CommandOwner {
     if (pending.deadlineMs > nowMs) return this.#waiters.add(pending, nowMs);
     const isSending = this.#session !== 0 && this.#holds === 0;
     const refusal = this.#session === 0 ? this.#pool.refusal : undefined;
-    this.#leave(pending, timeoutError(pending, this.#gateway, refusal, isSending));
+    const error = timeoutError(pending, this.#gateway, refusal, isSending);
+    if (pending.outlivesTimeout) pending.goOnWithoutCaller(error);
+    else this.#leave(pending, error);
   }
 
   aborted(pending: PendingCommand): void {
@@ -328,7 +335,8 @@ export class SessionClient implements CommandOwner {
     this.#heardMs = this.#clock.nowMs();
     if (pending.isCharged) this.#budget.answeredMs = this.#heardMs;
     this.#budget.release(pending, this.#clock);
-    if (answer.kind === "answered") this.#lastSeen.wrote(answer.index, this.#heardMs);
+    // The caller does not see renewals, so they must not move the start of its next watch.
+    if (answer.kind === "answered" && !pending.overtakes) this.#lastSeen.wrote(answer.index, this.#heardMs);
     if (this.#retransmitter.answered() || this.#queue.count > 0) this.#flushSoon();
     this.#wasInterrupted = false;
     if (this.#window.isEmpty) this.#offer();
@@ -367,6 +375,7 @@ export class SessionClient implements CommandOwner {
     const pending = new PendingCommand(this, command, entry, requestId, signal);
     pending.isRepeat = isRepeat;
     pending.overtakes = call.overtakes === true;
+    pending.outlivesTimeout = call.outlivesTimeout === true;
     pending.deadlineMs = nowMs + timeoutMs;
     this.#waiters.add(pending, nowMs);
     if (earlier === undefined) {
@@ -392,6 +401,7 @@ export class SessionClient implements CommandOwner {
 
   #retry(pending: PendingCommand, session: number, sequence: number): void {
     pending.place = "retrying";
+    if (this.#pool.ofFormerClusters.has(session)) return this.#deliver(pending, ofFormerCluster);
     const late = this.#retried.late(pending.requestId);
     if (late !== undefined) {
       this.#deliver(pending, tryDecode(late));
@@ -413,7 +423,7 @@ export class SessionClient implements CommandOwner {
 
   #flush(): void {
     this.#flushIsDue = false;
-    // Other handles may have made calls in this tick, too.
+    // The burst ends now, not with our last call: other handles may have used the rest of this tick.
     if (this.#burst !== undefined) this.#burst.endMs = this.#clock.nowMs();
     this.#burst = undefined;
     this.#partSize = Math.max(batchPartMin, Math.ceil((this.#leftEarly + this.#queue.count) / 4));
@@ -430,7 +440,7 @@ export class SessionClient implements CommandOwner {
   #send(): number {
     if (this.#retransmitter.isBackingOff || this.#holds > 0) return 0;
     const batch: PendingCommand[] = [];
-    // A holder must not wait for other handles: its release is in the same queue.
+    // A holder must not wait for other handles: its release waits in `#queue`, behind its writes.
     const retry = this.isPinned ? undefined : this.#flushNow;
     while (!this.#window.isFull) {
       const pending = this.#queue.peek();
@@ -446,33 +456,10 @@ export class SessionClient implements CommandOwner {
   }
 
   #propose(batch: readonly PendingCommand[]): void {
-    let entries: Uint8Array[] = [];
-    let batchOptions = toAnyMember;
-    for (const pending of batch) {
-      if (pending.outstanding) pending.mayBeAppended = true;
-      const options = proposeOptionsFor(pending);
-      if (entries.length > 0 && options !== batchOptions) {
-        this.#gateway.propose(entries, batchOptions);
-        entries = [];
-      }
-      batchOptions = options;
-      entries.push(this.#entryOf(pending));
-      pending.outstanding = true;
-    }
-    if (entries.length === 0) return;
+    if (batch.length === 0) return;
     this.#probeSequence -= 1;
-    this.#gateway.propose(entries, batchOptions);
+    proposeBatch(this.#gateway, this.#session, this.#window, batch);
     this.#retransmitter.watch();
-  }
-
-  #entryOf(pending: PendingCommand): Uint8Array {
-    if (!pending.needsHeader) return pending.entry;
-    const { session, sequence, entry } = pending;
-    assert(session === this.#session && sequence > 0, "a command is sent under the open session");
-    const unsettled = this.#window.unsettledAt(sequence);
-    writeCommandHeader(entry, { kind: "command", session, sequence, unsettled });
-    pending.needsHeader = false;
-    return entry;
   }
 
   get #isWaiting(): boolean {
@@ -556,7 +543,7 @@ export class SessionClient implements CommandOwner {
       // This client's role allows no session.
       const error = rejectedError(answer.message);
       for (const pending of this.#queue.clear()) {
-        const outcome = pending.neverAppended ? "notDone" : "unknown";
+        const { outcome } = pending;
         this.#reject(pending, errorForCall(error, outcome, pending.idFor(outcome)));
       }
       this.#nonce = 0;

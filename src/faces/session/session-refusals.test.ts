@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { rejectionOf } from "../../../test/support/rejection-of.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { GroupClient } from "../group-client.ts";
@@ -343,5 +343,54 @@ describe("time-outs, aborts and retries by request id", () => {
     expect(huge).toMatchObject({ code: "TOO_LARGE", outcome: "notDone" });
     it.clock.tick();
     expect(it.gateway.inFlight).toHaveLength(0);
+  });
+});
+
+describe("after a caller has left", () => {
+  test("an interruption sends the calls that waited for its back-off", async () => {
+    const it = await opened();
+    const lost = rejectionOf(run(it, "lost", { timeoutMs: 1 }));
+    it.clock.tick();
+    it.gateway.refuse({ kind: "notLeader" });
+    it.clock.advance(2);
+    await lost;
+    void run(it, "next");
+    it.clock.tick();
+    it.session.interrupted();
+    it.clock.tick();
+    it.gateway.deliverAll();
+    expect(texts(it.gateway.applied)).toEqual(["next"]);
+  });
+
+  test("any member may fill the sequence of a command that was for the leader only", async () => {
+    const it = await opened();
+    const first = runAsLeader(it, "first");
+    void run(it, "second");
+    it.clock.tick();
+    it.gateway.refuse({ kind: "notLeader" });
+    expect(await first).toBe(false);
+    const propose = vi.spyOn(it.gateway, "propose");
+    it.clock.advance(20);
+    expect(propose.mock.calls.map(([, options]) => options?.onlyAsLeader)).toEqual([false]);
+  });
+
+  test("closing leaves the session open, so that another handle can retry", async () => {
+    const it = await opened();
+    const lost = rejectionOf(run(it, "late", { timeoutMs: 1 }));
+    it.clock.advance(2);
+    expect(await lost).toMatchObject({ outcome: "unknown" });
+    it.gateway.deliverAll();
+    it.session.close();
+    expect(it.gateway.inFlight).toEqual([]);
+  });
+
+  test("its request id is not sent to another cluster", async () => {
+    const it = await opened();
+    const lost = rejectionOf(run(it, "lost"));
+    it.clock.tick();
+    it.session.clusterChanged();
+    const retry = run(it, "lost", { requestId: (await lost).requestId });
+    await expect(retry).rejects.toMatchObject({ code: "SESSION_EXPIRED", outcome: "unknown" });
+    expect(it.gateway.proposals).toBe(1);
   });
 });

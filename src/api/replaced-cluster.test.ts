@@ -1,0 +1,40 @@
+/** Goal: a client that outlives its cluster uses no session of it in the next one. Method: a real agent, wiped and started on the same port. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../test/support/runtime.ts";
+import { leases, map } from "../faces/state-kinds.ts";
+import { Agent, connect } from "./agent-face.ts";
+
+const options = { mechanism: "raft", state: { map: map<number>(), leases: leases() } } as const;
+
+/** A new cluster of one agent, and a client that has written once. */
+async function start(listen: string) {
+  const dataDir = mkdtempSync(join(tmpdir(), "quorate-replaced-"));
+  Agent.init({ id: "a", dataDir });
+  const agent = await Agent.start({ id: "a", dataDir, listen });
+  await agent.group("main", { ...options, members: ["a"] }).ready();
+  const client = await connect({ agents: [listen] });
+  onTestFinished(async () => {
+    await client.close();
+    await agent.close();
+    rmSync(dataDir, { recursive: true });
+  });
+  const log = client.group("main", options);
+  await log.state.map.put("k", 0);
+  return { agent, log };
+}
+
+test.each([0, 3])(
+  "an old client that is %i writes ahead of a new one does not get its lease",
+  async (ahead) => {
+    const listen = `127.0.0.1:${await freePort()}`;
+    const old = await start(listen);
+    for (let count = 0; count < ahead; count++) await old.log.state.map.put("k", count);
+    await old.agent.close();
+    const next = await start(listen);
+    expect(await next.log.state.leases.tryAcquire("deploy")).toMatchObject({ kind: "held" });
+    expect(await old.log.state.leases.tryAcquire("deploy")).toMatchObject({ kind: "busy" });
+  },
+);
