@@ -225,6 +225,19 @@ describe("a file of decisions", () => {
     );
   });
 
+  test.each([
+    ['to,subject\nann,"Big" sale\nbob,Hi', "Line 2 of d.jsonl has a quote"],
+    ['to,subject\nann,Hi\nbob,"open\ncyd,Yo', "Line 3 of d.jsonl has a quote"],
+    ["to,to\nann,bob", "Line 1 of d.jsonl has two columns named to"],
+  ])("a table that would lose cells is refused: %j", async (text, message) => {
+    expect((await errorOf(text)).message).toContain(message);
+  });
+
+  test("a title of several lines is reported, because it may be a plain list", async () => {
+    const [first] = await decisionsOf("fix login\nwrite docs\nrename a, b\nship it, then rest");
+    expect(first?.note).toContain("above the header in line 3 are skipped");
+  });
+
   test("with text, each line is a text", async () => {
     expect(await decisionsOf("ann\r\n\r\n1.10\n{\n", true)).toEqual([
       { line: 1, id: undefined, value: "ann" },

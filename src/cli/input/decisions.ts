@@ -180,14 +180,19 @@ function* decisionsIn(
   const fail = (line: number, what: string, hint: string): QuorateError => badLine(name, line, what, hint);
   for (const record of recordsIn(lines, { name, fail })) {
     const { line } = record;
-    if ("cells" in record) yield fromCells(record.cells, line, name);
+    if ("cells" in record) yield fromCells(record.cells, line, name, record.note);
     else yield { line, id: idOf(record.value, line, name), value: valueOf(record.value), note: record.note };
   }
 }
 
 /** Parses each cell like a value on the command line. */
-function fromCells(cells: Readonly<Record<string, string>>, line: number, name: string): FileDecision {
-  const notes: string[] = [];
+function fromCells(
+  cells: Readonly<Record<string, string>>,
+  line: number,
+  name: string,
+  onTable: string | undefined,
+): FileDecision {
+  const notes = onTable === undefined ? [] : [onTable];
   const entries = Object.entries(cells).map(([column, cell]) => {
     if (!Number.isNaN(Number(column))) {
       throw badLine(

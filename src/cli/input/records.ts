@@ -15,7 +15,7 @@ import { faultIn, faultWords, type GivenValue, shownText, valueFromJson } from "
 /** A JSON value, or the cells of a row by column name. The first line is 1. */
 type FileRecord = { readonly line: number } & (
   | GivenValue
-  | { readonly cells: Readonly<Record<string, string>> }
+  | { readonly cells: Readonly<Record<string, string>>; readonly note?: string | undefined }
 );
 
 interface RecordOptions {
@@ -119,7 +119,9 @@ function* rowsOf(
   const { fail, isHeader = (cells) => cells.filter((cell) => cell.trim() !== "").length > 1 } = options;
   // Skip a title: it would keep Papa from detecting the delimiter.
   let [top, topLine] = [first, firstLine];
+  let titleLines = 0;
   while (!/[,;|\t]/.test(top)) {
+    if (top.trim() !== "") titleLines += 1;
     const next = rest.next();
     // Without any delimiter it is not a table: say what is wrong with it as JSON.
     if (next.done === true) return void parsed(first, firstLine, options);
@@ -128,13 +130,20 @@ function* rowsOf(
   let header: readonly string[] | undefined;
   /** If the header has a space after each delimiter, leading spaces in the rows are trimmed, too. */
   let isSpaced = false;
-  for (const { line, cells } of cellsIn(top, rest, topLine, options.name)) {
+  let note: string | undefined;
+  for (const { line, cells } of cellsIn(top, rest, topLine, options)) {
     if (cells.every((cell) => cell.trim() === "")) continue;
     if (header !== undefined) {
       const bare = isSpaced ? cells.map((cell) => cell.trimStart()) : cells;
-      yield { line, cells: cellsBelow(header, bare, line, options) };
+      yield { line, cells: cellsBelow(header, bare, line, options), note };
+      note = undefined;
     } else if (isHeader(cells)) {
       header = cells.map((name) => name.trim());
+      const twice = header.find((name, at, names) => name !== "" && names.indexOf(name) < at);
+      if (twice !== undefined) throw fail(line, `has two columns named ${shownText(twice)}`, tableHint);
+      // Several lines above it may as well be the start of a plain list.
+      if (titleLines > 1)
+        note = `The lines above the header in line ${line} are skipped. With --text, each line is a text.`;
       isSpaced = cells.slice(1).every((name) => name.startsWith(" "));
     }
   }
@@ -165,6 +174,7 @@ function newlinesIn(text: string): number {
   return text.split("\n").length - 1;
 }
 
+const quoteHint = 'Put the whole cell in quotes, and double those inside: """Big"" sale"';
 const batchCharacters = 64 * 1024;
 
 /** Parses a batch of lines at a time. Its last row may continue in a quoted cell, so we parse that again with the next batch. */
@@ -172,7 +182,7 @@ function* cellsIn(
   first: string,
   rest: Iterator<string, void>,
   firstLine: number,
-  name: string,
+  { name, fail }: RecordOptions,
 ): Generator<{ readonly line: number; readonly cells: readonly string[] }, void, undefined> {
   const held = [first];
   let line = firstLine;
@@ -194,9 +204,12 @@ function* cellsIn(
     const text = `\uFEFF${held.join("\n")}`;
     delimiter ??= Papa.parse(text, { preview: 1, skipEmptyLines: "greedy" }).meta.delimiter;
     // Keep blank lines, so that line numbers stay right.
-    const rows = Papa.parse<string[]>(text, { delimiter, newline: "\n" }).data;
+    const { data: rows, errors } = Papa.parse<string[]>(text, { delimiter, newline: "\n" });
+    // After a stray quote, Papa reads later rows as a part of this one.
+    const misquoted = rows[errors.find(({ type }) => type === "Quotes")?.row ?? -1];
     const batchLine = line;
     for (const cells of isLast ? rows : rows.slice(0, -1)) {
+      if (cells === misquoted) throw fail(line, "has a quote that does not enclose its cell", quoteHint);
       yield { line, cells };
       line += 1 + newlinesIn(cells.join(""));
     }

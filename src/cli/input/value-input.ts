@@ -5,6 +5,7 @@ import type { Command } from "commander";
 
 import type { CommandContext } from "../context.ts";
 import { usageFailure } from "../failure.ts";
+import { unlessInterrupted } from "../interrupts.ts";
 import { wholeNumber } from "../options.ts";
 import { textsOf } from "./text-lines.ts";
 
@@ -60,7 +61,7 @@ export function withValue(
       if (file !== undefined && inFile === "many") return;
       if (options.fromLine !== undefined)
         throw usageFailure("--from-line is for a file.", "Name it with --file.");
-      const text = typed ?? (await readText(file ?? "-"));
+      const text = typed ?? (await unlessInterrupted(context.interrupts, readText(file ?? "-")));
       command.processedArgs[command.processedArgs.length - 1] = context.valueFrom(text, options);
     });
 }

@@ -13,6 +13,8 @@ test.each([
   ["## API\n- [ ] test\n## UI\n- [ ] test\n- [ ] fix the\nwrap", ["API: test", "UI: test", "fix the\nwrap"]],
   ["---\ntags:\n- x\n---\n<!--\n- y\n-->\n```a``` b\n\n- ~~z~~\n- a", ["a"]],
   ["- [-] cancelled\n- [ ] a", ["a"]],
+  ["# API\n- [x] test\n# UI\n- [ ] test", ["UI: test"]],
+  ["# API\n### To do\n- test\n# UI\n### To do\n- test", ["API: To do: test", "UI: To do: test"]],
   ["No list.", []],
 ])("the tasks in %j", (markdown, tasks) => {
   expect(listItems(markdown)).toEqual(tasks);

@@ -1,9 +1,12 @@
 /** Reads the open tasks of a list in Markdown. */
+import { grouped } from "../../platform/grouped.ts";
+
 interface Item {
   readonly indent: number;
   /** Undefined without a checkbox. */
   readonly isOpen: boolean | undefined;
-  readonly heading: string;
+  /** By level; empty for a level that is left out. */
+  readonly headings: readonly string[];
   /** The enclosing item, whose first line is put before this one's text. */
   readonly parent: Item | undefined;
   readonly lines: string[];
@@ -13,15 +16,26 @@ interface Item {
 export function listItems(markdown: string): readonly string[] {
   const all = itemsIn(markdown);
   const wanted = all.some(({ isOpen }) => isOpen !== undefined) ? true : undefined;
-  const tasks = all
-    .filter(({ isOpen, lines }) => isOpen === wanted && !/^~~.*~~$/.test(lines[0]!))
-    .map(({ heading, parent, lines }) => ({
-      heading,
-      text: (parent === undefined ? "" : `${parent.lines[0]}: `) + lines.join("\n").trim(),
-    }));
-  return tasks.map(({ heading, text }) =>
-    tasks.some((other) => other.text === text && other.heading !== heading) ? `${heading}: ${text}` : text,
+  // Finished items count here, so that a task keeps its text when its twin is ticked off.
+  const twins = grouped(
+    all.filter(({ isOpen }) => isOpen === wanted || isOpen === false),
+    textOf,
   );
+  return all
+    .filter(({ isOpen, lines }) => isOpen === wanted && !/^~~.*~~$/.test(lines[0]!))
+    .map((item) => [...headingsAmong(item, twins.get(textOf(item))!), textOf(item)].join(": "));
+}
+
+function textOf({ parent, lines }: Item): string {
+  return (parent === undefined ? "" : `${parent.lines[0]}: `) + lines.join("\n").trim();
+}
+
+/** The headings that tell an item from others with the same text: none, the nearest, or all. */
+function headingsAmong({ headings }: Item, twins: readonly Item[]): readonly string[] {
+  const others = twins.filter((twin) => twin.headings.join() !== headings.join());
+  if (others.length === 0) return [];
+  const isEnough = others.every((other) => other.headings.at(-1) !== headings.at(-1));
+  return isEnough ? headings.slice(-1) : headings.filter((heading) => heading !== "");
 }
 
 function itemsIn(markdown: string): readonly Item[] {
@@ -31,21 +45,24 @@ function itemsIn(markdown: string): readonly Item[] {
     .replaceAll(/^---\n\w+:[^]*?\n---\n|<!--[^]*?-->/g, "");
   const items: Item[] = [];
   let current: Item | undefined;
-  let [heading, isInFence] = ["", false];
+  let headings: readonly string[] = [];
+  let isInFence = false;
   for (const line of plain.split("\n")) {
     const isFence = /^ *(?:```[^`]*$|~~~)/.test(line);
     const isCode = isFence || isInFence;
     if (isFence) isInFence = !isInFence;
-    const item = isCode ? undefined : itemOf(line, heading, current);
+    const item = isCode ? undefined : itemOf(line, headings, current);
     if (item !== undefined && isOwnTask(item, current)) items.push((current = item));
     else if (current !== undefined && continues(current, line)) current.lines.push(line);
     else current = undefined;
-    if (!isCode) heading = /^#+ +(.*)/.exec(line)?.[1] ?? heading;
+    const [, above = "", heading] = /^#(#*) +(.*)/.exec(line) ?? [];
+    if (!isCode && heading !== undefined)
+      headings = [...Array.from(above, (_, level) => headings[level] ?? ""), heading];
   }
   return items;
 }
 
-function itemOf(line: string, heading: string, before: Item | undefined): Item | undefined {
+function itemOf(line: string, headings: readonly string[], before: Item | undefined): Item | undefined {
   const [, blanks = "", box, text] = /^( *)(?:[-*+]|\d+[.)]) +(?:\[([ xX-])\] +)?(\S.*)/.exec(line) ?? [];
   if (text === undefined || /^[-* ]+$/.test(text)) return undefined;
   const parent = [before, before?.parent].find(
@@ -54,7 +71,7 @@ function itemOf(line: string, heading: string, before: Item | undefined): Item |
   return {
     indent: blanks.length,
     isOpen: box === undefined ? undefined : box === " ",
-    heading,
+    headings,
     parent,
     lines: [text],
   };

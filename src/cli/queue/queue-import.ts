@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import type { Command } from "commander";
 
+import { QuorateError } from "../../core/errors.ts";
 import { openLog } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { refusal, usageFailure } from "../failure.ts";
@@ -40,10 +41,17 @@ export function importCommand(context: CommandContext): Command {
           : listItems([...textsOf([readFileSync(file)], file)].join(""));
       await using group = await openLog(options, context);
       const ids: number[] = [];
+      const partly = (cause: unknown): never => {
+        if (ids.length === 0 || !(cause instanceof QuorateError)) throw cause;
+        const hint = `It stopped after ${counted(ids.length, "task")}. Importing again adds only the rest.`;
+        throw new QuorateError(cause.code, cause.message, { outcome: "unknown", hint, cause });
+      };
       for (const task of new Set(tasks)) {
         const requestId = taskRequestId(queue, task);
         // oxlint-disable-next-line no-await-in-loop -- in their order
-        ids.push(await group.log.state.queues.enqueue(queue, task, { ...group.call, requestId }));
+        ids.push(
+          await group.log.state.queues.enqueue(queue, task, { ...group.call, requestId }).catch(partly),
+        );
       }
       const none =
         file === undefined
