@@ -1,4 +1,5 @@
 /** What Claude Code and Codex send to a hook, and what they take as its answer. */
+import { isAbsolute, join } from "node:path";
 import * as v from "valibot";
 
 import { editTools, shellTools } from "./tool-names.ts";
@@ -36,11 +37,13 @@ export function editedFiles({ tool_name: tool = "", tool_input: input }: HookEve
   const { success, output } = v.safeParse(editInput, input);
   if (!success) return [];
   const { file_path, notebook_path, command } = output;
-  const isPatch = tool === "apply_patch" || /^\s*apply_patch\b/.test(command);
+  const [call, , folder = ""] = /^\s*(?:cd (["']?)([^\n&]+?)\1 ?&&\s*)?apply_patch\b/.exec(command) ?? [];
+  const inFolder = (path: string): string => (folder === "" || isAbsolute(path) ? path : join(folder, path));
+  const isPatch = tool === "apply_patch" || call !== undefined;
   const patched = isPatch
     ? command.matchAll(/^[ \t]*\*\*\* (?:(?:Add|Update|Delete) File|Move to): (.+)$/gm)
     : [];
-  return [file_path, notebook_path, ...Array.from(patched, ([, path]) => path?.trim())].filter(
+  return [file_path, notebook_path, ...Array.from(patched, ([, path]) => inFolder(path!.trim()))].filter(
     (path) => path !== undefined,
   );
 }

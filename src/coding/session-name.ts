@@ -39,7 +39,7 @@ export async function takeName<Held>(
   const { kind, side, pid } = session;
   const intentOf = (of: SessionId["side"]): string =>
     pid === undefined ? of : `${of} of ${hostname()}:${pid}`;
-  // A server only knows its parent process, which may run other sessions' servers, too. So it links only to hooks.
+  // Hooks and the MCP server of one process share a name. Two servers don't: one process may run those of several sessions.
   const links =
     pid === undefined ? [] : [intentOf("hooks"), ...(side === "hooks" ? [intentOf("server")] : [])];
   const [prefix, key] = [`${sessionAreas}${kind}-`, sessionKey(session)];
