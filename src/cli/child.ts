@@ -1,8 +1,10 @@
 /** Runs another program while a lease or a task is held, and ends it if that is lost. */
 import { spawn, type ChildProcess } from "node:child_process";
+import { closeSync } from "node:fs";
 import { constants } from "node:os";
 import type { Readable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
+import { inputFile, outputPipe } from "./child-streams.ts";
 import { refusal } from "./failure.ts";
 import { killers } from "./interrupts.ts";
 import { ProcessTree } from "./process-tree.ts";
@@ -62,19 +64,15 @@ const signalExitCode = 128;
 
 /** Resolves to the exit code once the program has ended, whatever it left running. Rejects if it can't be started. */
 export async function runChild(options: ChildOptions): Promise<number> {
-  const { command, environment, until, suspender, input, output = process.stdout, onOutput } = options;
-  const [program = "", ...rest] = command;
+  const { command, until, suspender, input, output = process.stdout, onOutput } = options;
+  const [program = ""] = command;
   // It gets its own process group, unless it may read from the terminal: then it must stay in ours.
   const isGroup = process.platform !== "win32" && (input !== undefined || !process.stdin.isTTY);
   const tree = new ProcessTree(isGroup);
   const send = (how: NodeJS.Signals): void => tree.signal(how);
   // Before the start, because a signal may come as soon as the program runs.
   using _ = forwardSignals(send, isGroup, suspender);
-  const child = spawn(program, rest, {
-    env: { ...process.env, ...environment },
-    stdio: [input === undefined ? "inherit" : "pipe", onOutput === undefined ? output.fd : "pipe", "inherit"],
-    detached: isGroup,
-  });
+  const { child, stdout } = startChild(options, output, isGroup);
   tree.root = child;
   const end = (how: NodeJS.Signals): void => {
     send(how);
@@ -88,20 +86,17 @@ export async function runChild(options: ChildOptions): Promise<number> {
   };
   until?.signal.addEventListener("abort", lose, { once: true });
   if (until?.signal.aborted === true) lose();
-  if (onOutput !== undefined) child.stdout?.on("data", onOutput).pipe(output, { end: false });
+  if (onOutput !== undefined) stdout?.on("data", onOutput).pipe(output, { end: false });
   // If the reader of our output is gone, keep draining, so that the program can finish.
   let isRead = true;
   const readOn = (): void => {
     isRead = false;
-    child.stdout?.resume();
+    stdout?.resume();
   };
   output.on("error", readOn);
-  // The program may not read its input.
-  child.stdin?.on("error", () => {});
-  child.stdin?.end(input);
   try {
     const exitCode = await exitCodeOf(child, program);
-    await readRest(child.stdout, (chunk) => isRead && output.write(chunk));
+    await readRest(stdout, (chunk) => isRead && output.write(chunk));
     return exitCode;
   } finally {
     // Also ends what the program has started.
@@ -111,6 +106,24 @@ export async function runChild(options: ChildOptions): Promise<number> {
     until?.signal.removeEventListener("abort", lose);
     output.removeListener("error", readOn);
   }
+}
+
+function startChild(
+  { command: [program = "", ...rest], environment, input, onOutput }: ChildOptions,
+  output: Output,
+  detached: boolean,
+): { readonly child: ChildProcess; readonly stdout: Readable | null } {
+  const pipe = onOutput && outputPipe();
+  const stdin = input === undefined ? "inherit" : (inputFile(input) ?? "pipe");
+  const child = spawn(program, rest, {
+    env: { ...process.env, ...environment },
+    stdio: [stdin, onOutput === undefined ? output.fd : (pipe?.writer ?? "pipe"), "inherit"],
+    detached,
+  });
+  for (const descriptor of [stdin, pipe?.writer]) if (typeof descriptor === "number") closeSync(descriptor);
+  // The program may not read its input.
+  child.stdin?.on("error", () => {}).end(input);
+  return { child, stdout: pipe?.reader ?? child.stdout };
 }
 
 /** Until it is disposed, the program gets our signals, stops and continues with us, and is killed if we exit. */

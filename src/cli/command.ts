@@ -11,19 +11,24 @@ const giveBackMsMax = 3000;
 
 /** Exits the process at the end. */
 export function runInProcess(): void {
-  // The reader of our output is gone (`quorate watch k | head -1`), so we stop. If another program's output goes through stdout, that
-  // program's own listener decides.
+  let isOutputLost = false;
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-    if (process.stdout.listenerCount("error") > 1) return;
-    process.exit(error.code === "EPIPE" ? exitCodes.ok : exitCodes.failed);
+    // EPIPE is no failure: the reader has seen enough (`quorate watch k | head -1`).
+    if (error.code !== "EPIPE" && !isOutputLost) {
+      isOutputLost = true;
+      process.stderr.write(`quorate: the output can't be written (${error.message}).\n`);
+    }
+    // A command that must finish its work first has its own listener.
+    if (process.stdout.listenerCount("error") === 1) exit(exitCodes.ok);
   });
+  process.stderr.on("error", () => {});
 
   let hadCtrlC = false;
   process.once("SIGINT", () => (hadCtrlC = true));
   const exit = (code: number): never => {
     // Last, after the listeners that clean up.
     if (hadCtrlC && code === exitCodes.interrupted) process.once("exit", dieOfCtrlCUnderShell);
-    process.exit(code);
+    process.exit(isOutputLost && code === exitCodes.ok ? exitCodes.unknown : code);
   };
 
   let isCutShort = false;
@@ -52,6 +57,9 @@ export function runInProcess(): void {
     const code = isCutShort ? exitCodes.interrupted : own;
     process.exitCode = code;
     // Exit explicitly, since open handles of a failed command could keep the process alive; but first flush stdout, which may be a pipe.
-    process.stdout.write("", () => exit(code));
+    process.stdout.on("error", () => {});
+    void printersFor(io)
+      .out.flushed()
+      .then(() => exit(code));
   });
 }

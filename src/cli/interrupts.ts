@@ -55,7 +55,7 @@ export async function untilInterrupted(signal: AbortSignal): Promise<void> {
 /** Waits for `work`, and abandons it at the first signal. Only for work that changes nothing. */
 export async function unlessInterrupted<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
   const interrupted = untilInterrupted(signal).then(() => {
-    throw interruption("Interrupted before everything was checked.", "Nothing was changed.");
+    throw interruption("Interrupted before it had finished.", "Nothing was changed.");
   });
   return Promise.race([interrupted, work]);
 }

@@ -5,7 +5,7 @@ import { programVersion } from "../platform/program-version.ts";
 import { allCommands } from "./all-commands.ts";
 import { CommandContext } from "./context.ts";
 import { corrected } from "./corrections.ts";
-import { type Failure, failureFrom, showFailure, showStack, exitCodes } from "./failure.ts";
+import { type Failure, failureFrom, showFailure, showStack, exitCodes, usageFailure } from "./failure.ts";
 import { wantsJson } from "./options.ts";
 import type { CommandIo } from "./terminal/printer.ts";
 
@@ -51,6 +51,7 @@ export async function run(argv: readonly string[], io: CommandIo, interrupts: Ab
   const context = new CommandContext(io, interrupts);
   const program = await createProgram(context, argv);
   try {
+    refuseFlagOfOtherProgram(program, argv);
     await program.parseAsync(argv, { from: "user" });
     return context.exitCode;
   } catch (error) {
@@ -61,6 +62,22 @@ export async function run(argv: readonly string[], io: CommandIo, interrupts: Ab
     showFailure(failure, context.printers.err, wantsJson(argv));
     showStack(error, context.printers.err, io.environment);
     return failure.exitCode;
+  }
+}
+
+/** `quorate lock x cp -v a b` would print our version, run nothing, and report success. */
+function refuseFlagOfOtherProgram(program: Command, argv: readonly string[]): void {
+  let command = program;
+  const operands: string[] = [];
+  for (let at = 0; at < argv.length && argv[at] !== "--"; at++) {
+    const word = argv[at]!;
+    const inner = command.commands.find((each) => each.name() === word);
+    const other = operands[command.registeredArguments.findIndex((each) => each.name() === "command")];
+    if (inner !== undefined) command = inner;
+    else if (!word.startsWith("-")) operands.push(word);
+    else if (command.options.some(({ long, required }) => long === word && required)) at += 1;
+    else if (other !== undefined && /^(?:-v|-h$|--version$|--help$)/.test(word))
+      throw usageFailure(`${word} could be meant for quorate or for ${other}.`, `Put -- before ${other}.`);
   }
 }
 

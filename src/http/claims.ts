@@ -98,7 +98,7 @@ export async function askUntil<Answer>(
 
 /**
  * Renews the grant with this token, and resolves to its holder; to undefined if it is lost. The command knows only the claim, which
- * may hold a later grant. So we look for the token first, to leave that one alone, and again, to know which one was renewed.
+ * may hold a later grant. So we check the token twice: before, to spare a later grant, and after, to know which one was renewed.
  */
 export async function renewGrant<Holder extends { readonly token: number }>(
   table: TableClient,

@@ -1,7 +1,7 @@
 /**
  * An agent's HTTP server. It does not listen itself: the agent hands it the connections that start with HTTP.
  *
- * Smaller batches of requests, fewer headers, no keep-alive timer and no `await` for a complete body gain nothing.
+ * We measured no gain from smaller batches of requests, fewer headers, no keep-alive timer, or no `await` for a complete body.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";

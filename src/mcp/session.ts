@@ -40,7 +40,7 @@ export class ToolSession {
   readonly beginning: Set<string> = new Set();
   readonly areaLine: Line<AreaLease> = new Line();
   readonly lockLine: Line<Lease> = new Line();
-  /** Once that is lost, another session may get the same name. */
+  /** The lease on this name. Once it is lost, another session may get the same name. */
   readonly #held: HeldName;
   readonly #connections: readonly AsyncDisposable[];
 

@@ -36,7 +36,7 @@ export function queueWorkCommand(context: CommandContext): Command {
       `
 The command gets the task on standard input, and in QUORATE_TASK unless it is very large; also QUORATE_TASK_ID, QUORATE_ATTEMPT
 and QUORATE_TOKEN. With an exit code other than 0 the task is tried again, here or by another worker: after one second, then
-two, and so on. After its last attempt it is a dead letter: quorate queue dead.
+two, and so on; with --once at once. After its last attempt it is a dead letter: quorate queue dead.
 Ctrl-C and SIGTERM end the command, too. The task then goes back into the queue, which is not a failed attempt.
 If this process dies, another worker repeats the task. So let whatever the command changes refuse a lower token than it has
 seen, or make sure that doing it twice does no harm. To do several tasks at a time, start several workers.`,
@@ -48,6 +48,9 @@ seen, or make sure that doing it twice does no harm. To do several tasks at a ti
       const { queues } = log.state;
       const { ttl: ttlMs, wait: timeoutMs, timeout: answerTimeoutMs } = options;
       const endedWith = (exitCode: number): string => `${program[0] ?? ""} ended with exit code ${exitCode}`;
+      // If our output has no reader any more, we stop. But first we acknowledge the task that is done.
+      const unread = new AbortController();
+      process.stdout.on("error", () => unread.abort());
       const run = async (task: Task): Promise<number> => {
         const exitCode = await runFor(task, program, ttlMs);
         const { id, attempt } = task;
@@ -71,7 +74,7 @@ seen, or make sure that doing it twice does no harm. To do several tasks at a ti
           });
           if (exitCode !== exitCodes.ok) throw new Error(endedWith(exitCode));
         };
-        const signal = AbortSignal.any([context.interrupts, failed.signal]);
+        const signal = AbortSignal.any([context.interrupts, failed.signal, unread.signal]);
         // `run` has already printed the failure.
         await queues.work(queue, runOrThrow, { ttlMs, signal, onError: () => {} });
         failed.signal.throwIfAborted();

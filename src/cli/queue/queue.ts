@@ -7,6 +7,7 @@ import type { Json, QueueState, TaskPlace } from "../../state/index.ts";
 import { openLog, type OpenLog, useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { type CommandFailure, exitCodes, refusal } from "../failure.ts";
+import { unlessInterrupted } from "../interrupts.ts";
 import {
   type ConnectionOptions,
   newCommand,
@@ -175,6 +176,7 @@ function takeCommand(context: CommandContext): Command {
       // Printed before it is acknowledged: a task may be printed twice, but is never lost.
       const { id, value, key, attempt } = task;
       context.result({ queue, id, value, key, attempt }, [textFromValue(value)]);
+      await unlessInterrupted(context.interrupts, context.printers.out.flushed());
       await task.acknowledge();
     },
   );

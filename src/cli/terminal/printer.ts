@@ -3,7 +3,9 @@ import { type Paint, coloured, plain, showsColours } from "./colours.ts";
 
 /** The parts of a stream that we use, so that tests can pass a buffer. */
 export interface OutputStream {
-  write(text: string): unknown;
+  write(text: string, done?: () => void): unknown;
+  /** How much is not written yet. */
+  readonly writableLength?: number | undefined;
   /** Whether the reader is slower than we write. Then `drain` follows. */
   readonly writableNeedDrain?: boolean | undefined;
   once?(event: "drain", resume: () => void): unknown;
@@ -44,6 +46,13 @@ export class Printer {
   async drained(): Promise<void> {
     if (this.#stream.writableNeedDrain !== true) return;
     await new Promise<void>((resolve) => this.#stream.once?.("drain", resolve));
+  }
+
+  /** Resolves once everything is written, or the stream has emitted its error. */
+  async flushed(): Promise<void> {
+    if ((this.#stream.writableLength ?? 0) > 0)
+      await new Promise<void>((resolve) => this.#stream.write("", resolve));
+    await new Promise((resolve) => setImmediate(resolve));
   }
 
   raw(text: string): void {

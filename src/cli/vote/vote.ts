@@ -147,7 +147,7 @@ function motionFrom(question: string, options: OpenOptions): ChoiceMotion | Numb
     throw usageFailure("--voters names a voter twice.", "Name each once; ann=2 has two votes.");
   const asked = {
     question,
-    // An object puts names like 17 first, and the same voters in another order are another motion.
+    // JavaScript moves integer keys like 17 to the front, and the same voters in another order are another motion.
     voters: named.every((name) => Object.hasOwn(weights, name)) ? named : weights,
     quorum,
     vetoes,

@@ -1,0 +1,38 @@
+/**
+ * Standard streams for a program that we run. Node's "pipes" are sockets, which Linux can't open by name: `tee /dev/stdout` and
+ * `cat /dev/stdin` would fail. So we use a real pipe and a file. Both functions return undefined if that is not needed or not possible.
+ */
+import { execFileSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { constants, existsSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { Socket } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+/** The descriptor of a file with this text. Not a named pipe, because opening that again would wait for a writer. */
+export function inputFile(text: string): number | undefined {
+  return withTemporaryPath((path) => {
+    writeFileSync(path, text, { mode: 0o600, flag: "wx" });
+    return openSync(path, "r");
+  });
+}
+
+export function outputPipe(): { readonly reader: Socket; readonly writer: number } | undefined {
+  return withTemporaryPath((path) => {
+    execFileSync("mkfifo", ["-m", "600", path], { stdio: "ignore" });
+    const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+    return { writer: openSync(path, constants.O_WRONLY), reader: new Socket({ fd, writable: false }) };
+  });
+}
+
+function withTemporaryPath<T>(open: (path: string) => T): T | undefined {
+  if (process.platform !== "linux") return undefined;
+  const path = join(tmpdir(), `quorate-${randomUUID()}`);
+  try {
+    return open(path);
+  } catch {
+    return undefined;
+  } finally {
+    if (existsSync(path)) rmSync(path);
+  }
+}

@@ -1,0 +1,40 @@
+/** Goal: commands lose no work to their standard streams, and take no flags of the programs that they run. Method: real shell pipelines. */
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { Workplace } from "./harness.ts";
+
+test.runIf(process.platform === "linux")(
+  "full disks, closed pipes, and streams by name",
+  { timeout: 60_000 },
+  async () => {
+    await using place = new Workplace();
+    await place.up("--agents", "1");
+    const shell = async (line: string) => place.runProcess([], "", {}, ["sh", "-c", `"$0" "$1" ${line}`]);
+    expect(await shell("once a -- sh -c 'echo x >/dev/stdout'")).toMatchObject({ code: 0, stdout: "x\n" });
+    expect(await shell("gates >/dev/full")).toMatchObject({
+      code: 3,
+      stderr: expect.stringContaining("ENOSPC") as string,
+    });
+
+    await place.json(["queue", "enqueue", "large", "x".repeat(100_000)]);
+    await shell("queue take large | head -c 1");
+    await place.json(["queue", "enqueue", "small", "first"]);
+    await shell("queue work small --json -- sh -c 'cat /dev/stdin >ran' | true");
+    expect(readFileSync("ran", "utf8")).toBe("first");
+    const { queues } = (await place.json(["queue"])) as {
+      queues: { name: string; claimed: number; ready: number }[];
+    };
+    expect(queues.filter(({ claimed, ready }) => claimed + ready > 0).map(({ name }) => name)).toEqual([
+      "large",
+    ]);
+  },
+);
+
+test.each([
+  ["lock x cp -v a b", 2],
+  ["queue work q df -h", 2],
+  ["once --ttl 5s x --help", 0],
+])("quorate %s ends with %i", async (line, code) => {
+  await using place = new Workplace();
+  expect(await place.run(line.split(" "))).toMatchObject({ code });
+});
