@@ -26,6 +26,7 @@ import {
 } from "./election-timer.ts";
 import { hasWaitingReads, refuseReads, refuseUncommittedReads } from "./reads.ts";
 import { persistTerm } from "./records.ts";
+import { isElectionSyncing } from "./slow-disk.ts";
 import {
   endsBefore,
   followerOf,
@@ -72,7 +73,7 @@ export function electionTimerFired(state: LogState, election: Election): void {
   const wasPaused = state.now.monotonic - state.deadline > state.electionTimeoutMin;
   // The only voter wins once its vote is durable. With a slow disk, a new term would start that wait again, for ever.
   const awaitsOwnVote = state.isSoleVoter && state.role.kind === "candidate";
-  if (wasPaused || state.diskStalls || awaitsOwnVote) {
+  if (wasPaused || state.diskStalls || awaitsOwnVote || isElectionSyncing(state)) {
     resetElectionTimer(state);
     return;
   }
@@ -175,9 +176,9 @@ export function electionResult({ role, members }: LogState): VoteResult {
 
 // ── voting ──
 
-/** This agent hears no leader and has not pledged its vote. */
+/** This agent hears no leader, expects none, and has not pledged its vote. */
 export function isWithoutLeader(state: LogState): boolean {
-  return !state.hearsLeader && !isPledged(state);
+  return !state.hearsLeader && !isPledged(state) && !isElectionSyncing(state);
 }
 
 /**

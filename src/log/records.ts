@@ -204,6 +204,7 @@ export function updateNeededFrom(state: LogState): void {
 
 /** Writes a new term, perhaps with a vote. */
 export function persistTerm(state: LogState, term: Term, votedFor: AgentId | undefined): RecordNumber {
+  state.electionSeenAt = state.now.monotonic;
   return persist(state, { kind: "hardState", ...hardStateOf(state, term, votedFor) });
 }
 

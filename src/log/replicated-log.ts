@@ -69,6 +69,7 @@ import {
   stopDeferring,
 } from "./replication.ts";
 import { anchorNow, baseMayBeDurable, snapshotArrived, snapshotTaken } from "./snapshots.ts";
+import { noteSync } from "./slow-disk.ts";
 import { LogState, type LeaderState } from "./state.ts";
 import { transferLeadership } from "./transfer.ts";
 import {
@@ -324,6 +325,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
 
   durable(through: RecordNumber, now: Now, out: Outbox<LogProtocol>): void {
     const state = this.#state.begin(now, out);
+    noteSync(state);
     state.pending.durable((through - state.recordsBefore) as RecordNumber);
     baseMayBeDurable(state);
     state.recordsDurable(state.pending.durableRecord);

@@ -274,6 +274,10 @@ export class LogState extends MemberState<LogProtocol> {
   attempts = 0;
   /** In how many terms this agent has voted since it last knew a leader. */
   votesWithoutLeader = 0;
+  /** When this agent last entered a term or voted. */
+  electionSeenAt: number = -Infinity;
+  /** How long the oldest record waited for each of the last two syncs. */
+  readonly syncWaits = { last: 0, before: 0 };
   /** There is no leader, and another candidate may be unable to win. So this agent may have to campaign (R45). */
   isNeededAsLeader = false;
   /** When it last transferred leadership to a preferred voter, and how many transfers in a row soon came back to it. */

@@ -6,6 +6,7 @@ import { isJoint, present, type AgentId, type Micros, type Refusal } from "../co
 import { priorityDefault } from "./options.ts";
 import type { Progress } from "./progress.ts";
 import { notLeader } from "./reads.ts";
+import { timeForSyncs } from "./slow-disk.ts";
 import type { LeaderState, LogState } from "./state.ts";
 
 /** Transfers leadership to that voter, or to the best one. No effect if that is the leader itself. */
@@ -19,7 +20,7 @@ export function transferLeadership(state: LogState, to: AgentId | undefined): { 
   if (target === undefined || !maySucceed(state, role, target)) {
     return { kind: "notReady", agents: to === undefined ? [...state.otherVoters] : [to] };
   }
-  const endsAt = (state.now.monotonic + state.electionTimeoutMax) as Micros;
+  const endsAt = (state.now.monotonic + state.electionTimeoutMax + timeForSyncs(state)) as Micros;
   role.transfer = { to: target.id, endsAt, last: state.log.last };
   sendCampaignNow(state, role, target);
   return { kind: "accepted" };

@@ -53,7 +53,8 @@ test("pitfall 28: R100: an election ends although it takes longer than the timeo
       [0, 400, 400],
       [0, 0, 400],
     ]) {
-      const cluster = new TestCluster({ seed }).start();
+      // With a fast disk, agent 2 is the only candidate. It can't know how long the other vote takes.
+      const cluster = new TestCluster({ seed, priorities: syncMs[1] === 0 ? [1, 1, 0] : [1, 1, 1] }).start();
       cluster.crash(cluster.agent(1));
       runSlowly(cluster, syncMs, 15_000);
       expect(texts(cluster.agent(2).committed).length, `seed ${seed}`).toBeGreaterThan(30);
@@ -62,11 +63,39 @@ test("pitfall 28: R100: an election ends although it takes longer than the timeo
 });
 
 test("pitfall 28: R100: after a long election, followers have their usual timeout again", () => {
-  const cluster = new TestCluster({ voters: 5 }).start();
+  const cluster = new TestCluster({ voters: 5, priorities: [1, 1, 1, 0, 0] }).start();
   cluster.crash(cluster.agent(1));
-  runSlowly(cluster, [0, 400, 400, 400, 400], 15_000);
+  runSlowly(cluster, [0, 0, 0, 600, 600], 30_000);
   runSlowly(cluster, [0, 0, 0, 0, 0], 100);
   cluster.isolate(cluster.leader!);
   cluster.run(400);
   expect(cluster.leader).toBeDefined();
+});
+
+test("pitfall 28: R101: a transfer takes one term on slow disks", () => {
+  for (const seed of seedsTo(8)) {
+    for (const ms of [200, 400, 900]) {
+      const cluster = new TestCluster({ seed }).start();
+      runSlowly(cluster, [ms, ms, ms], 3000);
+      cluster.transfer(cluster.agent(1), 2);
+      runSlowly(cluster, [ms, ms, ms], 6 * ms);
+      const { role, term } = cluster.agent(2).core;
+      expect([role, term], `seed ${seed}, ${ms} ms`).toEqual(["leader", 2]);
+    }
+  }
+});
+
+test("pitfall 28: R101: one slow sync does not prolong a transfer", () => {
+  const cluster = new TestCluster().start();
+  const leader = cluster.agent(1);
+  leader.diskHangs = true;
+  cluster.propose(leader, "x");
+  cluster.run(250);
+  cluster.sync(leader, leader.records.length);
+  leader.diskHangs = false;
+  cluster.agent(2).diskHangs = true;
+  cluster.propose(leader, "y");
+  expect(cluster.transfer(leader, 2)).toEqual({ kind: "accepted" });
+  cluster.run(400);
+  expect(cluster.transfer(leader, 3)).toEqual({ kind: "accepted" });
 });

@@ -317,4 +317,13 @@ export const electionBugs = [
     test: slowDisks,
     title: "pitfall 28: R100: after a long election, followers have their usual timeout again",
   },
+  {
+    pitfall: 28,
+    bug: "a transfer gets no time for slow syncs",
+    file: "src/log/slow-disk.ts",
+    text: "? 3 * wait : 0",
+    becomes: "? 0 : 0",
+    test: slowDisks,
+    title: "pitfall 28: R101: a transfer takes one term on slow disks",
+  },
 ];
