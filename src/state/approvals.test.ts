@@ -327,3 +327,40 @@ it("S29: version 1 lets a client approve its own request, and has no rules", () 
   expect(gates.state.approvals).toEqual({ args: 42, from: ["ann"], needed: 1, given: ["ann"] });
   expect(() => gates.rule()).toThrow(MalformedError);
 });
+
+describe("a new rule for a request that waits", () => {
+  const byPolicy = { name: "refund:*", says: "clean", policy: "1 of ann, bob" };
+  const both = { approvers: ["ann", "bob"], needed: 2 };
+
+  it("keeps the caller's higher number", () => {
+    const gates = new Gates();
+    gates.enter("bot", 42, both);
+    expect(gates.rule().enter("bot", 42, both)).toMatchObject({ kind: "asking", approvals: { needed: 2 } });
+  });
+
+  it("with a policy leaves the approvers, once it is removed", () => {
+    const gates = new Gates();
+    gates.enter("bot", 42, both);
+    gates.approve("ann");
+    gates.call("admin", "setRule", byPolicy);
+    gates.call("admin", "removeRule", { name: byPolicy.name });
+    expect(gates.enter("bot")).toMatchObject(askedOf("ann", "bob"));
+  });
+
+  it("S44: with a policy does not allow arguments that were refused before a correction", () => {
+    const gates = new Gates().rule();
+    gates.enter("bot", 42);
+    gates.send("ann", "refuse", { hash: "42", reason: "too much" });
+    gates.enter("bot", 7, { corrects: true });
+    gates.call("admin", "setRule", byPolicy);
+    expect(gates.enter("bot", 42, { corrects: true })).toMatchObject({ kind: "refused" });
+  });
+
+  it("changes nothing if it has the same policy", () => {
+    const gates = new Gates();
+    gates.call("admin", "setRule", byPolicy);
+    const rules = gates.ask("rules", {});
+    gates.call("admin", "setRule", byPolicy);
+    expect(gates.ask("rules", {})).toEqual(rules);
+  });
+});

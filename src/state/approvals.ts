@@ -1,7 +1,7 @@
 /** A gate's request for approval: whom it asks, and which approvals count (S22, S43 to S45). */
 import { limits, MalformedError } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
-import { isAsStrict, type Approvers, type ApprovalRule } from "./gate-rules.ts";
+import { isAsStrict, needsMore, type Approvers, type ApprovalRule } from "./gate-rules.ts";
 
 /** `isProven`: a token or certificate authenticates the name. */
 export type Person = { readonly name: string; readonly isProven: boolean };
@@ -85,7 +85,10 @@ export function earlierRefusal({ refused, corrected }: Approvals, hash: string):
 export function underRule(approvals: Approvals, rule: ApprovalRule | undefined): Approvals {
   if (rule === undefined || rule.index === approvals.rule?.index) return approvals;
   const { gates, index } = rule;
-  return { ...approvals, ...newApprovals(approvals.args, rule), rule: { gates, index } };
+  // A caller's own higher number stays. That of an earlier rule does not.
+  const own = { approvers: approvals.from, needed: approvals.needed };
+  const policy = approvals.rule === undefined && needsMore(own, rule) ? own : rule;
+  return { ...approvals, ...newApprovals(approvals.args, policy), rule: { gates, index } };
 }
 
 /** The approvals that count for a run of `caller`. Throws `MalformedError` if there can never be enough. */

@@ -1,7 +1,14 @@
 /** How gates are stored, found and shown. */
 import { limits } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
-import { type Approvals, missingApprovers, type Person, underRule } from "./approvals.ts";
+import {
+  type Approvals,
+  missingApprovers,
+  type Person,
+  underRule,
+  earlierRefusal,
+  type ApproverRefusal,
+} from "./approvals.ts";
 import type { Fields } from "./fields.ts";
 import { ruleFor } from "./gate-rules.ts";
 import type { Table, TableClock, TableContext } from "./table.ts";
@@ -93,6 +100,12 @@ export function find(table: Table, name: string, clock: TableClock): GateRow | u
   return row === undefined ? undefined : current(table, name, row, clock);
 }
 
+/** The refusal of these arguments, even if a rule with a policy hides the request. */
+export function refusalOf(table: Table, name: string, hash: string): ApproverRefusal | undefined {
+  const row = table.get<GateRow>(gateKey(name));
+  return row?.approvals && (row.approvals.refused ?? earlierRefusal(row.approvals, hash));
+}
+
 /** The row as of the present time and rules. */
 export function current(table: Table, name: string, row: GateRow, clock: TableClock): GateRow {
   if (row.phase.kind !== "open" || row.approvals === undefined) return withExpiry(row, clock);
@@ -142,7 +155,9 @@ export function askAnew(table: Table, context: TableContext): void {
     const name = key.slice(unfinishedKey("").length);
     const stored = table.get<GateRow>(gateKey(name))!;
     const row = current(table, name, stored, context);
-    if (row.approvals !== stored.approvals) ask(table, name, row, context);
+    if (stored.approvals === undefined || row.approvals === stored.approvals) continue;
+    // A rule with a policy only hides the request. Its approvers and refusals must outlast that rule.
+    ask(table, name, { approvals: { ...stored.approvals, given: [] }, ...row }, context);
   }
 }
 

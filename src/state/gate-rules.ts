@@ -1,6 +1,6 @@
 /** Rules of gates: an admin says who must approve the actions with certain names, and callers can't ask for less (S43). */
 import { limits, MalformedError } from "../core/index.ts";
-import type { Json } from "../core/json.ts";
+import { canonicalJson, type Json } from "../core/json.ts";
 import type { Fields } from "./fields.ts";
 import type { Table, TableContext } from "./table.ts";
 import { type Policy, readPolicy } from "../attestation/policy.ts";
@@ -49,15 +49,8 @@ export function setRule(table: Table, fields: Fields, { index }: TableContext): 
       ? readApprovers(fields)
       : { says: fields.name("says"), policy: readPolicy(fields.value("policy")) };
   const before = table.get<StoredRule>(ruleKey(gates));
-  // A change voids approvals, so setting the same rule again must be a no-op.
-  if (
-    before !== undefined &&
-    "needed" in before &&
-    "needed" in wanted &&
-    isAsStrict(before, wanted) &&
-    isAsStrict(wanted, before)
-  )
-    return null;
+  // A change voids approvals and unproven statements, so setting the same rule again must be a no-op.
+  if (before !== undefined && isSameRule(before, { gates, ...wanted })) return null;
   if (before === undefined) {
     const all = [...patternsIn(table), gates].toSorted();
     if (all.length > limits.gateRulesMax)
@@ -66,6 +59,13 @@ export function setRule(table: Table, fields: Fields, { index }: TableContext): 
   }
   table.set(ruleKey(gates), { gates, ...wanted, index } satisfies StoredRule);
   return null;
+}
+
+function isSameRule(one: GateRule | CertificateRule, other: GateRule | CertificateRule): boolean {
+  if ("needed" in one) return "needed" in other && isAsStrict(one, other) && isAsStrict(other, one);
+  return (
+    "policy" in other && one.says === other.says && canonicalJson(one.policy) === canonicalJson(other.policy)
+  );
 }
 
 /** Gates that have asked under the rule keep waiting for its approvers. */

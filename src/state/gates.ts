@@ -29,6 +29,7 @@ import {
   gateKey,
   type GateRow,
   type RowPhase,
+  refusalOf,
   stateOf,
   store,
   storeQuietly,
@@ -271,13 +272,14 @@ function startCertified(
   table: Table,
   fields: Fields,
   context: TableContext,
-  { name, hash, claim, ttlMs, row }: Omit<Attempt, "rule" | "named">,
+  { name, hash, claim, ttlMs }: Omit<Attempt, "rule" | "named">,
   { says, policy, index }: Extract<StoredRule, CertificateRule>,
 ): Json {
   const args = fields.value("args");
   if (fields.value("approvers") !== undefined)
     throw new MalformedError("a rule decides on this gate by statements, so it can't have approvers");
-  if (row?.approvals?.refused !== undefined) return refusedAnswer(fields, row.approvals.refused);
+  const refused = refusalOf(table, name, hash);
+  if (refused !== undefined) return refusedAnswer(fields, refused);
   if (args === undefined) return showArguments(fields);
   const { verdict, certified } = certify(table, context, { args, says, policy }, nameOf(context), index);
   const { from, needed, because } = verdict;
