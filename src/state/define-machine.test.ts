@@ -1,7 +1,8 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { hex, recut, restore, StateLog } from "../../test/support/state-log.ts";
 import { type ApplyContext, limits, MalformedError } from "../core/index.ts";
+import { NotPlainError } from "../core/json.ts";
 import { decodeAnswer } from "./answers.ts";
 import { decodeResult } from "./calls.ts";
 import { defineMachine, encodeCall, machineFrom } from "./define-machine.ts";
@@ -428,4 +429,14 @@ describe("arguments", () => {
     );
     expect(() => encodeCall(bank, "put", { id: "a", cents: Number.NaN })).toThrow("not finite");
   });
+});
+
+it("handles the failure of a promise that a command returns", () => {
+  const promise = Promise.reject(new Error("declined"));
+  const handle = vi.spyOn(promise, "catch");
+  const commands = { pay: () => promise as never };
+  const machine = machineFrom(defineMachine({ version: 1, initial: () => 0, commands, queries: {} }));
+  const context = { index: 1, time: 1, proposer: "ann", random: () => 0 };
+  expect(() => machine.apply({ name: "pay", argument: null }, context)).toThrow(NotPlainError);
+  expect(handle).toHaveBeenCalledOnce();
 });

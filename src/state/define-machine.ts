@@ -270,5 +270,7 @@ function initialState(definition: Machine): Json {
 }
 
 function plainResult(result: unknown): Json | undefined {
+  // We reject a promise as not plain. If it rejects as well, that would end every member, also after each restart.
+  if (result instanceof Promise) result.catch(() => {});
   return result === undefined ? undefined : plainJson(result);
 }

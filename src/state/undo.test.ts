@@ -252,3 +252,26 @@ describe("a read-only view", () => {
     ).toThrow("no such key");
   });
 });
+
+it("S7: undoes a write through an object that the command has made", () => {
+  const data = undone((view) => {
+    const own: Partial<Data> = {};
+    view["last"] = own;
+    (view["last"] as Data).inner = view.inner;
+    own.inner!.deep.x = 50;
+  });
+  expect(data).toEqual(fresh());
+});
+
+it.each([
+  ["constructor", "entries"],
+  ["constructor", "count"],
+  ["toString", "count"],
+])("S7: the keys %s and %s can't change JavaScript's own objects", (key, field) => {
+  const shared = fresh()[key] as Data;
+  const before = shared[field];
+  const write: Change = (data) => void (((data[key] ??= {}) as Data)[field] = 1);
+  expect(() => done(write)).toThrow(NotPlainError);
+  undone(write);
+  expect(shared[field]).toBe(before);
+});

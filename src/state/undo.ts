@@ -5,6 +5,7 @@
  */
 import { assert, limits } from "../core/index.ts";
 import { NotPlainError, plainJson, setOwn } from "../core/json.ts";
+import { InheritedFunctions } from "./inherited.ts";
 
 interface UndoEntry {
   readonly target: object;
@@ -48,6 +49,7 @@ class UndoRecorder implements ProxyHandler<object> {
   readonly #views = new Map<object, object>();
   readonly #dataOf = new WeakMap<object, object>();
   readonly #depths = new Map<object, number>();
+  #inherited: InheritedFunctions | undefined;
   #ended = false;
 
   constructor(mode: "read" | "write") {
@@ -67,6 +69,10 @@ class UndoRecorder implements ProxyHandler<object> {
 
   /** Copies everything that was stored into plain data. Throws {@link NotPlainError} if that is impossible. */
   commit(): void {
+    if (this.#inherited?.restore() === true)
+      throw new NotPlainError(
+        'A key like "constructor" led out of the state: check keys with Object.hasOwn.',
+      );
     const settled = new Map<object, Set<string>>();
     for (const { target, key, before } of this.#undoLog) {
       if (Array.isArray(target)) checkHoles(target as unknown[], key, before);
@@ -84,11 +90,12 @@ class UndoRecorder implements ProxyHandler<object> {
       assert(depth !== undefined, "what was written was viewed");
       if (depth >= limits.jsonDepthMax)
         throw new NotPlainError(`The state is nested more than ${limits.jsonDepthMax} deep.`);
-      setOwn(target, key, plainJson(value, limits.jsonDepthMax - depth - 1));
+      setOwn(target, key, plainJson(this.#unwrapped(value), limits.jsonDepthMax - depth - 1));
     }
   }
 
   rollBack(): void {
+    this.#inherited?.restore();
     for (let last = this.#undoLog.length - 1; last >= 0; last--) {
       const { target, key, existed, before } = this.#undoLog[last]!;
       // A write to a frozen object has failed, and so would its reversal. That must not end the rollback.
@@ -101,10 +108,13 @@ class UndoRecorder implements ProxyHandler<object> {
   /** Disables views that the function kept: later changes would not be replicated. */
   end(): void {
     this.#ended = true;
+    if (this.#mode === "read") this.#inherited?.restore();
   }
 
   get(target: object, key: PropertyKey): unknown {
     const value = (target as Record<PropertyKey, unknown>)[key];
+    if (typeof value === "function" && !Array.isArray(target))
+      (this.#inherited ??= new InheritedFunctions()).watch(value);
     if (typeof value !== "object" || value === null || this.#dataOf.has(value)) return value;
     // A key from a client may be `__proto__`: writes through it would change every object of the process.
     if (!Object.hasOwn(target, key)) return key === "__proto__" ? undefined : value;
@@ -120,7 +130,8 @@ class UndoRecorder implements ProxyHandler<object> {
     const name = this.#checkWrite(target, key);
     if (Array.isArray(target) && name === "length") this.#logShortening(target as unknown[], value);
     this.#logUndo(target, name);
-    setOwn(target, name, this.#unwrapped(value));
+    // A view stays a view until the commit: the command may hold `target` itself, and would write past our log.
+    setOwn(target, name, value);
     return true;
   }
 
