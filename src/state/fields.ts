@@ -39,7 +39,7 @@ export class Fields {
     return text;
   }
 
-  /** The released name of `integer`. */
+  /** The former name of `integer`. */
   whole(field: string, min: number, max: number): number {
     return this.integer(field, min, max);
   }

@@ -91,8 +91,7 @@ export class ReplicatedState {
   /** What each client may do, as of the last applied entry. */
   readonly access: Access;
   /**
-   * A kind of state that this program lacks, although the agent that logged a command for it had it: otherwise that agent would have logged
-   * the command without effect (D56). A snapshot would drop the command for good.
+   * A kind of state that this program lacks, but the log has a command for it (D56). A snapshot of ours would lose that command.
    */
   lackedKind: string | undefined;
   /** Only a group that was moved (S32) gets beyond this index. Its unused machines have no record of that move. */
@@ -105,7 +104,7 @@ export class ReplicatedState {
   #sessions = new Sessions();
   #requestIds = new RequestIds();
   #skipped = new SkippedEntries();
-  /** Apart, because there may be many: they must not make us forget a repeat. */
+  /** Separate from `#skipped`: many declined commands would push the repeats out of it. */
   #declined = new SkippedEntries();
   readonly #cursor = new EnvelopeCursor();
   readonly #context = new EntryContext();
@@ -306,7 +305,7 @@ export class ReplicatedState {
    */
   copyMachinesFrom(later: ReplicatedState, names: readonly string[]): void {
     const { number, kinds } = later.rules.inForce;
-    // A stand-in can't migrate its data, so it keeps its version.
+    // The placeholder for a user's machine can't migrate its data, so it keeps its version.
     const versions = [...(kinds ?? [])].map(
       ([name, version]) =>
         [name, Math.min(version, this.#machines.named(name)?.machine.version ?? version)] as const,
