@@ -60,7 +60,7 @@ export interface StateMachine<Command, Answer, Question, Reply> {
   /** The newest version of its rules. Raise it when `apply` changes; the log says when the new one takes effect (`core/rules.ts`). */
   readonly version: number;
   /**
-   * The default version under the common rules with this `number`, used until the log names one; 0: this kind did not exist
+   * The default version under the common rules with this `number`, used until the log names one; `noVersion`: this kind did not exist
    * yet. `versionAt(1)` is the oldest version that the machine can follow. Absent: it knows only `version`.
    */
   versionAt?(number: number): number;

@@ -13,6 +13,9 @@ import { limits } from "./limits.ts";
  */
 export const rulesNumberMax = 2;
 
+/** The version of a kind of state that a group does not have yet. Not 0, which a user's machine may have. */
+export const noVersion = -1;
+
 export interface Rules {
   /** The version of everything that the kinds of state have in common, and of the kinds that come with the package. */
   readonly number: number;
@@ -37,7 +40,7 @@ export interface KnownRules {
 /** A kind of state that an agent was started with. */
 export interface KindOfState {
   readonly name: string;
-  /** The version that the group follows; 0: the group does not have this kind yet. */
+  /** The version that the group follows, or `noVersion`. */
   readonly version: number;
   /** Lower than `version` if our snapshot was migrated without new rules. Members without such a snapshot still need them. */
   readonly versionByRules?: number;

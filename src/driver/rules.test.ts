@@ -7,7 +7,7 @@ import { encodeCommand } from "../core/entry.ts";
 import type { AgentId, Micros } from "../core/ids.ts";
 import { membersOf } from "../core/members.ts";
 import { ByteReader } from "../core/bytes.ts";
-import { readRules, type KindOfState, type KnownRules, type Rules } from "../core/rules.ts";
+import { noVersion, readRules, type KindOfState, type KnownRules, type Rules } from "../core/rules.ts";
 import type { WireVersion } from "../core/wire-version.ts";
 import type { RulesMessage } from "./rules-messages.ts";
 import { GroupRules } from "./rules.ts";
@@ -88,7 +88,7 @@ class Member {
       kinds: new Map(Object.entries(kinds).map(([name, newest]) => [name, { oldest: 1, newest }])),
     };
     const versionOf = (name: string): number =>
-      this.inForce.kinds === undefined ? 1 : (this.inForce.kinds.get(name) ?? 0);
+      this.inForce.kinds === undefined ? 1 : (this.inForce.kinds.get(name) ?? noVersion);
     const all = (): KindOfState[] =>
       Object.keys(kinds).map((name) => ({
         name,

@@ -11,6 +11,7 @@ import { microsFromMs, never, type AgentId, type Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { allMembers } from "../core/members.ts";
 import {
+  noVersion,
   encodeKnownRules,
   knowsRules,
   newestForAll,
@@ -130,7 +131,7 @@ export class GroupRules {
     const kind = this.#host.rules.all.find((each) => each.name === name);
     if (kind !== undefined && this.#isAvailable(kind)) return undefined;
     const { missing, waitsFor = this.#oldLeader() } = this.#news ?? {};
-    const without = missing?.get(name) ?? (kind?.version === 0 ? waitsFor : undefined);
+    const without = missing?.get(name) ?? (kind?.version === noVersion ? waitsFor : undefined);
     const isUnknown = kind !== undefined && (missing === undefined || this.#waitsForSwitch(kind));
     if (without === undefined && !isUnknown) return undefined;
     return { kind: "notReady", agents: (without ?? []).slice(0, limits.votersMax) };
@@ -145,7 +146,7 @@ export class GroupRules {
   }
 
   #isBeforeSwitch({ name, version, isUsed }: KindOfState): boolean {
-    return !isUsed && version < (this.#own.kinds.get(name)?.newest ?? 0);
+    return !isUsed && version < (this.#own.kinds.get(name)?.newest ?? noVersion);
   }
 
   /** A leader of the first release sends no news, so a command that waited for them would hold up its session. */
@@ -158,7 +159,7 @@ export class GroupRules {
   /** Under the first rules, every kind that an agent was started with exists, as in the first release. */
   #isAvailable({ name, version, isStandard, isUsed }: KindOfState): boolean {
     const isAssumed = isStandard && this.#news?.missing.has(name) !== true;
-    return version > 0 && (isAssumed || isUsed || this.#host.rules.inForce.number === 1);
+    return version !== noVersion && (isAssumed || isUsed || this.#host.rules.inForce.number === 1);
   }
 
   #updateIsOpen(): void {
@@ -167,7 +168,7 @@ export class GroupRules {
     this.isOpen =
       haveAllTheSame &&
       !this.#mustNameKinds &&
-      all.every((kind) => kind.version > 0 && !this.#isBeforeSwitch(kind));
+      all.every((kind) => kind.version !== noVersion && !this.#isBeforeSwitch(kind));
   }
 
   get #mustNameKinds(): boolean {
@@ -280,7 +281,9 @@ export class GroupRules {
     const { inForce, all } = this.#host.rules;
     return (
       number > inForce.number ||
-      all.some(({ name, version, versionByRules = version }) => (kinds?.get(name) ?? 0) > versionByRules)
+      all.some(
+        ({ name, version, versionByRules = version }) => (kinds?.get(name) ?? noVersion) > versionByRules,
+      )
     );
   }
 

@@ -18,6 +18,7 @@ import {
   thrownMessage,
   type VersionRange,
 } from "../core/index.ts";
+import { noVersion } from "../core/rules.ts";
 import { notDone } from "../core/errors.ts";
 import { EnvelopeCursor } from "./envelope.ts";
 import { accessMachine } from "./grants.ts";
@@ -64,7 +65,7 @@ export class Machines implements RulesView {
         const machine = machines[name]!;
         const isStandard = standardKinds.has(name);
         const initialSnapshot = [...machine.snapshot()];
-        return { name, nameBytes, machine, initialSnapshot, isStandard, version: 0, isUsed: false };
+        return { name, nameBytes, machine, initialSnapshot, isStandard, version: noVersion, isUsed: false };
       });
     const kinds = new Map(this.all.map(({ name, machine }) => [name, rangeOf(machine)]));
     this.known = { number: rulesNumberMax, kinds };
@@ -90,9 +91,9 @@ export class Machines implements RulesView {
     if (this.#rules.number === 1) for (const byName of this.#present) byName.isUsed = true;
     const kinds = new Map(rules.kinds);
     const used = new Map(this.included.map(({ name, version }) => [name, version]));
-    // Rules are in the digest, so they get only logged versions: another member may have applied this entry with an older program.
+    // Use versions from the log, not from our program: the rules are in the digest, and another member may run an older one.
     for (const name of used.keys())
-      kinds.set(name, Math.max(kinds.get(name) ?? 0, this.#rules.kinds?.get(name) ?? 0, 1));
+      kinds.set(name, Math.max(kinds.get(name) ?? 0, this.#rules.kinds?.get(name) ?? 0));
     this.#use({ number: rules.number, kinds }, used);
   }
 
@@ -106,12 +107,12 @@ export class Machines implements RulesView {
     this.#rules = rules;
     for (const named of this.all) {
       // A program without `earlier` migrates without new rules. Going back from its version would migrate the state twice.
-      const reached = Math.min(used?.get(named.name) ?? 0, named.machine.version);
+      const reached = Math.min(used?.get(named.name) ?? noVersion, named.machine.version);
       named.versionByRules = versionUnder(rules, named);
       named.version = Math.max(named.versionByRules, reached);
-      if (named.version > 0) switchVersion(named);
+      if (named.version !== noVersion) switchVersion(named);
     }
-    this.#present = this.all.filter(({ version }) => version > 0);
+    this.#present = this.all.filter(({ version }) => version !== noVersion);
   }
 
   clockWasSet(time: number): void {
@@ -181,7 +182,8 @@ function switchVersion({ name, machine, version }: NamedMachine): void {
 }
 
 export function rangeOf(machine: AnyStateMachine): VersionRange {
-  return { oldest: machine.versionAt?.(1) ?? machine.version, newest: machine.version };
+  const first = machine.versionAt?.(1) ?? machine.version;
+  return { oldest: first === noVersion ? 1 : first, newest: machine.version };
 }
 
 /**
@@ -189,5 +191,7 @@ export function rangeOf(machine: AnyStateMachine): VersionRange {
  */
 function versionUnder({ number, kinds }: Rules, { name, machine }: NamedMachine): number {
   const version = kinds === undefined ? (machine.versionAt?.(number) ?? machine.version) : kinds.get(name);
-  return version === undefined || version === 0 ? 0 : Math.max(version, rangeOf(machine).oldest);
+  return version === undefined || version === noVersion
+    ? noVersion
+    : Math.max(version, rangeOf(machine).oldest);
 }

@@ -6,6 +6,7 @@
 import { describe, expect, it } from "vitest";
 import { hex, StateLog, type StateOptions } from "../../test/support/state-log.ts";
 import { type AnyStateMachine, ByteWriter, type Rules, writeRules } from "../core/index.ts";
+import { noVersion } from "../core/rules.ts";
 import { decodeAnswer } from "./answers.ts";
 import { callBytes, decodeResult } from "./calls.ts";
 import { type Machine, machineFrom } from "./define-machine.ts";
@@ -127,9 +128,9 @@ describe("a command", () => {
     expect(hex(having.state.digest())).toBe(hex(without.state.digest()));
     expect(having.state.rules.all.map(({ name, version }) => [name, version])).toEqual([
       ["", 1],
-      ["@access", 0],
-      ["counter", 0],
-      ["table", 0],
+      ["@access", noVersion],
+      ["counter", noVersion],
+      ["table", noVersion],
     ]);
   });
 });

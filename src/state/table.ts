@@ -13,6 +13,7 @@ import {
   type RestoredState,
   type Steps,
 } from "../core/index.ts";
+import { noVersion } from "../core/rules.ts";
 import { callCodec, type CallMachine, functionNamed, type MachineCall, resultCodec } from "./calls.ts";
 import type { ChangeHistory } from "./change-history.ts";
 import { Fields } from "./fields.ts";
@@ -219,7 +220,7 @@ export class Table {
     this.history.push("written", this.index, recordOf(topic, news));
   }
 
-  /** The released name of `notify`. */
+  /** The former name of `notify`. */
   tell(topic: string, news: object): void {
     this.notify(topic, news);
   }
@@ -254,7 +255,8 @@ export class TableMachine implements CallMachine {
   }
 
   versionAt(number: number): number {
-    return this.parts.since?.filter((since) => since <= number).length ?? this.version;
+    const count = this.parts.since?.filter((since) => since <= number).length;
+    return count === 0 ? noVersion : (count ?? this.version);
   }
 
   follow(version: number): void {

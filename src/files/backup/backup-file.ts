@@ -1,7 +1,7 @@
 /** Reads backups. Nothing is created from a backup before every byte of it was checked. */
 import { existsSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
-import { rulesNumberMax } from "../../core/rules.ts";
+import { noVersion, rulesNumberMax } from "../../core/rules.ts";
 import { emptyBytes } from "../../core/bytes.ts";
 import { MalformedError, notDone, type QuorateError } from "../../core/errors.ts";
 import type { FiledSnapshot } from "../../journal/snapshot-format.ts";
@@ -112,7 +112,7 @@ export async function stateIn(
   // Under the first rules every machine that exists is in the snapshot, used or not. So we must not add one by a guess.
   const fitting = Object.entries(known).filter(
     ([name, machine]) =>
-      isExact || names.includes(name) || found.rules.number > 1 || machine.versionAt?.(1) === 0,
+      isExact || names.includes(name) || found.rules.number > 1 || machine.versionAt?.(1) === noVersion,
   );
   const standIns = standInsFor(found, known);
   const state = new ReplicatedState({ ...Object.fromEntries(fitting), ...standIns }, rulesNumberMax, needs);
@@ -126,7 +126,7 @@ function standInsFor({ machines, rules, custom = [] }: StateReport, known: Machi
   const isLacked = ({ name, version }: StateReport["machines"][number]): boolean =>
     !Object.hasOwn(known, name) ||
     known[name]!.version < version ||
-    known[name]!.versionAt?.(rules.number) === 0 ||
+    known[name]!.versionAt?.(rules.number) === noVersion ||
     (custom.includes(name) && stockKindOf(known[name]!) !== undefined);
   const lacked = [...unused, ...machines].filter(
     (machine) => machine.name !== "" && machine.name !== accessMachine && isLacked(machine),

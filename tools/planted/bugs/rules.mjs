@@ -8,7 +8,7 @@ export const rulesBugs = [
     pitfall: 72,
     bug: "a command is applied by the newest rules that a program knows",
     file: "src/state/machines.ts",
-    text: "if (named.version > 0) switchVersion(named);",
+    text: "if (named.version !== noVersion) switchVersion(named);",
     becomes: "",
     unseen,
     test: "src/state/rules.test.ts",
