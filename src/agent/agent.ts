@@ -130,7 +130,8 @@ export class AgentRuntime {
     this.#options = options;
     this.#checked = checked;
     this.#peers = new Peers(checked, () => this.leaderless());
-    this.#reconfiguration = new Reconfiguration(checked.asker, this.#peers, checked.logger);
+    const memory = new GroupMemory(checked.folder.path);
+    this.#reconfiguration = new Reconfiguration(checked, this.#peers, memory.repairs);
     this.clientGuard = new ClientGuard({
       hubs: () => this.hubs,
       isAgent: (name) => name === this.id || this.#peers.network.addressOf(name as AgentId) !== undefined,
@@ -138,7 +139,7 @@ export class AgentRuntime {
     });
     // Before the journal is opened, because bad gossip settings throw.
     this.#gossip = this.#makeGossip();
-    this.#hosting = this.#makeHosting();
+    this.#hosting = this.#makeHosting(memory);
     this.#server = this.#makeServer();
     checked.asker.credentials?.onRenewed(() => {
       this.#peers.network.cutOffAll("this agent has new keys");
@@ -370,7 +371,7 @@ export class AgentRuntime {
 
   // ── the parts ──
 
-  #makeHosting(): Hosting {
+  #makeHosting(memory: GroupMemory): Hosting {
     const { id, folder, scheduler, logger, asker } = this.#checked;
     const options = this.#options;
     const identity = { cluster: folder.identity.cluster, signer: folder };
@@ -401,7 +402,7 @@ export class AgentRuntime {
       // A group in a database takes no further members.
       ...(options.storage && { askForKeys: async () => new Map() }),
       accessChanged: (hub) => this.clientGuard.review(hub),
-      memory: new GroupMemory(folder.path),
+      memory,
       lied: (group, found) => keepEvidence(folder.path, group, found),
       onFatal: (error) => {
         logger.error(`agent ${id} stops: ${describeError(error)}`);

@@ -124,7 +124,7 @@ export class Hosting {
       this.#bringUp(group, hub, undefined, warm);
       this.#mayComeBack(group, hub);
     } catch (error) {
-      if (!this.#isRepaired(group, hub, error)) {
+      if (!this.#startRepair(group, hub, error)) {
         this.#network.unregister?.(group.name);
         throw error;
       }
@@ -215,7 +215,7 @@ export class Hosting {
   }
 
   /** True: the others are repairing this member. Until then the group is hosted here and silent. */
-  #isRepaired(group: CheckedGroup, hub: GroupHub, error: unknown): boolean {
+  #startRepair(group: CheckedGroup, hub: GroupHub, error: unknown): boolean {
     // Members of PBFT groups never change, so this one can't be removed and added again.
     if (group.mechanism === "pbft") return false;
     // The rest of this journal may be the only copy of what was decided.
@@ -233,10 +233,13 @@ export class Hosting {
     return true;
   }
 
-  /** Resumes the repair of a founder that was emptied, and then stopped before it was added again. */
+  /** Resumes the repair of a member that was emptied, and then stopped before it was added again. */
   #mayComeBack(group: CheckedGroup, hub: GroupHub): void {
     const isFounder = group.members.voters.length > 0;
-    if (isFounder && hub.status()?.members.length === 0) this.#options.repair?.(group.name, undefined);
+    const repairs = this.#options.memory?.repairs;
+    if (hub.status()?.members.length !== 0) repairs?.note(group.name, undefined);
+    else if (isFounder || repairs?.partIn(group.name) !== undefined)
+      this.#options.repair?.(group.name, undefined);
   }
 
   #bringUp(group: CheckedGroup, hub: GroupHub, removedAt: LogEnd | undefined, warm?: WarmState): void {
@@ -264,7 +267,7 @@ export class Hosting {
         namesKinds: hasStandbys,
         anew: removedAt !== undefined,
         snapshotLogBytes: group.snapshotLogBytes,
-        // A sole founder need not wait for others, and a shorter log is quicker to replay.
+        // Members take snapshots at different times. A sole founder needs no such delay, and a shorter log is quicker to replay.
         snapshotPatience: () => (group.members.voters.length === 1 ? 1 : 1 + Math.random() / 2),
       },
     );

@@ -2,8 +2,10 @@
 import { ClientPool } from "../client/client-pool.ts";
 import { orderAt } from "../client/order-at.ts";
 import type { Address, GroupName } from "../core/ids.ts";
+import type { RepairsFile } from "../files/repairs-file.ts";
 import type { LogEnd } from "../log/messages.ts";
 import { askForKeys, type Asker } from "../net/identify-peer.ts";
+import { formatAddress, type HostPort } from "../platform/address.ts";
 import type { Logger } from "../platform/logger.ts";
 import type { MemberServices } from "./hosting-options.ts";
 import type { Peers } from "./peers.ts";
@@ -12,15 +14,25 @@ import { Repair } from "./repair.ts";
 /** Connect timeout for forwarding an order to the leader. */
 const forwardMsMax = 1000;
 
+interface ReconfigurationOptions {
+  readonly asker: Asker;
+  readonly logger: Logger;
+  readonly join: readonly HostPort[];
+}
+
 export class Reconfiguration {
   readonly #asker: Asker;
   readonly #peers: Peers;
   readonly #logger: Logger;
+  readonly #seeds: readonly string[];
+  readonly #file: RepairsFile;
   readonly #repairs = new Set<Repair>();
   /** Where others reach this agent. Empty before `start`. */
   #address = "";
 
-  constructor(asker: Asker, peers: Peers, logger: Logger) {
+  constructor({ asker, logger, join }: ReconfigurationOptions, peers: Peers, file: RepairsFile) {
+    this.#seeds = join.map((at) => formatAddress(at));
+    this.#file = file;
     this.#asker = asker;
     this.#peers = peers;
     this.#logger = logger;
@@ -62,13 +74,16 @@ export class Reconfiguration {
 
   /** See `MemberServices.repair`. */
   repair(group: GroupName, out: ((removedAt: LogEnd) => void) | undefined): boolean {
-    const peers = this.#peers.network.peers.map(({ address }) => address);
-    if (peers.length === 0) return false;
+    // A sole founder has the addresses of later members only in its journal. Seeds are of no use to a group of one.
+    const seeds = this.#peers.keys.memberCountOf(group) > 1 ? this.#seeds : [];
+    const peers = (): string[] => [...this.#peers.network.peers.map(({ address }) => address), ...seeds];
+    if (peers().length === 0) return false;
     const repair = new Repair({
       ...this.#asker,
       address: () => this.#address,
       group,
       peers,
+      file: this.#file,
       logger: this.#logger,
       ...(out !== undefined && { out }),
       done: () => this.#repairs.delete(repair),

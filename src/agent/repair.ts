@@ -1,10 +1,11 @@
 /**
  * A member with a damaged journal or snapshot has forgotten some of its promises, so it must neither vote nor acknowledge. The
  * others remove it from the group, which voids those promises once it is committed. Then it starts empty, rejoins as a learner,
- * and votes again when it has caught up.
+ * and gets its former part back when it has caught up.
  */
 import type { Address, GroupName, LogIndex, Term } from "../core/ids.ts";
-import type { MemberChange, MemberStep } from "../core/members.ts";
+import type { MemberChange } from "../core/members.ts";
+import type { Part, RepairsFile } from "../files/repairs-file.ts";
 import type { LogEnd } from "../log/messages.ts";
 import { BackOff } from "../platform/back-off.ts";
 import { ClientPool } from "../client/client-pool.ts";
@@ -18,16 +19,23 @@ export interface RepairOptions extends Asker {
   readonly address: () => string;
   readonly group: GroupName;
   /** Where the others listen. At least one. */
-  readonly peers: readonly string[];
+  readonly peers: () => readonly string[];
+  readonly file: RepairsFile;
   readonly logger: Logger;
   /**
    * Called once the removal is committed, with the end of a log that holds it. The member may then start empty. Absent if it
    * already has.
    */
   readonly out?: (removedAt: LogEnd) => void;
-  /** Called once the member votes again. */
+  /** Called once the member has its part again. */
   readonly done: () => void;
 }
+
+const repairedAs: Readonly<Record<Part, string>> = {
+  voter: "votes again",
+  learner: "is a learner again",
+  removed: "was no member, and stays out until `quorate members add`",
+};
 
 export class Repair {
   readonly #options: RepairOptions;
@@ -42,7 +50,7 @@ export class Repair {
   constructor(options: RepairOptions) {
     this.#options = options;
     const { peers, cluster, credentials, self, group } = options;
-    this.#pool = new ClientPool({ agents: peers, cluster, credentials, name: self });
+    this.#pool = new ClientPool({ agents: peers(), others: peers, cluster, credentials, name: self });
     this.#gateway = this.#pool.gateway(group);
   }
 
@@ -50,10 +58,12 @@ export class Repair {
     const { out } = this.#options;
     if (out === undefined) this.#comeBack();
     else
-      this.#become("removed", ({ term, last }) => {
-        out({ term: term as Term, index: last as LogIndex });
-        this.#comeBack();
-      });
+      this.#notePart(() =>
+        this.#become("removed", ({ term, last }) => {
+          out({ term: term as Term, index: last as LogIndex });
+          this.#comeBack();
+        }),
+      );
   }
 
   /** Idempotent. */
@@ -65,16 +75,42 @@ export class Repair {
     this.#pool.close();
   }
 
+  /** Asks the leader for our part, because our own log is unreadable and that of a follower may be old. */
+  #notePart(then: () => void): void {
+    const { self, group, file } = this.#options;
+    this.#cancel = this.#gateway.refreshStatus((result) => {
+      if (this.#closed) return;
+      if (result.kind !== "status" || result.status.role !== "leader") {
+        this.#retry = setTimeout(() => this.#notePart(then), this.#backOff.next());
+        return;
+      }
+      const { members, next = members, learners } = result.status;
+      const part = next.includes(self) ? "voter" : learners.includes(self) ? "learner" : undefined;
+      // An interrupted repair may have removed us already.
+      file.note(group, part ?? file.partIn(group) ?? "removed");
+      then();
+    });
+  }
+
   #comeBack(): void {
-    this.#become("voter", () => {
-      this.#options.logger.info(`${this.#options.group}: repaired; this agent votes again`);
+    const { group, file, logger, done } = this.#options;
+    // The first release recorded no part.
+    const part = file.partIn(group) ?? "voter";
+    const end = (): void => {
+      logger.info(`${group}: repaired; this agent ${repairedAs[part]}`);
       this.close();
-      this.#options.done();
+      done();
+    };
+    // Keep the record: a founder with an empty log would ask to vote at its next start.
+    if (part === "removed") return end();
+    this.#become(part, () => {
+      file.note(group, undefined);
+      end();
     });
   }
 
   /** Retries the change until the others have committed it. */
-  #become(kind: MemberStep["kind"], then: (seen: GroupStatus) => void): void {
+  #become(kind: Part, then: (seen: GroupStatus) => void): void {
     const { self, address } = this.#options;
     const change: MemberChange = {
       steps: [{ kind, id: self }],

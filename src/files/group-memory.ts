@@ -1,6 +1,7 @@
 /**
  * Stores what an agent knows of its groups but their journals lack: the last entry known to be committed, which a leader
- * must not replace after a restart; the kinds of their states; and why a group has stopped, which only an operator can resolve.
+ * must not replace after a restart; the kinds of their states; unfinished repairs;
+ * and why a group has stopped, which only an operator can resolve.
  */
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,12 +12,14 @@ import type { Remembered } from "../log/options.ts";
 import { readJsonFile, readOrEmpty } from "./cluster-file.ts";
 import { writeFileDurably } from "./durable-file.ts";
 import { KindsFile } from "./kinds-file.ts";
+import { RepairsFile } from "./repairs-file.ts";
 
 const decidedFile = "decided.json";
 const stoppedFile = "stopped.json";
 
 export class GroupMemory {
   readonly kinds: KindsFile;
+  readonly repairs: RepairsFile;
   readonly #decidedPath: string;
   readonly #stoppedPath: string;
   readonly #decided: Map<string, LogEnd>;
@@ -28,6 +31,7 @@ export class GroupMemory {
     this.#stoppedPath = join(dataFolder, stoppedFile);
     this.#decided = readOrEmpty(this.#decidedPath);
     this.kinds = new KindsFile(dataFolder);
+    this.repairs = new RepairsFile(dataFolder);
     const stopped = existsSync(this.#stoppedPath) ? readJsonFile(this.#stoppedPath, "list of groups") : {};
     this.#stopped = new Map(Object.entries(stopped as Record<string, Contradiction>));
   }

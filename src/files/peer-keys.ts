@@ -85,6 +85,11 @@ export class PeerKeys {
     );
   }
 
+  /** How many members the group was last known to have; may be 0 if its members have never changed. */
+  memberCountOf(group: GroupName): number {
+    return this.#groups.get(group)?.members.size ?? 0;
+  }
+
   /** Checks a peer's key without storing it. Returns an error if it is wrong. */
   objection(peer: AgentId, key: Uint8Array | undefined): QuorateError | undefined {
     if (this.#isConsistent(peer, key)) return undefined;

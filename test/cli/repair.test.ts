@@ -116,6 +116,55 @@ describe("a damaged journal", { timeout: 120_000 }, () => {
     await expect(newcomer.end()).resolves.toBe(0);
   });
 
+  test("gives each agent of a cluster that grew from one its former part", async () => {
+    await using place = new Workplace();
+    const port = await freePort(3);
+    const at = { a: `127.0.0.1:${port}`, b: `127.0.0.1:${port + 1}`, c: `127.0.0.1:${port + 2}` };
+    const running = new Map<string, Running>();
+    const start = async (id: string, words: RegExp, ...more: string[]): Promise<void> => {
+      running.set(id, place.start(["agent", "--data", id, ...more]));
+      await running.get(id)!.shows(words);
+    };
+    const ask = async (...words: string[]) => place.json([...words, "--agent", at.a, "--timeout", "30s"]);
+    const write = async (): Promise<void> => {
+      for (let count = 0; count < 20; count++) await ask("put", "key", String(count));
+    };
+    const damage = async (id: string): Promise<void> => {
+      await running.get(id)!.end();
+      rot(join(place.folder, id, "journal"));
+    };
+    for (const [id, listen] of Object.entries(at)) {
+      await place.json([
+        "init",
+        "--id",
+        id,
+        "--listen",
+        listen,
+        "--data",
+        id,
+        ...(id === "a" ? [] : ["--join", at.a]),
+      ]);
+      await start(id, /listens on/);
+    }
+    await ask("members", "add", `b=${at.b}`, `c=${at.c}`, "--learner");
+    await write();
+    await ask("members", "remove", "c");
+    await Promise.all([damage("b"), damage("c")]);
+    await Promise.all([start("b", /is a learner again/), start("c", /stays out/)]);
+    expect(await ask("members")).toMatchObject({
+      members: [{ part: "voter" }, { id: "b", part: "learner" }],
+    });
+
+    // As if the repair of a voter had been interrupted.
+    await running.get("c")!.end();
+    writeFileSync(join("c", "repairs.json"), JSON.stringify({ main: "voter" }));
+    await start("c", /votes again/);
+
+    await ask("members", "promote", "b");
+    await damage("a");
+    await start("a", /votes again/, "--join", at.b);
+  });
+
   test("of a single agent is an error, and nothing is created anew", async () => {
     await using place = new Workplace();
     const { up, pids } = await place.up("--agents", "1");

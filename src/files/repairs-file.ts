@@ -1,0 +1,34 @@
+/** Records the part that an agent had in a group when its repair began. The group forgets that once it has removed the agent. */
+import { join } from "node:path";
+import type { GroupName } from "../core/ids.ts";
+import type { MemberStep } from "../core/members.ts";
+import { readOrEmpty } from "./cluster-file.ts";
+import { writeFileDurably } from "./durable-file.ts";
+
+export type Part = MemberStep["kind"];
+
+export class RepairsFile {
+  readonly #path: string;
+  readonly #parts: Map<string, Part>;
+
+  constructor(dataFolder: string) {
+    this.#path = join(dataFolder, "repairs.json");
+    this.#parts = readOrEmpty(this.#path);
+  }
+
+  partIn(group: GroupName): Part | undefined {
+    return this.#parts.get(group);
+  }
+
+  /** Undefined: the repair is over. */
+  note(group: GroupName, part: Part | undefined): void {
+    if (this.#parts.get(group) === part) return;
+    if (part === undefined) this.#parts.delete(group);
+    else this.#parts.set(group, part);
+    try {
+      writeFileDurably(this.#path, `${JSON.stringify(Object.fromEntries(this.#parts))}\n`, 0o644);
+    } catch {
+      // The repair goes on. Only if it is interrupted, too, an operator has to add the agent again.
+    }
+  }
+}
