@@ -1,7 +1,9 @@
 /** Goal: `up` and `keys` create files completely or not at all, even if the power fails. Method: as in `files/durable-file.test.ts`. */
-import { existsSync } from "node:fs";
+import { X509Certificate } from "node:crypto";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { expectWholeOrAsBefore } from "../../../test/support/power-failures.ts";
 import { agentId } from "../../core/ids.ts";
 import { keysIn, makeKeys } from "../keys/key-folder.ts";
@@ -24,4 +26,33 @@ test("keys and their authority survive a power failure once they were created", 
     work: async (folder) => makeKeys(path(folder), { names: ["b"], isAgent: true }),
     found: (folder) => [hasAuthority(folder), keysIn(path(folder)).map(({ name }) => name)],
   });
+});
+
+function newFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-folder-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+test("links to another disk are followed, and never replaced by an empty cluster", async () => {
+  const agents = [{ id: agentId("agent_1"), address: "127.0.0.1:7400" }];
+  const root = newFolder();
+  const [link, real, moved] = [join(root, "link"), join(root, "real"), join(root, "moved")];
+  mkdirSync(real);
+  symlinkSync(real, link);
+  await createClusterFolder(link, agents);
+  renameSync(join(real, "agent_1"), moved);
+  symlinkSync(moved, join(real, "agent_1"));
+  expect(readClusterFolder(link)).toMatchObject(agents);
+  rmSync(moved, { recursive: true });
+  await expect(createClusterFolder(link, agents)).rejects.toThrow("leads to no agent's data");
+});
+
+test("renewed keys keep their host names", async () => {
+  const [folder, request] = [newFolder(), { names: ["a"], isAgent: true, replace: true }];
+  const hosts = () => new X509Certificate(readFileSync(join(folder, "a.pem"))).subjectAltName;
+  await makeKeys(folder, { ...request, hostsOf: () => ["agents.example.com", "10.0.0.1", "fd00::a"] });
+  const before = hosts();
+  await makeKeys(folder, request);
+  expect(hosts()).toBe(before);
 });

@@ -5,9 +5,11 @@
 import { randomBytes } from "node:crypto";
 import {
   existsSync,
+  lstatSync,
   mkdirSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   renameSync,
   rmSync,
   statSync,
@@ -111,10 +113,16 @@ export function agentFoldersIn(folder: string): string[] {
   return allowed(folder, () => readdirSync(folder, { withFileTypes: true }))
     .filter(
       (entry) =>
-        entry.isDirectory() && !temporaryName.test(entry.name) && isAgentFolder(join(folder, entry.name)),
+        (entry.isDirectory() || isLinkToFolder(join(folder, entry.name))) &&
+        !temporaryName.test(entry.name) &&
+        isAgentFolder(join(folder, entry.name)),
     )
     .map((entry) => join(folder, entry.name))
     .toSorted(compareNames);
+}
+
+function isLinkToFolder(path: string): boolean {
+  return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true && existsSync(`${path}/.`);
 }
 
 /** The agents' data folders in a folder of `up`, or the folder itself if it is one agent's. */
@@ -233,12 +241,14 @@ export async function createClusterFolder(
 ): Promise<AgentFolder[]> {
   checkQuorums(choice.mechanism ?? "raft", agents.length, choice);
   const cluster = newClusterId(undefined, replaces);
+  // Keep the link, or the data would be on another disk than the user has chosen.
+  const place = isLinkToFolder(resolve(folder)) ? realpathSync(folder) : folder;
   // A folder that appears after this check belongs to another process: renaming ours to that name then fails.
   if (existsSync(folder)) {
     if (agentFoldersIn(folder).length > 0) throw alreadyThere(folder);
-    clearClusterFolder(folder);
+    clearClusterFolder(place);
   }
-  await createAtomically(folder, async (temporary) => {
+  await createAtomically(place, async (temporary) => {
     mkdirSync(temporary);
     writeFileSync(join(temporary, ignoreFile.name), ignoreFile.text);
     const known = agents.map((agent): AgentAddress => {
@@ -346,10 +356,27 @@ export function clearClusterFolder(folder: string): string | undefined {
       `${folder} has files that are not from quorate.`,
       "Name another folder with --data, or move those files away. Nothing was changed.",
     );
+  const link = entries.find((entry) => entry.isSymbolicLink() && /^agent_\d+$/.test(entry.name));
+  if (link !== undefined && agents.length === 0)
+    throw refusal(
+      "DATA_MISSING",
+      `The link ${join(folder, link.name)} leads to no agent's data.`,
+      "Mount its disk, or remove the link. Nothing was changed.",
+    );
   // Renamed in one step, so that no agent can be started from a half-moved folder.
   const away = `${resolve(folder)}.old-${new Date().toISOString().replaceAll(":", "-")}`;
-  renameSync(folder, away);
-  if (entries.some((entry) => entry.isDirectory())) return join(dirname(folder), basename(away));
+  try {
+    renameSync(folder, away);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EBUSY") throw error;
+    throw refusal(
+      "DATA_EXISTS",
+      `${folder} is a mount point or the current folder, so it can't be replaced.`,
+      `Name a new folder in it: --data ${join(folder, ".quorate")}`,
+    );
+  }
+  if (agents.length > 0 || entries.some((entry) => entry.isDirectory()))
+    return join(dirname(folder), basename(away));
   rmSync(away, { recursive: true, force: true });
   return undefined;
 }

@@ -1,5 +1,7 @@
 /** A folder of keys: one file per agent and client, and one for the authority that signed them. */
+import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { isIPv6, SocketAddress } from "node:net";
 import { join } from "node:path";
 
 import { refuseExisting } from "../../files/backup/backup-writer.ts";
@@ -61,8 +63,10 @@ export async function makeKeys(
   const authority = await authorityIn(folder);
   const endsAtMs = days === undefined ? authority.endsAtMs : Date.now() + days * dayMs;
   for (const name of names) {
+    const given = hostsOf?.(name) ?? [];
+    const hosts = given.length > 0 ? given : hostsIn(pathOf(folder, name));
     // oxlint-disable-next-line no-await-in-loop -- one file after the other
-    const pem = await authority.issue({ name, isAgent }, endsAtMs, others, hostsOf?.(name));
+    const pem = await authority.issue({ name, isAgent }, endsAtMs, others, hosts);
     writeFileDurably(pathOf(folder, name), pem, 0o600);
   }
   // Public: curl and clients with a token verify the agents with it.
@@ -130,6 +134,15 @@ function requireSameKind(path: string, isAgent: boolean): void {
   throw usageFailure(
     `${path} has the keys of ${party.isAgent ? "an agent" : "a client"}.`,
     party.isAgent ? "Leave out --client." : "Add --client.",
+  );
+}
+
+/** The host names and addresses of existing keys. HTTPS clients may use any of them. */
+function hostsIn(path: string): readonly string[] {
+  const names = existsSync(path) ? new X509Certificate(readFileSync(path)).subjectAltName : undefined;
+  return Array.from((names ?? "").matchAll(/(?:DNS|IP Address):([\w.:*-]+)/g), ([, host = ""]) =>
+    // In its short form, like those that every agent gets.
+    isIPv6(host) ? new SocketAddress({ address: host, family: "ipv6" }).address : host,
   );
 }
 
