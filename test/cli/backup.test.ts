@@ -226,6 +226,9 @@ describe("backup and restore", { timeout: 60_000 }, () => {
     }
     expect(await other.up.end()).toBe(0);
     expectRefused(await place.run(from("other", "x")), 1, "DATA_FOREIGN");
+    const fresh = await place.up("--data", "other", "--fresh", "--yes");
+    expect(await fresh.up.end()).toBe(0);
+    expectRefused(await place.run(from("other", "x")), 1, "DATA_FOREIGN");
   });
 
   test("wrong files, folders and options are refused, and nothing is created", async () => {

@@ -138,7 +138,8 @@ function hasQuorum({ agent, groups }: Survivor, others: readonly AgentLocation[]
   return groups.some(({ before }) => {
     const { voters, quorums } = before.members;
     return (
-      voters.length > 1 && voters.filter((id) => there.has(id)).length >= neededOf(voters.length, quorums)
+      voters.some((id) => id !== agent) &&
+      voters.filter((id) => there.has(id)).length >= neededOf(voters.length, quorums)
     );
   });
 }

@@ -112,6 +112,7 @@ function missingDecisions({ snapshot }: BackupReport, gatesFrom?: string): reado
   if (gatesFrom !== undefined)
     return [
       `${old}, except for gates, tasks, statements and their request ids: those come from ${gatesFrom}.`,
+      "They replace those of the backup. Make sure that the folder is of the same group: after a later snapshot, that can't be checked.",
     ];
   return [
     `${old}:`,

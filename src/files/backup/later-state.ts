@@ -6,6 +6,7 @@ import { equalBytes } from "../../core/bytes.ts";
 import { notDone, type QuorateError } from "../../core/errors.ts";
 import type { WholeLog } from "../../log/whole-log.ts";
 import type { ReplicatedState } from "../../state/index.ts";
+import { startOf } from "../cluster-id.ts";
 import { DataFolder } from "../data-folder.ts";
 import type { BackupReport, ReadBackup } from "./backup-file.ts";
 import { storedLog, storedState, withJournal } from "./stored-state.ts";
@@ -28,6 +29,8 @@ export async function addLaterActions(
 ): Promise<ReadBackup> {
   const { report, state, lacked } = backup;
   using folder = await DataFolder.open(dataFolder);
+  // `up --fresh` has begun this cluster empty, after the backup.
+  if (startOf(folder.identity.cluster) > report.snapshot.index) throw notTheSame(dataFolder, report);
   const log = await withJournal(folder, (journal) =>
     storedLog(folder.identity.agent, journal, report.snapshot.group),
   );
