@@ -286,3 +286,13 @@ test("a fleet joins the network of a running group that keeps a log", async () =
   await fleet.setValue("k", 1, { seenBy: "all" });
   expect(await log.propose(2)).toBe(2);
 });
+
+test("a merged value survives a merge that join can't take, and changes to what was read", async () => {
+  const tags = merged<string[]>({ zero: [], join: (a, b) => [...new Set([...a, ...b])].toSorted() });
+  await using fleet = createConsensus("gossip", "a", [], { state: { tags }, network: new MemoryNetwork() });
+  await fleet.state.tags.merge("k", ["a"]);
+  await expect(fleet.state.tags.merge("k", null as never)).rejects.toMatchObject({ code: "BAD_VALUE" });
+  const read = async () => Promise.all(["k", "absent"].map(async (key) => fleet.state.tags.get(key)));
+  for (const value of await read()) value.push("b");
+  expect(await read()).toEqual([["a"], []]);
+});

@@ -50,7 +50,7 @@ const reasons = {
   badValue: "the value is nested too deeply, or holds too much",
 } as const;
 
-/** So many watchers hear of a write before its writer does. More are served in slices. */
+/** We answer up to this many watchers before we answer the writer, and the others in later turns. */
 const answeredAtOnceMax = 64;
 
 export class Fleet implements FleetGateway {
@@ -59,7 +59,7 @@ export class Fleet implements FleetGateway {
   readonly #waiting = new Set<PendingFleetRequest>();
   /** Those that wait for news of values or members, and have seen all so far. */
   readonly #idle = new Set<PendingFleetRequest>();
-  /** Those that have to look for such news, in their order. */
+  /** Those that have not seen the latest news yet, oldest first. */
   readonly #pending = new Set<PendingFleetRequest>();
   #isScheduled = false;
   /** Writes whose caller waits for receipts. */
@@ -254,8 +254,10 @@ export class Fleet implements FleetGateway {
     }
   }
 
+  /** A copy, because a handle in this process gives it to the user as it is. */
   #valueOf(key: string): Json | undefined {
-    return valueOf(this.#host.core.values, key, this.#options.clock.wall());
+    const value = valueOf(this.#host.core.values, key, this.#options.clock.wall());
+    return typeof value === "object" ? (JSON.parse(JSON.stringify(value)) as Json) : value;
   }
 
   #versionOf(sequence: number): string {

@@ -1,5 +1,6 @@
 /** The kinds of values that agents share by gossip, and the handle of each kind. */
-import type { Json, Plain } from "../../core/json.ts";
+import { notDone } from "../../core/errors.ts";
+import { checkedJson, type Json, type Plain } from "../../core/json.ts";
 import {
   counterKind,
   dotsKind,
@@ -242,12 +243,29 @@ const makers: {
   },
   merged: {
     values: { name: mergedKindName },
-    make: (space, { zero }): Calls<MergedFace> => ({
-      merge: (key, value, call) => space.change(key, { kind: "merge", value }, call),
-      get: async (key, read) => (await space.read(key, read)) ?? (zero as Json),
+    make: (space, kind): Calls<MergedFace> => ({
+      merge: async (key, value, call) =>
+        space.change(key, { kind: "merge", value: joinable(kind, value) }, call),
+      get: async (key, read) => (await space.read(key, read)) ?? structuredClone(kind.zero as Json),
     }),
   },
 };
+
+/** If `join` throws later, the agents must keep one of its two arguments, and that may be the bad one. Throws `BAD_VALUE`. */
+function joinable(kind: MergedKind<unknown>, value: Json): Json {
+  const copy = checkedJson(value);
+  try {
+    kind.join(structuredClone(kind.zero), copy);
+    return value;
+  } catch (cause) {
+    throw notDone(
+      "BAD_VALUE",
+      "The state's join throws for this value.",
+      "Merge values of the same type as zero.",
+      cause,
+    );
+  }
+}
 
 /** We can't tell which values a user's `join` accepts, so `isState` accepts all. */
 function ownKind(space: string, kind: MergedKind<unknown>): ValueKind {
