@@ -159,7 +159,7 @@ export class Standby implements Disposable {
     }
   }
 
-  /** Only a snapshot shows whether our machines are those of the active replica. So we begin again with each that our state has not matched. */
+  /** Only a snapshot shows whether our machines are those of the active replica. So we reload from a new one, unless our state has matched it. */
   *#startingFrom(snapshot: LogIndex | undefined, name: GroupName, cluster: Uint8Array): Steps<WarmGroup> {
     const known = this.#groups.get(name);
     if (snapshot === undefined || snapshot <= (known?.base ?? 0)) return known ?? this.#begin(name, cluster);

@@ -10,7 +10,7 @@ const checkIntervalMs = 5000;
 const takeoverCheckMs = 150;
 const renewalCheckMs = 50;
 const provenMs = 500;
-/** The least leaves time to connect, so that a short wait does not hide the real error. The most is a timer's limit. */
+/** Bounds of the first check's timeout: enough to connect, so that the real error shows, and no more than a timer allows. */
 const firstCheckMs = { least: 1000, most: 2 ** 31 - 1 };
 
 /**

@@ -140,7 +140,7 @@ export class GroupRules {
   /** A custom machine begins with its oldest version. If all members know a newer one, its first command waits a moment for that. */
   #waitsForSwitch(kind: KindOfState): boolean {
     if (!this.#isBeforeSwitch(kind) || this.#news?.waitsFor.length !== 0) return false;
-    // A leader without the newer version names nobody that it waits for.
+    // Limit the wait: if the leader itself lacks the newer version, it reports no missing member and never switches.
     this.#switchDueAt ??= this.#host.now() + answerMicros;
     return this.#host.now() < this.#switchDueAt;
   }
