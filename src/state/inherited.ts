@@ -1,7 +1,7 @@
 /**
  * A key from a client may be `constructor` or `toString`. Then `(state.users[key] ??= {})[field] = 1` writes to a function of
  * JavaScript itself, which no snapshot has and the whole process uses. We can't hide those functions, because commands call them.
- * So we note their properties, and put them back.
+ * So we note their properties, and put them back. We don't reject such a command, because stored logs have acknowledged ones.
  */
 export class InheritedFunctions {
   readonly #before = new Map<object, ReadonlyMap<string | symbol, PropertyDescriptor>>();
@@ -17,18 +17,14 @@ export class InheritedFunctions {
     if (shared === Object) this.watch(Object.prototype);
   }
 
-  /** Returns whether anything was changed. */
-  restore(): boolean {
-    let wasChanged = false;
+  restore(): void {
     for (const [shared, before] of this.#before) {
       for (const key of new Set([...Reflect.ownKeys(shared), ...before.keys()])) {
         const [old, now] = [before.get(key), Reflect.getOwnPropertyDescriptor(shared, key)];
         if (old !== undefined && now !== undefined && old.value === now.value) continue;
-        wasChanged = true;
         if (old === undefined) Reflect.deleteProperty(shared, key);
         else Reflect.defineProperty(shared, key, old);
       }
     }
-    return wasChanged;
   }
 }

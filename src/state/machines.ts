@@ -9,6 +9,7 @@ import {
   encodeText,
   entryHeaderBytes,
   entryKind,
+  equalBytes,
   hasAt,
   type KindOfState,
   type KnownRules,
@@ -87,10 +88,15 @@ export class Machines implements RulesView {
    * version.
    */
   follow(rules: Rules): void {
-    // Under the first rules all kinds were in digests, used or not. They must stay there.
-    if (this.#rules.number === 1) for (const byName of this.#present) byName.isUsed = true;
     const kinds = new Map(rules.kinds);
-    const used = new Map(this.included.map(({ name, version }) => [name, version]));
+    // Snapshots of the first rules don't say which kinds are used, so all that the entry names count. Another one may have been added to
+    // the program since then. It counts only if it has data: members that start from a later snapshot don't have it.
+    if (this.#rules.number === 1)
+      for (const named of this.#present)
+        named.isUsed = kinds.has(named.name) || (named.isUsed && hasData(named));
+    const used = new Map(
+      this.#present.filter(({ isUsed }) => isUsed).map(({ name, version }) => [name, version]),
+    );
     // Use versions from the log, not from our program: the rules are in the digest, and another member may run an older one.
     for (const name of used.keys())
       kinds.set(name, Math.max(kinds.get(name) ?? 0, this.#rules.kinds?.get(name) ?? 0));
@@ -167,10 +173,20 @@ export class Machines implements RulesView {
   }
 }
 
+function hasData({ machine, initialSnapshot }: NamedMachine): boolean {
+  let count = 0;
+  for (const piece of machine.snapshot()) {
+    const initial = initialSnapshot[count++];
+    if (initial === undefined || !equalBytes(piece, initial)) return true;
+  }
+  return count < initialSnapshot.length;
+}
+
 /** Throws `DATA_VERSION` if a migration fails. Later entries need its result, so the agent can't continue. */
 function switchVersion({ name, machine, version }: NamedMachine): void {
   try {
-    machine.follow?.(version);
+    // A user's machine from before these two methods may have a `follow` of its own.
+    if (machine.versionAt !== undefined) machine.follow?.(version);
   } catch (cause) {
     throw notDone(
       "DATA_VERSION",

@@ -514,8 +514,9 @@ export class ReplicatedState {
         const pieces = machinePieces(reader);
         const state = yield* named.machine.restoring(pieces);
         for (const _ of pieces) throw new MalformedError("a machine left a part of its snapshot unread");
-        // A state that an older version wrote was migrated, so its digest has changed.
-        const isMigrated = recorded.version < rangeOf(named.machine).oldest;
+        // A state that another version wrote was migrated, so its digest has changed.
+        const isMigrated =
+          recorded.version < rangeOf(named.machine).oldest || recorded.version > named.machine.version;
         if (!isMigrated && !equalBytes(state.digest, recorded.digest)) {
           throw new MalformedError("a machine's state does not have the digest that the snapshot says");
         }

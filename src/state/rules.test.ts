@@ -106,6 +106,21 @@ describe("a command", () => {
     }
   });
 
+  it("S30: a kind that a program gets after the first rules have ended does not change their end", () => {
+    const one = log({ rules: 1 });
+    one.open(1);
+    add(one, 1);
+    follow(one, { number: 2, kinds: kinds(2) });
+    for (const snapshotAt of [0, 2, 3]) {
+      const { state } = new StateLog({ ...machines(), later: machineFrom(first) }, { rules: 1 });
+      for (const entry of one.entries) {
+        state.apply(entry, 0);
+        if (state.applied === snapshotAt) state.restore([...state.snapshot()]);
+      }
+      expect(hex(state.digest())).toBe(hex(one.state.digest()));
+    }
+  });
+
   it("S29: gives an earlier and a later program the same state while the group follows the earlier rules", () => {
     const [earlier, later] = [log({ rules: 1 }, first), log({ rules: 1 })];
     for (const member of [earlier, later]) {

@@ -271,7 +271,7 @@ it.each([
   const shared = fresh()[key] as Data;
   const before = shared[field];
   const write: Change = (data) => void (((data[key] ??= {}) as Data)[field] = 1);
-  expect(() => done(write)).toThrow(NotPlainError);
+  expect(done(write)).toEqual(fresh());
   undone(write);
   expect(shared[field]).toBe(before);
 });

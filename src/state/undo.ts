@@ -69,10 +69,7 @@ class UndoRecorder implements ProxyHandler<object> {
 
   /** Copies everything that was stored into plain data. Throws {@link NotPlainError} if that is impossible. */
   commit(): void {
-    if (this.#inherited?.restore() === true)
-      throw new NotPlainError(
-        'A key like "constructor" led out of the state: check keys with Object.hasOwn.',
-      );
+    this.#inherited?.restore();
     const settled = new Map<object, Set<string>>();
     for (const { target, key, before } of this.#undoLog) {
       if (Array.isArray(target)) checkHoles(target as unknown[], key, before);
