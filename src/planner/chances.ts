@@ -40,6 +40,35 @@ export function oddsByYeses(voters: Voters): readonly number[] {
   return logs.map((log, yeses) => Math.exp(logs[voters.voters - yeses]! - log));
 }
 
+/**
+ * Like `oddsByYeses`, if that many further voters say yes to bad proposals and no to good ones. The first value stands for all counts that
+ * the liars reach alone, and the last for all from the number of honest voters on. We pool counts whose odds would fall, because a
+ * threshold can't accept the lower count and reject the higher.
+ */
+export function oddsAmongLiars(honest: Voters, liars: number): readonly number[] {
+  const logs = logChancesOfErrors(honest);
+  const pools: { good: number; bad: number; size: number }[] = [];
+  for (let yeses = liars; yeses <= honest.voters; yeses++) {
+    const [noes, errors] = [honest.voters - yeses, yeses - liars];
+    let pool = {
+      good: logSum(logs.slice(noes, errors === 0 ? undefined : noes + 1)),
+      bad: logSum(logs.slice(errors, noes === 0 ? undefined : errors + 1)),
+      size: 1,
+    };
+    while (pools.length > 0 && pools.at(-1)!.good - pools.at(-1)!.bad > pool.good - pool.bad) {
+      const { good, bad, size } = pools.pop()!;
+      pool = { good: logSum([good, pool.good]), bad: logSum([bad, pool.bad]), size: size + pool.size };
+    }
+    pools.push(pool);
+  }
+  return pools.flatMap(({ good, bad, size }) => Array.from({ length: size }, () => Math.exp(good - bad)));
+}
+
+function logSum(logs: readonly number[]): number {
+  const most = Math.max(...logs);
+  return most + Math.log(logs.reduce((sum, log) => sum + Math.exp(log - most), 0));
+}
+
 /** The chance that fewer than `quorum` of the members are up, if each is down for this share of the time, independently. */
 export function noQuorum(members: number, quorum: number, downShare: number): number {
   return atLeastErr(members - quorum + 1, { voters: members, errorRate: downShare, together: 0 });

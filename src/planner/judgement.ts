@@ -2,7 +2,7 @@
  * How many yeses a vote needs. Yes costs less than no once the likelihood ratio of a good proposal to a bad one reaches
  * `wrong / missed`. We assume equal priors.
  */
-import { atLeastErr, oddsByYeses } from "./chances.ts";
+import { atLeastErr, oddsAmongLiars, oddsByYeses } from "./chances.ts";
 import type { Judgement, Risks } from "./stakes.ts";
 import { figure, percent } from "./words.ts";
 
@@ -23,13 +23,13 @@ const tolerance = 1 - 1e-9;
 const savingMin = 0.1;
 const votersTriedMax = 25;
 
-/** The odds by number of yeses, up to the number of honest voters. We assume that all liars are among the yeses. */
+/** The odds by number of yeses, up to the number of honest voters. */
 function oddsOf({ liars, ...judgement }: Jury): readonly number[] {
   const voters = Math.max(0, judgement.voters - liars);
-  return [...Array.from({ length: liars }, () => 0), ...oddsByYeses({ ...judgement, voters })].slice(
-    0,
-    voters + 1,
-  );
+  if (liars === 0) return oddsByYeses(judgement);
+  // Without an honest majority, no count says anything.
+  if (voters <= liars) return Array.from({ length: voters + 1 }, () => 0);
+  return [...Array.from({ length: liars }, () => 0), ...oddsAmongLiars({ ...judgement, voters }, liars)];
 }
 
 /** Undefined: not even all yeses are enough. */

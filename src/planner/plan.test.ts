@@ -148,7 +148,9 @@ describe("voters that may lie", () => {
     // One of the two honest voters errs in 19 % of the cases.
     const risks = { wrong: expect.closeTo(0.19) as number, missed: expect.closeTo(0.19) as number };
     expect(voteOf(10, 10, 3)).toMatchObject({ mechanism: "voting", threshold: 2, risks });
-    expect(voteOf(1, 10, 3)).toMatchObject({ mechanism: "voting", threshold: 2 });
+    expect(voteOf(5, 10, 3)).toMatchObject({ mechanism: "voting", threshold: 2 });
+    // A vote would cost 1.05, and always saying yes 0.5.
+    expect(voteOf(1, 10, 3)).toMatchObject({ mechanism: "pbft" });
     expect(voteOf(10, 10, 2).kind).toBe("askAPerson");
     expect(voteOf(10, 10, 1).kind).toBe("askAPerson");
   });
