@@ -67,3 +67,8 @@ describe("a map", () => {
     expect(verdict(...both, get(3, [1, 2], "x"), get(3, [6, 7], "yx"))).toBe("notLinearizable");
   });
 });
+
+it("knows that a cas for an absent key can't conflict with an absent key", () => {
+  const input = { kind: "cas", key: "k", value: "v", expectedVersion: 0 } as const;
+  expect(mapModel.step(mapModel.initial, input, { kind: "conflict" })).toBeUndefined();
+});

@@ -124,6 +124,7 @@ function written(state: MapState, value: string, output: MapOutput | undefined):
 function conflicting(state: MapState, expected: number, actual: number | undefined): MapState | undefined {
   if (actual === expected) return undefined;
   if (actual !== undefined) return atVersion(state, actual);
+  if (state.value === undefined) return expected === 0 ? undefined : state;
   return state.isExact && state.version === expected ? undefined : state;
 }
 

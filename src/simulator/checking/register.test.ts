@@ -59,3 +59,7 @@ describe("a register", () => {
     expect(checkLinearizable(registerModel(7), [read(1, [0, 1], 7)]).kind).toBe("linearizable");
   });
 });
+
+it("takes an unknown answer to a write for wrong", () => {
+  expect(registerModel().step(null, { kind: "write", value: 1 }, { kind: "error" } as never)).toBeUndefined();
+});

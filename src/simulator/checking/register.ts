@@ -64,5 +64,5 @@ function answer(state: RegisterValue, input: RegisterInput): RegisterOutput {
 function isSame(output: RegisterOutput, correct: RegisterOutput): boolean {
   if (output.kind === "read") return correct.kind === "read" && output.value === correct.value;
   if (output.kind === "cas") return correct.kind === "cas" && output.swapped === correct.swapped;
-  return correct.kind === "written";
+  return output.kind === correct.kind;
 }

@@ -25,6 +25,12 @@ describe("a sequentially consistent map", () => {
     expect(checkSequential(mapModel, [put(1, 0, "a"), get(1, 2, "a")])).toBe("notSequential");
   });
 
+  it("may apply a write without an answer after its client's later calls, but not before earlier ones", () => {
+    const late = { ...put(1, 2, "a"), returned: never };
+    expect(checkSequential(mapModel, [late, get(1, 4, "a"), get(1, 6, "a", "new")])).toBe("sequential");
+    expect(checkSequential(mapModel, [get(1, 0, "a", "new"), late])).toBe("notSequential");
+  });
+
   it("has one order of writes for all clients, across keys too", () => {
     const writes = [put(1, 0, "a"), put(2, 0, "b")];
     const first = [get(3, 2, "a", "new"), get(3, 4, "b")];

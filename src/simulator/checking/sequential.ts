@@ -6,7 +6,7 @@
 import { stepsMaxDefault, type CheckOptions, type Model, type Operation } from "./operations.ts";
 
 interface Point<State> {
-  /** How many calls of each client are in the order, or were left out since they may never have taken effect. */
+  /** How many calls of each line are in the order, or were left out since they may never have taken effect. */
   readonly done: readonly number[];
   readonly states: ReadonlyMap<string, State>;
 }
@@ -16,21 +16,19 @@ export function checkSequential<State, Input, Output>(
   operations: readonly Operation<Input, Output>[],
   { stepsMax = stepsMaxDefault }: CheckOptions = {},
 ): "sequential" | "notSequential" | "unknown" {
-  const clients = [...new Set(operations.map(({ client }) => client))].map((client) =>
-    operations.filter((operation) => operation.client === client).toSorted((a, b) => a.called - b.called),
-  );
+  const lines = linesOf(operations);
   const seen = new Set<string>();
-  const waiting: Point<State>[] = [{ done: clients.map(() => 0), states: new Map() }];
+  const waiting: Point<State>[] = [{ done: lines.map(() => 0), states: new Map() }];
   let steps = 0;
   for (let point = waiting.pop(); point !== undefined; point = waiting.pop()) {
     const { done, states } = point;
-    if (clients.every((calls, at) => done[at] === calls.length)) return "sequential";
+    if (lines.every(({ calls }, at) => done[at] === calls.length)) return "sequential";
     const key = keyOfPoint(point, model.keyOf);
     if (seen.has(key)) continue;
     seen.add(key);
-    for (const [at, calls] of clients.entries()) {
+    for (const [at, { calls, after }] of lines.entries()) {
       const operation = calls[done[at]!];
-      if (operation === undefined) continue;
+      if (operation === undefined || done[after.line]! < after.count) continue;
       steps += 1;
       if (steps > stepsMax) return "unknown";
       const { input, output, returned } = operation;
@@ -43,6 +41,25 @@ export function checkSequential<State, Input, Output>(
     }
   }
   return "notSequential";
+}
+
+/** Calls that take effect in this order, once `after.count` calls of another line have. */
+interface Line<Input, Output> {
+  readonly calls: Operation<Input, Output>[];
+  readonly after: { readonly line: number; readonly count: number };
+}
+
+/** One line for each client. A call without an answer gets its own, because it may take effect after the client's later calls. */
+function linesOf<Input, Output>(operations: readonly Operation<Input, Output>[]): Line<Input, Output>[] {
+  const clients = [...new Set(operations.map(({ client }) => client))];
+  const lines = clients.map((_, line): Line<Input, Output> => ({ calls: [], after: { line, count: 0 } }));
+  for (const operation of operations.toSorted((a, b) => a.called - b.called)) {
+    const line = clients.indexOf(operation.client);
+    const { calls } = lines[line]!;
+    if (operation.returned !== Number.POSITIVE_INFINITY) calls.push(operation);
+    else lines.push({ calls: [operation], after: { line, count: calls.length } });
+  }
+  return lines;
 }
 
 function keyOfPoint<State>({ done, states }: Point<State>, keyOf: (state: State) => string | number): string {
