@@ -15,6 +15,7 @@ from typing import Any, Callable, Iterator, Optional
 from urllib.parse import quote, urlencode, urlsplit
 
 DAY = 86400.0
+OUTAGES = ("CANNOT_CONNECT", "CLOSED", "NO_QUORUM", "TIMEOUT")
 
 
 class QuorateError(Exception):
@@ -31,7 +32,7 @@ class Quorate:
     `token`: default QUORATE_ACCESS_TOKEN. `keys`: for https, your file of keys, or with a token the authority's certificate.
     """
 
-    def __init__(self, url: str = "", name: str = "", group: str = "main", token: str = "", keys: str = "") -> None:
+    def __init__(self, url: str = "", name: str = "", group: str = "", token: str = "", keys: str = "") -> None:
         self._agents = (url or os.environ.get("QUORATE_URL", "")).split() or _sockets()
         token = (token or os.environ.get("QUORATE_ACCESS_TOKEN", "")).strip()
         self._proof = {"Authorization": f"Bearer {token}"} if token else {}
@@ -40,7 +41,7 @@ class Quorate:
             self._tls.load_cert_chain(keys)
         # A token or a certificate has a name of its own.
         name = name or ("" if token or keys else "python")
-        self._common = {"group": group, **({"as": name} if name else {})}
+        self._common = {key: value for key, value in (("group", group), ("as", name)) if value}
 
     def get(self, key: str) -> Any:
         """None if there is no such key."""
@@ -53,7 +54,7 @@ class Quorate:
             try:
                 found = self.ask("GET", f"/v1/map/{quote(key)}", **query)
             except QuorateError as error:
-                if error.code != "NOT_FOUND":
+                if error.code != "NOT_FOUND" or "next" not in error.found:
                     raise
                 found = {"value": None, "version": 0, **error.found}
             if found["version"] != version:
@@ -83,8 +84,16 @@ class Quorate:
             if begun["kind"] == "alreadyRan":
                 return begun["receipt"]
             receipt = action(args)
-            self.ask("POST", f"{path}/finish", {"receipt": receipt}, claim=claim)
-            return receipt
+            until = _now() + 60
+            while True:
+                try:
+                    self.ask("POST", f"{path}/finish", {"receipt": receipt}, claim=claim)
+                    return receipt
+                except QuorateError as error:
+                    if error.code not in OUTAGES or _now() >= until:
+                        detail, hint = "The action has run, but its receipt may not be stored.", "See `quorate gates`."
+                        raise QuorateError(error.code, detail, hint, "unknown", {"receipt": receipt}) from error
+                    time.sleep(0.5)
 
     def add(self, queue: str, value: Any, **options: Any) -> int:
         """Returns the task's id."""
@@ -126,6 +135,9 @@ class Quorate:
                 break
             if asked > until + 20:
                 raise QuorateError("TIMEOUT", "Each answer came too late.", "Give a longer ttl.", "unknown")
+        if request[0] == "PUT":
+            # Only renew: without its token, a lost lock would be taken again.
+            query["token"] = answer["token"]
         lease = Lease(answer.get("token", 0), ttl, asked, lambda: self.ask(*request, **query, seconds=ttl / 4))
         try:
             yield answer, lease
@@ -213,7 +225,8 @@ class _Connection(HTTPConnection):
             return
         self.sock = socket.socket(socket.AF_UNIX)
         self.sock.settimeout(self.timeout)
-        self.sock.connect(self._path)
+        # The path of a socket has to be short.
+        self.sock.connect(min(self._path, os.path.relpath(self._path), key=len))
 
 
 def _now() -> float:
@@ -232,7 +245,6 @@ def _sockets() -> list[str]:
     named = os.environ.get("QUORATE_DATA")
     for folder in [Path(named)] if named else [above / ".quorate" for above in (here, *here.parents)]:
         if folder.is_dir():
-            # A relative path, because those of sockets have to be short.
             found = [*folder.glob("agent.sock"), *folder.glob("*/agent.sock")]
-            return [os.path.relpath(path) for path in found]
+            return [os.path.abspath(path) for path in found]
     return []

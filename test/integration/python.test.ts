@@ -136,3 +136,14 @@ test("a lock is renewed at another agent if the first one hangs", { timeout: 60_
   );
   expect(await outputOf(program)).toBe("True");
 });
+
+test("errors say what happened, in any working folder", async () => {
+  const program = python(
+    "try: Quorate(group='mian').get('k')",
+    "except QuorateError as error: print(error.code)",
+    "os.chdir('/')",
+    "try: q.once('large', 1, lambda _: 1234567890123456789)",
+    "except QuorateError as error: print(error.code, error.outcome, error.found['receipt'])",
+  );
+  expect(await outputOf(program)).toBe("NOT_FOUND\nBAD_VALUE unknown 1234567890123456789");
+});
