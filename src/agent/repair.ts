@@ -81,6 +81,8 @@ export class Repair {
     this.#cancel = this.#gateway.refreshStatus((result) => {
       if (this.#closed) return;
       if (result.kind !== "status" || result.status.role !== "leader") {
+        if (result.kind === "status" && result.status.leader === undefined)
+          this.#complain({ kind: "again", refusal: { kind: "notLeader" } });
         this.#retry = setTimeout(() => this.#notePart(then), this.#backOff.next());
         return;
       }

@@ -469,7 +469,7 @@ function corrupt(group: GroupName, cause?: Error): QuorateError {
   return notDone(
     "DATA_CORRUPT",
     `The journal of the group ${group} is damaged in the middle.`,
-    "Leave this member stopped: the others go on while they are a majority. `quorate journal check` shows the damage.",
+    "If there are other members, they go on while they are a majority. If not, restore a backup. `quorate journal check` shows the damage.",
     cause,
   );
 }

@@ -145,7 +145,7 @@ async function withDisk<T>(folder: string, look: (disk: NodeDisk) => Promise<T>)
 }
 
 const runIt =
-  "start this agent while the others run: it neither votes nor acknowledges until they have repaired it.";
+  "start this agent while the others run: it neither votes nor acknowledges until they have repaired it. If it is the only member: quorate restore.";
 const replaceIt =
   "restore the latest journal (never an older copy), or remove this agent from the group: quorate members remove.";
 

@@ -46,6 +46,13 @@ test("an agent that knows no members yet is not taken for a group without a lead
   ]);
 });
 
+test("an agent that has left one group must keep its folder for the others", () => {
+  const view = leaderless("c", { members: ["a", "b"] });
+  const groups = new Map([...view.groups, ["solo", { ...view.groups.get("main")!, members: ["c"] }]]);
+  const [finding] = memberFindings("main", [{ ...view, groups }]);
+  expect(JSON.stringify(finding)).toContain("Keep its folder: it is a member of solo.");
+});
+
 test("a group without any status gives no findings", () => {
   expect(groupFindings("other", all)).toEqual([]);
 });

@@ -44,9 +44,14 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
     // One that leads, or has another history, is a worse finding.
     if (own === undefined ? !isStopped : own.role === "leader" || own.contradiction !== undefined)
       return true;
+    const others = [...groups].flatMap(([name, status]) =>
+      name !== group && takesPart(status) ? [name] : [],
+    );
     found.warning(
       `${id} is not a member: it was removed, or is not added yet`,
-      `It decides nothing. Take it in: quorate members add ${id}. If it is not needed: quorate down ${id}, and move its folder away.`,
+      others.length > 0
+        ? `Add it, or stop hosting ${group} there. Keep its folder: it is a member of ${others.join(", ")}.`
+        : `It decides nothing. Take it in: quorate members add ${id}. If it is not needed: quorate down ${id}, and move its folder away.`,
     );
     return false;
   });

@@ -139,6 +139,16 @@ describe("an authority", () => {
     expect(await complaint(() => new Credentials(path))).toMatch(/belongs to the authority/);
   });
 
+  test("that ends before a certificate ends that, too", async () => {
+    const authority = await Authority.make();
+    const { endsAtMs } = authority;
+    // Unlike ours, other programs sign beyond their authority's end.
+    Object.defineProperty(authority, "endsAtMs", { value: Infinity });
+    const path = join(temporaryFolder(), "a.pem");
+    writeFileSync(path, await authority.issue({ name: "a", isAgent: true }, endsAtMs + 1e9));
+    expect(new Credentials(path).endsAtMs).toBe(endsAtMs);
+  });
+
   test.skipIf(spawnSync("openssl", ["version"]).status !== 0)(
     "makes certificates that pass openssl's strict verification",
     async () => {

@@ -241,11 +241,17 @@ function read(path: string): LoadedKeys {
   return {
     text,
     party: partyOf(own),
-    endsAtMs: Date.parse(own.validTo),
+    endsAtMs: endOf(own, believed),
     widest: above && partyOf(above).name,
     options,
     context: contextOf(path, options),
   };
+}
+
+/** A certificate is valid only as long as its authority, or a renewed copy of that. */
+function endOf(own: X509Certificate, authorities: readonly X509Certificate[]): number {
+  const ends = authorities.filter((one) => own.checkIssued(one)).map(({ validTo }) => Date.parse(validTo));
+  return Math.min(Date.parse(own.validTo), ends.length > 0 ? Math.max(...ends) : Infinity);
 }
 
 function readTrust(path: string): LoadedKeys {
