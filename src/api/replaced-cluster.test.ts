@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { rejectionOf } from "../../test/support/rejection-of.ts";
 import { freePort } from "../../test/support/runtime.ts";
 import { leases, map } from "../faces/state-kinds.ts";
 import { Agent, connect } from "./agent-face.ts";
@@ -38,3 +39,19 @@ test.each([0, 3])(
     expect(await old.log.state.leases.tryAcquire("deploy")).toMatchObject({ kind: "busy" });
   },
 );
+
+test("an old request id and an old watch end with errors", async () => {
+  const listen = `127.0.0.1:${await freePort()}`;
+  const old = await start(listen);
+  const { map: values } = old.log.state;
+  for (let count = 0; count < 10; count++) await values.put("k", count);
+  const watched = rejectionOf(values.watch("k")[Symbol.asyncIterator]().next());
+  await values.get("k");
+  await old.agent.close();
+  const { requestId } = await rejectionOf(values.put("k", 1, { timeoutMs: 100 }));
+  await start(listen);
+  expect(await watched).toMatchObject({ code: "COMPACTED" });
+  await using other = await connect({ agents: [listen] });
+  for (const log of [old.log, other.group("main", options)])
+    await expect(log.state.map.put("k", 1, { requestId })).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
+});

@@ -4,13 +4,13 @@
  * open requests.
  */
 import type { Refusal } from "../core/boundary.ts";
-import { equalBytes } from "../core/bytes.ts";
 import { entrySequence, entrySession } from "../core/entry.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
 import type { GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { NumberTable } from "../core/number-table.ts";
 import type { Order } from "../driver/orders.ts";
+import { clusterIdText } from "../files/cluster-id.ts";
 import { answerIndex } from "../state/index.ts";
 import { BackOff } from "../platform/back-off.ts";
 import type { ClientLink, LinkFailure, LinkUser } from "./client-link.ts";
@@ -73,6 +73,7 @@ interface Contact {
 
 export class RemoteGateway extends AskingGateway {
   readonly group: GroupName;
+  cluster: string | undefined;
   readonly #pool: ClientPool;
   readonly #onClose: () => void;
   readonly #calls = new NumberTable<Call>();
@@ -84,8 +85,6 @@ export class RemoteGateway extends AskingGateway {
   #current: Contact | undefined;
   /** Being tried: the first agent, the next one after a loss, or the leader. */
   #candidate: Contact | undefined;
-  /** The cluster of the last agent in use. */
-  #cluster: Uint8Array | undefined;
   #tried = 0;
   #retry: NodeJS.Timeout | undefined;
   #answerTimer: NodeJS.Timeout | undefined;
@@ -388,8 +387,7 @@ export class RemoteGateway extends AskingGateway {
   #settle(contact: Contact): void {
     const link = contact.link;
     if (link === undefined) return;
-    if (this.#cluster !== undefined && !equalBytes(this.#cluster, link.cluster)) this.clusterChanged();
-    this.#cluster = link.cluster;
+    this.#noteCluster(clusterIdText(link.cluster), contact.report?.status?.last ?? 0);
     const before = this.#current;
     this.#candidate = undefined;
     this.#current = contact;
@@ -405,6 +403,20 @@ export class RemoteGateway extends AskingGateway {
     }
     if (before !== undefined) leave(before);
     setImmediate(() => this.interrupted());
+  }
+
+  /** `last`: the end of that cluster's log. */
+  #noteCluster(cluster: string, last: number): void {
+    if (this.cluster !== undefined && this.cluster !== cluster) {
+      this.clusterChanged();
+      // A watch would silently skip all changes until the new log has reached its index.
+      for (const call of this.#calls.toArray()) {
+        if (call.kind !== "changes" || (call.question as Questions["changes"]).from <= last + 1) continue;
+        call.takeBack?.();
+        this.#calls.delete(call.number)?.settle({ kind: "compacted", earliest: 1 });
+      }
+    }
+    this.cluster = cluster;
   }
 
   #groupFailed(contact: Contact | undefined, failure: LinkFailure): void {

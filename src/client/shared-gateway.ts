@@ -98,6 +98,10 @@ class GatewayView extends AskingGateway {
     this.#onLastClose = onLastClose;
   }
 
+  get cluster(): string | undefined {
+    return this.#inner.cluster;
+  }
+
   get prefersParts(): boolean {
     return this.#inner.prefersParts === true;
   }

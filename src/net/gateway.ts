@@ -180,6 +180,8 @@ export interface ProposeOptions {
 }
 
 export interface Gateway {
+  /** The id of the cluster that has answered last. Absent before that, or if it never changes. */
+  readonly cluster?: string | undefined;
   readonly group: GroupName;
   /**
    * Many callers often wake up together. True: their next commands should leave in about four parts, so that the agent works on the

@@ -68,7 +68,14 @@ export class RetriedCommands {
 
   /** Removes and returns the callers that wait for this answer. */
   take(session: number, sequence: number): readonly PendingCommand[] {
-    const requestId = requestIdOf(session, sequence);
+    return this.#take(requestIdOf(session, sequence));
+  }
+
+  takeWhere(isOver: (requestId: string) => boolean): PendingCommand[] {
+    return [...this.#asked.keys()].filter(isOver).flatMap((requestId) => this.#take(requestId));
+  }
+
+  #take(requestId: string): PendingCommand[] {
     const waiting = this.#asked.get(requestId)?.waiting ?? [];
     this.#asked.delete(requestId);
     return waiting.filter((one) => !one.settled);
@@ -85,8 +92,6 @@ export class RetriedCommands {
 
   /** Removes and returns all callers that wait. */
   clear(): PendingCommand[] {
-    const waiting = [...this.#asked.values()].flatMap((one) => one.waiting).filter((one) => !one.settled);
-    this.#asked.clear();
-    return waiting;
+    return this.takeWhere(() => true);
   }
 }

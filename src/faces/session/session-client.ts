@@ -28,6 +28,7 @@ import {
 } from "../call.ts";
 import type { FaceClock } from "../../platform/face-clock.ts";
 import { CommandEncoder } from "./command-encoder.ts";
+import { isOfAnotherCluster, noteIssued } from "./issued-ids.ts";
 import type { LastSeen } from "./last-seen.ts";
 import { ordinaryCall, type CheckedCall } from "../options.ts";
 import { PendingCommand, type Command, type CommandOwner } from "./pending-command.ts";
@@ -210,7 +211,6 @@ export class SessionClient implements CommandOwner {
 
   /** The new cluster may have an older copy of our session, or may have given its number to another client. */
   clusterChanged(): void {
-    if (this.#handOver === "never" || !this.#window.isEmpty) this.#pool.ofFormerClusters.add(this.#session);
     for (const pending of this.#retried.clear()) this.#deliver(pending, ofFormerCluster);
     this.#retried = new RetriedCommands();
     this.#lastSeen.forget();
@@ -260,13 +260,12 @@ export class SessionClient implements CommandOwner {
 
   aborted(pending: PendingCommand): void {
     const { outcome } = pending;
-    this.#waiters.remove(pending);
     this.#leave(pending, abortedError(outcome, pending.idFor(outcome)));
   }
 
   #leave(pending: PendingCommand, error: QuorateError): void {
     if (error.outcome === "unknown") this.#handOver = "never";
-    pending.reject(error);
+    this.#reject(pending, error);
     switch (pending.place) {
       case "queue":
         this.#queue.callerLeft();
@@ -351,6 +350,7 @@ export class SessionClient implements CommandOwner {
 
   #reject(pending: PendingCommand, error: QuorateError): void {
     this.#waiters.remove(pending);
+    noteIssued(this.#gateway, error);
     pending.reject(error);
   }
 
@@ -401,7 +401,7 @@ export class SessionClient implements CommandOwner {
 
   #retry(pending: PendingCommand, session: number, sequence: number): void {
     pending.place = "retrying";
-    if (this.#pool.ofFormerClusters.has(session)) return this.#deliver(pending, ofFormerCluster);
+    if (isOfAnotherCluster(this.#gateway, pending.requestId)) return this.#deliver(pending, ofFormerCluster);
     const late = this.#retried.late(pending.requestId);
     if (late !== undefined) {
       this.#deliver(pending, tryDecode(late));
@@ -487,6 +487,8 @@ export class SessionClient implements CommandOwner {
       (one) => one.settled || !one.neverAppended || one.deadlineMs > answeredAtMs,
     );
     this.#propose(again.slice(0, last + 1));
+    for (const one of this.#retried.takeWhere((id) => isOfAnotherCluster(this.#gateway, id)))
+      this.#deliver(one, ofFormerCluster);
     const asked = this.#retried.entries();
     if (asked.length > 0) {
       this.#gateway.propose(asked, this.#retried.isTracked ? tracked : toAnyMember);

@@ -11,8 +11,6 @@ export const openingMax = 64;
 export class SessionPool<Client> {
   /** Clients whose sessions have had all their answers, the latest last. */
   readonly idle: Client[] = [];
-  /** Sessions that callers may name in a retry, but that belong to a replaced cluster. */
-  readonly ofFormerClusters: Set<number> = new Set();
   /** Why the last session was not opened. */
   refusal: Refusal | undefined;
   /** When a session was last opened. */

@@ -383,14 +383,4 @@ describe("after a caller has left", () => {
     it.session.close();
     expect(it.gateway.inFlight).toEqual([]);
   });
-
-  test("its request id is not sent to another cluster", async () => {
-    const it = await opened();
-    const lost = rejectionOf(run(it, "lost"));
-    it.clock.tick();
-    it.session.clusterChanged();
-    const retry = run(it, "lost", { requestId: (await lost).requestId });
-    await expect(retry).rejects.toMatchObject({ code: "SESSION_EXPIRED", outcome: "unknown" });
-    expect(it.gateway.proposals).toBe(1);
-  });
 });
