@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { hex, recut, restore, StateLog } from "../../test/support/state-log.ts";
-import { type ApplyContext, limits, MalformedError } from "../core/index.ts";
+import { type ApplyContext, limits, MalformedError, runToEnd } from "../core/index.ts";
 import { NotPlainError } from "../core/json.ts";
 import { decodeAnswer } from "./answers.ts";
 import { decodeResult } from "./calls.ts";
@@ -439,4 +439,25 @@ it("handles the failure of a promise that a command returns", () => {
   const context = { index: 1, time: 1, proposer: "ann", random: () => 0 };
   expect(() => machine.apply({ name: "pay", argument: null }, context)).toThrow(NotPlainError);
   expect(handle).toHaveBeenCalledOnce();
+});
+
+it("has the digest of its snapshot after a write that the rollback has missed", () => {
+  type State = { user: { n: number }; last?: Partial<State> };
+  const order = (state: State, n: number): void => {
+    const own: Partial<State> = (state.last = {});
+    state.last.user = state.user;
+    own.user!.n = n;
+    if (n < 0) throw new Error("too poor");
+  };
+  const machine = machineFrom({
+    version: 1,
+    initial: () => ({ user: { n: 0 } }),
+    commands: { order },
+    queries: {},
+  });
+  const context = { index: 1, time: 1, proposer: "ann", random: () => 0 };
+  machine.apply({ name: "order", argument: 1 }, context);
+  machine.digest();
+  expect(() => machine.apply({ name: "order", argument: -1 }, context)).toThrow("too poor");
+  expect(runToEnd(machine.restoring(machine.snapshot())).digest).toEqual(machine.digest());
 });

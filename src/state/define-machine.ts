@@ -174,6 +174,8 @@ class PlainMachine implements CallMachine {
     const command = functionNamed(this.#definition.commands, call.name);
     // A rollback may reorder keys. Snapshots leave out an unused machine, so its first command works on a copy.
     const box = this.#index === 0 ? { state: plainState(this.#box.state) } : this.#box;
+    // Even if the command throws: it may have reached the state through an object of its own, which no rollback sees.
+    this.#digest = undefined;
     const answer = changeAtomically(box, (view) => {
       const result = plainResult(command((view as { state: Json }).state, call.argument, context));
       if (result !== undefined && encodeJson(result).length > limits.entryBytesMax) {
@@ -184,7 +186,6 @@ class PlainMachine implements CallMachine {
     this.#box.state = box.state;
     this.#index = context.index;
     this.#time = context.time;
-    this.#digest = undefined;
     return answer;
   }
 

@@ -30,6 +30,8 @@ export interface NamedMachine extends KindOfState {
   readonly machine: AnyStateMachine;
   /** A snapshot of the machine's initial state, for snapshots that do not contain the machine. */
   readonly initialSnapshot: readonly Uint8Array[];
+  /** The same in the version of the first rules, if the group began with those. */
+  firstSnapshot?: readonly Uint8Array[];
   version: number;
   versionByRules?: number;
   isUsed: boolean;
@@ -72,6 +74,8 @@ export class Machines implements RulesView {
     this.known = { number: rulesNumberMax, kinds };
     this.#rules = rules;
     this.#use(rules);
+    if (rules.number === 1)
+      for (const named of this.#present) named.firstSnapshot = [...named.machine.snapshot()];
   }
 
   get inForce(): Rules {
@@ -173,13 +177,13 @@ export class Machines implements RulesView {
   }
 }
 
-function hasData({ machine, initialSnapshot }: NamedMachine): boolean {
+function hasData({ machine, initialSnapshot, firstSnapshot = initialSnapshot }: NamedMachine): boolean {
   let count = 0;
   for (const piece of machine.snapshot()) {
-    const initial = initialSnapshot[count++];
+    const initial = firstSnapshot[count++];
     if (initial === undefined || !equalBytes(piece, initial)) return true;
   }
-  return count < initialSnapshot.length;
+  return count < firstSnapshot.length;
 }
 
 /** Throws `DATA_VERSION` if a migration fails. Later entries need its result, so the agent can't continue. */

@@ -112,7 +112,7 @@ describe("a command", () => {
     add(one, 1);
     follow(one, { number: 2, kinds: kinds(2) });
     for (const snapshotAt of [0, 2, 3]) {
-      const { state } = new StateLog({ ...machines(), later: machineFrom(first) }, { rules: 1 });
+      const { state } = new StateLog({ ...machines(), later: machineFrom(second) }, { rules: 1 });
       for (const entry of one.entries) {
         state.apply(entry, 0);
         if (state.applied === snapshotAt) state.restore([...state.snapshot()]);

@@ -253,16 +253,6 @@ describe("a read-only view", () => {
   });
 });
 
-it("S7: undoes a write through an object that the command has made", () => {
-  const data = undone((view) => {
-    const own: Partial<Data> = {};
-    view["last"] = own;
-    (view["last"] as Data).inner = view.inner;
-    own.inner!.deep.x = 50;
-  });
-  expect(data).toEqual(fresh());
-});
-
 it.each([
   ["constructor", "entries"],
   ["constructor", "count"],

@@ -87,7 +87,7 @@ class UndoRecorder implements ProxyHandler<object> {
       assert(depth !== undefined, "what was written was viewed");
       if (depth >= limits.jsonDepthMax)
         throw new NotPlainError(`The state is nested more than ${limits.jsonDepthMax} deep.`);
-      setOwn(target, key, plainJson(this.#unwrapped(value), limits.jsonDepthMax - depth - 1));
+      setOwn(target, key, plainJson(value, limits.jsonDepthMax - depth - 1));
     }
   }
 
@@ -127,8 +127,7 @@ class UndoRecorder implements ProxyHandler<object> {
     const name = this.#checkWrite(target, key);
     if (Array.isArray(target) && name === "length") this.#logShortening(target as unknown[], value);
     this.#logUndo(target, name);
-    // A view stays a view until the commit: the command may hold `target` itself, and would write past our log.
-    setOwn(target, name, value);
+    setOwn(target, name, this.#unwrapped(value));
     return true;
   }
 
@@ -177,7 +176,7 @@ class UndoRecorder implements ProxyHandler<object> {
     for (let at = target.length - 1; at >= end; at--) this.#logUndo(target, String(at));
   }
 
-  /** The data behind a view, because copying it is faster. */
+  /** The data behind a view, because copying it is faster. Storing the view instead would change what `indexOf` gives for stored commands. */
   #unwrapped(value: unknown): unknown {
     return typeof value === "object" && value !== null ? (this.#dataOf.get(value) ?? value) : value;
   }
