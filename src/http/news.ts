@@ -43,7 +43,7 @@ export async function readWithNews<T extends object>(
   const before = hub.appliedIndex + 1;
   const { signal, timeoutMs } = callOf(request);
   const found = await read({ signal, timeoutMs, at: atOf({ query }) });
-  // This agent may have caught up only during the read. The client knows all before `from`.
+  // This agent may have caught up only during the read. The client has seen every change before `from`.
   const isReached = from !== undefined && from <= hub.appliedIndex + 1;
   return Object.assign(found, { next: isReached ? Math.max(before, from) : before });
 }

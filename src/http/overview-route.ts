@@ -97,7 +97,7 @@ export const overviewRoute: Route = route({
           allows(me, { role: "read", names: row.kind === "area" ? undefined : [row.name] }) &&
           (search === "" || hasText(row, search)),
       );
-      // Without a rule, arguments may be very long, and the page asks once a second.
+      // A gate without an approval rule may have very long arguments, and the page asks once a second.
       let characters = 0;
       const fits = (row: Row, at: number): boolean =>
         (characters += JSON.stringify(row).length) <= partCharactersMax || at === 0;

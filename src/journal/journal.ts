@@ -212,7 +212,7 @@ export class Journal {
     assert(neededFrom <= group.durable + 1, "only durable records are released");
     group.needed = neededFrom;
     group.index.dropBelow(neededFrom);
-    // J30: only a directory makes this durable. One comes with the next segment, but short lives never get there.
+    // J30: only a directory makes this durable. One comes with the next segment, but an agent that restarts often never fills one.
     if (this.diskFull || this.#store.active.number === this.#firstSegment) this.#freeObsolete();
     this.#writeNext();
   }

@@ -3,7 +3,7 @@ import { limits } from "../../core/limits.ts";
 import { firstPosition } from "../../core/search.ts";
 import { Newest, type Numbered } from "../../gossip/index.ts";
 
-/** So many changes are quick to scan, or to sort. */
+/** Up to this many changes are quick to scan, or to sort. */
 const few = 256;
 /** Sorting all keys costs about as much as this many scans. */
 const scansBeforeSorting = 16;

@@ -37,7 +37,7 @@ export class LargeCommands {
     const key = `${entrySession(command, 0)} ${entrySequence(command, 0)}`;
     // Commands that skip the line don't count, or many of them would starve it.
     const counted = isCrowded ? 0 : command.length;
-    // One answer settles all copies.
+    // A client may resend a command. Its copies add up, and one answer releases them all.
     this.#inFlight.set(key, { owner, byteLength: counted + (this.#inFlight.get(key)?.byteLength ?? 0) });
     this.#byteLength += counted;
     return true;
