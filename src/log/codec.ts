@@ -274,7 +274,7 @@ export const logCodec: ProtocolCodec<LogProtocol> = logCodecWith(crc32Range);
 /** Whether that version has the message and all entries in it. */
 function isSupported(message: LogMessage | LogPromise, version: WireVersion): boolean {
   if (!hasMessage(version, message.kind)) return false;
-  if (message.kind !== "append" || has(version, "entry.rules")) return true;
+  if ((message.kind !== "append" && message.kind !== "suffix") || has(version, "entry.rules")) return true;
   return message.runs.every((run) => areEntriesSupported(run.bytes, version));
 }
 

@@ -95,6 +95,8 @@ export function waitForResult(state: LogState): void {
 
 /** A leader is heard. If it fails, we must notice that as soon as ever. */
 export function electionSucceeded(state: LogState): void {
-  if (state.votesWithoutLeader > votesBeforeBackOff && state.deadline !== never) resetElectionTimer(state);
+  const isStretched = state.votesWithoutLeader > votesBeforeBackOff || state.suffixTimeouts > 0;
+  if (isStretched && state.deadline !== never) resetElectionTimer(state);
+  state.suffixTimeouts = 0;
   state.votesWithoutLeader = 0;
 }

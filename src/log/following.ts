@@ -20,6 +20,9 @@ import { hardStateOf, persist } from "./records.ts";
 import type { LogState } from "./state.ts";
 import { enterTerm, becomeFollower } from "./transitions.ts";
 
+/** The round in answers to `hibernate` and to outdated leaders. No heartbeat has it, so they confirm nothing. */
+export const refusalRound = 0;
+
 /** Accepts `from` as the leader of `term`, and resets the election timer. False: the term is outdated. */
 export function acceptLeader(state: LogState, from: AgentId, term: Term): boolean {
   if (term < state.term) return false;
@@ -119,7 +122,8 @@ export function takeRun(state: LogState, from: AgentId, run: Run): boolean {
 export function receiveHeartbeat(state: LogState, from: AgentId, message: Heartbeat): void {
   const isLeader = acceptLeader(state, from, message.term);
   const pledge = isLeader ? pledgeVote(state) : undefined;
-  answerHeartbeat(state, from, message.round, pledge);
+  // Rounds restart in each term, and the sender may lead again in ours. There, the old round would confirm newer reads (R14).
+  answerHeartbeat(state, from, isLeader ? message.round : refusalRound, pledge);
   if (!isLeader) return;
   state.nextPriority = message.nextPriority ?? 0;
   retainFrom(state, message.heldFrom);

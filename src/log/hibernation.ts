@@ -21,7 +21,7 @@ import {
   type LogIndex,
   type Micros,
 } from "../core/index.ts";
-import { acceptLeader, answerHeartbeat, commitMatched } from "./following.ts";
+import { acceptLeader, answerHeartbeat, refusalRound, commitMatched } from "./following.ts";
 import { endLease } from "./lease.ts";
 import type { HeartbeatAnswer, Hibernate, Hibernating, LogMessage, LogPromise } from "./messages.ts";
 import { electionDeadline } from "./election-timer.ts";
@@ -44,8 +44,6 @@ const timeoutsPerPulse = 4;
 const silentTimeoutsMax = 6;
 /** Renewal times are rounded to this many slots per interval, so that an agent renews many groups at once. */
 const renewalTurns = 16;
-/** Answers to `hibernate` carry this round. No heartbeat has it, so they confirm nothing. */
-const refusalRound = 0;
 
 /** For a leader that was elected or wakes. */
 export function newIdleState(state: LogState, last: LogIndex | undefined): IdleState {

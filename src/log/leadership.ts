@@ -23,6 +23,7 @@ export function becomeLeader(state: LogState): void {
   const leading = new LeaderState(state, initialPeers(state), idle);
   state.role = leading;
   state.votesWithoutLeader = 0;
+  state.suffixTimeouts = 0;
   appendOwn(state, leading, "noop", emptyBytes);
   state.deadline = leading.heartbeatAt;
   replicate(state, leading);

@@ -167,9 +167,7 @@ export function recover(state: LogState, recovered: Recovered<LogProtocol>): voi
 
 /** Delivers only the entries after `applied`. No other leader can replace a sole voter's entries, so they count as committed (R10). */
 export function startAfter(state: LogState, { index, term }: LogEnd): void {
-  const { voters, outgoing } = state.members;
-  const isSole = voters.length === 1 && voters[0] === state.self && outgoing.length === 0;
-  if (!isSole || index < state.base.index || state.log.termAt(index) !== term) {
+  if (!state.isSoleVoter || index < state.base.index || state.log.termAt(index) !== term) {
     throw badOption(
       `The state has the entry ${index} of term ${term}, which is not one of this sole voter's since its snapshot.`,
       "Start with an empty state.",

@@ -272,6 +272,8 @@ export class LogState extends MemberState<LogProtocol> {
   retainedAfter = 0 as LogIndex;
   /** Pre-votes started since it last heard a leader. */
   attempts = 0;
+  /** Multi-Paxos: candidacies since then that timed out while they copied a log. */
+  suffixTimeouts = 0;
   /** In how many terms this agent has voted since it last knew a leader. */
   votesWithoutLeader = 0;
   /** When this agent last entered a term or voted. */

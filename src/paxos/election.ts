@@ -53,6 +53,7 @@ export const paxosElection: Election = {
 // ── pre-vote ──
 
 function startPreVote(state: LogState): void {
+  if (state.role.kind === "candidate" && state.role.suffixTicket !== undefined) state.suffixTimeouts += 1;
   const ticket = state.newTicket();
   const votes = new Map([[state.self, true]]);
   const ballots = { ticket, highest: state.term, isBehind: false };
@@ -127,7 +128,9 @@ function askForPromises(state: LogState, transfer: Pick<Prepare, "transfer">): v
 }
 
 function receivePrepare(state: LogState, from: AgentId, message: Prepare): void {
-  const isElectable = !mayLackAcknowledged(state, message.end) && haveSameQuorums(state.members, message);
+  // A new voter's log may end before the first entry with members. It can't compare, and the group may need its promise.
+  const agreesOnQuorums = state.members.voters.length === 0 || haveSameQuorums(state.members, message);
+  const isElectable = !mayLackAcknowledged(state, message.end) && agreesOnQuorums;
   const granted = voteFor(state, from, message, isElectable);
   if (granted === undefined) return;
   state.sendPromise(from, { kind: "promised", term: state.term, granted, end: state.logEnd });
@@ -160,7 +163,9 @@ function receiveSuffix(state: LogState, from: AgentId, message: Suffix): void {
   if (role.kind !== "candidate" || role.suffixTicket !== message.ticket) return;
   const outcome = takeSuffix(state, role, from, message);
   if (outcome === "asks") return;
-  if (outcome === "gone" || !state.canCampaign) {
+  // Voters that we did not know of have elected another leader. Its entries may bring members among whom we have a quorum, too (P1).
+  const termHasLeader = state.log.lastTerm === state.term;
+  if (outcome === "gone" || termHasLeader || !state.canCampaign) {
     state.role = followerOf(undefined);
     return;
   }

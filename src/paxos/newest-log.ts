@@ -49,7 +49,7 @@ export function takeSuffix(
 
 /** Restarts the election timer for each part. If one takes longer, the next attempt waits for twice as long. */
 function extendElectionTimer(state: LogState): void {
-  const doublings = Math.min(Math.max(state.attempts - 1, 0), doublingsMax);
+  const doublings = Math.min(state.suffixTimeouts, doublingsMax);
   state.timerStartedAt = state.now.monotonic;
   state.electionTimeout = (state.electionTimeoutMax * 2 ** doublings) as Micros;
 }

@@ -490,7 +490,7 @@ describe("stepping down", () => {
     cluster.heal();
     cluster.wire = [];
     cluster.tell(stuck, "a1", { kind: "heartbeat", term: 1 as Term, commit: 0 as LogIndex, round: 9 });
-    expect(cluster.wire.at(-1)?.message).toMatchObject({ kind: "heartbeatAnswer", term: 6, round: 9 });
+    expect(cluster.wire.at(-1)?.message).toMatchObject({ kind: "heartbeatAnswer", term: 6, round: 0 });
     cluster.run(1000);
     expect(cluster.leader?.core.term).toBeGreaterThan(6);
     expect(stuck.core.leader).toBe(cluster.leader?.id);

@@ -231,3 +231,71 @@ test.runIf(mechanism === "paxos")(
     expect(odd.core.status().members.quorums).toEqual({ replicationQuorum: 2, electionQuorum: 2 });
   },
 );
+
+describe.runIf(mechanism === "paxos")("after a change of members or a partition", () => {
+  test("P1: a candidate that copies entries of its own term gives up", () => {
+    const cluster = started({ voters: 3, learners: 2 });
+    const [winner, outdated] = [cluster.agent(1), cluster.agent(3)];
+    cluster.isolate(outdated);
+    cluster.change(winner, "+a4 +a5");
+    cluster.run(400);
+    cluster.crash(winner);
+    cluster.pass(160);
+    cluster.restart(winner);
+    for (const link of ["a2>a3", "a3>a2"]) cluster.cut.delete(link);
+    const late = cluster.delay(
+      (sent) => is("suffixRequest")(sent) || (is("prepare")(sent) && sent.from === "a1" && sent.to === "a2"),
+      () => {
+        for (const agent of [outdated, winner])
+          cluster.step(agent, (core, out) => core.campaign(cluster.now, out));
+        cluster.settle();
+        cluster.change(winner, "-a4 -a5");
+        cluster.settle();
+      },
+    );
+    expect([outdated.core.role, outdated.core.term]).toEqual(["candidate", winner.core.term]);
+    cluster.wire.push(...late);
+    cluster.settle();
+    expect([winner.core.role, outdated.core.role]).toEqual(["leader", "follower"]);
+    cluster.heal();
+    cluster.run(1000);
+    expect(outdated.log).toEqual(winner.log);
+  });
+
+  test("P5: new voters promise before they know the quorum sizes", () => {
+    const cluster = started({ voters: 3, quorums: { replicationQuorum: 2, electionQuorum: 2 } });
+    const leader = cluster.agent(1);
+    cluster.run(300);
+    for (let count = 0; count < 8; count++) {
+      cluster.propose(leader, "x".repeat(200_000));
+      cluster.settle();
+    }
+    const newcomers = [cluster.join(), cluster.join()];
+    cluster.change(leader, "+a4 +a5");
+    stepUntil(cluster, () => inForce(leader).includes("outgoing"));
+    for (const agent of newcomers) cluster.isolate(agent);
+    cluster.settle();
+    expect(newcomers.flatMap(({ core }) => core.status().members.voters)).toEqual([]);
+    cluster.crash(leader);
+    cluster.restart(leader);
+    cluster.heal();
+    cluster.run(1200);
+    expect(cluster.leader && inForce(cluster.leader)).toMatch(/^a1 a2 a3 a4 a5/);
+  });
+
+  test("P5: failed pre-votes do not lengthen the wait for a lost part", () => {
+    const cluster = started({ voters: 5 });
+    const hub = cluster.agent(5);
+    cluster.isolate(hub);
+    decide(cluster, "x");
+    for (const agent of cluster.agents) cluster.isolate(agent);
+    cluster.run(4000);
+    for (const agent of cluster.agents.slice(0, 4)) {
+      for (const link of [`${agent.id}>a5`, `a5>${agent.id}`]) cluster.cut.delete(link);
+      cluster.tellLink(hub, agent, true);
+    }
+    expect(cluster.delay(is("suffix"), () => cluster.run(300))).toHaveLength(1);
+    cluster.run(900);
+    expect(leads(hub)).toBe(true);
+  });
+});

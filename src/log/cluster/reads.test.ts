@@ -358,3 +358,29 @@ describe("at a follower", () => {
     ]);
   });
 });
+
+test("R14: the answer to a heartbeat of an earlier term confirms no read, if its sender leads again", () => {
+  const cluster = new TestCluster().start();
+  const [first, third] = [cluster.agent(1), cluster.agent(3)];
+  const transfer = (from: TestAgent, to: number): void => {
+    cluster.transfer(from, to);
+    cluster.settle();
+  };
+  const late = cluster.delay(
+    (sent) => sent.to === "a2" && is("heartbeat")(sent),
+    () => cluster.run(60),
+  );
+  transfer(first, 3);
+  transfer(third, 1);
+  cluster.deliver(late[0]!);
+  const [answer] = cluster.take(is("heartbeatAnswer"));
+  cluster.cut.add("a2>a1").add("a3>a1");
+  transfer(first, 3);
+  cluster.propose(third, "new");
+  cluster.settle();
+  ticketOf(cluster.read(first));
+  cluster.settle();
+  cluster.heal();
+  cluster.deliver(answer!);
+  expect([first.core.role, third.committed.at(-1)?.text, readable(first)]).toEqual(["leader", "new", []]);
+});

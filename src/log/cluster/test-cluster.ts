@@ -117,6 +117,7 @@ export class TestCluster {
   /** Called with every message sent. */
   onSent: (envelope: Envelope) => void = () => {};
   readonly #out: Outbox<LogProtocol> = createOutbox();
+  #beforeDelivery: (() => void) | undefined;
 
   constructor(options: ClusterOptions = {}) {
     const { voters = 3, learners = 0, seed = 1, leases = [] } = options;
@@ -364,6 +365,7 @@ export class TestCluster {
   settle(): void {
     for (let rounds = 0; rounds < 10_000; rounds++) {
       let busy = false;
+      this.#beforeDelivery?.();
       const arriving = this.wire;
       this.wire = [];
       for (const sent of arriving) {
@@ -448,6 +450,15 @@ export class TestCluster {
 
   read(agent: TestAgent): ReturnType<ReplicatedLog["read"]> {
     return this.step(agent, (core, out) => core.read(this.now, out));
+  }
+
+  /** Holds back the matching messages while `steps` settle the cluster, and returns them. */
+  delay(fits: (sent: Envelope) => boolean, steps: () => void): Envelope[] {
+    const held: Envelope[] = [];
+    this.#beforeDelivery = () => held.push(...this.take(fits));
+    steps();
+    this.#beforeDelivery = undefined;
+    return held;
   }
 
   /** Removes the matching messages in flight and returns them. */

@@ -198,4 +198,14 @@ export const logBugs = [
     test: "src/core/quorum.test.ts",
     title: "pitfall 8: commit only what both sets commit",
   },
+  {
+    pitfall: 10,
+    bug: "the round of an earlier term is answered in the current term",
+    file: "src/log/following.ts",
+    text: "isLeader ? message.round : refusalRound",
+    becomes: "message.round",
+    test: "src/log/cluster/reads.test.ts",
+    title: "R14: the answer to a heartbeat of an earlier term confirms no read, if its sender leads again",
+    unseen: "a heartbeat and its answer must be late by three elections; `reads.test.ts` has that",
+  },
 ];

@@ -50,6 +50,29 @@ export const paxosBugs = [
       "pitfall 31: stops sending its log after a promise in a later term: the candidate gives up, and another one leads",
     unseen: "700 seeds had no question that came after the next promise; `newest-log.test.ts` has one",
   },
+  {
+    mechanism,
+    pitfall: 31,
+    bug: "a candidate leads after it has copied entries of its own term",
+    file,
+    text: "|| termHasLeader ||",
+    becomes: "||",
+    test: unit,
+    title: "P1: a candidate that copies entries of its own term gives up",
+    unseen: "a whole change of members must pass while one request is late; `newest-log.test.ts` has that",
+  },
+  {
+    mechanism,
+    pitfall: 13,
+    bug: "a new voter that knows no quorum sizes refuses every candidate",
+    file,
+    text: "state.members.voters.length === 0 || ",
+    becomes: "",
+    test: unit,
+    title: "P5: new voters promise before they know the quorum sizes",
+    unseen:
+      "the leader must fail while two new voters lack the entry that adds them; `newest-log.test.ts` has that",
+  },
 ];
 
 /** What no unit test is named for. @type {readonly import("../bugs.mjs").Mutant[]} */
