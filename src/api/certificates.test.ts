@@ -45,6 +45,8 @@ describe("the certificate of a decision", () => {
       group: group.name,
     });
     expect(verdict.kind === "valid" && verdict.signers.length).toBeGreaterThanOrEqual(3);
+    const expecting = { members, says: "approved" };
+    expect(verifyCertificate(certificate, expecting).kind).toBe("invalid");
     expect(verifyCertificate(await group.certificateOf(decision.id), { members })).toMatchObject({
       value: { pay: "bob", cents: 5 },
     });

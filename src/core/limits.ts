@@ -52,6 +52,8 @@ const declared = {
   // ── agreement among agents that may lie ──
   /** wire: Sequence numbers from one checkpoint to the next. The primary may be two checkpoints ahead. */
   checkpointSequencesMax: 64,
+  /** Checkpoints from one snapshot to the next, however few bytes their entries have. At most as many stay in the journal before the newest snapshot. */
+  snapshotCheckpointsMax: 1024,
   /** Batches that a primary has in flight. */
   inFlightBatchesMax: 8,
   /** wire: Requests in one batch. A batch with more is malformed. */

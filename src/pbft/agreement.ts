@@ -3,7 +3,7 @@
  * can then re-propose it. It is *decided* once a quorum committed it. Votes for later views are kept, and count once this
  * member enters those views.
  */
-import { equalBytes, type RecordNumber, type Sequence } from "../core/index.ts";
+import { type RecordNumber, type Sequence } from "../core/index.ts";
 import { reportConflictingVotes, sendConflictingPrePrepare } from "./equivocation.ts";
 import type { Commit, Decision, ReplicaIndex, Prepare, SequenceVote } from "./messages.ts";
 import { persist } from "./records.ts";
@@ -95,7 +95,7 @@ function checkDecided(state: PbftState, slot: Slot): void {
   const agreed = slot.votes.commit.agreed(state.quorum.quorum);
   if (agreed === undefined) return;
   const { view, digest } = agreed.vote;
-  const batch = slot.batches.find((known) => equalBytes(state.digests.ofBatch(known), digest));
+  const batch = slot.batchWith(digest, state.digests);
   if (batch === undefined) return;
   slot.decision = { sequence: slot.sequence, view, batch, commits: agreed.proof };
 }

@@ -2,9 +2,10 @@
  * Goal: bugs found by attacks on this protocol stay fixed. Method: the same lie, loss or crash against one real member.
  */
 import { describe, expect, test } from "vitest";
-import { entryTime, limits, type Sequence } from "../core/index.ts";
+import { concatBytes, entryTime, limits, type Sequence } from "../core/index.ts";
 import type { Batch } from "./messages.ts";
-import { TestMember, viewChangeTimeoutMs } from "./test-member.ts";
+import { statusMs, TestMember, viewChangeTimeoutMs } from "./test-member.ts";
+import { status } from "./test-messages.ts";
 
 const clockDifference = limits.clockDifferenceMsMax * 1000;
 
@@ -214,4 +215,96 @@ describe("recovery", () => {
     expect(member.texts).toHaveLength(18);
     expect(member.core.executed).toBe(18 as Sequence);
   });
+});
+
+/** The member enters view 2, which re-proposes nothing. */
+function inSecondView(member: TestMember): TestMember {
+  const { messages } = member;
+  return member.receive(
+    1,
+    messages.newView(
+      2,
+      [0, 1, 3].map((place) => ({ place, change: messages.viewChange(place, 2) })),
+    ),
+  );
+}
+
+describe("a single liar or lost message does not halt the group", () => {
+  test("B15: a member still has a batch that a later view replaced, also after a restart", () => {
+    const member = TestMember.woken({ place: 2 });
+    const batch = member.batch("first");
+    member.receive(0, member.messages.prePrepare(1, batch));
+    const { sequence, digest } = member.sentOf("prepare")[0]!;
+    inSecondView(member).receive(1, member.messages.prePrepare(1, member.batch("second", 2), 2));
+    expect(accepted(member)).toEqual([1, 1]);
+    member.restart().receive(3, { kind: "batchRequest", sequence, digest });
+    expect(member.sentOf("batchAnswer")).toMatchObject([{ batch }]);
+  });
+
+  test("B15: a member asks again for a batch that the view re-proposes", () => {
+    const member = TestMember.woken({ place: 2 });
+    const { messages } = member;
+    const batch = member.batch("unseen");
+    const prepared = [messages.prepared(1, batch, [1, 3])];
+    member.receive(
+      1,
+      messages.newView(
+        2,
+        [0, 1, 3].map((place) => ({ place, change: messages.viewChange(place, 2, prepared) })),
+        [batch],
+      ),
+    );
+    expect(
+      member
+        .clearSent()
+        .advance(2 * statusMs)
+        .sentOf("batchRequest"),
+    ).toMatchObject([{ sequence: 1 }]);
+  });
+
+  test("B15: a member that left the view counts as complaining", () => {
+    const member = TestMember.woken({ place: 2 });
+    member.receive(1, member.messages.viewChange(1, 2)).advance(1000);
+    expect(member.core.view).toBe(1);
+    member.propose("starved");
+    expect(member.advance(2 * viewChangeTimeoutMs).core.view).toBe(2);
+  });
+
+  test("B12: no member complains about a request that counts as executed", () => {
+    const member = TestMember.woken();
+    member.receive(3, { kind: "request", request: member.messages.request(3, "low", 1) });
+    member.decide(1, member.batch([member.messages.request(3, "high", 5000)]));
+    member.receive(3, status({ complains: true }));
+    expect(member.advance(2 * viewChangeTimeoutMs).core.view).toBe(1);
+  });
+});
+
+test("B7: an outdated primary proposes nothing below the snapshot that it installed", () => {
+  const ahead = inSecondView(TestMember.woken({ place: 2 }))
+    .decideThrough(4, 2)
+    .stabilize(4);
+  const snapshot = ahead.takeSnapshot();
+  const proof = ahead.certifySnapshot().recordsOf("base").at(-1)!.proof!;
+  const primary = TestMember.woken({ place: 0, messages: ahead.messages });
+  primary.receive(3, { kind: "snapshotNews", proof }).receiveSnapshot(snapshot, ahead.entries);
+  primary.receive(3, { kind: "request", request: ahead.messages.request(3, "late") });
+  expect([primary.core.executed, primary.sentOf("prePrepare")]).toEqual([4, []]);
+});
+
+test("reads alone bring snapshots and compaction, and leave the signed count of bytes as it is", () => {
+  const member = TestMember.woken({
+    limits: { checkpointSequences: 1, snapshotLogBytes: limits.snapshotLogBytes },
+  });
+  const interval = limits.snapshotCheckpointsMax;
+  const taken: number[] = [];
+  for (let sequence = 1; sequence <= 2 * interval; sequence++) {
+    learn(member.clearSent(), member.batch([member.messages.request(2, [])]));
+    if (!member.stabilize(sequence).core.snapshotDue) continue;
+    taken.push(member.takeSnapshot().index);
+    member.certifySnapshot();
+  }
+  expect(taken).toEqual([interval, 2 * interval]);
+  expect(member.recordsOf("base").at(-1)?.latest.sinceSnapshot).toBe(concatBytes(member.entries).length);
+  expect(member.records[member.core.neededFrom - 1]).toMatchObject({ decision: { sequence: interval + 1 } });
+  expect(member.restart().core.executed).toBe(2 * interval);
 });

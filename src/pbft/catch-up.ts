@@ -3,7 +3,7 @@
  * within the window, and decisions with their proofs, so that one helper is enough and need not be trusted. Older
  * decisions are read from the journal, and still older ones are replaced by a snapshot.
  */
-import { equalBytes, limits, microsFromMs, never, type Micros, type Sequence } from "../core/index.ts";
+import { limits, microsFromMs, never, type Micros, type Sequence } from "../core/index.ts";
 import { isProven } from "./agreement.ts";
 import { voteOn } from "./checkpoints.ts";
 import { execute, executeDecided } from "./execution.ts";
@@ -126,9 +126,7 @@ export function receiveBatchRequest(
   from: ReplicaIndex,
   { sequence, digest }: BatchRequest,
 ): void {
-  const batch = state.slots
-    .get(sequence)
-    ?.batches.find((known) => equalBytes(state.digests.ofBatch(known), digest));
+  const batch = state.slots.get(sequence)?.batchWith(digest, state.digests);
   if (batch !== undefined) state.send(from, { kind: "batchAnswer", sequence, batch }, "stream");
 }
 

@@ -55,6 +55,8 @@ function hasTakenOver(state: PbftState): boolean {
 
 function canPropose(state: PbftState): boolean {
   const next = state.proposedThrough + 1;
+  // An outdated primary may have installed a snapshot of a later view.
+  if (next <= state.executed) return false;
   return next <= state.high && next - state.executed <= state.limits.inFlightBatchesMax;
 }
 
@@ -141,9 +143,8 @@ export function takeOver(state: PbftState): void {
     if (!state.isInWindow(sequence)) continue;
     const slot = state.slot(sequence);
     if (slot.accepted?.view === state.view) continue;
-    const known = [nullBatch, ...slot.batches].find((batch) =>
-      equalBytes(state.digests.ofBatch(batch), digest),
-    );
+    const isNull = equalBytes(state.digests.ofBatch(nullBatch), digest);
+    const known = isNull ? nullBatch : slot.batchWith(digest, state.digests);
     if (known !== undefined) acceptPlanned(state, sequence, known);
     else state.askForBatch(sequence, digest);
   }

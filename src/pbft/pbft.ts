@@ -48,7 +48,7 @@ import {
 import { executeDecided } from "./execution.ts";
 import type { PbftMessage, PbftPromise, PbftProtocol, PbftRecord, ReplicaIndex } from "./messages.ts";
 import type { PbftOptions } from "./options.ts";
-import { order, receiveBatch, receivePrePrepare } from "./ordering.ts";
+import { order, receiveBatch, receivePrePrepare, takeOver } from "./ordering.ts";
 import {
   changeRules,
   forwardDue,
@@ -221,6 +221,8 @@ export class PbftCore implements LogCore<PbftProtocol> {
     const now = state.now.monotonic;
     broadcastLateRequests(state);
     if (state.newViewDue <= now) startViewChange(state, (state.view + 1) as Term);
+    // A far higher number of the same proposer makes a request count as executed. No primary would order it (B12).
+    if (viewChangeDue(state) <= now) state.requests.forgetExecuted(state.numbers);
     if (viewChangeDue(state) <= now) {
       state.complains = true;
       state.statusDue = now;
@@ -228,6 +230,8 @@ export class PbftCore implements LogCore<PbftProtocol> {
     if (state.statusDue > now) return;
     // Otherwise reads would pile up for as long as there is no quorum.
     if (isStalled(state)) refuseReads(state);
+    // The answers to our requests for batches may be lost.
+    takeOver(state);
     broadcastStatus(state);
   }
 

@@ -4,6 +4,7 @@
  */
 import {
   assert,
+  limits as fixedLimits,
   microsFromMs,
   never,
   type LogIndex,
@@ -28,6 +29,8 @@ import type {
 import { windowOf } from "./options.ts";
 import { RequestNumbers } from "./request-numbers.ts";
 import type { PbftState } from "./state.ts";
+
+const { snapshotCheckpointsMax } = fixedLimits;
 
 type Fold<R> = (state: PbftState, record: R, number: RecordNumber) => void;
 
@@ -62,7 +65,7 @@ function foldAccepted(state: PbftState, record: AcceptedRecord, number: RecordNu
   const slot = state.slot(sequence);
   state.newestTime = Math.max(state.newestTime, batch.time);
   assert(slot.accepted === undefined || slot.accepted.view < view, "B2: one batch for a number in each view");
-  slot.accepted = { view, batch, digest: state.digests.ofBatch(batch), proposed, record: number };
+  slot.accept({ view, batch, digest: state.digests.ofBatch(batch), proposed, record: number });
   slot.firstRecord ??= number;
 }
 
@@ -75,7 +78,7 @@ function foldPrepared(state: PbftState, { proof }: PreparedRecord, number: Recor
     assert(!state.woken, "B4: only what was accepted in a view is prepared in it");
     return;
   }
-  slot.prepared = { proof, batch: accepted.batch, record: number };
+  slot.prepared = { proof, record: number };
 }
 
 function foldExecuted(state: PbftState, record: ExecutedRecord, number: RecordNumber): void {
@@ -131,13 +134,23 @@ function restoreContent(state: PbftState, { sinceSnapshot, executed }: Checkpoin
   state.sinceSnapshot = sinceSnapshot;
 }
 
-/** The protocol state with which the next batch continues: the count of bytes restarts where a snapshot is due. */
+/** The protocol state with which the next batch continues: the count of bytes restarts once it has reached its limit. */
 export function contentAfter(state: PbftState, content: CheckpointContent): CheckpointContent {
-  return isSnapshotDue(state, content) ? { ...content, sinceSnapshot: 0 } : content;
+  return content.sinceSnapshot >= state.limits.snapshotLogBytes ? { ...content, sinceSnapshot: 0 } : content;
 }
 
-export function isSnapshotDue({ limits }: PbftState, { sinceSnapshot }: CheckpointContent): boolean {
-  return sinceSnapshot >= limits.snapshotLogBytes;
+/**
+ * Batches of reads fill the journal but have no entries, so we also count checkpoints. Such a snapshot must not restart the count of
+ * bytes: members sign that count, and those of the first release take no snapshot there.
+ */
+export function isSnapshotDue(
+  { limits }: PbftState,
+  { sinceSnapshot, sequence }: CheckpointContent,
+): boolean {
+  return (
+    sinceSnapshot >= limits.snapshotLogBytes ||
+    sequence % (limits.checkpointSequences * snapshotCheckpointsMax) === 0
+  );
 }
 
 function foldStable(state: PbftState, { proof }: StableRecord, number: RecordNumber): void {
@@ -272,7 +285,8 @@ export function planRelease(state: PbftState): void {
 export function compact(state: PbftState): void {
   const { log, limits, base, logCheckpoints } = state;
   const start = log.startForBytes(limits.logKeptBytesMax, base.content.index);
-  const kept = logCheckpoints.findLastIndex(({ index }) => index <= start);
+  const oldest = base.content.sequence - limits.checkpointSequences * snapshotCheckpointsMax;
+  const kept = logCheckpoints.findLastIndex(({ index, sequence }) => index <= start || sequence <= oldest);
   if (kept > 0) {
     const { index, sequence } = logCheckpoints[kept]!;
     log.compact(index);

@@ -1,5 +1,6 @@
 /** State of one sequence number after the last stable checkpoint. */
-import type { RecordNumber, Sequence, Term } from "../core/index.ts";
+import { equalBytes, type RecordNumber, type Sequence, type Term } from "../core/index.ts";
+import type { Digests } from "./batches.ts";
 import type { Batch, Decision, PreparedProof } from "./messages.ts";
 import type { Votes } from "./votes.ts";
 
@@ -16,13 +17,14 @@ export interface AcceptedBatch {
 
 export interface Prepared {
   readonly proof: PreparedProof;
-  readonly batch: Batch;
   readonly record: RecordNumber;
 }
 
 export class Slot {
   readonly sequence: Sequence;
   accepted: AcceptedBatch | undefined;
+  /** Also those of earlier views: another member may be prepared for one, and a later view then needs it (B15). */
+  readonly #everAccepted: AcceptedBatch[] = [];
   prepared: Prepared | undefined;
   /** Never replaced: a second decision for the same number would violate B1. */
   decision: Decision | undefined;
@@ -44,9 +46,16 @@ export class Slot {
     );
   }
 
-  get batches(): readonly Batch[] {
-    return [this.accepted?.batch, this.prepared?.batch, this.decision?.batch].filter(
-      (batch) => batch !== undefined,
-    );
+  accept(accepted: AcceptedBatch): void {
+    this.accepted = accepted;
+    if (this.#everAccepted.every(({ digest }) => !equalBytes(digest, accepted.digest)))
+      this.#everAccepted.push(accepted);
+  }
+
+  /** The accepted or decided batch with this digest. */
+  batchWith(digest: Uint8Array, digests: Digests): Batch | undefined {
+    const decided = this.decision?.batch;
+    if (decided !== undefined && equalBytes(digests.ofBatch(decided), digest)) return decided;
+    return this.#everAccepted.find((known) => equalBytes(known.digest, digest))?.batch;
   }
 }

@@ -149,7 +149,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   orderingReads: { readonly ticket: Ticket; readonly number: number } | undefined;
   /** Journal reads on behalf of peers: one at a time for each. */
   readonly recalls: Map<ReplicaIndex, { readonly ticket: Ticket; readonly after: Sequence }> = new Map();
-  /** Batches that the current view re-proposes, by sequence number. Only those after the stable checkpoint are kept. */
+  /** Batches that the current view re-proposes, by sequence number. */
   planned: Map<Sequence, Reproposal> = new Map();
   /** The stable checkpoint after which the current view started. */
   plannedFrom = 0 as Sequence;

@@ -49,8 +49,10 @@ export function isStalled(state: PbftState): boolean {
 export function checkComplaints(state: PbftState): void {
   const { view, isActive, complains, quorum } = state;
   if (!isActive || !complains) return;
+  // A member that left the view complains no more. It still counts, or both of us could wait for ever (B15).
+  const hasLeft = (place: ReplicaIndex): boolean => (state.changes[place]?.view ?? 0) > view;
   const others = state.others.filter(
-    ({ status }) => status?.view === view && status.isActive && status.complains,
+    ({ status, place }) => hasLeft(place) || (status?.view === view && status.isActive && status.complains),
   );
   if (others.length + 1 >= quorum.weak) startViewChange(state, (view + 1) as Term);
 }

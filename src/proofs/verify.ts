@@ -52,9 +52,10 @@ export interface Verify {
 
 export function verifierWith(verifierOf: VerifierOf): Verify {
   return ((bytes: Uint8Array, options: VerifyOptions | { readonly members: Uint8Array }) => {
-    if (!("keys" in options)) return verifyDecision(verifierOf, bytes, options.members);
     try {
-      return verify(verifierOf, bytes, options);
+      if ("keys" in options) return verify(verifierOf, bytes, options);
+      refuseExpectations(options);
+      return verifyDecision(verifierOf, bytes, options.members);
     } catch (error) {
       if (error instanceof MalformedError) return { kind: "invalid", why: error.message };
       throw error;
@@ -118,14 +119,9 @@ function requireExpected(
     throw new MalformedError("its statements say something else");
 }
 
-function decisionIn(
-  verifierOf: VerifierOf,
-  bytes: Uint8Array,
-  { keys, sha256, says, policy }: VerifyOptions,
-): ProofVerdict {
-  if ((sha256 ?? says ?? policy) !== undefined)
-    throw new MalformedError("it certifies a decision, and no statements");
-  const verdict = verifyDecision(verifierOf, bytes, keys);
+function decisionIn(verifierOf: VerifierOf, bytes: Uint8Array, options: VerifyOptions): ProofVerdict {
+  refuseExpectations(options);
+  const verdict = verifyDecision(verifierOf, bytes, options.keys);
   if (verdict.kind === "invalid") return verdict;
   return {
     ...verdict,
@@ -133,6 +129,13 @@ function decisionIn(
     proven: [`${verdict.group} decided this, and nothing else in its place`],
     notProven: ["what came of it when it was applied", "that fewer than a third of the agents lie"],
   };
+}
+
+/** A decision can meet none of them, and must not pass as if it did. */
+function refuseExpectations(options: object): void {
+  const { sha256, says, policy }: Partial<VerifyOptions> = options;
+  if ((sha256 ?? says ?? policy) !== undefined)
+    throw new MalformedError("it certifies a decision, and no statements");
 }
 
 /** Merges the signatures of all certificates with the first one's payload. PBFT needs several. Throws `MalformedError`. */

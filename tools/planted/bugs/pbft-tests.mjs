@@ -68,6 +68,30 @@ const more = [
     text: "slot.votes.commit.agreed(state.quorum.quorum)",
     becomes: "slot.votes.prepare.agreed(state.quorum.quorum - 1)",
   },
+  {
+    pitfall: 37,
+    bug: "a batch of a later view replaces the earlier one",
+    file: "src/pbft/slots.ts",
+    text: "this.#everAccepted.push(accepted)",
+    becomes: "this.#everAccepted[0] = accepted",
+    unseen: "no simulated liar keeps a proof back for several views",
+  },
+  {
+    pitfall: 46,
+    bug: "a member that left the view counts as content with it",
+    file: "src/pbft/view-change.ts",
+    text: "hasLeft(place) ||",
+    becomes: "",
+    unseen: "the next request of another member ends the wait",
+  },
+  {
+    pitfall: 29,
+    bug: "only entries count towards a snapshot, and reads have none",
+    file: "src/pbft/records.ts",
+    text: "(limits.checkpointSequences * snapshotCheckpointsMax) === 0",
+    becomes: "1 === 1",
+    unseen: "no run has a thousand checkpoints",
+  },
 ].map((bug) => ({ ...bug, mechanism: /** @type {const} */ ("pbft") }));
 
 /** By file of `src/pbft`: the bug, and the title of the test. @type {Readonly<Record<string, readonly (readonly [bug: string, title: string])[]>>} */
@@ -80,6 +104,20 @@ const seen = {
     [
       "a primary may put anything into a batch",
       "pitfall 52: no request that its proposer did not sign, as a backup or as the primary",
+    ],
+  ],
+  attacks: [
+    [
+      "a batch of a later view replaces the earlier one",
+      "B15: a member still has a batch that a later view replaced, also after a restart",
+    ],
+    [
+      "a member that left the view counts as content with it",
+      "B15: a member that left the view counts as complaining",
+    ],
+    [
+      "only entries count towards a snapshot, and reads have none",
+      "reads alone bring snapshots and compaction, and leave the signed count of bytes as it is",
     ],
   ],
   checkpoints: [
