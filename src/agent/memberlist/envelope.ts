@@ -10,6 +10,8 @@ const lengthBytes = 4;
 /** Go allows 255 bytes. With this limit, the longest rumour still fits into a datagram. */
 export const labelBytesMax = 64;
 
+export type StreamSide = "question" | "answer";
+
 export class Envelope {
   readonly #label: Uint8Array;
   /** The label with its prefix; empty if the fleet has none. */
@@ -40,17 +42,21 @@ export class Envelope {
     return this.#keyring?.open(content, this.#label) ?? content;
   }
 
-  stream(body: Uint8Array): Uint8Array {
-    if (this.#keyring === undefined) return concatBytes([this.#head, body]);
+  /** Only the side that connects sends the label. The key authenticates it on both sides. */
+  stream(body: Uint8Array, as: StreamSide = "question"): Uint8Array {
+    const head = as === "question" ? [this.#head] : [];
+    if (this.#keyring === undefined) return concatBytes([...head, body]);
     const front = new Uint8Array(1 + lengthBytes);
     front[0] = kinds.encrypted;
     new DataView(front.buffer).setUint32(1, body.length + sealBytes);
-    return concatBytes([this.#head, front, this.#keyring.seal(body, concatBytes([front, this.#label]))]);
+    return concatBytes([...head, front, this.#keyring.seal(body, concatBytes([front, this.#label]))]);
   }
 
   /** Throws {@link MalformedError} on a message of another fleet. */
-  openStream(message: Uint8Array): Uint8Array {
-    const content = this.#withoutLabel(message);
+  openStream(message: Uint8Array, as: StreamSide = "question"): Uint8Array {
+    // Our first release labels its answers, too.
+    const isBare = as === "answer" && message[0] !== kinds.labelled;
+    const content = isBare ? message : this.#withoutLabel(message);
     if (this.#keyring === undefined) return content;
     if (content[0] !== kinds.encrypted) throw new MalformedError("a stream is not encrypted");
     const front = content.subarray(0, 1 + lengthBytes);

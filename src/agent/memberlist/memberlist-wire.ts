@@ -7,7 +7,7 @@ import { MalformedError, notDone } from "../../core/errors.ts";
 import type { Address, AgentId } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import type { Card, GossipMessage } from "../../gossip/index.ts";
-import type { Envelope } from "./envelope.ts";
+import type { Envelope, StreamSide } from "./envelope.ts";
 import { bodiesOf, packetsOf, readBody } from "./memberlist.ts";
 import { MessageAssembler, readStreamBody, stateBody, type FullState } from "./tcp-messages.ts";
 import { formatAddress, parseAddress, type HostPort } from "../../platform/address.ts";
@@ -114,6 +114,8 @@ export class MemberlistWire implements GossipWire {
   #sendPackets(to: Address, message: GossipMessage): void {
     const { envelope, cardOf, isLost } = this.#options;
     const { host, port } = parseAddress(to);
+    // A datagram may come from port 0, and Node throws if we send there.
+    if (port === 0) return;
     for (const body of packetsOf(message, limits.datagramBytesMax - envelope.byteLength, cardOf)) {
       this.counts.sent += 1;
       if (isLost?.() !== true) this.#packets?.send(envelope.packet(body), port, host, () => {});
@@ -148,8 +150,14 @@ export class MemberlistWire implements GossipWire {
   // ── connections ──
 
   #accept(socket: Socket): void {
-    const from = formatAddress({ host: socket.remoteAddress ?? "", port: socket.remotePort ?? 0 }) as Address;
-    this.#read(socket, (body) => {
+    const { remoteAddress: host, remotePort: port } = socket;
+    // The peer has reset the connection already. Its message could still be read, but not answered.
+    if (host === undefined || port === undefined) {
+      socket.destroy();
+      return;
+    }
+    const from = formatAddress({ host, port }) as Address;
+    this.#read(socket, "question", (body) => {
       this.#requesters.set(from, socket);
       this.#receiveStream(from, body, "question");
       this.#requesters.delete(from);
@@ -162,10 +170,10 @@ export class MemberlistWire implements GossipWire {
     const { envelope, state, cardOf } = this.#options;
     // The other side reads only one message.
     this.#requesters.delete(to);
-    if (message.kind === "exchange") asker.write(envelope.stream(stateBody(state())));
+    if (message.kind === "exchange") asker.write(envelope.stream(stateBody(state()), "answer"));
     else if (message.kind === "ack") {
       const [body] = packetsOf({ ...message, news: [] }, limits.datagramBytesMax, cardOf);
-      if (body !== undefined) asker.write(envelope.stream(body));
+      if (body !== undefined) asker.write(envelope.stream(body, "answer"));
     }
   }
 
@@ -179,13 +187,13 @@ export class MemberlistWire implements GossipWire {
     if (this.#sockets.size >= limits.memberlistStreamsMax) return;
     const socket = connect(parseAddress(to));
     socket.write(this.#options.envelope.stream(body));
-    this.#read(socket, (answer) => {
+    this.#read(socket, "answer", (answer) => {
       socket.destroy();
       this.#receiveStream(to, answer, "answer");
     });
   }
 
-  #receiveStream(from: Address, body: Uint8Array, as: "question" | "answer"): void {
+  #receiveStream(from: Address, body: Uint8Array, as: StreamSide): void {
     const { received, programState, self } = this.#options;
     const message = this.ignoreMalformed(() => readStreamBody(body, self()));
     if (message === undefined) return;
@@ -198,7 +206,7 @@ export class MemberlistWire implements GossipWire {
   }
 
   /** Calls `done` at most once, with the message that arrives. */
-  #read(socket: Socket, done: (body: Uint8Array) => void): void {
+  #read(socket: Socket, as: StreamSide, done: (body: Uint8Array) => void): void {
     if (this.#sockets.size >= limits.memberlistStreamsMax) {
       socket.destroy();
       return;
@@ -214,7 +222,7 @@ export class MemberlistWire implements GossipWire {
     const arrival = new MessageAssembler();
     const open = (part: Uint8Array): Uint8Array | undefined => {
       const message = arrival.add(part);
-      return message && this.#options.envelope.openStream(message);
+      return message && this.#options.envelope.openStream(message, as);
     };
     const take = (part: Uint8Array): void => {
       const body = this.ignoreMalformed(

@@ -113,14 +113,14 @@ describe("one agent", () => {
     expect([passes("."), passes("^$")]).toEqual([false, true]);
   });
 
-  test("does not run regular expressions that could take forever", () => {
+  test("stops regular expressions that take forever", () => {
     const me = talk();
     const other = new SerfBroadcasts(agentId("other"), {});
-    for (const expression of ["^(a+)+$", "^(a|a)*$", "a*a*a*a*$", "(", "[^"]) {
+    for (const expression of ["^(a+)+$", `${".?".repeat(60)}#`, "(", "[^"]) {
       expect(me.hear(aQuery(other, [{ by: "tag", tag: "role", expression }]).bytes).message).toBeUndefined();
     }
     expect(
-      me.hear(aQuery(other, [{ by: "tag", tag: "role", expression: "^a+!$" }]).bytes).message,
+      me.hear(aQuery(other, [{ by: "tag", tag: "role", expression: "(?i)^(A+)?!$" }]).bytes).message,
     ).toBeDefined();
   });
 });

@@ -3,6 +3,7 @@
  * that it has seen. It passes on only new ones, so each message dies out (Lamport, "Time, Clocks, and the Ordering of
  * Events in a Distributed System", 1978).
  */
+import { runInNewContext } from "node:vm";
 import type { AgentId } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import type { Note } from "../../gossip/messages.ts";
@@ -204,15 +205,14 @@ export class SerfBroadcasts {
   }
 }
 
-/**
- * Go matches regular expressions in linear time, but here some would take forever. So an expression with a repeated
- * group, or more than two repetitions, matches nothing.
- */
+const matchMsMax = 250;
+
+/** Go matches regular expressions in linear time, but here some would take forever. Those match nothing. */
 function matches(expression: string, text: string): boolean {
-  const repetitions = expression.match(/[*+{]/g) ?? [];
-  if (repetitions.length > 2 || /\)[*+{?]/.test(expression)) return false;
+  const source = expression.replace(/^\(\?i\)/, "");
   try {
-    return new RegExp(expression, "u").test(text);
+    const pattern = new RegExp(source, source === expression ? "u" : "iu");
+    return runInNewContext("pattern.test(text)", { pattern, text }, { timeout: matchMsMax }) === true;
   } catch {
     return false;
   }

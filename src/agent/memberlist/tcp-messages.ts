@@ -61,6 +61,7 @@ export function readStreamBody(body: Uint8Array, listener: Card): StreamMessage 
       throw new MalformedError("the peer could not read our message");
     case undefined:
     default:
+      if (body.length > headBytesMax) throw new MalformedError("a message is too long for its kind");
       return readBody(body);
   }
 }
@@ -87,6 +88,9 @@ function doubtOf(kind: Doubt["kind"], card: Card, listener: AgentId): Doubt {
   const { member, generation, incarnation } = card;
   return { kind, member, generation, incarnation, by: kind === "left" ? member : listener, card };
 }
+
+/** A header, a ping or an ack has a few short fields. */
+const headBytesMax = 4096;
 
 type EndScanner = Generator<undefined, number, undefined>;
 
@@ -139,6 +143,8 @@ export class MessageAssembler {
     }
     const end = yield* this.#findValuesEnd(at, 1);
     if (kind !== kinds.exchange && kind !== kinds.note) return end;
+    // We have not checked the sender's key yet, and unpacked values take far more memory than their bytes.
+    if (end - at > headBytesMax) throw new MalformedError("a message's header is too long");
     const head = new Unpacker(this.#arrived, at).fields();
     if (kind === kinds.note) return end + head.number("UserMsgLen");
     const nodesEnd = yield* this.#findValuesEnd(end, head.number("Nodes", limits.fleetMembersMax));
