@@ -15,7 +15,7 @@ const quotaDefault = 2 ** 31;
 const quotaShare = 0.8;
 /** A member without a leader holds a request for 7 s. We time out sooner and try the next one, with a growing timeout. */
 const answerMs = { least: 700, most: 10_000 };
-const endedToken = /auth token|revision of auth/;
+const endedToken = /auth token|revision of auth|revision in header/;
 const tlsOptions = { cacert: "ca", cert: "cert", key: "key" } as const;
 /** A part's value begins with `at` (6 bytes) and `length` (4). */
 const headerBytes = 10;

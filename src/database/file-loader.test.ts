@@ -219,3 +219,23 @@ test("writes nothing once the copy is deleted, and nothing outside of it", async
   await stage.append("journal/../../escaped");
   await expect(stage.takeOver()).rejects.toMatchObject({ code: "DATA_CORRUPT" });
 });
+
+test("pages do not grow on a slow link", async () => {
+  const stage = await Stage.start();
+  await stage.append("journal/a", ..."x".repeat(100).split(""));
+  let nowMs = performance.now();
+  vi.spyOn(performance, "now").mockImplementation(() => (nowMs += 2000));
+  const asked = vi.spyOn(stage.engine, "parts");
+  await stage.copy.loader.follow(stage.engine.stored!, false);
+  expect(Math.max(...asked.mock.calls.map(([, limit]) => limit))).toBe(16);
+  expect(textsIn(stage.copy.path)).toEqual({ "journal/a": "x".repeat(100) });
+});
+
+test("a takeover deletes the generation that a killed restore left behind", async () => {
+  const stage = await Stage.start();
+  await stage.append("journal/a", "old");
+  await stage.files.writer.flush({ generation: stage.files.writer.head.generation + 1 });
+  await stage.takeOver();
+  await stage.files.writer.flush();
+  expect(await stage.engine.parts([[0, 0]], 10)).toEqual([[]]);
+});

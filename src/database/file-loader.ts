@@ -13,6 +13,9 @@ import type { Writer } from "./writer.ts";
 
 /** With parts of 64 KiB, a page has 16 MiB. */
 const pagePartsMax = 256;
+const firstPageParts = 16;
+/** After a slower page, the next one is no larger. On a slow link, a full page would time out again and again. */
+const quickPageMs = 1000;
 /** The pause between two passes of a standby. */
 const followMs = 1000;
 /** Anyone who can write to the database chooses these paths, so we accept only those of a data folder. */
@@ -95,13 +98,14 @@ export class FileLoader {
     let current: LoadedFile | undefined;
     let after: PartKey = [first, 0];
     const firstCount = 1 + Number(pass.checks);
-    let count = pagePartsMax;
+    let count = firstPageParts;
     const ends = [...this.#byPath.values()]
       .map((loaded) => endOf(loaded, pass))
       .filter((end) => end !== undefined);
     // One request for all known files, not a round trip each. It shows the name that follows each, or the first new parts.
     const probed = await this.#probe(ends.length === 0 ? [] : [after, ...ends], firstCount);
     for (;;) {
+      const askedAtMs = performance.now();
       let found = probed.get(after.join());
       // oxlint-disable-next-line no-await-in-loop -- a page begins where the last one ended
       found ??= (await this.#engine.parts([after], count))[0]!;
@@ -120,7 +124,8 @@ export class FileLoader {
       if (page.length === 0) return this.#keepOnly(seen);
       after = [page.at(-1)!.file, page.at(-1)!.part];
       // Begin with small pages, since known files may follow.
-      count = Math.min(4 * Math.max(found.length, firstCount), pagePartsMax);
+      const growth = performance.now() - askedAtMs < quickPageMs ? 4 : 1;
+      count = Math.min(growth * Math.max(found.length, firstCount), pagePartsMax);
       for (const parts of byFile(page)) {
         if (parts[0]!.part === 0 || parts[0]!.file !== current?.file.number) {
           current = this.#open(parts.shift()!, seen);

@@ -74,6 +74,9 @@ export class StoredFiles {
       for (const part of covered) files.#covered.push([file.number, part]);
     }
     files.#deleteCovered();
+    // A `replace` may have been killed before it deleted the older generation.
+    const first = writer.head.generation * filesPerGeneration;
+    if (first > 0) writer.delete([0, 0], [first - 1, lastNumber]);
     return files;
   }
 
