@@ -5,12 +5,11 @@ import { pathToFileURL } from "node:url";
 import type { Page } from "playwright-core";
 import { describe, expect, test } from "vitest";
 
-import { phone } from "../support/chromium.ts";
-import { missingPackage } from "../support/debian.ts";
+import { missingChromium, phone } from "../support/chromium.ts";
 import { expectSound, newContext, open, press, shows, withBrowser } from "../support/pages.ts";
 import { root, Workplace } from "./harness.ts";
 
-const missing = await missingPackage(["chromium"]);
+const missing = await missingChromium();
 const file = pathToFileURL(join(root, "docs/cluster.html")).href;
 
 /** It stands still until it is told to play. */

@@ -9,14 +9,13 @@ import type { Page, Route } from "playwright-core";
 import { describe, expect, test } from "vitest";
 
 import { connect } from "../../src/api/connect.ts";
-import { phone, startChromium } from "../support/chromium.ts";
-import { missingPackage } from "../support/debian.ts";
+import { missingChromium, phone, startChromium } from "../support/chromium.ts";
 import { hasOpenssl, OpensslAuthority } from "../support/openssl-authority.ts";
 import { freePort } from "../support/ports.ts";
 import { Workplace } from "./harness.ts";
 import { expectSound, newContext, open, press, shows, withBrowser } from "../support/pages.ts";
 
-const missing = await missingPackage(["chromium"]);
+const missing = await missingChromium();
 const markup = `<img src=x onerror="document.title='hacked'"><b>'&amp;`;
 
 /** Agents with a rule for refunds, and a bot. */

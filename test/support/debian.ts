@@ -8,6 +8,7 @@ const run = promisify(execFile);
 /** The commands that show that a package is there. Each also succeeds if the program came from elsewhere. */
 const proofs = {
   chromium: ["chromium", "--version"],
+  "chromium-headless-shell": ["chromium-headless-shell", "--version"],
   "python3-cryptography": ["/usr/bin/python3", "-c", "import cryptography"],
   postgresql: ["sh", "-c", "ls /usr/lib/postgresql/*/bin/initdb"],
   pgbouncer: ["/usr/sbin/pgbouncer", "--version"],
