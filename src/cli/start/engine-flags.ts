@@ -1,4 +1,5 @@
 /** How V8 collects garbage in an agent's process. */
+import { createRequire } from "node:module";
 import { setFlagsFromString } from "node:v8";
 
 const engineFlags = {
@@ -15,8 +16,14 @@ const engineFlags = {
   "--no-allocation-site-pretenuring": "",
 } as const;
 
+/** Node ships the compiled code of its modules, but V8 rejects it once a flag has changed. So we load those of an agent first. */
+const builtinModules =
+  "assert child_process cluster crypto dgram dns fs/promises os perf_hooks timers/promises tls worker_threads";
+
 /** Flags on Node's command line win. A second call changes nothing. */
 export function setAgentFlags(): void {
+  const load = createRequire(process.execPath);
+  for (const name of builtinModules.split(" ")) load(`node:${name}`);
   for (const [flag, value] of Object.entries(engineFlags)) {
     const isChosen = process.execArgv.some((chosen) => chosen.startsWith(flag));
     if (!isChosen) setFlagsFromString(`${flag}${value}`);
