@@ -1,4 +1,12 @@
-import { assert, present, type LogIndex, type Members } from "../core/index.ts";
+import {
+  assert,
+  emptyBytes,
+  equalBytes,
+  present,
+  type AgentId,
+  type LogIndex,
+  type Members,
+} from "../core/index.ts";
 
 interface Configuration {
   /** The index of its entry, or the start of the log. */
@@ -36,6 +44,19 @@ export class Configurations {
   at(index: LogIndex): Members {
     const found = this.#all.findLast((configuration) => configuration.index <= index);
     return present(found, "the members before the start of the log are unknown").members;
+  }
+
+  /** The index since which these members have had their keys. 0 if none has one, or if the newest entry forces them. */
+  keysIndexOf(ids: readonly AgentId[]): LogIndex {
+    const hasKeys = ({ members }: Configuration): boolean =>
+      ids.every((id) =>
+        equalBytes(members.keys.get(id) ?? emptyBytes, this.newest.keys.get(id) ?? emptyBytes),
+      );
+    const since = this.#all.findLastIndex((each) => !hasKeys(each)) + 1;
+    const isForced = since > 0 && since === this.#all.length - 1;
+    return isForced || !ids.some((id) => this.newest.keys.has(id))
+      ? (0 as LogIndex)
+      : this.#all[since]!.index;
   }
 
   add(index: LogIndex, members: Members): void {

@@ -73,7 +73,7 @@ export function electionTimerFired(state: LogState, election: Election): void {
   const wasPaused = state.now.monotonic - state.deadline > state.electionTimeoutMin;
   // The only voter wins once its vote is durable. With a slow disk, a new term would start that wait again, for ever.
   const awaitsOwnVote = state.isSoleVoter && state.role.kind === "candidate";
-  if (wasPaused || state.diskStalls || awaitsOwnVote || isElectionSyncing(state)) {
+  if (wasPaused || state.diskStalls || awaitsOwnVote || isElectionSyncing(state) || !learnVoterKeys(state)) {
     resetElectionTimer(state);
     return;
   }
@@ -97,7 +97,7 @@ function readTimerFired(state: LogState): void {
 /** Campaigns at once, on request. No effect on a leader, on an agent that can't campaign, or while the vote is pledged. */
 export function campaign(state: LogState, election: Election): void {
   if (state.role.kind === "leader" || !state.canCampaign || isPledged(state)) return;
-  election.startPreVote(state);
+  if (learnVoterKeys(state)) election.startPreVote(state);
 }
 
 /**
@@ -113,11 +113,22 @@ export function receiveCampaignNow(
   if (message.term !== state.term || !state.isVoter(state.self) || state.isStillJoining) return;
   const leader = state.leader;
   if (leader !== undefined && leader !== from) return;
+  if (!learnVoterKeys(state)) return;
   refuseReads(state, undefined);
   election.startElection(state, "transfer");
 }
 
 // ── campaigning ──
+
+/**
+ * Links check a member's key only once its entry is applied. Before that, a removed agent of the same name could vote in its place
+ * (R102). The entry was committed before its member became a voter (R28), so we commit it here. False: it is not applied yet.
+ */
+export function learnVoterKeys(state: LogState): boolean {
+  const index = state.configurations.keysIndexOf([...state.otherVoters]);
+  state.commitThrough(index);
+  return state.delivery.applied >= index;
+}
 
 export function becomePreCandidate(state: LogState, preCandidate: PreCandidateState): void {
   refuseReads(state, undefined);

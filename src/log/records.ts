@@ -99,8 +99,8 @@ function noteChanges(state: LogState, run: Run): void {
       // The configuration before this one is unknown until recovery reaches the base.
       const isUnknown = state.baseRecord === 0 || state.base.index < state.log.start;
       const isFree = isUnknown || entryKind(bytes, offset) === "forcedMembers";
-      // The first entry may have other quorum sizes than this agent's options. The entry's take precedence.
-      const isFounding = state.configurations.newestIndex === 0;
+      // The first entry may have other quorum sizes than this agent's options, which its own snapshots repeat. The entry's take precedence.
+      const isFounding = state.configurations.previous === undefined;
       const before = isFounding ? { ...state.members, quorums: members.quorums } : state.members;
       assert(
         isFree || mayFollow(before, members),

@@ -30,6 +30,7 @@ import { stopOnContradiction, sendObjection, applyRemembered } from "./contradic
 import {
   campaign,
   electionTimerFired,
+  learnVoterKeys,
   receiveCampaignNow,
   type Election,
   type Handler,
@@ -295,6 +296,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
     sendWakeUps(state);
     if (state.contradiction !== undefined) state.deadline = never;
     else if (state.isSoleVoter) campaign(state, this.#election);
+    else learnVoterKeys(state);
   }
 
   receive(

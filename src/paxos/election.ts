@@ -15,6 +15,7 @@ import {
   becomeCandidate,
   becomePreCandidate,
   isWithoutLeader,
+  learnVoterKeys,
   mayLackAcknowledged,
   recordVote,
   electionResult,
@@ -33,6 +34,7 @@ import type {
   SuffixRequest,
 } from "../log/messages.ts";
 import { endsBefore, followerOf, type LogState } from "../log/state.ts";
+import { becomeFollower } from "../log/transitions.ts";
 import { askForSuffix, receiveSuffixRequest, takeSuffix } from "./newest-log.ts";
 
 const handlers: Handlers<BallotRequest | BallotAnswer | Prepare | Promised | SuffixRequest | Suffix> = {
@@ -165,8 +167,8 @@ function receiveSuffix(state: LogState, from: AgentId, message: Suffix): void {
   if (outcome === "asks") return;
   // Voters that we did not know of have elected another leader. Its entries may bring members among whom we have a quorum, too (P1).
   const termHasLeader = state.log.lastTerm === state.term;
-  if (outcome === "gone" || termHasLeader || !state.canCampaign) {
-    state.role = followerOf(undefined);
+  if (outcome === "gone" || termHasLeader || !state.canCampaign || !learnVoterKeys(state)) {
+    becomeFollower(state, undefined);
     return;
   }
   if (state.members !== members) askForPromises(state, {});

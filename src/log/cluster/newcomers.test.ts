@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from "vitest";
 import { enterJoint, leaveJoint, never, present, unknownMembers } from "../../core/index.ts";
-import { append, runOf, type Content, type TestCluster } from "./test-cluster.ts";
-import { grants, voteRequest } from "./test-mechanism.ts";
+import { append, changeOf, runOf, type Content, type TestCluster } from "./test-cluster.ts";
+import { grants, mechanism, voteRequest } from "./test-mechanism.ts";
 import { accepted, cutOff, decides, inForce, planned, started, stepUntil } from "./test-membership.ts";
 
 describe("R25: new voters have caught up", () => {
@@ -223,5 +223,40 @@ describe("a new member", () => {
     expect(newcomer.core.deadline).toBe(never);
     cluster.tell(newcomer, "a1", append(1, [2, 1], 0, runOf(3, [1, "x"])));
     expect(newcomer.core.deadline).not.toBe(never);
+  });
+});
+
+describe("R102: votes count only under the voter's current key", () => {
+  /** Agent 4 has become a voter, with a key, while agent 3 was cut off. The leader is down. */
+  function grown(): TestCluster {
+    const cluster = started();
+    cutOff(cluster, 3);
+    const change = { ...changeOf("+a4"), keys: new Map([[cluster.join().id, new Uint8Array(32).fill(4)]]) };
+    cluster.step(cluster.agent(1), (core, out) => core.changeMembers(change, cluster.now, out));
+    cluster.run(500);
+    cluster.crash(cluster.agent(1));
+    cluster.heal();
+    cluster.pass(400);
+    return cluster;
+  }
+
+  test("R102: an agent campaigns only once it has applied the key", () => {
+    const cluster = grown();
+    const agent = cluster.agent(2);
+    cluster.crash(agent);
+    cluster.restart(agent);
+    cluster.elect(agent);
+    expect(agent.core.role).toBe("follower");
+    cluster.elect(agent);
+    expect(agent.core.role).toBe("leader");
+  });
+
+  test.runIf(mechanism === "paxos")("R102: a candidate that copies a new key starts again", () => {
+    const cluster = grown();
+    const agent = cluster.agent(3);
+    cluster.elect(agent);
+    expect([inForce(agent), agent.core.role]).toEqual(["a1 a2 a3 a4", "follower"]);
+    cluster.elect(agent);
+    expect(agent.core.role).toBe("leader");
   });
 });

@@ -226,6 +226,8 @@ test.runIf(mechanism === "paxos")(
     cluster.elect(cluster.agent(1));
     cluster.run(1000);
     expect(cluster.leader?.id).not.toBe("a3");
+    cluster.snapshots.take(odd);
+    cluster.run(100);
     cluster.change(cluster.leader!, "~a4");
     cluster.run(100);
     expect(odd.core.status().members.quorums).toEqual({ replicationQuorum: 2, electionQuorum: 2 });

@@ -73,6 +73,17 @@ export const paxosBugs = [
     unseen:
       "the leader must fail while two new voters lack the entry that adds them; `newest-log.test.ts` has that",
   },
+  {
+    mechanism,
+    pitfall: 26,
+    bug: "the promise of a removed agent counts for a new member of its name",
+    file,
+    text: " || !learnVoterKeys(state)",
+    becomes: "",
+    test: "src/log/cluster/newcomers.test.ts",
+    title: "R102: a candidate that copies a new key starts again",
+    unseen: "no two simulated agents have one name at a time",
+  },
 ];
 
 /** What no unit test is named for. @type {readonly import("../bugs.mjs").Mutant[]} */
