@@ -308,3 +308,12 @@ test("reads alone bring snapshots and compaction, and leave the signed count of 
   expect(member.records[member.core.neededFrom - 1]).toMatchObject({ decision: { sequence: interval + 1 } });
   expect(member.restart().core.executed).toBe(2 * interval);
 });
+
+test("B15: a member that restarts from a snapshot beyond its window adopts an earlier stable checkpoint", () => {
+  const member = TestMember.woken();
+  for (let sequence = 1; sequence <= 16; sequence++) learn(member, member.batch("x"));
+  member.takeSnapshot();
+  const proof = member.messages.checkpointProof(12, new Uint8Array(32), [0, 2, 3]);
+  member.restart().receive(0, { kind: "checkpointNews", proof });
+  expect([member.core.stable, member.decideThrough(17).sentOf("commit").length]).toEqual([12, 1]);
+});

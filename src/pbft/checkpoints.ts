@@ -90,7 +90,7 @@ function checkStable(state: PbftState, sequence: Sequence): void {
 function makeStable(state: PbftState, proof: CheckpointProof): void {
   if (proof.sequence <= state.stable.sequence) return;
   const own = state.checkpoints.get(proof.sequence);
-  if (own?.digest === undefined && !startedFrom(state, proof.sequence)) return;
+  if (own?.digest === undefined && !isInBase(state, proof.sequence)) return;
   // Members that receive the snapshot of this checkpoint need its proof.
   if (own !== undefined && isSnapshotDue(state, own.content)) state.proofs.set(proof.sequence, proof);
   persist(state, { kind: "stable", proof });
@@ -106,9 +106,9 @@ function forgetOldCheckpoints(state: PbftState): void {
   }
 }
 
-/** Whether the state was loaded from this checkpoint's snapshot. */
-function startedFrom({ base: { content, snapshot }, delivery }: PbftState, sequence: Sequence): boolean {
-  return snapshot !== undefined && content.sequence === sequence && delivery.applied >= content.index;
+/** Whether our snapshot has this checkpoint's state or a later one. After a restart, we have no digests of those checkpoints. */
+function isInBase({ base: { content, snapshot }, delivery }: PbftState, sequence: Sequence): boolean {
+  return snapshot !== undefined && content.sequence >= sequence && delivery.applied >= content.index;
 }
 
 /**

@@ -7,6 +7,7 @@ import {
   concatBytes,
   emptyBytes,
   encodeCommand,
+  entryHeaderBytes,
   limits,
   microsFromMs,
   never,
@@ -18,6 +19,7 @@ import type { ReplicaIndex, Request } from "./messages.ts";
 import { isAuthentic } from "./ordering.ts";
 import { persistView } from "./records.ts";
 import type { WaitingRequest } from "./requests.ts";
+import { areSigned } from "./rules.ts";
 import { primaryOf, type PbftState } from "./state.ts";
 
 export type ProposeResult = { kind: "accepted"; count: number; first?: LogIndex } | Refusal;
@@ -68,6 +70,9 @@ export function submitRequest(state: PbftState, commands: Uint8Array): Request {
 export function changeRules(state: PbftState, payload: Uint8Array): { kind: "accepted" } | Refusal {
   if (!state.woken || !state.isPrimary) return { kind: "notLeader" };
   if (!canSubmit(state)) return { kind: "busy", because: "election" };
+  // The payload repeats the answers of all members. With a liar's answer in it, no member would accept our batch.
+  const fits = entryHeaderBytes + payload.length <= limits.entryBytesMax;
+  if (!fits || !areSigned(state, payload)) return { kind: "notReady", agents: [] };
   submitRequest(state, encodeCommand({ kind: "rules", session: 0, sequence: 0, unsettled: 0 }, payload));
   return { kind: "accepted" };
 }

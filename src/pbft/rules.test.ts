@@ -3,7 +3,15 @@
  * new rules to one real member, with incomplete or wrong proofs.
  */
 import { describe, expect, test } from "vitest";
-import { ByteWriter, encodeCommand, encodeKnownRules, writeRules, type KnownRules } from "../core/index.ts";
+import {
+  ByteWriter,
+  encodeCommand,
+  decodeKnownRules,
+  encodeKnownRules,
+  entryPayload,
+  writeRules,
+  type KnownRules,
+} from "../core/index.ts";
 import type { ReplicaIndex, Request } from "./messages.ts";
 import { TestMember } from "./test-member.ts";
 import type { MessageFactory } from "./test-messages.ts";
@@ -73,4 +81,23 @@ describe("an entry with new rules", () => {
     expect(accepts([...all.slice(1), { named: 0, known: knowing(1, 2) }])).toBe(false);
     expect(accepts([...all.slice(1), { named: 0, known: knowing(2, 1) }])).toBe(false);
   });
+});
+
+test("B19: a primary proposes no rules with a liar's wrong signature or oversized answer", () => {
+  const proposes = (last: Word): boolean => {
+    const member = TestMember.woken({ place: 0 });
+    const payload = entryPayload(requestWith(member.messages, [...all.slice(0, 3), last]).commands, 0);
+    return member.step((core, now, out) => core.changeRules(payload, now, out)).kind === "accepted";
+  };
+  const answers = [
+    { named: 3 },
+    { named: 3, signer: 2 },
+    { named: 3, known: knowing(2, 2, ...Array.from({ length: 20 }, () => "x".repeat(60_000))) },
+  ];
+  expect(answers.map(proposes)).toEqual([true, false, false]);
+});
+
+test("an answer with an overlong name is malformed, since the leader repeats the names", () => {
+  const kinds = new Map([["x".repeat(256), { oldest: 1, newest: 1 }]]);
+  expect(() => decodeKnownRules(encodeKnownRules({ number: 2, kinds }))).toThrow("too long a name");
 });

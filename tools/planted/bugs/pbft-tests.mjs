@@ -92,6 +92,14 @@ const more = [
     becomes: "1 === 1",
     unseen: "no run has a thousand checkpoints",
   },
+  {
+    pitfall: 51,
+    bug: "a member can't adopt a stable checkpoint before its snapshot",
+    file: "src/pbft/checkpoints.ts",
+    text: "content.sequence >= sequence && delivery",
+    becomes: "content.sequence === sequence && delivery",
+    unseen: "another member must stay away from exactly that checkpoint on",
+  },
 ].map((bug) => ({ ...bug, mechanism: /** @type {const} */ ("pbft") }));
 
 /** By file of `src/pbft`: the bug, and the title of the test. @type {Readonly<Record<string, readonly (readonly [bug: string, title: string])[]>>} */
@@ -107,6 +115,10 @@ const seen = {
     ],
   ],
   attacks: [
+    [
+      "a member can't adopt a stable checkpoint before its snapshot",
+      "B15: a member that restarts from a snapshot beyond its window adopts an earlier stable checkpoint",
+    ],
     [
       "a batch of a later view replaces the earlier one",
       "B15: a member still has a batch that a later view replaced, also after a restart",

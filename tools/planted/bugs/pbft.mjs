@@ -339,7 +339,7 @@ const catchingUp = [
     49,
     "the window moves on to where others are",
     "checkpoints.ts",
-    "  if (own?.digest === undefined && !startedFrom(state, proof.sequence)) return;\n",
+    "  if (own?.digest === undefined && !isInBase(state, proof.sequence)) return;\n",
     "",
   ),
   mutant(
