@@ -240,7 +240,7 @@ const declared = {
   snapshotPausedMsMax: 30_000,
   /** Pieces that a receiver has requested and not yet received. */
   piecesAskedMax: 4,
-  /** Snapshots that an agent takes at the same time, in all its groups: each keeps an old state in memory. The others wait. */
+  /** Snapshots that an agent takes at the same time, in all its groups: each keeps an old state in memory. The others wait, except with PBFT. */
   takingsMax: 1,
   /** Snapshots that an agent receives at the same time, in all its groups. Further offers are ignored until they are repeated. */
   arrivalsMax: 4,

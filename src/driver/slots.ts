@@ -13,12 +13,17 @@ export class Slots {
 
   /** False: none is free. Then `free` is called once, when one may be free again. */
   take(free?: () => void): boolean {
-    if (this.#free === 0) {
+    if (this.#free <= 0) {
       if (free !== undefined) this.#waiting.add(free);
       return false;
     }
     this.#free -= 1;
     return true;
+  }
+
+  /** Exceeds the limit if none is free. */
+  takeAnyway(): void {
+    this.#free -= 1;
   }
 
   release(): void {

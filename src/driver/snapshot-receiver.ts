@@ -9,6 +9,7 @@ import { limits } from "../core/limits.ts";
 import type { Arrival } from "../journal/arrival.ts";
 import { isAcceptable, isSameSnapshot, type FiledSnapshot } from "../journal/snapshot-format.ts";
 import type { GroupRunner } from "./group.ts";
+import { SenderTurns } from "./sender-turns.ts";
 import type { GroupSnapshots } from "./snapshots.ts";
 import type {
   OfferedSnapshot,
@@ -59,6 +60,8 @@ interface Current {
 export class SnapshotReceiver {
   readonly #group: GroupRunner;
   readonly #snapshots: GroupSnapshots;
+  /** Only where members may lie. */
+  readonly #turns: SenderTurns | undefined;
   #current: Current | undefined;
   /** No attempt before this time, because the disk had no room. */
   #pausedUntil = 0;
@@ -66,6 +69,7 @@ export class SnapshotReceiver {
   constructor(group: GroupRunner, snapshots: GroupSnapshots) {
     this.#group = group;
     this.#snapshots = snapshots;
+    this.#turns = group.options.hashSnapshot && new SenderTurns();
   }
 
   get deadline(): Micros {
@@ -96,13 +100,15 @@ export class SnapshotReceiver {
       this.#reject(from, snapshot, "tooLarge");
       return;
     }
+    if (this.#turns?.admits(from, this.#now, core.base?.index) === false) return;
     const current = this.#current;
     if (current !== undefined && isSameSnapshot(current.arrival.snapshot, snapshot)) {
       if (current.from !== from) this.#continueWith(current, from);
       return;
     }
     if (current !== undefined) {
-      const isAlive = this.#now - current.heardAt < 2 * answerMicros;
+      const isTurnOver = this.#turns !== undefined && current.from !== from;
+      const isAlive = !isTurnOver && this.#now - current.heardAt < 2 * answerMicros;
       if (isAlive || current.arrival.isWhole || !current.arrival.isOpen) return;
       this.#abort(current);
     }
@@ -110,9 +116,10 @@ export class SnapshotReceiver {
     else this.#begin(from, snapshot);
   }
 
-  piece(message: SnapshotPieceMessage): void {
+  piece(from: AgentId, message: SnapshotPieceMessage): void {
     const current = this.#matching(message);
     if (current === undefined || !current.arrival.isOpen || message.number >= current.requested) return;
+    if (this.#turns !== undefined && from !== current.from) return;
     // New pieces may wait behind the duplicates of earlier ones, so those count as a sign of life.
     const isEarlier = message.number < current.arrival.next;
     if (!isEarlier && current.arrival.add(message.number, message.bytes, message.checksum) !== "taken")

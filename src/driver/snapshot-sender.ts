@@ -155,7 +155,7 @@ export class SnapshotSender {
       this.#readers.set(index, found.reader);
       return found.reader;
     }
-    if (found.kind !== "missing") this.#snapshots.noteDamaged(index);
+    this.#snapshots.noteDamaged(index);
     return undefined;
   }
 

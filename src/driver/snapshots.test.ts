@@ -6,6 +6,7 @@ import { membersOf } from "../core/members.ts";
 import { limits } from "../core/limits.ts";
 import { DiskError, type DiskFile } from "../journal/disk.ts";
 import { MemoryDisk } from "../journal/memory-disk.ts";
+import type { GroupRunner } from "./group.ts";
 import type { SnapshotTaken } from "./hosted.ts";
 import { command, peer, runOf, self, World } from "./test-world.ts";
 
@@ -481,5 +482,50 @@ describe("a group that is closed", () => {
     world.host().settle();
     world.apply(10);
     expect(world.core.base?.index).toBe(10);
+  });
+});
+
+it("replaces a base whose file is missing, once a peer needs it", () => {
+  const world = worldWithBase(5);
+  world.snapshots.remove(file(5));
+  world.transfer(peer, 5);
+  world.apply(6);
+  expect(world.files()).toEqual([file(6)]);
+});
+
+describe("a snapshot that the core wants at a checkpoint", () => {
+  function reachCheckpoint(world: World): void {
+    world.core.onApplied = () => Object.assign(world.core, { snapshotDue: true });
+    world.core.onReceive = (_, out) => out.commits.push({ run: runOf(1, 5), digestAfter: true });
+    world.say("x");
+    world.settle();
+  }
+
+  it("does not wait for the snapshot of another group", () => {
+    const world = worldOf();
+    expect((world.group as GroupRunner).host.takings.take()).toBe(true);
+    reachCheckpoint(world);
+    expect(world.files()).toEqual([file(5)]);
+  });
+
+  it("is not tried again at once if the disk is full", () => {
+    const world = worldOf();
+    world.snapshots.open = () => {
+      throw new DiskError("ENOSPC", "full");
+    };
+    reachCheckpoint(world);
+    expect(world.told.filter((news) => news.startsWith("notTaken"))).toHaveLength(1);
+  });
+
+  it("does not collide with the same one from a peer, whose name is not durable yet", () => {
+    const world = worldOf();
+    const rename = world.snapshots.rename.bind(world.snapshots);
+    world.snapshots.rename = (from, to) => {
+      rename(from, to);
+      world.snapshots.syncDirectory = () => {};
+    };
+    world.arrive(worldWithBase(5), 5);
+    reachCheckpoint(world);
+    expect([world.failures, world.files()]).toEqual([[], [file(5, "temporary")]]);
   });
 });

@@ -60,6 +60,8 @@ export class GroupSnapshots {
   #appliedBytes = 0;
   /** No automatic attempt before this time. */
   #pausedUntil = 0;
+  /** The index of the last attempt that failed. */
+  #failedIndex: LogIndex | undefined;
   /** Why the last attempt failed. A new base clears it. */
   #lastFailure: string | undefined;
   /** The base can't be read, so another snapshot is due at once. */
@@ -103,7 +105,7 @@ export class GroupSnapshots {
         this.sending.asked(from, message);
         return;
       case "snapshotPiece":
-        this.receiving.piece(message);
+        this.receiving.piece(from, message);
         return;
       case "snapshotGone":
         this.receiving.gone(from, message);
@@ -150,7 +152,10 @@ export class GroupSnapshots {
   takeIfDue(): void {
     if (!this.#isDue() || this.#hasOldMember()) return;
     const anchor = this.#group.core.anchor();
-    if (anchor !== undefined) this.#take(anchor);
+    if (anchor === undefined) return;
+    // End the arrival of this very snapshot first: it has the same file name.
+    if (this.receiving.index === this.#group.applied) this.receiving.work();
+    this.#take(anchor);
   }
 
   close(): void {
@@ -175,9 +180,11 @@ export class GroupSnapshots {
   #isDue(): boolean {
     const { core, applying, options, host } = this.#group;
     if (this.#taking !== undefined || this.#group.isRestoring || applying.applied <= this.#base) return false;
-    if (core.snapshotDue !== undefined) return core.snapshotDue;
+    const isPaused = host.now.monotonic < this.#pausedUntil;
+    if (core.snapshotDue !== undefined)
+      return core.snapshotDue && !(isPaused && applying.applied === this.#failedIndex);
     if (this.#requests.length > 0) return true;
-    if (host.now.monotonic < this.#pausedUntil) return false;
+    if (isPaused) return false;
     if (this.#damaged) return true;
     // A snapshot would delay the first answer, and be outdated at once.
     if (applying.isReplaying) return false;
@@ -215,7 +222,9 @@ export class GroupSnapshots {
   #take(anchor: Uint8Array): void {
     const { name, host, options, applying } = this.#group;
     const { state, hashSnapshot } = options;
-    if (!host.takings.take(this.#touch)) return;
+    // A snapshot that the core wants at this checkpoint can't wait for other groups.
+    if (this.#group.core.snapshotDue === true) host.takings.takeAnyway();
+    else if (!host.takings.take(this.#touch)) return;
     const { applied: index, appliedBytes } = applying;
     const hash = hashSnapshot?.();
     const taking: Taking = { index, appliedBytes, hash, writer: undefined, result: undefined };
@@ -267,6 +276,7 @@ export class GroupSnapshots {
   #takingFailed(index: LogIndex, error: Error): void {
     this.#pausedUntil = this.#group.host.now.monotonic + pausedMicros;
     this.#lastFailure = error.message;
+    this.#failedIndex = index;
     this.#group.options.observer.snapshotNews({ kind: "notTaken", index, error });
     for (const { done } of this.#requests.splice(0)) done({ kind: "failed", error });
   }
@@ -391,7 +401,7 @@ export class GroupSnapshots {
 
   /** The state in memory is correct, so a new snapshot replaces the damaged one. */
   noteDamaged(index: LogIndex): void {
-    if (index !== this.#base || this.#damaged) return;
+    if (index !== this.#group.core.base?.index || this.#damaged) return;
     this.#damaged = true;
     this.#group.options.observer.snapshotNews({ kind: "damaged", index });
     this.#group.touch();

@@ -137,15 +137,15 @@ export class Draft {
 
   #await(start: (done: (error?: Error) => void) => void, then: () => void): void {
     assert(!this.waits, "a draft has one asynchronous operation at a time");
-    this.waits = true;
-    this.#attempt(() =>
+    this.#attempt(() => {
       this.#drafts.await(start, (error) => {
         this.waits = false;
         if (this.isOver) this.#close();
         else if (error === undefined) then();
         else this.#handleError(error);
-      }),
-    );
+      });
+      this.waits = true;
+    });
   }
 
   #attempt(step: () => void): boolean {
@@ -153,7 +153,6 @@ export class Draft {
       step();
       return true;
     } catch (error) {
-      this.waits = false;
       this.#handleError(error);
       return false;
     }

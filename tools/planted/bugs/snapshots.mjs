@@ -76,4 +76,15 @@ export const snapshotBugs = [
     test,
     title: "pitfall 16: R33: while the first replaces the state: the second replaces it instead",
   },
+  {
+    mechanism: "pbft",
+    pitfall: 16,
+    bug: "any member may interrupt the transfer of a snapshot",
+    file: "src/driver/snapshot-receiver.ts",
+    text: "group.options.hashSnapshot && new SenderTurns()",
+    becomes: "undefined",
+    test: "src/driver/sender-turns.test.ts",
+    title: "D60: a snapshot arrives although liars stall its transfer",
+    unseen: "simulated liars send no messages of transfers",
+  },
 ];
