@@ -118,6 +118,11 @@ export class Link {
   accept(connection: Connection, role: PeerRole, version: WireVersion): InboundHandlers {
     const lane = this.#lanes[role];
     const before = lane.open;
+    // The peer may have restarted, even with another program. Our groups must forget what it told them.
+    if (before !== undefined && role === "control") {
+      lane.open = undefined;
+      this.#update("a newer connection replaces it");
+    }
     const handler = this.#opened(lane, role, connection, version);
     before?.connection.close("a newer connection replaces it");
     return { handler, source: lane.queue };

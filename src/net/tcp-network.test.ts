@@ -177,6 +177,13 @@ describe("a link", () => {
     await until(() => other.network.status()[0]?.up === true, "the link is up in the end");
   });
 
+  test("reports a replaced control connection as down and up", async () => {
+    const [, other] = await pair();
+    await other.start();
+    for (const role of ["control", "bulk", "control"] as const) await stranger(other, { role });
+    expect(other.links).toHaveLength(3);
+  });
+
   test("closes its rarely pinged bulk connection with the control connection, but not the other way round", async () => {
     const [, other] = await pair();
     await other.start();
