@@ -67,6 +67,7 @@ export function hostCore(
           heartbeatMs,
           priority: electionPriority,
           leaseReads,
+          publicKey: identity?.signer.publicKey,
           beginsAnew: removedAt,
           ...fromHost,
           checksum: checksumRange,

@@ -38,7 +38,8 @@ export class Peers {
     const keys = new PeerKeys(folder.path, {
       schedule: (task) => scheduler.soon(task),
       failed: (error) => logger.error(`the keys of peers can't be saved: ${describeError(error)}`),
-      revoked: (peer) => scheduler.soon(() => this.network.cutOff(peer)),
+      // At once: from now on, the groups count its messages for the new member of that name (R102).
+      revoked: (peer) => this.network.cutOff(peer),
       refused: (peer) => this.#inquiry.refused(peer),
     });
     const network = new TcpNetwork({

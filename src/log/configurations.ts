@@ -46,17 +46,14 @@ export class Configurations {
     return present(found, "the members before the start of the log are unknown").members;
   }
 
-  /** The index since which these members have had their keys. 0 if none has one, or if the newest entry forces them. */
-  keysIndexOf(ids: readonly AgentId[]): LogIndex {
-    const hasKeys = ({ members }: Configuration): boolean =>
-      ids.every((id) =>
-        equalBytes(members.keys.get(id) ?? emptyBytes, this.newest.keys.get(id) ?? emptyBytes),
-      );
-    const since = this.#all.findLastIndex((each) => !hasKeys(each)) + 1;
-    const isForced = since > 0 && since === this.#all.length - 1;
-    return isForced || !ids.some((id) => this.newest.keys.has(id))
-      ? (0 as LogIndex)
-      : this.#all[since]!.index;
+  /** The index since which this member has had its key. 0 if it has none. */
+  keyIndexOf(id: AgentId): LogIndex {
+    const key = this.newest.keys.get(id);
+    if (key === undefined) return 0 as LogIndex;
+    const before = this.#all.findLastIndex(
+      ({ members }) => !equalBytes(members.keys.get(id) ?? emptyBytes, key),
+    );
+    return this.#all[before + 1]!.index;
   }
 
   add(index: LogIndex, members: Members): void {

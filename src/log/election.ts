@@ -11,6 +11,7 @@ import {
   jointVoteResult,
   never,
   type AgentId,
+  type LogIndex,
   type Micros,
   type Term,
   type VoteResult,
@@ -125,7 +126,10 @@ export function receiveCampaignNow(
  * (R102). The entry was committed before its member became a voter (R28), so we commit it here. False: it is not applied yet.
  */
 export function learnVoterKeys(state: LogState): boolean {
-  const index = state.configurations.keysIndexOf([...state.otherVoters]);
+  const { configurations, otherVoters } = state;
+  const index = Math.max(0, ...Array.from(otherVoters, (id) => configurations.keyIndexOf(id))) as LogIndex;
+  // Only a forced configuration brings a voter and its key at once. It needs a leader to commit it.
+  if (index === configurations.newestIndex && configurations.previous !== undefined) return true;
   state.commitThrough(index);
   return state.delivery.applied >= index;
 }

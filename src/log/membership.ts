@@ -167,7 +167,9 @@ function removedMembers(before: Members, members: Members): AgentId[] {
 
 function newProgress(state: LogState, id: AgentId): Progress {
   const next = (state.log.last + 1) as LogIndex;
-  return new Progress(id, next, state.now.monotonic, state.limits.inFlightAppendsMax);
+  const peer = new Progress(id, next, state.now.monotonic, state.limits.inFlightAppendsMax);
+  if (!state.isVoter(id)) peer.keyIndex = state.configurations.keyIndexOf(id);
+  return peer;
 }
 
 /**

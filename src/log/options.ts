@@ -62,6 +62,8 @@ export interface LogOptions {
    * only at the first start: the journal then has it.
    */
   readonly beginsAnew?: LogEnd | undefined;
+  /** This agent's public key. If the log has another one for its name, it does not campaign (R102). */
+  readonly publicKey?: Uint8Array | undefined;
   readonly remembers?: Remembered | undefined;
   /**
    * For a sole voter whose state is ahead of its snapshot: the last entry that the state has. Delivery starts after it. The constructor

@@ -34,6 +34,8 @@ export class Progress {
   eagerUntil = 0;
   heardAt: Micros;
   hasAnswered = false;
+  /** The entry with a learner's key. Until it is applied, answers may be from a removed agent of that name (R102). */
+  keyIndex = 0 as LogIndex;
   /** As in its last heartbeat answer. Undefined until then, and for agents of the first wire version. */
   priority: number | undefined;
   /** For a caught-up voter of higher priority: when it becomes eligible for a leadership transfer. */

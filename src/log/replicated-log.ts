@@ -98,7 +98,8 @@ function toLeader<M extends { readonly term: Term }>(
     if (message.term > state.term && state.isMember(from)) enterTerm(state, message.term, undefined);
     if (message.term !== state.term || state.role.kind !== "leader") return;
     const peer = state.role.peers.get(from);
-    if (peer !== undefined) receive(state, state.role, peer, message);
+    if (peer !== undefined && peer.keyIndex <= state.delivery.applied)
+      receive(state, state.role, peer, message);
   };
 }
 

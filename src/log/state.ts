@@ -4,6 +4,7 @@
  */
 import {
   assert,
+  equalBytes,
   isSound,
   jointVoteResult,
   limits,
@@ -270,6 +271,7 @@ export class LogState extends MemberState<LogProtocol> {
   nextPriority = 0;
   /** The log after this index is kept for lagging members, as the leader last told. Until then, all of it is kept. */
   retainedAfter = 0 as LogIndex;
+  readonly #publicKey: Uint8Array | undefined;
   /** Pre-votes started since it last heard a leader. */
   attempts = 0;
   /** Multi-Paxos: candidacies since then that timed out while they copied a log. */
@@ -333,6 +335,7 @@ export class LogState extends MemberState<LogProtocol> {
     this.quietBeats = quietBeats;
     this.renewalInterval = microsFromMs(renewalMs);
     const start = { index: 0 as LogIndex, term: 0 as Term, time: 0 };
+    this.#publicKey = options.publicKey;
     this.base = { kind: "base", ...start, members: options.members, ...afterRemoval(options.beginsAnew) };
     this.pending = new PendingRecords(0, 0 as LogIndex);
   }
@@ -397,7 +400,7 @@ export class LogState extends MemberState<LogProtocol> {
    */
   get canCampaign(): boolean {
     const { configurations, commitIndex, self, isNeededAsLeader } = this;
-    if (this.contradiction !== undefined) return false;
+    if (this.contradiction !== undefined || this.#isReplaced) return false;
     if (this.isStillJoining) return false;
     if (this.isVoter(self) || (isNeededAsLeader && this.isMember(self))) return true;
     const { previous } = configurations;
@@ -411,6 +414,12 @@ export class LogState extends MemberState<LogProtocol> {
    */
   get isStillJoining(): boolean {
     return this.votesFrom !== undefined && endsBefore(this.logEnd, this.votesFrom);
+  }
+
+  /** The group has removed this agent and given its name to another one. A sole voter may have been restored into a new folder. */
+  get #isReplaced(): boolean {
+    const named = this.members.keys.get(this.self);
+    return named !== undefined && !equalBytes(named, this.#publicKey ?? named) && !this.isSoleVoter;
   }
 
   get logEnd(): LogEnd {

@@ -240,6 +240,35 @@ describe("R102: votes count only under the voter's current key", () => {
     return cluster;
   }
 
+  /** Agent 3 was removed and still runs. The leader has just added its name again, with another key. */
+  function replaced(): TestCluster {
+    const cluster = started({ keyOf: () => new Uint8Array(32) });
+    cluster.change(cluster.agent(1), "-a3");
+    cluster.run(1000);
+    const change = { ...changeOf("+a3"), keys: new Map([[cluster.agent(3).id, new Uint8Array(32).fill(3)]]) };
+    cluster.step(cluster.agent(1), (core, out) => core.changeMembers(change, cluster.now, out));
+    return cluster;
+  }
+
+  test("R102: what the removed agent acknowledges does not count for its successor", () => {
+    const cluster = replaced();
+    cluster.agent(2).diskHangs = true;
+    cluster.settle();
+    const successor = cluster.replace(3);
+    cluster.agent(2).diskHangs = false;
+    cluster.run(1000);
+    expect([inForce(successor), successor.log]).toEqual(["a1 a2 a3", cluster.agent(1).log]);
+  });
+
+  test("R102: a removed agent that got its successor's log does not campaign", () => {
+    const cluster = replaced();
+    cluster.run(1000);
+    cluster.crash(cluster.agent(1));
+    cluster.pass(400);
+    cluster.elect(cluster.agent(3));
+    expect([inForce(cluster.agent(3)), cluster.agent(3).core.role]).toEqual(["a1 a2 a3", "follower"]);
+  });
+
   test("R102: an agent campaigns only once it has applied the key", () => {
     const cluster = grown();
     const agent = cluster.agent(2);

@@ -49,6 +49,8 @@ export interface ClusterOptions {
   /** The agents that read by lease and pledge. Default: none. */
   readonly leases?: readonly boolean[] | "all";
   readonly thrift?: ThriftOptions | undefined;
+  /** The key of an agent that starts. Default: it does not know its own. */
+  readonly keyOf?: (id: AgentId) => Uint8Array;
   /** Undefined: majorities. */
   readonly quorums?: QuorumSizes;
 }
@@ -150,6 +152,7 @@ export class TestCluster {
       self,
       members,
       remembers,
+      publicKey: this.options.keyOf?.(self),
       prng: this.prng.fork(),
       priority: priorities[position],
       leaseReads,
