@@ -100,8 +100,9 @@ export class SnapshotReceiver {
       this.#reject(from, snapshot, "tooLarge");
       return;
     }
-    if (this.#turns?.admits(from, this.#now, core.base?.index) === false) return;
     const current = this.#current;
+    const transfer = current === undefined ? "none" : "active";
+    if (this.#turns?.admits(from, this.#now, core.base?.index, transfer) === false) return;
     if (current !== undefined && isSameSnapshot(current.arrival.snapshot, snapshot)) {
       if (current.from !== from) this.#continueWith(current, from);
       return;

@@ -508,6 +508,14 @@ describe("a snapshot that the core wants at a checkpoint", () => {
     expect(world.files()).toEqual([file(5)]);
   });
 
+  it("is taken although a liar claims the first wire version", () => {
+    const world = worldOf({ hashSnapshot: () => ({ add: () => {}, finish: () => new Uint8Array(32) }) });
+    world.core.members = membersOf([self, peer]);
+    world.versions.set(peer, 1);
+    reachCheckpoint(world);
+    expect(world.files()).toEqual([file(5)]);
+  });
+
   it("is not tried again at once if the disk is full", () => {
     const world = worldOf();
     world.snapshots.open = () => {

@@ -198,7 +198,9 @@ export class GroupSnapshots {
    * and take no snapshot, not even on request.
    */
   #hasOldMember(): boolean {
-    const { core, host } = this.#group;
+    const { core, host, options } = this.#group;
+    // Every version with PBFT has snapshots. Only a liar claims an older one.
+    if (options.hashSnapshot !== undefined) return false;
     const isTooOld = (id: AgentId): boolean =>
       (host.network.versionOf(id) ?? transfersAddedIn) < transfersAddedIn;
     const old = [...allMembers(core.status().members)].find(isTooOld);

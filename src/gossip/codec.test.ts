@@ -227,3 +227,12 @@ describe("a damaged packet", () => {
     ]);
   });
 });
+
+test("a message with more rumours than an outbox holds is malformed", () => {
+  const note = encodeGossip({
+    kind: "news",
+    news: [{ kind: "note", topic: "", bytes: new Uint8Array() }],
+  }).subarray(5);
+  const packet = Uint8Array.from([5, 1, 16, 0, 0, ...Array.from({ length: 4097 }, () => [...note]).flat()]);
+  expect(() => decodeGossip(packet)).toThrow("longer than its limit");
+});

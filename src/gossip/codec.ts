@@ -3,7 +3,7 @@
  * Numbers are little-endian. Whatever has no fixed length has a length in front: one byte for names, two for texts,
  * four for lists and bytes.
  */
-import { encodeText, isAgentId, MalformedError, type Address, type AgentId } from "../core/index.ts";
+import { encodeText, isAgentId, limits, MalformedError, type Address, type AgentId } from "../core/index.ts";
 import {
   boolean,
   bytes,
@@ -123,7 +123,8 @@ const rumour = union<Rumour>("a rumour", {
   delta: [5, delta],
   note: [6, struct({ topic: text, bytes })],
 });
-const news = listOf(rumour);
+// Each rumour may cause an answer, and those must fit the outbox. Correct agents send no more bytes than this.
+const news = list(rumour, limits.newsBytesMax, itemCount);
 const hashes = listOf(struct<Compare["hashes"][number]>({ node: uint16, hash: uint32 }));
 
 const message = union<GossipMessage>("a message", {

@@ -4,9 +4,9 @@
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { rulesNumberMax } from "../core/rules.ts";
+import { rulesNumberMax, writeRules } from "../core/rules.ts";
 import { hex, StateLog, value } from "../../test/support/state-log.ts";
-import { encodeText, limits } from "../core/index.ts";
+import { ByteWriter, encodeText, limits } from "../core/index.ts";
 import { clientIds, deniedStart } from "./access.ts";
 import { accessMachine, type ClientRole } from "./grants.ts";
 import * as state from "./index.ts";
@@ -372,4 +372,20 @@ describe("a login", () => {
       expect(roleOf(group, "phone")).toBe("none");
     }
   });
+});
+
+it("a denial under rules without roles leaves new sessions usable", () => {
+  const group = new Group();
+  const write = mapCommands.put("k", encodeText("1"));
+  const stranger = group.session("token x y");
+  const payload = new ByteWriter();
+  writeRules(payload, {
+    number: 2,
+    kinds: new Map([["map", group.log.state.rules.known.kinds.get("map")!.newest]]),
+  });
+  group.log.append("rules", 0, 0, payload.finish());
+  expect([stranger("map", write), group.session(clientIds.agent)("map", write)]).toEqual([
+    "denied",
+    "answered",
+  ]);
 });

@@ -163,6 +163,8 @@ export class Access {
 
   /** Remembers that the command of this entry is denied. */
   addDenial({ index, time }: ApplyContext): void {
+    // Rules without this kind leave it out of snapshots, so it must stay unused.
+    if (!this.isAvailable) return;
     // Omit the proposer's name, which may not be valid text.
     this.#grants.machine.apply(
       { name: "deny", argument: {} },

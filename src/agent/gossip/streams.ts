@@ -10,7 +10,7 @@ import { decodeGossip, encodeGossip, type GossipMessage } from "../../gossip/ind
 import { isReachable, parseAddress } from "../../platform/address.ts";
 import type { Connection, ConnectionHandler, FrameSource } from "../../net/connection.ts";
 import { dial } from "../../net/dial.ts";
-import { encodeFrame, hasFrame, type Frame } from "../../net/frame.ts";
+import { encodeFrame, frameHeaderBytes, hasFrame, type Frame } from "../../net/frame.ts";
 import { PeerQueue } from "../../net/peer-queue.ts";
 import type { Credentials } from "../../net/tls/credentials.ts";
 
@@ -64,7 +64,10 @@ class Stream implements ConnectionHandler, FrameSource {
   }
 
   send(message: GossipMessage): void {
-    this.#queue.push(encodeFrame("gossip", "", encodeGossip(message)), false);
+    const bytes = encodeGossip(message);
+    // Only a faulty peer can make our message this long. That must not stop the agent's groups.
+    if (frameHeaderBytes + bytes.length > limits.frameBytesMax) return;
+    this.#queue.push(encodeFrame("gossip", "", bytes), false);
     if (!this.#isOpen) return;
     this.#used();
     this.#flush();

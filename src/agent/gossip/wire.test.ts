@@ -179,6 +179,17 @@ test("pitfall 71: G3: a stream is closed if an answer is overdue, but not if it 
   expect(awaited).toEqual([limits.linkSilenceMsMax]);
 });
 
+test("a message that is too long for a frame counts as lost", () => {
+  const streams = new Streams({ self: "a" as AgentId, cluster: fleet, received: () => {} });
+  onTestFinished(() => streams.close());
+  const connection = { flush: vi.fn<() => void>(), close: () => {} };
+  streams.accept(connection as never, "b" as AgentId);
+  connection.flush.mockClear();
+  const note = { kind: "note", topic: "", bytes: new Uint8Array(limits.frameBytesMax) } as const;
+  streams.send("stream 1" as Address, { kind: "news", news: [note] });
+  expect(connection.flush).not.toHaveBeenCalled();
+});
+
 test("an agent that is closed while it starts frees its port", async () => {
   const scheduler = new LoopScheduler();
   const starting = new AgentFleet({
