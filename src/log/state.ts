@@ -416,10 +416,10 @@ export class LogState extends MemberState<LogProtocol> {
     return this.votesFrom !== undefined && endsBefore(this.logEnd, this.votesFrom);
   }
 
-  /** The group has removed this agent and given its name to another one. A sole voter may have been restored into a new folder. */
+  /** The group has removed this agent and given its name to another one. */
   get #isReplaced(): boolean {
     const named = this.members.keys.get(this.self);
-    return named !== undefined && !equalBytes(named, this.#publicKey ?? named) && !this.isSoleVoter;
+    return named !== undefined && !equalBytes(named, this.#publicKey ?? named);
   }
 
   get logEnd(): LogEnd {

@@ -269,6 +269,16 @@ describe("R102: votes count only under the voter's current key", () => {
     expect([inForce(cluster.agent(3)), cluster.agent(3).core.role]).toEqual(["a1 a2 a3", "follower"]);
   });
 
+  test("R102: not even if its successor is the sole voter", () => {
+    const cluster = replaced();
+    cluster.run(1000);
+    cluster.change(cluster.agent(1), "-a1 -a2");
+    stepUntil(cluster, () => inForce(cluster.agent(3)) === "a3");
+    cutOff(cluster, 3);
+    cluster.run(1000);
+    expect(cluster.agent(3).core.role).toBe("follower");
+  });
+
   test("R102: an agent campaigns only once it has applied the key", () => {
     const cluster = grown();
     const agent = cluster.agent(2);
