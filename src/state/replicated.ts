@@ -361,8 +361,7 @@ export class ReplicatedState {
   #noteUnknown(kind: string | undefined, index: number): void {
     const { inForce, known } = this.rules;
     this.#requireRules(inForce, index, kind);
-    if (kind !== undefined && inForce.kinds === undefined && this.#needs === "used")
-      this.#skippedKinds.add(kind);
+    if (kind !== undefined && inForce.kinds === undefined) this.#skippedKinds.add(kind);
     // The first release also logged commands for kinds that nobody had. Rules that name the kinds give all others no effect.
     if (inForce.number === 1 || inForce.kinds !== undefined) return;
     if (kind !== undefined && !known.kinds.has(kind)) this.lackedKind = kind;
