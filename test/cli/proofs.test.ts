@@ -7,22 +7,16 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import { freePort } from "../support/runtime.ts";
-import { Workplace } from "./harness.ts";
+import { Workplace, type Running } from "./harness.ts";
 
 const byPbft = ["--agents", "4", "--mechanism", "pbft"];
 const members = join(".quorate", "agent_3", "cluster.json");
 
-/** Starts the agents, writes the values, and kills the agents. Neither a slow start nor a hand-over changes the view. Returns the primary. */
-async function withSamePrimary(place: Workplace, values: readonly string[]): Promise<string> {
-  const agents = [1, 2, 3, 4].map((number) =>
-    place.start(["agent", "--data", join(".quorate", `agent_${number}`), "--election-timeout", "10s"]),
-  );
-  await Promise.all(agents.map(async (agent) => agent.shows(/listens on/)));
-  for (const value of values) await place.json(["put", "k", value, "--timeout", "40s"]);
-  expect(await place.json(["get", "k"])).toMatchObject({ value: Number(values.at(-1)) });
-  const { leader } = await place.json(["status"]);
-  await Promise.all(agents.map(async (agent) => agent.end("SIGKILL")));
-  return leader as string;
+/** With this timeout, a slow machine causes no view change. */
+async function startAgent(place: Workplace, name: string): Promise<Running> {
+  const agent = place.start(["agent", "--data", join(".quorate", name), "--election-timeout", "20s"]);
+  await agent.shows(/listens on/);
+  return agent;
 }
 
 /** The message and the hint of a command that is refused. */
@@ -122,14 +116,29 @@ describe("with pbft", { timeout: 120_000 }, () => {
   test("an agent that forgot what it signed is detected, and the others go on", async () => {
     await using place = new Workplace();
     await (await place.up(...byPbft)).up.end();
-    const leader = await withSamePrimary(place, ["1"]);
+    const names = ["agent_1", "agent_2", "agent_3", "agent_4"];
+    const agents = await Promise.all(names.map(async (name) => startAgent(place, name)));
+    await place.json(["put", "k", "1", "--timeout", "50s"]);
+    const leader = (await place.json(["status"]))["leader"] as string;
+    await Promise.all(agents.map(async (agent) => agent.end("SIGKILL")));
     const journal = join(".quorate", leader, "journal");
     cpSync(journal, "old", { recursive: true });
-    await withSamePrimary(place, ["2", "3", "4"]);
-    rmSync(journal, { recursive: true });
-    cpSync("old", journal, { recursive: true });
 
-    await withSamePrimary(place, ["5"]);
+    // Two agents decide nothing, so the primary can't catch up on what it forgot: it uses the same number after each start.
+    const [backup = "", ...others] = names.filter((name) => name !== leader);
+    const witness = await startAgent(place, backup);
+    let primary: Running | undefined;
+    for (let starts = 0; starts < 10 && !witness.stderr.includes("proven to have lied"); starts++) {
+      await primary?.end("SIGKILL");
+      rmSync(journal, { recursive: true });
+      cpSync("old", journal, { recursive: true });
+      primary = await startAgent(place, leader);
+      await place.run(["put", "undecided", "1", "--timeout", "1s"]);
+    }
+
+    await Promise.all(others.map(async (name) => startAgent(place, name)));
+    await place.json(["put", "k", "2", "--timeout", "50s"]);
+    expect(await place.json(["get", "k"])).toMatchObject({ value: 2 });
     const { evidence } = (await place.json(["evidence"])) as {
       evidence: { accused: string; file: string }[];
     };
