@@ -27,6 +27,11 @@ test.runIf(process.platform === "linux")(
     expect(queues.filter(({ claimed, ready }) => claimed + ready > 0).map(({ name }) => name)).toEqual([
       "large",
     ]);
+
+    // Without a reader, every task would fail until all are dead letters.
+    for (const task of ["a", "b", "c", "d"]) await place.json(["queue", "enqueue", "unread", task]);
+    await shell("queue work unread -- sh -c 'echo >>runs; seq 100000' | true");
+    expect(readFileSync("runs", "utf8")).toBe("\n\n");
   },
 );
 

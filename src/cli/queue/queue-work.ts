@@ -1,3 +1,5 @@
+import { fstatSync } from "node:fs";
+
 import type { Command } from "commander";
 
 import type { Task } from "../../faces/queues/held-task.ts";
@@ -51,8 +53,11 @@ seen, or make sure that doing it twice does no harm. To do several tasks at a ti
       // If our output has no reader any more, we stop. But first we acknowledge the task that is done.
       const unread = new AbortController();
       process.stdout.on("error", () => unread.abort());
+      // A command may fail because that reader is gone, which only a write reveals. So we relay the next command's output.
+      let relays = false;
       const run = async (task: Task): Promise<number> => {
-        const exitCode = await runFor(task, program, ttlMs);
+        const exitCode = await runFor(task, program, ttlMs, relays);
+        relays = exitCode !== exitCodes.ok && fstatSync(process.stdout.fd).isFIFO();
         const { id, attempt } = task;
         const { err, out } = context.printers;
         if (context.json) out.line(JSON.stringify({ queue, id, attempt, exitCode }));
@@ -96,6 +101,7 @@ async function runFor(
   { id, value, attempt, token, signal }: Task,
   command: readonly string[],
   ttlMs: number,
+  relaysOutput: boolean,
 ): Promise<number> {
   const text = textFromValue(value);
   const isVariable = Buffer.byteLength(text) <= variableBytesMax && !text.includes("\0");
@@ -108,6 +114,7 @@ async function runFor(
       QUORATE_TOKEN: String(token),
     },
     input: text,
+    ...(relaysOutput && { onOutput: () => {} }),
     // The signal aborts when a tenth of the TTL is left; the command gets half of that to exit cleanly.
     until: { signal, graceMs: ttlMs / 20 },
   });
