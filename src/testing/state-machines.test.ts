@@ -278,6 +278,13 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
       }),
     }),
   },
+  "some commands are accepted": {
+    "it refuses all": () => ({
+      apply: () => {
+        throw new Error("unknown command");
+      },
+    }),
+  },
 };
 
 /** Titles of the tests that a machine with that flaw fails. */

@@ -141,6 +141,16 @@ export function runStateMachineTests<Command, Answer, Question, Reply>(
   const tests = filter === undefined ? machineTests : { ...machineTests, ...changesTest(filter) };
   for (const [title, run] of Object.entries(tests))
     test(title, async () => forSeeds(subject, (prng) => run(subject, prng, commands)));
+  // Otherwise the tests above have seen only the initial state.
+  test("some commands are accepted", async () => {
+    let answer: Uint8Array | string = "none";
+    await forSeeds(subject, (prng) => {
+      const replica = new TestReplica(subject);
+      for (let count = 0; count < commands && typeof answer === "string"; count++)
+        answer = replica.apply(replica.command(prng), prng.uint32());
+    });
+    demand(typeof answer !== "string", `no command was accepted; the last one was ${answer}`);
+  });
 }
 
 /** A replica that has applied some commands. */
