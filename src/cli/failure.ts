@@ -78,7 +78,11 @@ export function failureFrom(error: unknown): Failure {
 }
 
 /** Prints two lines for people, or one JSON object. */
-export function showFailure(failure: Failure, printer: Printer, json: boolean): void {
+export function showFailure(
+  failure: Omit<Failure, "exitCode"> & { readonly exitCode: number },
+  printer: Printer,
+  json: boolean,
+): void {
   if (json) {
     const { exitCode, ...error } = failure;
     printer.line(JSON.stringify({ error: { ...error, exitCode } }));

@@ -170,7 +170,13 @@ export const sharedRoutes: readonly Route[] = [
       throw new HttpError("NOT_FOUND", `This agent knows no shared value ${key}.`, hint, { next: now });
     },
     event: keyChange,
-    stream: (request) => events(request, request.path.key, (changed) => changed === request.path.key),
+    async *stream(request) {
+      const { path, query, shared, signal, timeoutMs } = request;
+      const { after } = query;
+      if (after !== undefined)
+        await shared(query.kind, query.state).values.read(path.key, { after, signal, timeoutMs });
+      yield* events(request, path.key, (changed) => changed === path.key);
+    },
   }),
   route({
     method: "PUT",

@@ -65,6 +65,13 @@ test("a stream of shared values resumes after Last-Event-ID", async () => {
   expect(await events("/v1/shared", 1, first!.id)).toMatchObject([{ data: { key: "load" } }]);
 });
 
+test("a stream of a shared value shows nothing before the write that `after` names", async () => {
+  const { version } = await agent.ask("PUT", "/v1/shared/mine", 1);
+  const path = "/v1/shared/mine?after=";
+  expect(await events(path + encodeURIComponent(String(version)), 1)).toMatchObject([{ data: { value: 1 } }]);
+  await expect(events(`${path}nonsense`, 1)).rejects.toThrow("event: problem");
+});
+
 test("a long poll survives the eviction of other clients' handles", async () => {
   const { version } = await agent.ask("PUT", "/v1/map/awaited", 1);
   const waiting = agent.ask("GET", `/v1/map/awaited?as=patient&from=${Number(version) + 1}`);

@@ -90,6 +90,10 @@ describe("quorate once", { timeout: 60_000 }, () => {
     await place.up();
     const nothing = await place.run(["once", "refund:17", "--", "sh", "-c", "exit 75"]);
     expect(nothing).toMatchObject({ code: 75, stderr: /Nothing was done: it may run again/ });
+    const inJson = await place.run(["once", "refund:17", "--json", "--", "sh", "-c", "exit 75"]);
+    expect(JSON.parse(inJson.stderr)).toMatchObject({
+      error: { code: "PROGRAM_FAILED", outcome: "notDone", exitCode: 75 },
+    });
     const missing = await place.run(["once", "refund:17", "--", "no-such-program"]);
     expect(missing).toMatchObject({ code: 1, stderr: /NO_SUCH_PROGRAM/ });
     expect(await place.run(["gates"])).toMatchObject({ code: 0, stdout: "There are no gates.\n" });

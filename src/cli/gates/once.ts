@@ -9,7 +9,7 @@ import type { Json } from "../../state/index.ts";
 import { type Output, runChild, tokensAbove, within } from "../child.ts";
 import { useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
-import { CommandFailure, interruption, refusal, exitCodes } from "../failure.ts";
+import { CommandFailure, interruption, refusal, exitCodes, showFailure } from "../failure.ts";
 import { missingAt } from "../../state/gate-rows.ts";
 import { untilInterrupted } from "../interrupts.ts";
 import { collected, type NamedOptions, newCommand, timeMs, timeOption, withName } from "../options.ts";
@@ -91,11 +91,17 @@ ${nothingDoneExitCode} it waits for approval (--ask); if it fails now, its own.`
       } catch (error) {
         if (error instanceof NothingDone && error.cause instanceof Error) throw error.cause;
         if (run.exitCode === undefined || run.exitCode === 0) throw error;
-        const isDone = run.exitCode !== nothingDoneExitCode;
-        const became = isDone ? "The gate is in doubt." : "Nothing was done: it may run again.";
-        const { err } = context.printers;
-        err.line(`${err.paint("yellow", "?")} ${program[0] ?? ""} ended with ${run.exitCode}. ${became}`);
-        if (isDone) err.line(`  ${resolveHint(name, run.token)}`);
+        const isInDoubt = run.exitCode !== nothingDoneExitCode;
+        const became = isInDoubt ? "The gate is in doubt." : "Nothing was done: it may run again.";
+        const failure = {
+          code: "PROGRAM_FAILED",
+          message: `${program[0] ?? ""} ended with ${run.exitCode}. ${became}`,
+          hint: isInDoubt ? resolveHint(name, run.token) : "",
+          outcome: isInDoubt ? "unknown" : "notDone",
+          exitCode: run.exitCode,
+        } as const;
+        // Not thrown, because the program's exit code must stay, also after Ctrl-C.
+        showFailure(failure, context.printers.err, context.json);
         return run.exitCode;
       } finally {
         clearTimeout(telling);

@@ -102,7 +102,7 @@ function openCommand(context: CommandContext): Command {
       "how many votes have to be cast, abstentions included (default: more than half)",
       wholeNumber(1),
     )
-    .option("--veto <voter>", "nothing is chosen against this voter; may be repeated", collected, [])
+    .option("--veto <voter>", "no choice wins against this voter; may be repeated", collected, [])
     .addOption(
       timeOption(
         "--closes <time>",
@@ -123,6 +123,8 @@ function openCommand(context: CommandContext): Command {
           `There is another vote ${shownText(name)}.`,
           "Choose another name.",
         );
+      if (options.number !== undefined && options.veto.length > 0)
+        context.note("--veto has no effect on a number: the outcome is the median.");
       context.result({ vote: name, kind }, [
         `${shownText(name)} is ${kind}. ${kind === "open" ? "To vote: quorate vote cast" : "See: quorate vote result"} ${shellQuoted(name)}`,
       ]);

@@ -49,7 +49,7 @@ export interface AskedMotion {
   readonly signed?: boolean | undefined;
   /** Default 10 minutes. */
   readonly closesInMs?: number | undefined;
-  /** Voters with a veto: no choice wins against their ballot. */
+  /** Voters with a veto: no choice wins against their ballot. No effect on a vote on a number. */
   readonly vetoes?: readonly string[] | undefined;
 }
 
