@@ -440,7 +440,9 @@ describe("a receiver", () => {
     world.driver.receive(peer, groupName("main"), pieces.at(-1)!);
     while (!world.told.includes("received 10")) world.turn();
     for (let turn = 0; turn < turns; turn++) world.turn();
-    world.hear({ kind: "snapshotOffer", snapshot: again }, third);
+    for (const from of [peer, third])
+      world.driver.receive(from, groupName("main"), { kind: "snapshotOffer", snapshot: again });
+    world.settle();
     world.sync();
     return world;
   }
