@@ -65,6 +65,7 @@ export class Hosting {
       receive: (from, group, message) => this.#driver.receive(from, group, message),
       linkChanged: (peer, up) => this.#driver.linkChanged(peer, up),
       heard: (peer) => this.#driver.heard(peer),
+      revoked: (peer) => this.#driver.dropInputsOf(peer),
     });
     this.#driver = new Driver({
       self: options.self,

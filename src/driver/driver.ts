@@ -176,6 +176,14 @@ export class Driver {
     this.#requestEarlyTurn();
   }
 
+  /** Drops the queued messages of a removed agent, which would count for the new member of its name (R102). */
+  dropInputsOf(peer: AgentId): void {
+    for (let left = this.#inputs.count; left > 0; left--) {
+      const input = this.#inputs.take();
+      if (input.from !== peer) this.#inputs.push(input);
+    }
+  }
+
   /** A pulse of that agent, which belongs to no group. */
   heard(from: AgentId): void {
     if (this.#state !== "running") return;

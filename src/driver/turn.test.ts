@@ -1,9 +1,9 @@
 /** What one turn does, and in which order. */
 import { describe, expect, it } from "vitest";
-import { groupName, term } from "../core/ids.ts";
+import { agentId, groupName, term } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { membersOf } from "../core/members.ts";
-import { command, hello, peer, promise, runOf, self, World } from "./test-world.ts";
+import { command, hello, main, peer, promise, runOf, self, World } from "./test-world.ts";
 
 describe("a turn", () => {
   it("pitfall 19: D1: inputs never run inside the call that brings them; one turn takes all that wait, in order", () => {
@@ -73,6 +73,17 @@ describe("a turn", () => {
     expect(world.core.heard).toHaveLength(limits.inputsPerTurnMax);
     world.turn();
     expect(world.core.heard).toHaveLength(limits.inputsPerTurnMax + 2);
+  });
+
+  it("R102: the queued messages of a replaced agent are dropped, and no others", () => {
+    const world = new World().host();
+    world.settle();
+    world.say("one");
+    world.driver.receive(agentId("replaced"), main, { kind: "hello", text: "late" });
+    world.say("two");
+    world.driver.dropInputsOf(agentId("replaced"));
+    world.turn();
+    expect(world.core.heard).toEqual(["receive one", "receive two"]);
   });
 
   it("D1: a proposal reaches the core in the next turn, not inside the call", () => {

@@ -24,6 +24,8 @@ export interface NetworkEvents {
   linkChanged(peer: AgentId, up: boolean): void;
   /** A pulse came from that agent. */
   heard(peer: AgentId): void;
+  /** What was received under that name came from another agent than the one that has the name now. */
+  revoked?(peer: AgentId): void;
 }
 
 export interface LinkStatus {
@@ -109,6 +111,7 @@ export class TcpNetwork implements Network {
   /** Closes the connection: the peer has to show its key again. */
   cutOff(peer: AgentId): void {
     this.#links.get(peer)?.cutOff("it is not the one that was taken in");
+    for (const listener of this.#listeners) listener.revoked?.(peer);
   }
 
   /** Closes all connections: all peers have to show their keys again, and so does this agent. */

@@ -4,7 +4,14 @@
  */
 import { describe, expect, test } from "vitest";
 import { enterJoint, leaveJoint, never, present, unknownMembers } from "../../core/index.ts";
-import { append, changeOf, runOf, type Content, type TestCluster } from "./test-cluster.ts";
+import {
+  append,
+  changeOf,
+  runOf,
+  type ClusterOptions,
+  type Content,
+  type TestCluster,
+} from "./test-cluster.ts";
 import { grants, mechanism, voteRequest } from "./test-mechanism.ts";
 import { accepted, cutOff, decides, inForce, planned, started, stepUntil } from "./test-membership.ts";
 
@@ -227,12 +234,16 @@ describe("a new member", () => {
 });
 
 describe("R102: votes count only under the voter's current key", () => {
-  /** Agent 4 has become a voter, with a key, while agent 3 was cut off. The leader is down. */
-  function grown(): TestCluster {
-    const cluster = started();
+  /** Agent 4 has become a voter, with a key, while agent 3 was cut off. The leader took a snapshot in between, and is down. */
+  function grown(options?: ClusterOptions): TestCluster {
+    const cluster = started(options);
     cutOff(cluster, 3);
     const change = { ...changeOf("+a4"), keys: new Map([[cluster.join().id, new Uint8Array(32).fill(4)]]) };
     cluster.step(cluster.agent(1), (core, out) => core.changeMembers(change, cluster.now, out));
+    cluster.agent(4).diskHangs = true;
+    cluster.settle();
+    cluster.snapshots.take(cluster.agent(1));
+    cluster.agent(4).diskHangs = false;
     cluster.run(500);
     cluster.crash(cluster.agent(1));
     cluster.heal();
@@ -289,6 +300,19 @@ describe("R102: votes count only under the voter's current key", () => {
     cluster.elect(agent);
     expect(agent.core.role).toBe("leader");
   });
+
+  test.runIf(mechanism === "paxos")(
+    "R102: a candidate whose copied entries a snapshot commits starts again",
+    () => {
+      const cluster = grown({ limits: { appendBytesMax: 1 } });
+      const [sender, agent] = [cluster.agent(1), cluster.agent(3)];
+      cluster.step(agent, (core, out) => core.campaign(cluster.now, out));
+      stepUntil(cluster, () => inForce(agent).includes("learners a4"));
+      expect(agent.core.role).toBe("candidate");
+      cluster.snapshots.arrive(agent, sender.id, sender.files.get(agent.core.lastIndex)!);
+      expect(agent.core.role).toBe("follower");
+    },
+  );
 
   test.runIf(mechanism === "paxos")("R102: a candidate that copies a new key starts again", () => {
     const cluster = grown();

@@ -84,6 +84,17 @@ export const paxosBugs = [
     title: "R102: a candidate that copies a new key starts again",
     unseen: "no two simulated agents have one name at a time",
   },
+  {
+    mechanism,
+    pitfall: 26,
+    bug: "a candidate keeps its promises when a snapshot commits a new key",
+    file: "src/log/snapshots.ts",
+    text: '(R102).\n    if (state.role.kind !== "follower")',
+    becomes: '\n    if (state.role.kind !== "follower" && !state.canCampaign)',
+    test: "src/log/cluster/newcomers.test.ts",
+    title: "R102: a candidate whose copied entries a snapshot commits starts again",
+    unseen: "no two simulated agents have one name at a time",
+  },
 ];
 
 /** What no unit test is named for. @type {readonly import("../bugs.mjs").Mutant[]} */

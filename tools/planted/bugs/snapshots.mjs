@@ -19,8 +19,8 @@ export const snapshotBugs = [
     text: `  if (ownTerm === anchor.term) {
     // The log has the entry by now. Entries in a snapshot are committed.
     state.commitThrough(index);
-    // One of them may remove this agent.
-    if (state.role.kind !== "follower" && !state.canCampaign) becomeFollower(state, undefined);
+    // One of them may remove this agent, or replace a member whose vote it has counted (R102).
+    if (state.role.kind !== "follower") becomeFollower(state, undefined);
   } else if (index > state.commitIndex) {`,
     becomes: "  if (index > state.base.index) {",
     test,
