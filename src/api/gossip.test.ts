@@ -287,6 +287,19 @@ test("a fleet joins the network of a running group that keeps a log", async () =
   expect(await log.propose(2)).toBe(2);
 });
 
+test("a join may change its arguments, but must return JSON", async () => {
+  const kinds = {
+    fields: merged<Record<string, number>>({ zero: {}, join: (a, b) => Object.assign(a, b) }),
+    most: merged<number>({ zero: 0, join: Math.max }),
+  };
+  await using fleet = createConsensus("gossip", "a", [], { state: kinds, network: new MemoryNetwork() });
+  const { fields, most } = fleet.state;
+  await fields.merge("ann", { a: 1 });
+  await fields.merge("bob", { b: 2 });
+  expect([await fields.get("bob"), await fields.get("absent")]).toEqual([{ b: 2 }, {}]);
+  await expect(most.merge("k", {} as never)).rejects.toMatchObject({ code: "BAD_VALUE" });
+});
+
 test("a merged value survives a merge that join can't take, and changes to what was read", async () => {
   const tags = merged<string[]>({ zero: [], join: (a, b) => [...new Set([...a, ...b])].toSorted() });
   await using fleet = createConsensus("gossip", "a", [], { state: { tags }, network: new MemoryNetwork() });

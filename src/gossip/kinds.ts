@@ -93,7 +93,8 @@ export const counterKind: Kind<CounterSums> = {
 
 export function countOf(tallies: CounterSums): number {
   let count = 0;
-  for (const [added, taken] of Object.values(tallies)) count += added - taken;
+  // In the same order everywhere, because a sum of fractions depends on it (G7).
+  for (const writer of Object.keys(tallies).toSorted()) count += tallies[writer]![0] - tallies[writer]![1];
   // Each writer's tally is finite, but their sum may overflow, and JSON has no infinity.
   return Math.max(-Number.MAX_VALUE, Math.min(count, Number.MAX_VALUE));
 }

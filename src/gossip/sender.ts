@@ -34,8 +34,9 @@ export class Sender {
     return present(this.#out, "messages are sent only while an input is handled");
   }
 
+  /** Dropped if the outbox is full, as when thousands of writers want receipts. The protocol repeats what gets lost. */
   send(to: Address, message: GossipMessage, channel: Channel = "datagram"): void {
-    this.out.sends.push({ to, channel, message });
+    if (this.out.sends.count < limits.laneEffectsMax) this.out.sends.push({ to, channel, message });
   }
 
   // ── rumours ──

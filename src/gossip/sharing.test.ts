@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { agentId, encodeText, limits } from "../core/index.ts";
 import { Ledger } from "./ledger.ts";
-import { aCard, SteppedAgent } from "./test-members.ts";
+import { aCard, cardsOf, SteppedAgent } from "./test-members.ts";
 import { gossipProfiles } from "./timings.ts";
 import { keyFor } from "./test-values.ts";
 
@@ -44,6 +44,18 @@ describe("an agent", () => {
     expect(agent.events.filter(({ kind }) => kind === "clockAhead")).toEqual([
       { kind: "clockAhead", member: "b" },
     ]);
+  });
+
+  test("takes the ledgers of more writers that want receipts than an outbox holds", () => {
+    const known = cardsOf(limits.laneEffectsMax + 1);
+    const agent = new SteppedAgent({ known });
+    const deltas = known.map(({ member }) => {
+      const ledger = new Ledger(member, 5);
+      ledger.write(keyFor(`max/${member}`), encodeText("2"));
+      return ledger.since(0);
+    });
+    agent.hear("n0", { kind: "deltas", deltas, wantsReceipt: true });
+    expect(keysTold(agent)[0]).toHaveLength(known.length);
   });
 
   test("G10: with rumours but no peers wakes as rarely as without rumours", () => {

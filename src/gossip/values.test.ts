@@ -36,6 +36,14 @@ describe("shared values", () => {
     expect(agents.readAll("max/m")).toEqual([5, 5, 5]);
   });
 
+  test("G7: have the same sum of fractions, in whatever order they arrive", () => {
+    const agents = three();
+    for (const [place, amount] of [0.1, 0.2, -0.3].entries())
+      agents.change(agents.names[place]!, "count/n", add(amount));
+    agents.exchangeAll();
+    expect(new Set(agents.readAll("count/n")).size).toBe(1);
+  });
+
   test("of an unknown kind are passed on, and can be read once the kind is registered", () => {
     const longest: Kind = {
       name: "merged:words",
@@ -238,6 +246,35 @@ describe("G8: after a restart, an agent", () => {
     );
   });
 
+  test("withdraws a deletion, even if it never runs for a whole day", () => {
+    const agents = three();
+    agents.change("a", "last/k", deleted);
+    const kept = [1, 2, 3].map(() => {
+      agents.pass(20 * hourMs);
+      agents.restart("a");
+      return [...agents.of("b").keys()].length;
+    });
+    expect(kept).toEqual([1, 1, 0]);
+  });
+
+  test("keeps the entries of two earlier lives until it knows how to join them", () => {
+    const agents = three();
+    const bits: Kind<number> = {
+      name: "merged:",
+      lattice: { zero: 0, join: (a, b) => a | b },
+      isState: () => true,
+    };
+    for (const bit of [1, 2]) {
+      agents.of("a").write(keyFor("merged/k"), bit, agents.now);
+      agents.send("a", "b");
+      agents.restart("a");
+    }
+    agents.pass(hourMs);
+    agents.of("a").learn(bits);
+    agents.pass(hourMs);
+    expect([agents.read("a", "merged/k"), agents.of("b").ledgers.count]).toEqual([3, 1]);
+  });
+
   test("pitfall 65: counts as a new writer, even if it has lost its disk", () => {
     const agents = three();
     agents.change("a", "count/n", add(5));
@@ -313,6 +350,15 @@ describe("a value that ends", () => {
     agents.gone.delete("a");
     expect(agents.of("b").takeTurned(wall)).toEqual([keyFor("last/gpu0")]);
     expect(agents.read("b", "last/gpu0")).toBe(0.7);
+  });
+
+  test("G13: is reported as back, even if it arrived while its writer was taken for dead", () => {
+    const agents = three();
+    agents.change("a", "last/gpu0", bound);
+    agents.gone.set("a", "gone");
+    agents.send("a", "b");
+    agents.gone.delete("a");
+    expect(agents.of("b").takeTurned(agents.now.wall)).toEqual([keyFor("last/gpu0")]);
   });
 
   test("G13: does not come back when its writer restarts, until that writes it again", () => {

@@ -6,6 +6,7 @@ import {
   canonicalJson,
   decodeJson,
   encodeJson,
+  equalBytes,
   isWellFormed,
   limits,
   MalformedError,
@@ -18,7 +19,7 @@ import {
   type Prng,
 } from "../core/index.ts";
 import { isNestedWithin } from "../core/json.ts";
-import { HybridClock, isOfClock } from "./hybrid-clock.ts";
+import { HybridClock, isOfClock, stampAt } from "./hybrid-clock.ts";
 import { guarded, lastKind, maximumKind, partsOf, type Kind, type LastWrite } from "./kinds.ts";
 import type { DeltaResult, Delta, Ledger, Version } from "./ledger.ts";
 import { Ledgers } from "./ledgers.ts";
@@ -70,8 +71,8 @@ export class Values {
   readonly #redundantSince = new Map<string, Micros>();
   /** By writer: when we last reported its clock. */
   readonly #clockReports = new Map<AgentId, Micros>();
-  /** Keys whose last write ends (G13), and whether it had ended when we last looked. */
-  readonly #ending = new Map<string, boolean>();
+  /** Keys whose last write ends (G13), and whether it had ended when we last looked. Undefined: report it either way. */
+  readonly #ending = new Map<string, boolean | undefined>();
   /** When the next value ends by the clock, in milliseconds since 1970; Infinity if none does. */
   nextEndMs: number = Number.POSITIVE_INFINITY;
   #lifeNumber: number | undefined;
@@ -115,8 +116,11 @@ export class Values {
   }
 
   /** Whether the value has ended, by the clock or with its writer (G13). */
-  hasEnded({ by, during, untilMs }: LastWrite, wall: Micros): boolean {
-    if (untilMs !== undefined && wall >= untilMs * 1000) return true;
+  hasEnded(write: LastWrite, wall: Micros): boolean {
+    return (write.untilMs !== undefined && wall >= write.untilMs * 1000) || this.#endedWithWriter(write);
+  }
+
+  #endedWithWriter({ by, during }: LastWrite): boolean {
     const writer = by.slice(0, by.lastIndexOf("#")) as AgentId;
     return during !== undefined && during !== this.#options.generationOf(writer);
   }
@@ -249,7 +253,7 @@ export class Values {
     if (kind !== (lastKind as Kind) || state === undefined) return;
     const { during, untilMs } = joined.state as LastWrite;
     if (during === undefined && untilMs === undefined) this.#ending.delete(key);
-    else this.#ending.set(key, false);
+    else this.#ending.set(key, this.#endedWithWriter(joined.state as LastWrite) ? undefined : false);
     this.nextEndMs = Math.min(this.nextEndMs, untilMs ?? Number.POSITIVE_INFINITY);
     if (now === undefined) return;
     const { stamp, by } = state as LastWrite;
@@ -338,7 +342,10 @@ export class Values {
     };
     if (!isLatest(own)) return settledMs;
     const isOver = latest.value === undefined || this.hasEnded(latest, wall);
-    return isOver && this.#sourcesOf(key).every(isLatest) ? forgetMs : undefined;
+    if (!isOver || !this.#sourcesOf(key).every(isLatest)) return undefined;
+    // Each restart begins the wait again. Without this, an agent that restarts daily would keep such entries for ever.
+    const isOld = latest.stamp < stampAt((wall - 2 * forgetMs * 1000) as Micros);
+    return isOld ? Math.min(settledMs, forgetMs) : forgetMs;
   }
 
   /**
@@ -371,12 +378,14 @@ export class Values {
     }
   }
 
-  /** Copies another ledger's entry for the key into our own. False if our own is full. */
+  /** Copies another ledger's entry for the key into our own. False if that is not possible now. */
   #copyEntry(own: Ledger, key: string, source: Ledger, now: Micros): boolean {
     const content = source.get(key)?.content;
     if (content === undefined) return true;
     const kind = this.kindOf(key);
     const mine = own.get(key)?.content;
+    // We can't join the two until a program has registered their kind.
+    if (kind === undefined && mine !== undefined && isValue(key)) return equalBytes(mine, content);
     const [more, less] = [kind && this.#stateIn(kind, mine), kind && this.#stateIn(kind, content)];
     const isKnown = kind !== undefined && more !== undefined && less !== undefined;
     if (isKnown ? covers(kind, more, less) : mine !== undefined) return true;

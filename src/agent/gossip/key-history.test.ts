@@ -21,10 +21,12 @@ test("a watcher gets each key that changed since its last look, once and in orde
 });
 
 test("with too many keys, deleted ones are forgotten, and the others never", () => {
-  const history = new KeyHistory(10);
+  const history = new KeyHistory(11);
   for (let at = 0; at < 40; at++) {
     history.note(`${at}`);
     history.forget((key) => Number(key) % 2 === 1);
+    // A watcher that is up to date hears of each one.
+    expect([...history.since(at)]).toHaveLength(1);
   }
   const keys = [...history.since(0)].map(({ key }) => Number(key));
   expect(keys.filter((key) => key % 2 === 0)).toHaveLength(20);

@@ -64,7 +64,9 @@ export class KeyHistory {
   /** Forgets deleted keys if there are too many. A watcher that is far behind does not hear of those deletions. */
   forget(isGone: (key: string) => boolean): void {
     if (this.#changes.count <= this.#countMax) return;
-    for (const { key } of this.#changes.values()) if (isGone(key)) this.#changes.delete(key);
+    const recentFrom = this.#revision - this.#countMax / 4;
+    for (const { key, sequence } of this.#changes.values())
+      if (sequence < recentFrom && isGone(key)) this.#changes.delete(key);
     // Most keys are still in use: do not search again at each change.
     this.#countMax = Math.max(this.#countMax, 2 * this.#changes.count);
   }

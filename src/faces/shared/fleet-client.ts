@@ -87,7 +87,7 @@ function errorFor(answer: FleetAnswer): QuorateError {
     case "full":
       return new QuorateError("OVERLOADED", "This agent has reached its limit for shared values.", {
         outcome: "notDone",
-        hint: "Deleted and ended keys count for another day. Reuse keys, and keep large values elsewhere.",
+        hint: "Deleted and ended keys count for another day; counters and sets grow with each restart. Reuse keys, and keep large values elsewhere.",
       });
     case "refused":
       return new QuorateError("BAD_VALUE", `The agent refuses it: ${answer.why}.`, {

@@ -255,12 +255,12 @@ const makers: {
 function joinable(kind: MergedKind<unknown>, value: Json): Json {
   const copy = checkedJson(value);
   try {
-    kind.join(structuredClone(kind.zero), copy);
+    checkedJson(kind.join(structuredClone(kind.zero), copy));
     return value;
   } catch (cause) {
     throw notDone(
       "BAD_VALUE",
-      "The state's join throws for this value.",
+      "The state's join throws for this value, or returns something that is not JSON.",
       "Merge values of the same type as zero.",
       cause,
     );
@@ -269,7 +269,8 @@ function joinable(kind: MergedKind<unknown>, value: Json): Json {
 
 /** We can't tell which values a user's `join` accepts, so `isState` accepts all. */
 function ownKind(space: string, kind: MergedKind<unknown>): ValueKind {
-  const join = (a: unknown, b: unknown): unknown => kind.join(a, b);
+  // Copies, because a join may change its arguments, and all keys share `zero`.
+  const join = (a: unknown, b: unknown): unknown => kind.join(structuredClone(a), structuredClone(b));
   return { name: `${mergedKindName}:${space}`, lattice: { zero: kind.zero, join }, isState: () => true };
 }
 
