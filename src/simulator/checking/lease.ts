@@ -45,7 +45,8 @@ function step(state: LeaseState, input: LeaseInput, output: LeaseOutput | undefi
     case "acquire":
       if (output === undefined) return state.held === "no" ? { token: state.token, held: "unknown" } : state;
       if (output.kind === "held") return state.held === "no" ? undefined : state;
-      if (output.kind !== "granted" || state.held === "yes" || output.token <= state.token) return undefined;
+      if (output.kind !== "granted" || state.held === "yes" || !(output.token > state.token))
+        return undefined;
       return { token: output.token, held: "yes" };
     case "renew":
     case "release":
