@@ -19,6 +19,14 @@ interface WorkOptions extends NamedOptions {
 /** Operating systems limit the size of a variable; the command can also read the task from its input. */
 const variableBytesMax = 64 * 1024;
 
+const details = `
+The command gets the task on standard input, and in QUORATE_TASK unless it is very large; also QUORATE_TASK_ID, QUORATE_ATTEMPT
+and QUORATE_TOKEN. With an exit code other than 0 the task is tried again, here or by another worker: after one second, then
+two, and so on; with --once at once. After its last attempt it is a dead letter: quorate queue dead.
+Ctrl-C and SIGTERM end the command, too. The task then goes back into the queue, which is not a failed attempt.
+If this process dies, another worker repeats the task. So let whatever the command changes refuse a lower token than it has
+seen, or make sure that doing it twice does no harm. To do several tasks at a time, start several workers.`;
+
 export function queueWorkCommand(context: CommandContext): Command {
   const command = newCommand("work", "run a command for each task, one after the other, until Ctrl-C", [
     "quorate queue work mail -- ./send.sh",
@@ -33,16 +41,7 @@ export function queueWorkCommand(context: CommandContext): Command {
     .addOption(
       timeOption("--ttl <time>", "others get the task if this process is silent for this long", "30s"),
     )
-    .addHelpText(
-      "after",
-      `
-The command gets the task on standard input, and in QUORATE_TASK unless it is very large; also QUORATE_TASK_ID, QUORATE_ATTEMPT
-and QUORATE_TOKEN. With an exit code other than 0 the task is tried again, here or by another worker: after one second, then
-two, and so on; with --once at once. After its last attempt it is a dead letter: quorate queue dead.
-Ctrl-C and SIGTERM end the command, too. The task then goes back into the queue, which is not a failed attempt.
-If this process dies, another worker repeats the task. So let whatever the command changes refuse a lower token than it has
-seen, or make sure that doing it twice does no harm. To do several tasks at a time, start several workers.`,
-    );
+    .addHelpText("after", details);
   return useGroup(
     context,
     withName(command),
