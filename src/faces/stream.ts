@@ -9,7 +9,7 @@ import { QuorateError } from "../core/errors.ts";
 import type { Cancel } from "../net/gateway.ts";
 import type { Attempt, Attempts } from "./session/attempts.ts";
 import { unlessEnded } from "./call.ts";
-import { listenToAbort, stopListeningToAbort } from "./signals.ts";
+import { listenToAbort, stopListeningToAbort } from "../platform/signals.ts";
 
 /** Requests the next items of a stream. After an empty list, the stream pulls again. */
 export interface Pull<T> {

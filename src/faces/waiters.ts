@@ -4,7 +4,7 @@
  */
 import { assert } from "../core/assert.ts";
 import type { FaceClock, FaceTimer } from "../platform/face-clock.ts";
-import { listenToAbort, stopListeningToAbort, type AbortListener } from "./signals.ts";
+import { listenToAbort, stopListeningToAbort, type AbortListener } from "../platform/signals.ts";
 
 /** The longest timer we set. Calls without a deadline need it only to keep the process alive. */
 const timerMsMax = 60 * 60 * 1000;

@@ -20,7 +20,7 @@ import {
 import { anyCluster, ofAnotherCluster } from "../files/cluster-id.ts";
 import { throughShortPath } from "../files/socket-path.ts";
 import { lookUp } from "./name-lookup.ts";
-import { dialledName, distrust, partyOf, type Credentials } from "./tls/credentials.ts";
+import { dialledName, distrust, partyAt, type Credentials } from "./tls/credentials.ts";
 import { deniedStart } from "../state/access.ts";
 import { deniedError } from "./gateway.ts";
 
@@ -146,7 +146,8 @@ function socketTo(to: string | HostPort, credentials: Credentials | undefined): 
 /** Explains a failed TLS handshake or a rejected certificate; undefined for a plain network error. */
 function withoutTrust(where: string, error: NodeJS.ErrnoException): QuorateError | undefined {
   const isOfNetwork = error.syscall !== undefined || error.code?.startsWith("ERR_SOCKET") === true;
-  if (isOfNetwork) return undefined;
+  // Node reports an `AggregateError` if all addresses of a host name fail.
+  if (isOfNetwork || error instanceof AggregateError) return undefined;
   if (error.code === "ECONNRESET") {
     return notDone(
       "CANNOT_CONNECT",
@@ -188,12 +189,9 @@ function greeted(frame: Frame, options: DialOptions, connection: Connection, soc
   }
   if (frame.kind !== "welcome") throw new MalformedError("the first frame is not a welcome");
   const welcome = decodeWelcome(frame.head);
-  const certificate = socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined;
-  if (certificate !== undefined && partyOf(certificate).name !== welcome.agent) {
-    throw foreign(
-      to,
-      `it says that it is ${welcome.agent}, with a certificate of ${partyOf(certificate).name}`,
-    );
+  const party = socket instanceof TLSSocket ? partyAt(socket) : undefined;
+  if (party !== undefined && party.name !== welcome.agent) {
+    throw foreign(to, `it says that it is ${welcome.agent}, with a certificate of ${party.name}`);
   }
   if (hello.to !== "" && welcome.agent !== hello.to) {
     throw foreign(to, `it is agent ${welcome.agent}, not ${hello.to}`);

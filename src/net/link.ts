@@ -138,10 +138,9 @@ export class Link {
 
   close(): void {
     this.#closed = true;
+    this.cutOff("the agent closes");
     for (const lane of Object.values(this.#lanes)) {
       clearTimeout(lane.retry);
-      lane.dialling?.close("the agent closes");
-      lane.open?.connection.close("the agent closes");
       lane.open = undefined;
       lane.queue.clear();
     }

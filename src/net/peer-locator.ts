@@ -38,6 +38,8 @@ interface PeerSearch {
 export class PeerLocator {
   readonly #options: PeerLocatorOptions;
   readonly #searches = new Map<AgentId, PeerSearch>();
+  /** The newest address that a group has decided, by peer. */
+  readonly #decided = new Map<AgentId, HostPort>();
   readonly #end = new AbortController();
 
   constructor(options: PeerLocatorOptions) {
@@ -82,6 +84,7 @@ export class PeerLocator {
   decided(peer: AgentId, at: HostPort): void {
     const { network } = this.#options;
     const before = network.addressOf(peer);
+    this.#decided.set(peer, at);
     if (before === formatAddress(at)) return;
     const move = (): void => {
       network.move(peer, at);
@@ -92,7 +95,7 @@ export class PeerLocator {
       return;
     }
     void this.#isAt(peer, at).then((isThere) => {
-      if (isThere) move();
+      if (isThere && this.#decided.get(peer) === at) move();
       else this.#note(peer, at);
     });
   }

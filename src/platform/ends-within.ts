@@ -1,14 +1,21 @@
+import { listenToAbort, stopListeningToAbort } from "./signals.ts";
 import { Timer } from "./timer.ts";
 
 /**
- * A signal that aborts with `signal`, or after the timeout. We use our own timer: on Node 20, a signal of
- * `AbortSignal.timeout` that only `AbortSignal.any` refers to may be garbage collected, and then never aborts.
+ * A signal that aborts with `signal`, or after the timeout. Not `AbortSignal.any` with `AbortSignal.timeout`: on Node 20, the first
+ * keeps memory for as long as `signal` lives, and the second may be garbage collected before it aborts.
  */
 export function endsWithin(signal: AbortSignal, timeoutMs: number): AbortSignal {
-  const late = new AbortController();
-  const timer = new Timer(timeoutMs, () => late.abort());
-  const either = AbortSignal.any([signal, late.signal]);
-  if (either.aborted) timer.clear();
-  else either.addEventListener("abort", () => timer.clear(), { once: true });
-  return either;
+  if (signal.aborted) return signal;
+  const either = new AbortController();
+  const listener = {
+    aborted: (): void => {
+      timer.clear();
+      stopListeningToAbort(signal, listener);
+      either.abort(signal.reason);
+    },
+  };
+  const timer = new Timer(timeoutMs, listener.aborted);
+  listenToAbort(signal, listener);
+  return either.signal;
 }

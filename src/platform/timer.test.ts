@@ -1,4 +1,5 @@
 /** Goal: a timer takes as long as requested, for any delay. Method: fake timers with the same range as Node's. */
+import { getEventListeners } from "node:events";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { endsWithin } from "./ends-within.ts";
 import { nodeFaceClock } from "./face-clock.ts";
@@ -21,4 +22,12 @@ test.each<[string, (delayMs: number, task: () => void) => void]>([
   expect(task).not.toHaveBeenCalled();
   vi.advanceTimersByTime(dayMs);
   expect(task).toHaveBeenCalledOnce();
+});
+
+test("signals with a timeout share one listener, and leave none behind", () => {
+  const { signal } = new AbortController();
+  for (const timeoutMs of [1, 2]) endsWithin(signal, timeoutMs);
+  expect(getEventListeners(signal, "abort")).toHaveLength(1);
+  vi.advanceTimersByTime(2);
+  expect(getEventListeners(signal, "abort")).toEqual([]);
 });

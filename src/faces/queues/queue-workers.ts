@@ -8,7 +8,7 @@ import type { FaceClock } from "../../platform/face-clock.ts";
 import { checkTaskTtlMs, type HeldTask, type Task } from "./held-task.ts";
 import { IdleWorkers, waitingWorkersMax } from "./idle-workers.ts";
 import { checker, checkSignal, checkWhole, type Checks } from "../options.ts";
-import { stopListeningToAbort, listenToAbort } from "../signals.ts";
+import { stopListeningToAbort, listenToAbort } from "../../platform/signals.ts";
 import type { OnWait } from "./task-claim.ts";
 
 /** Options of `work`. */

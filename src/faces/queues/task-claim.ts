@@ -7,7 +7,7 @@ import { closedError } from "../call.ts";
 import { checkTaskTtlMs, type ClaimedTask, HeldTask } from "./held-task.ts";
 import { clockTickMs } from "../keep-alive.ts";
 import { checker, type Checks, checkSignal, checkTimeoutMs, ordinaryCall } from "../options.ts";
-import { listenToAbort, stopListeningToAbort } from "../signals.ts";
+import { listenToAbort, stopListeningToAbort } from "../../platform/signals.ts";
 import type { TableClient } from "../table-client.ts";
 
 /** Options of `claim`. */

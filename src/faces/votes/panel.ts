@@ -20,7 +20,7 @@ import { abortedError } from "../call.ts";
 import { orderedFor } from "./choice-order.ts";
 import { asGiven, checker, checkSignal, checkTimeoutMs, type Checks } from "../options.ts";
 import { totalOf } from "../../voting/ballots.ts";
-import { listenToAbort, stopListeningToAbort } from "../signals.ts";
+import { listenToAbort, stopListeningToAbort } from "../../platform/signals.ts";
 
 /** What a voter is asked. `signal` aborts when its time is over, or when the call is aborted. */
 export interface PanelQuestion {

@@ -43,6 +43,12 @@ export class BrowserCertificate {
       const certificate = new X509Certificate(text);
       if (!certificate.checkPrivateKey(createPrivateKey(text)))
         throw new Error("its first certificate does not fit its key");
+      // Node adds this key to our own, and OpenSSL chooses between keys of different types.
+      const ownType = createPrivateKey(own.key as string).asymmetricKeyType;
+      if (certificate.publicKey.asymmetricKeyType !== ownType)
+        this.#logger.warn(
+          `browsers may not get ${this.#path}: give it a key of type ${ownType}, as the agent has`,
+        );
       // Clients' certificates are still checked against the cluster's authority alone.
       return { certificate, context: createSecureContext({ ...own, key: text, cert: text }) };
     } catch (error) {

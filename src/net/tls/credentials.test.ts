@@ -3,13 +3,14 @@
  * would put into them; who gets in where is in `src/api/keys.test.ts`.
  */
 import { spawnSync } from "node:child_process";
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { chmodSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { TestKeys } from "../../../test/support/keys.ts";
+import { hasOpenssl, OpensslAuthority } from "../../../test/support/openssl-authority.ts";
 import { complaint, Notes, temporaryFolder } from "../../../test/support/runtime.ts";
 import { Authority } from "./authority.ts";
-import { agentCredentials, Credentials } from "./credentials.ts";
+import { agentCredentials, Credentials, stampOf } from "./credentials.ts";
 
 const blocks = (text: string): string[] => text.match(/-----BEGIN[^-]+-----[^-]+-----END[^-]+-----\n/g) ?? [];
 
@@ -114,6 +115,22 @@ describe("a file of keys", () => {
     expect(credentials.endsAtMs - Date.now()).toBeGreaterThan(80 * 24 * 60 * 60 * 1000);
   });
 
+  test("counts as changed after chmod, which may have made it readable", async () => {
+    const path = join((await TestKeys.make("a")).folder, "a.pem");
+    const before = stampOf(path);
+    const afterChmod = (): string => {
+      chmodSync(path, 0o640);
+      return stampOf(path);
+    };
+    // A file system's clock may be coarse.
+    await expect.poll(afterChmod).not.toBe(before);
+  });
+
+  test.skipIf(!hasOpenssl)("whose certificate has an empty subject has no name", () => {
+    const authority = new OpensslAuthority(temporaryFolder(), "root");
+    expect(new Credentials(authority.issue("", [authority], "empty")).party.name).toBe("");
+  });
+
   test("that expires soon is logged once, not for each connection", async () => {
     const keys = await TestKeys.make();
     const notes = new Notes();
@@ -149,17 +166,14 @@ describe("an authority", () => {
     expect(new Credentials(path).endsAtMs).toBe(endsAtMs);
   });
 
-  test.skipIf(spawnSync("openssl", ["version"]).status !== 0)(
-    "makes certificates that pass openssl's strict verification",
-    async () => {
-      const authority = await Authority.make();
-      const folder = temporaryFolder();
-      const [trusted, own] = [join(folder, "authority.pem"), join(folder, "a.pem")];
-      writeFileSync(trusted, authority.certificate);
-      writeFileSync(own, await authority.issue({ name: "a", isAgent: true }, Date.now() + 1e9));
-      const words = ["verify", "-x509_strict", "-purpose", "sslserver", "-CAfile", trusted, own];
-      const { stdout, stderr } = spawnSync("openssl", words, { encoding: "utf8" });
-      expect(stdout + stderr).toBe(`${own}: OK\n`);
-    },
-  );
+  test.skipIf(!hasOpenssl)("makes certificates that pass openssl's strict verification", async () => {
+    const authority = await Authority.make();
+    const folder = temporaryFolder();
+    const [trusted, own] = [join(folder, "authority.pem"), join(folder, "a.pem")];
+    writeFileSync(trusted, authority.certificate);
+    writeFileSync(own, await authority.issue({ name: "a", isAgent: true }, Date.now() + 1e9));
+    const words = ["verify", "-x509_strict", "-purpose", "sslserver", "-CAfile", trusted, own];
+    const { stdout, stderr } = spawnSync("openssl", words, { encoding: "utf8" });
+    expect(stdout + stderr).toBe(`${own}: OK\n`);
+  });
 });

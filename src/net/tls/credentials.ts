@@ -5,7 +5,7 @@
 import { constants, createPrivateKey, X509Certificate, type KeyObject } from "node:crypto";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
+import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from "node:tls";
 import { badOption } from "../../core/arguments.ts";
 import { silentLogger, type Logger } from "../../platform/logger.ts";
 
@@ -164,8 +164,17 @@ export function ownCredentials(
   return agentCredentials(keys ?? path, agent, logger);
 }
 
-export function partyOf(certificate: X509Certificate): Party {
-  const names = certificate.subject.split("\n").filter((line) => line.startsWith("CN="));
+/** Undefined if the other side has shown no certificate. */
+export function partyAt(socket: TLSSocket): Party | undefined {
+  // Not `getPeerX509Certificate`, which leaks native memory on Node 20. Null if the socket is destroyed.
+  const raw = (socket.getPeerCertificate() as { readonly raw?: Buffer } | null)?.raw;
+  return raw && partyOf(new X509Certificate(raw));
+}
+
+function partyOf(certificate: X509Certificate): Party {
+  // An empty subject is valid, and Node gives undefined for it.
+  const { subject = "" } = certificate as { readonly subject?: string };
+  const names = subject.split("\n").filter((line) => line.startsWith("CN="));
   // With several names it would be unclear which one counts.
   const name = names.length === 1 ? (names[0] ?? "").slice(3) : "";
   const uses = certificate.keyUsage as readonly string[] | undefined;
@@ -190,11 +199,11 @@ function isFolder(path: string): boolean {
   }
 }
 
-/** Changes when the file does. Empty if the file is missing or inaccessible. */
+/** Changes when the file or its permissions do. Empty if the file is missing or inaccessible. */
 export function stampOf(path: string): string {
   try {
-    const { ino, mtimeMs, size } = statSync(path);
-    return `${ino} ${mtimeMs} ${size}`;
+    const { ino, mtimeMs, ctimeMs, size } = statSync(path);
+    return `${ino} ${mtimeMs} ${ctimeMs} ${size}`;
   } catch {
     return "";
   }

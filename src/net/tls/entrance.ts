@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import { createServer, type Server, type TlsOptions, type TLSSocket } from "node:tls";
 import { limits } from "../../core/limits.ts";
 import type { BrowserCertificate } from "./browser-certificate.ts";
-import { dialledName, distrust, partyOf, type Credentials, type Party } from "./credentials.ts";
+import { dialledName, distrust, partyAt, type Credentials, type Party } from "./credentials.ts";
 
 /** Who dialled, as far as that is known before the first frame. */
 export interface Visitor {
@@ -79,17 +79,17 @@ export class Entrance {
 
   #secured(socket: TLSSocket): void {
     const where = placeOf(socket);
-    const certificate = socket.getPeerX509Certificate();
-    if (socket.authorized && certificate !== undefined) {
+    const party = partyAt(socket);
+    if (socket.authorized && party !== undefined) {
       this.#inside.add(socket);
       socket.once("close", () => this.#inside.delete(socket));
-      this.#enter(socket, { where, party: partyOf(certificate) });
+      this.#enter(socket, { where, party });
       return;
     }
     const why =
-      certificate === undefined ? "there is none" : distrust(String(socket.authorizationError), "its clock");
+      party === undefined ? "there is none" : distrust(String(socket.authorizationError), "its clock");
     const objection = `it does not trust the other side's certificate: ${why}`;
-    this.#enter(socket, { where, objection, needsToken: certificate === undefined });
+    this.#enter(socket, { where, objection, needsToken: party === undefined });
   }
 
   #enter(socket: Socket, visitor: Visitor): void {
