@@ -31,7 +31,7 @@ test.runIf(process.platform === "linux")(
     // Without a reader, every task would fail until all are dead letters.
     for (const task of ["a", "b", "c", "d"]) await place.json(["queue", "enqueue", "unread", task]);
     await shell("queue work unread -- sh -c 'echo >>runs; seq 100000' | true");
-    expect(readFileSync("runs", "utf8")).toBe("\n\n");
+    expect(readFileSync("runs", "utf8")).toBe("\n");
   },
 );
 

@@ -1,5 +1,3 @@
-import { fstatSync } from "node:fs";
-
 import type { Command } from "commander";
 
 import type { Task } from "../../faces/queues/held-task.ts";
@@ -18,6 +16,9 @@ interface WorkOptions extends NamedOptions {
 
 /** Operating systems limit the size of a variable; the command can also read the task from its input. */
 const variableBytesMax = 64 * 1024;
+
+/** That of a command which SIGPIPE has ended. */
+const brokenPipeExitCode = 141;
 
 const details = `
 The command gets the task on standard input, and in QUORATE_TASK unless it is very large; also QUORATE_TASK_ID, QUORATE_ATTEMPT
@@ -52,11 +53,8 @@ export function queueWorkCommand(context: CommandContext): Command {
       // If our output has no reader any more, we stop. But first we acknowledge the task that is done.
       const unread = new AbortController();
       process.stdout.on("error", () => unread.abort());
-      // A command may fail because that reader is gone, which only a write reveals. So we relay the next command's output.
-      let relays = false;
       const run = async (task: Task): Promise<number> => {
-        const exitCode = await runFor(task, program, ttlMs, relays);
-        relays = exitCode !== exitCodes.ok && fstatSync(process.stdout.fd).isFIFO();
+        const exitCode = await runFor(task, program, ttlMs);
         const { id, attempt } = task;
         const { err, out } = context.printers;
         if (context.json) out.line(JSON.stringify({ queue, id, attempt, exitCode }));
@@ -64,6 +62,8 @@ export function queueWorkCommand(context: CommandContext): Command {
           err.line(`task ${id} goes back into ${shownText(queue)}: its command was interrupted`);
         else if (exitCode !== exitCodes.ok)
           err.line(`${err.paint("red", "✖")} task ${id}, attempt ${attempt}: ${endedWith(exitCode)}`);
+        // Only a write shows whether the broken pipe is our output. If so, all further tasks would fail, too.
+        if (exitCode === brokenPipeExitCode && !context.json) out.line("");
         if (task.signal.aborted && !context.interrupts.aborted)
           err.line(`task ${id} expired while its command ran: another worker may do it again`);
         return exitCode;
@@ -100,7 +100,6 @@ async function runFor(
   { id, value, attempt, token, signal }: Task,
   command: readonly string[],
   ttlMs: number,
-  relaysOutput: boolean,
 ): Promise<number> {
   const text = textFromValue(value);
   const isVariable = Buffer.byteLength(text) <= variableBytesMax && !text.includes("\0");
@@ -113,7 +112,6 @@ async function runFor(
       QUORATE_TOKEN: String(token),
     },
     input: text,
-    ...(relaysOutput && { onOutput: () => {} }),
     // The signal aborts when a tenth of the TTL is left; the command gets half of that to exit cleanly.
     until: { signal, graceMs: ttlMs / 20 },
   });
