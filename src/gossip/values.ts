@@ -344,7 +344,9 @@ export class Values {
     const isOver = latest.value === undefined || this.hasEnded(latest, wall);
     if (!isOver || !this.#sourcesOf(key).every(isLatest)) return undefined;
     // Each restart begins the wait again. Without this, an agent that restarts daily would keep such entries for ever.
-    const isOld = latest.stamp < stampAt((wall - 2 * forgetMs * 1000) as Micros);
+    const longAgo = (wall - 2 * forgetMs * 1000) as Micros;
+    const isOld =
+      latest.stamp < stampAt(longAgo) && (latest.value === undefined || this.hasEnded(latest, longAgo));
     return isOld ? Math.min(settledMs, forgetMs) : forgetMs;
   }
 
