@@ -1,11 +1,13 @@
 /** A new member is asked for its key first, so that the group can record it. */
 import { join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { FakeAgent, testCluster } from "../../test/support/fake-agent.ts";
 import { FakeGroup } from "../../test/support/fake-group.ts";
 import { freePort, temporaryFolder, until } from "../../test/support/runtime.ts";
 import { publicKeyBytes, type Address, type AgentId, type GroupName } from "../core/ids.ts";
 import { membersOf, type MemberChange, type Members } from "../core/members.ts";
+import { Driver } from "../driver/driver.ts";
+import { TcpNetwork } from "../net/tcp-network.ts";
 import type { OrderResult } from "../driver/orders.ts";
 import { AgentRuntime } from "./agent.ts";
 import { systemClock } from "../platform/clock.ts";
@@ -33,6 +35,17 @@ test("asks agents for their keys, and omits those with another id, no answer or 
   const asker = { self: "e" as AgentId, cluster: testCluster };
   expect(await askForKeys(asker, asked)).toEqual(new Map([[a, publicKey]]));
   expect(await askForKeys(asker, new Map())).toEqual(new Map());
+});
+
+test("R102: an agent that cuts a peer off drops its queued messages at once", async () => {
+  using started = vi.spyOn(TcpNetwork.prototype, "start");
+  using dropped = vi.spyOn(Driver.prototype, "dropInputsOf");
+  const dataDir = join(temporaryFolder(), a);
+  createDataFolder(dataDir, { agent: a, cluster: testCluster });
+  const agent = await AgentRuntime.start({ id: a, dataDir, listen: "127.0.0.1:0" });
+  onTestFinished(async () => agent.close());
+  (started.mock.contexts[0] as TcpNetwork).cutOff(b);
+  expect(dropped.mock.calls).toEqual([[b]]);
 });
 
 describe("a hub", () => {

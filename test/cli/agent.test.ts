@@ -78,7 +78,7 @@ describe("init and agent", { timeout: 60_000 }, () => {
     const follower = leader === "agent_1" ? 1 : 0;
     const lines = Array.from({ length: 2000 }, (_, at) => JSON.stringify({ id: `d-${at}`, value: at }));
     writeFileSync(join(place.folder, "many.jsonl"), lines.join("\n"));
-    const propose = ["propose", "--file", "many.jsonl", "--json", "--to", leader, "--timeout", "1500ms"];
+    const propose = ["propose", "--file", "many.jsonl", "--json", "--to", leader, "--timeout", "3s"];
     const proposing = place.start([...propose, "--concurrency", "2"]);
     await place.committed(20);
     // The leader has appended some of the entries, but no other member is left to acknowledge them.

@@ -330,4 +330,4 @@ export const atTerminal: readonly string[] = [
 ];
 
 /** Flags for agents that must keep their leader. With the default, a busy machine causes elections. */
-export const steady = ["--election-timeout", "1s"] as const;
+export const steady = ["--election-timeout", "3s"] as const;

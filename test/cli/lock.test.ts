@@ -60,7 +60,7 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     expect(busy).toMatchObject({ code: 1, stdout: "" });
     expect(JSON.parse(busy.stderr)).toMatchObject({ error: { code: "BUSY", message: /ann has the lease/ } });
     // Long enough for the first answer on a busy machine: without one, the holder is not named.
-    const late = await place.run(["lock", "deploy", "--wait", "1s", "--", "true"]);
+    const late = await place.run(["lock", "deploy", "--wait", "3s", "--", "true"]);
     expect(late).toMatchObject({ code: 1, stderr: /still held by ann.*TIMEOUT.*wait longer with --wait/s });
 
     const leaves = place.start(["lock", "deploy", "--", "true"]);
@@ -170,15 +170,14 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     await using place = new Workplace();
     await place.up();
     // Repeats each line of its input, and ends with it.
-    const running = place.start(["lock", "deploy", "--ttl", "1s", "--", "sh", "-c", "echo runs; cat"]);
+    const running = place.start(["lock", "deploy", "--ttl", "4s", "--", "sh", "-c", "echo runs; cat"]);
     await running.shows(/runs/);
     const standsStill = async (meanwhile: () => Promise<unknown>): Promise<void> => {
       running.child.kill("SIGSTOP");
-      await sleep(3000);
       await meanwhile();
       running.child.kill("SIGCONT");
     };
-    await standsStill(async () => {});
+    await standsStill(async () => sleep(6000));
     await running.shows(/deploy had no other holder/);
     running.child.stdin?.write("goes on\n");
     await running.shows(/goes on\n/);

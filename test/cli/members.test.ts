@@ -121,7 +121,7 @@ describe("quorate members", { timeout: 120_000 }, () => {
     await place.json(["members", "add", `c=${c.address}`, "--agent", first]);
     await place.json(["members", "add", `b=${b.address}`, "--learner", "--agent", first]);
     await b.agent.end("SIGKILL");
-    const promoted = await place.run(["members", "promote", "b", "--timeout", "1s", "--agent", first]);
+    const promoted = await place.run(["members", "promote", "b", "--timeout", "3s", "--agent", first]);
     expect([promoted.code, promoted.stderr]).toEqual([
       3,
       expect.stringContaining("has begun but is not finished"),

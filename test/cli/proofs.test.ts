@@ -119,7 +119,7 @@ describe("with pbft", { timeout: 120_000 }, () => {
     const names = ["agent_1", "agent_2", "agent_3", "agent_4"];
     const agents = await Promise.all(names.map(async (name) => startAgent(place, name)));
     await place.json(["put", "k", "1", "--timeout", "50s"]);
-    const leader = (await place.json(["status"]))["leader"] as string;
+    const leader = (await place.statusWithLeader())["leader"] as string;
     await Promise.all(agents.map(async (agent) => agent.end("SIGKILL")));
     const journal = join(".quorate", leader, "journal");
     cpSync(journal, "old", { recursive: true });

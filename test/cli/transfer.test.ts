@@ -11,7 +11,7 @@ describe("quorate transfer", { timeout: 60_000 }, () => {
   test("makes the named agent the leader, or another one; and says which can't lead, and why", async () => {
     await using place = new Workplace();
     // With the default timeouts, a busy machine causes elections.
-    const cluster = await new ProcessCluster({ electionTimeoutMs: [1000, 1200] }).start();
+    const cluster = await new ProcessCluster({ electionTimeoutMs: [3000, 3200] }).start();
     await cluster.elect(cluster.member("agent_1"));
     const at = cluster.members.flatMap(({ address }) => ["--agent", address]);
     for (const to of ["agent_2", "agent_3", "agent_3"]) {
@@ -58,8 +58,8 @@ describe("quorate transfer", { timeout: 60_000 }, () => {
         ["orders", "a"],
       ] as const)
         expect(await place.json(["transfer", "--group", group, "--to", to, ...at])).toEqual({ leader: to });
-      const led = agents.map((agent) => agent.group("main", { mechanism: "raft" }).status().leader);
-      expect(new Set(led)).toEqual(new Set(["c"]));
+      const led = () => agents.map((agent) => agent.group("main", { mechanism: "raft" }).status().leader);
+      await expect.poll(() => new Set(led())).toEqual(new Set(["c"]));
       const stranger = await place.run(["transfer", "--group", "bills", ...at]);
       expect(stranger).toMatchObject({ code: 1, stdout: "" });
       expect(stranger.stderr).toMatch(/does not host a group bills.*GROUP_MISMATCH/);

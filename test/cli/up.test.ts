@@ -198,7 +198,7 @@ describe("up", { timeout: 60_000 }, () => {
     expect(Number(term)).toBeGreaterThan(status.term);
     // The two others are a majority.
     expect(await place.run(["put", "k", "v"])).toMatchObject({ code: 0 });
-    const later = (await place.json(["status"])) as unknown as StatusJson;
+    const later = (await place.json(["status", "--timeout", "20s"])) as unknown as StatusJson;
     expect(later.agents[leader]).toMatchObject({ id: status.leader, state: "down" });
     expect(later.agents.filter((agent) => agent.state === "running")).toHaveLength(2);
     expect(await up.end()).toBe(0);

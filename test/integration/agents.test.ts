@@ -19,7 +19,7 @@ describe("three agents in processes of their own", { timeout: 60_000 }, () => {
   test("after kill -9 of the leader every acknowledged entry is there once, and clients continue", async () => {
     const cluster = await new ProcessCluster().start();
     const free = await cluster.session();
-    const leader = cluster.member(free.gateway.status()?.leader);
+    const leader = await cluster.leader(free);
     const term = free.gateway.status()?.term ?? 0;
     const follower = cluster.member(cluster.members.find(({ id }) => id !== leader.id)?.id);
     const pinned = await cluster.session(follower);
@@ -42,9 +42,9 @@ describe("three agents in processes of their own", { timeout: 60_000 }, () => {
   test("a suspended leader is replaced, and becomes a follower when it resumes", async () => {
     const cluster = await new ProcessCluster().start();
     const session = await cluster.session();
-    const leader = cluster.member(session.gateway.status()?.leader);
     const load = new Load("value", session);
     await until(() => load.acknowledged.length > 100, "progress");
+    const leader = await cluster.leader(session);
     leader.child.signal("SIGSTOP");
     const before = load.acknowledged.length;
     await until(() => load.acknowledged.length > before + 100, "progress under another leader");
@@ -67,7 +67,7 @@ describe("three agents in processes of their own", { timeout: 60_000 }, () => {
     const leaders: (string | undefined)[] = [];
     for (let times = 0; times < 4; times++) {
       await progress();
-      const leader = cluster.member(session.gateway.status()?.leader);
+      const leader = await cluster.leader(session);
       leaders.push(leader.id);
       await leader.child.kill("SIGTERM");
       expect(leader.child.process.exitCode).toBe(0);

@@ -41,10 +41,9 @@ test("the leader is killed under load and during a long poll", { timeout: 60_000
   await using place = new Workplace();
   const { pids } = await place.up("--agents", "3");
   const { agents } = (await place.json(["status"])) as {
-    agents: { address: string; status: { role: string } }[];
+    agents: { id: string; address: string }[];
   };
   const urls = agents.map(({ address }) => `http://${address}`);
-  const leader = agents.findIndex(({ status }) => status.role === "leader");
   const { version } = await ask(urls, 0, "/v1/map/awaited", "old");
   const polls = urls.map(async (_, at) => ask(urls, at, `/v1/map/awaited?from=${version + 1}&wait=50s`));
 
@@ -69,6 +68,8 @@ test("the leader is killed under load and during a long poll", { timeout: 60_000
   };
   const clients = Promise.all([0, 1, 2, 3, 4, 5].map(client));
   await until(() => history.length > 150, "calls before the kill");
+  const { leader: id } = await place.statusWithLeader();
+  const leader = agents.findIndex((agent) => agent.id === id);
   process.kill(pids[leader]!, "SIGKILL");
   callsMax = history.length + 150;
   await clients;

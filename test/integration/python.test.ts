@@ -76,7 +76,7 @@ test("an action runs once, though two processes ask for it, and one that failed 
 test("the lock of a killed or stopped holder is free after its TTL, and the stopped one learns of it", async () => {
   const hold = (name: string): Running =>
     python(
-      `with q.lock('${name}', ttl=1) as lease:`,
+      `with q.lock('${name}', ttl=3) as lease:`,
       "  print('has it')",
       "  while not lease.lost: time.sleep(0.01)",
     );
@@ -108,7 +108,7 @@ test("a process that stood still while it was granted a lock or a gate does not 
     "  except QuorateError as error: other.ask('POST', '/v1/gates/paused/resolve', {'token': error.found['token']})",
     "  other.once('paused', 1, lambda _: 'by the other')",
     "pause(rerun)",
-    "print(q.once('paused', 1, lambda _: 'twice', ttl=1))",
+    "print(q.once('paused', 1, lambda _: 'twice', ttl=3))",
   );
   expect(await outputOf(program)).toBe("CONFLICT\nby the other");
 });

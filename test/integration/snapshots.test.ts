@@ -73,7 +73,7 @@ describe("snapshots between agents in processes of their own", { timeout: 120_00
     const cluster = await new ProcessCluster(options).start();
     const session = await cluster.session();
     await write(session, mebibyte, 16);
-    const leader = cluster.member(session.gateway.status()?.leader);
+    const leader = await cluster.leader(session);
     const [away, other] = cluster.members.filter((member) => member !== leader) as [Member, Member];
     await away.child.kill("SIGKILL");
     await write(session, 24 * mebibyte, 160);
@@ -120,7 +120,7 @@ describe("snapshots between agents in processes of their own", { timeout: 120_00
     const cluster = await new ProcessCluster({ snapshotLogBytes }).start();
     const session = await cluster.session();
     await write(session, mebibyte, 16);
-    const leader = cluster.member(session.gateway.status()?.leader);
+    const leader = await cluster.leader(session);
     const [away, other] = cluster.members.filter((member) => member !== leader) as [Member, Member];
     await away.child.kill("SIGKILL");
     // More than the 16 MiB of log that are always kept.

@@ -75,6 +75,13 @@ export class ProcessCluster {
     return member;
   }
 
+  /** The leader, once the session knows one. On a busy machine, an election can happen at any time. */
+  async leader({ gateway }: TestSession): Promise<Member> {
+    let id: string | undefined;
+    await until(() => (id = gateway.status()?.leader) !== undefined, "a leader is known");
+    return this.member(id);
+  }
+
   /** `own`: options for this run of this agent only. */
   async restart(member: Member, wireVersionMax?: WireVersion, own: ClusterOptions = {}): Promise<void> {
     member.child = this.#spawn(member.id, wireVersionMax, own);
