@@ -63,7 +63,8 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
     const { old, run } = setUp(1);
     await run("old", async (agent) => mapOf(agent, "map").put("k", "v", slow));
     rmSync(join(old, "kinds.json"));
-    await recoverByForce(old, Date.now());
+    // To move the group would take a snapshot with all the guessed states.
+    expect(await recoverByForce(old, Date.now())).toMatchObject({ unmoved: ["main"] });
     expect(await run("old", async (agent) => mapOf(agent, "map").size(slow))).toBe(1);
   });
 
