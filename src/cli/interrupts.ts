@@ -54,8 +54,11 @@ export async function untilInterrupted(signal: AbortSignal): Promise<void> {
 
 /** Waits for `work`, and abandons it at the first signal. Only for work that changes nothing. */
 export async function unlessInterrupted<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
-  const interrupted = untilInterrupted(signal).then(() => {
-    throw interruption("Interrupted before it had finished.", "Nothing was changed.");
+  return new Promise((resolve, reject) => {
+    const abandon = (): void =>
+      reject(interruption("Interrupted before it had finished.", "Nothing was changed."));
+    if (signal.aborted) abandon();
+    signal.addEventListener("abort", abandon);
+    void work.finally(() => signal.removeEventListener("abort", abandon)).then(resolve, reject);
   });
-  return Promise.race([interrupted, work]);
 }

@@ -23,7 +23,7 @@ export function watchMachine<T>(
   { from, signal, onProgress }: WatchOptions,
 ): AsyncIterable<T> {
   const filter = encodeQuestion(machine, encodeMapFilter(prefix));
-  const beginning = new WatchStart(client, from);
+  const beginning = new WatchStart(client, from, signal);
   const start = (): Pull<T> => {
     let next = 0;
     let asking: Pull<T> | undefined;

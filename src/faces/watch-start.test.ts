@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { FakeClock } from "./test-clock.ts";
 import { FakeGroup } from "../../test/support/fake-group.ts";
 import { groupName, logIndex } from "../core/ids.ts";
@@ -47,3 +47,19 @@ test("a watch made without a leader reports everything proposed from then on", a
   await new Promise<void>((resolve) => void beginning.find(resolve));
   expect(beginning.index).toBe(51);
 });
+
+test.each(["request", "pause"])(
+  "a watch that is aborted during a %s asks no more, and lets commands go",
+  (during) => {
+    const { group, gateway } = restarted();
+    const [clock, end] = [new FakeClock(), new AbortController()];
+    const client = new GroupClient({ gateway, proposer: "ann", clock });
+    const released = vi.spyOn(client.session, "release");
+    const beginning = new WatchStart(client, undefined, end.signal);
+    if (during === "request") end.abort();
+    group.queries.splice(0)[0]?.done({ kind: "refused", refusal: { kind: "notLeader" } });
+    end.abort();
+    clock.advance(retryDelayMs.backOffMax);
+    expect([beginning.index, group.queries, released.mock.calls.length]).toEqual([undefined, [], 1]);
+  },
+);

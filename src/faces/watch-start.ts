@@ -4,6 +4,7 @@
  * agent that has just started, or lags, is far behind.
  */
 import type { Cancel } from "../net/gateway.ts";
+import { listenToAbort, stopListeningToAbort } from "../platform/signals.ts";
 import type { GroupClient } from "./group-client.ts";
 import { retryDelayMs } from "./session/retransmitter.ts";
 
@@ -14,21 +15,36 @@ export class WatchStart {
   readonly #client: GroupClient;
   readonly #waiting = new Set<() => void>();
   readonly #seenAfterMs: number;
+  readonly #signal: AbortSignal | undefined;
+  /** Cancels the request, or the wait before the next one. */
+  #cancel: Cancel | undefined;
   #backOffMs: number = retryDelayMs.backOffMin;
   /** Upper limit for the index of everything that was decided when the watch was made. */
   #indexMax = Number.POSITIVE_INFINITY;
   /** The first index to report; undefined until it is known. */
   index: number | undefined;
 
-  constructor(client: GroupClient, from: number | undefined) {
+  constructor(client: GroupClient, from: number | undefined, signal?: AbortSignal) {
     this.#client = client;
+    this.#signal = signal;
     this.#seenAfterMs = client.clock.nowMs() - followsMs;
     const seen = client.lastSeen.since(this.#seenAfterMs);
     this.index = from ?? (seen === undefined ? undefined : seen + 1);
-    if (this.index !== undefined) return;
+    if (this.index !== undefined || signal?.aborted === true) return;
     // Hold back this client's commands until we know the index, or the watch would miss them.
     client.session.hold();
+    listenToAbort(signal, this);
     this.#ask();
+  }
+
+  aborted(): void {
+    this.#cancel?.();
+    this.#end();
+  }
+
+  #end(): void {
+    stopListeningToAbort(this.#signal, this);
+    if (this.#client.closedBecause === undefined) this.#client.session.release();
   }
 
   /** Calls back once `index` is known. */
@@ -38,19 +54,21 @@ export class WatchStart {
   }
 
   #ask(): void {
-    const { gateway, session, clock, lastSeen } = this.#client;
-    gateway.now((result) => {
-      if (this.#client.closedBecause !== undefined) return;
+    const { gateway, clock, lastSeen } = this.#client;
+    this.#cancel = gateway.now((result) => {
+      if (this.#signal?.aborted === true) return;
+      if (this.#client.closedBecause !== undefined) return this.#end();
       if (result.kind === "lost") {
         this.#indexMax = Math.min(this.#indexMax, result.indexMax ?? this.#indexMax);
-        clock.after(this.#backOffMs, () => this.#ask());
+        const retry = clock.after(this.#backOffMs, () => this.#ask());
+        this.#cancel = () => retry.clear();
         this.#backOffMs = Math.min(this.#backOffMs * 2, retryDelayMs.backOffMax);
         return;
       }
       // A read that was answered in the meantime may have seen an earlier index.
       const seen = lastSeen.since(this.#seenAfterMs) ?? result.index;
       this.index = Math.min(result.index, seen, this.#indexMax) + 1;
-      session.release();
+      this.#end();
       for (const done of this.#waiting) done();
       this.#waiting.clear();
     });

@@ -75,7 +75,7 @@ export function fromNow(
   const resumed = watch({ from: from ?? 0, signal, onProgress });
   if (from !== undefined) return resumed;
   const { client } = group();
-  const start = new WatchStart(client, undefined);
+  const start = new WatchStart(client, undefined, signal);
   return (async function* () {
     const forEver = { timeoutMs: Number.POSITIVE_INFINITY, signal };
     if (start.index === undefined)
