@@ -1,8 +1,8 @@
 /** Goal: no program passes for an agent whose keys it does not have, whichever side dials. Method: two agents' sockets, and a link between them. */
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { connect, type SecureVersion } from "node:tls";
-import { expect, test } from "vitest";
+import { connect, TLSSocket, type SecureVersion } from "node:tls";
+import { expect, test, vi } from "vitest";
 import { FakeAgent, testCluster } from "../../../test/support/fake-agent.ts";
 import { TestKeys } from "../../../test/support/keys.ts";
 import { freePort, until } from "../../../test/support/runtime.ts";
@@ -35,6 +35,23 @@ test("each with its own keys: the link comes up", async () => {
   one.send(other, 7);
   await until(() => other.received.length > 0, "a message arrives");
   expect(other.rounds()).toEqual([7]);
+});
+
+test("a certificate that can't be read costs only its connection", async () => {
+  const { folder } = await TestKeys.make("agent_1", "agent_2");
+  using read = vi.spyOn(TLSSocket.prototype, "getPeerCertificate");
+  const failed: TLSSocket[] = [];
+  read.mockImplementation(function (this: TLSSocket) {
+    // Only the side that is dialled has a server.
+    if (!Reflect.get(this, "server")) return {} as never;
+    read.mockRestore();
+    failed.push(this);
+    throw new Error("unreadable");
+  });
+  await met(join(folder, "agent_1.pem"), join(folder, "agent_2.pem"), (...both) =>
+    both.every(({ links }) => links.length > 0),
+  );
+  expect(failed.map(({ destroyed }) => destroyed)).toEqual([true]);
 });
 
 test("TLS 1.2 is refused, even with valid keys", async () => {

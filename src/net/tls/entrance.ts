@@ -79,7 +79,13 @@ export class Entrance {
 
   #secured(socket: TLSSocket): void {
     const where = placeOf(socket);
-    const party = partyAt(socket);
+    let party: Party | undefined;
+    try {
+      party = partyAt(socket);
+    } catch {
+      // Anybody can show any certificate here. One that Node can't read must not end the agent.
+      return void socket.destroy();
+    }
     if (socket.authorized && party !== undefined) {
       this.#inside.add(socket);
       socket.once("close", () => this.#inside.delete(socket));
