@@ -341,12 +341,11 @@ export class Values {
       return write?.stamp === latest.stamp && write.by === latest.by;
     };
     if (!isLatest(own)) return settledMs;
-    const isOver = latest.value === undefined || this.hasEnded(latest, wall);
-    if (!isOver || !this.#sourcesOf(key).every(isLatest)) return undefined;
+    const isOver = (at: Micros): boolean => latest.value === undefined || this.hasEnded(latest, at);
+    if (!isOver(wall) || !this.#sourcesOf(key).every(isLatest)) return undefined;
     // Each restart begins the wait again. Without this, an agent that restarts daily would keep such entries for ever.
     const longAgo = (wall - 2 * forgetMs * 1000) as Micros;
-    const isOld =
-      latest.stamp < stampAt(longAgo) && (latest.value === undefined || this.hasEnded(latest, longAgo));
+    const isOld = latest.stamp < stampAt(longAgo) && isOver(longAgo);
     return isOld ? Math.min(settledMs, forgetMs) : forgetMs;
   }
 

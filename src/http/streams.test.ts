@@ -65,7 +65,7 @@ test("a stream of shared values resumes after Last-Event-ID", async () => {
   expect(await events("/v1/shared", 1, first!.id)).toMatchObject([{ data: { key: "load" } }]);
 });
 
-test("a stream of a shared value shows nothing before the write that `after` names", async () => {
+test("a stream of a shared value takes a version in `after`, and refuses anything else", async () => {
   const { version } = await agent.ask("PUT", "/v1/shared/mine", 1);
   const path = "/v1/shared/mine?after=";
   expect(await events(path + encodeURIComponent(String(version)), 1)).toMatchObject([{ data: { value: 1 } }]);

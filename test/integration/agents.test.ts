@@ -67,7 +67,7 @@ describe("three agents in processes of their own", { timeout: 60_000 }, () => {
     const leaders: (string | undefined)[] = [];
     for (let times = 0; times < 4; times++) {
       await progress();
-      const leader = await cluster.leader(session);
+      const leader = cluster.member(session.gateway.status()?.leader);
       leaders.push(leader.id);
       await leader.child.kill("SIGTERM");
       expect(leader.child.process.exitCode).toBe(0);
