@@ -17,7 +17,7 @@ interface LogOptions {
 }
 
 /** Routine commands: clients send them to renew what they hold, or to advance the logged time. */
-const routine: ReadonlySet<string> = new Set(["renew", "extend", "tick", "look"]);
+const routine: ReadonlySet<string> = new Set(["renew", "stay", "extend", "tick", "look"]);
 
 export function logCommand(context: CommandContext): Command {
   const command = newCommand("log", "print who changed what, and when, as far back as the log goes", [

@@ -148,6 +148,8 @@ const declared = {
   leasePlacesMax: 256,
   /** state: Callers that wait for one lease. One more: `OVERLOADED`. */
   leaseWaitersMax: 10_000,
+  /** state: Places in line that one command renews. Clients send several commands for more. */
+  leaseClaimsPerStayMax: 256,
   /** state: Held leases, plus twice the callers that wait for one, in one state. More: `OVERLOADED`. Expired ones count until requests for other leases have swept them, two each. */
   leasesMax: 100_000,
   /** state: Gates and rules in one state, finished gates included; an unfinished one counts twice. More: `REJECTED`, until some are deleted (`gates.forget`). */

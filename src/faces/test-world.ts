@@ -35,8 +35,8 @@ export class SmallWorld {
   #aheadMs = 0;
   #events: { readonly atMs: number; readonly task: () => void }[] = [];
 
-  constructor(machines: Readonly<Record<string, AnyStateMachine>>) {
-    this.state = new ReplicatedState(machines, rulesNumberMax);
+  constructor(machines: Readonly<Record<string, AnyStateMachine>>, rules: number = rulesNumberMax) {
+    this.state = new ReplicatedState(machines, rules);
   }
 
   join(name: string): Participant {

@@ -60,6 +60,16 @@ export function storeWaiter(table: Table, name: string, waiter: Waiter): void {
   table.setLazily(waiterKey(name, waiter.turn), waiter);
 }
 
+/** Gives a waiter a new deadline. False: the claim is not in line. */
+export function renewWaiter(table: Table, name: string, claim: string, until: number): boolean {
+  const turn = turnOf(table, name, claim);
+  if (turn === undefined) return false;
+  const key = waiterKey(name, turn);
+  // Not lazily: a long line would flush the memtable again and again.
+  table.set(key, { ...table.get<Waiter>(key), until });
+  return true;
+}
+
 export function withWaiter(table: Table, name: string, lease: Lease, waiter: Waiter): Lease {
   storeWaiter(table, name, waiter);
   table.setLazily(claimKey(name, waiter.claim), { turn: waiter.turn });
@@ -73,10 +83,16 @@ export function withoutWaiter(table: Table, name: string, lease: Lease, { claim,
 }
 
 /** Removes some expired waiters. Otherwise they would accumulate until their turn, while a lease is held for long. */
-export function withoutExpired(table: Table, name: string, lease: Lease, { now }: TableClock): Lease {
+export function withoutExpired(
+  table: Table,
+  name: string,
+  lease: Lease,
+  { now }: TableClock,
+  count: number = checkedAtOnce,
+): Lease {
   const after = lease.seen === 0 ? undefined : waiterKey(name, lease.seen);
-  const rows = table.rows<Waiter>(waitersKey(name), checkedAtOnce, after);
-  const seen = rows.length < checkedAtOnce ? 0 : rows[rows.length - 1]!.value.turn;
+  const rows = table.rows<Waiter>(waitersKey(name), count, after);
+  const seen = rows.length < count ? 0 : rows[rows.length - 1]!.value.turn;
   const gone = rows.filter(({ value }) => value.until <= now);
   return gone.reduce((left, { value }) => withoutWaiter(table, name, left, value), { ...lease, seen });
 }

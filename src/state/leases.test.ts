@@ -169,6 +169,19 @@ describe("a lease", () => {
     expect(leases.holders()).toEqual(["bob"]);
   });
 
+  it("S20: keeps the places of several waiters with one command, and removes expired ones", () => {
+    const leases = new Leases();
+    for (const who of ["ann", "bob", "cyd", "dan"]) leases.wait(who);
+    for (let count = 0; count < 3; count++) {
+      leases.timeMs += 3000;
+      const argument = { name: "deploy", claims: ["dan", "ann", "eve", "cyd"], waitMs: 4000 };
+      expect(leases.call("dan", "stay", argument)).toEqual({ gone: ["ann", "eve"] });
+    }
+    expect(leases.state()).toMatchObject({ waiting: 2, inLine: ["cyd", "dan"] });
+    leases.release("ann");
+    expect(leases.state().holders).toMatchObject([{ holder: "cyd", untilMs: leases.timeMs + 4000 }]);
+  });
+
   it("has as many holders as places, each with its own place", () => {
     const leases = new Leases();
     const places = ["ann", "bob", "cyd"].map((who) => leases.acquire(who, { places: 3 }));
@@ -215,6 +228,7 @@ describe("a lease", () => {
   it("S7: rejects invalid commands without any change", () => {
     const leases = new Leases();
     leases.acquire("ann");
+    leases.wait("cyd");
     const digest = leases.digest();
     const wrong = [
       { name: "" },
@@ -226,6 +240,8 @@ describe("a lease", () => {
       { waitMs: -1 },
     ];
     for (const options of wrong) expect(() => leases.acquire("bob", options)).toThrow(MalformedError);
+    for (const claims of ["cyd", [], ["cyd", 7], Array.from("c".repeat(limits.leaseClaimsPerStayMax + 1))])
+      expect(() => leases.call("cyd", "stay", { name: "deploy", claims, waitMs: 1 })).toThrow(MalformedError);
     for (const name of ["toString", "__proto__", ""])
       expect(() => leases.call("bob", name, {})).toThrow(MalformedError);
     expect(leases.digest()).toBe(digest);

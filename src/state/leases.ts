@@ -6,7 +6,7 @@
  *
  * There are no timers: the next command for a lease finds out what has expired, and waiting clients send one in time.
  */
-import { limits } from "../core/index.ts";
+import { limits, MalformedError } from "../core/index.ts";
 import type { Fields } from "./fields.ts";
 import type { Json } from "../core/json.ts";
 import {
@@ -15,6 +15,7 @@ import {
   firstWaiter,
   type Holding,
   type Lease,
+  renewWaiter,
   storeWaiter,
   turnOf,
   type Waiter,
@@ -60,6 +61,8 @@ export type AcquireAnswer =
 /** The holder whose lease expires first, and when, unless it is renewed. */
 export type Busy = { readonly holder: string; readonly untilMs: number; readonly remainingMs: number };
 
+/** `gone`: the claims that are not in line. They hold the lease, or have lost their place. */
+export type StayAnswer = { readonly gone: readonly string[] };
 export type RenewAnswer = { readonly kind: "held" | "lost" };
 export type ReleaseAnswer = { readonly kind: "released" | "lost" };
 /** News for watchers of a lease. */
@@ -95,7 +98,8 @@ export const leaseParts: TableMachineParts = {
   version: 2,
   // 2: pauses between sweeps for expired leases; the time of the last renewal is kept.
   since: [1, 2],
-  commands: { acquire, renew, release, evict },
+  commands: { acquire, stay, renew, release, evict },
+  commandsSince: { stay: 2 },
   declines: {
     acquire: ["busy", "crowded", "otherPlaces"],
     renew: ["lost"],
@@ -174,6 +178,20 @@ function acquire(table: Table, fields: Fields, context: TableContext): Json {
   }
   store(table, name, lease);
   return (isCrowded ? { kind: "crowded" } : { kind: "waiting", ...busy }) satisfies AcquireAnswer;
+}
+
+/** Keeps the positions of several waiters, as a repeated `acquire` of each would. It adds nobody to the line. */
+function stay(table: Table, fields: Fields, context: TableContext): Json {
+  const name = fields.name("name");
+  const until = context.now + fields.integer("waitMs", 1, limits.leaseMsMax);
+  const given = fields.value("claims");
+  if (!Array.isArray(given) || given.length === 0 || given.length > limits.leaseClaimsPerStayMax)
+    throw new MalformedError(`claims is not a list of 1 to ${limits.leaseClaimsPerStayMax} names`);
+  const claims = given.map((claim: Json) => fields.checkedName("claims", claim));
+  const gone = claims.filter((claim) => !renewWaiter(table, name, claim, until));
+  const lease = table.get<Lease>(leaseKey(name));
+  if (lease !== undefined) store(table, name, withoutExpired(table, name, lease, context, claims.length));
+  return { gone } satisfies StayAnswer;
 }
 
 function renew(table: Table, fields: Fields, context: TableContext): Json {

@@ -2,7 +2,7 @@
  * Goal: a holder learns that it has lost its lease before another client can have it, and a holder that can't learn it
  * does no harm. Method: real handles and state in simulated time, with a resource that checks tokens.
  */
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, it } from "vitest";
 import { QuorateError } from "../../core/errors.ts";
 import { Prng } from "../../core/prng.ts";
 import { marginMsOf, type Lease, regain } from "./held-lease.ts";
@@ -506,55 +506,4 @@ describe("a resource that checks tokens", () => {
       expect(new Set(resource.writers).size).toBe(holders.length);
     },
   );
-});
-
-describe("many callers of one client that wait for a lease", () => {
-  it("S20: get it in their order, each at once", async () => {
-    const { small, join, during } = world();
-    const [ann, bob] = [join("ann"), join("bob")];
-    const first = await during(100, ann.leases.acquire("deploy"));
-    const order: number[] = [];
-    const all = Array.from({ length: 20 }, async (_, at) => {
-      await using _lease = await bob.leases.acquire("deploy");
-      order.push(at);
-    });
-    await small.pass(15_000);
-    void first.release();
-    // A grant that is missed would take seconds.
-    await small.pass(20 * 40);
-    expect(order).toEqual([...all.keys()]);
-    await during(100, Promise.all(all));
-  });
-
-  it("share one watch, and ask only to keep their places", async () => {
-    const { small, join, during } = world();
-    const [ann, bob] = [join("ann"), join("bob")];
-    await during(100, ann.leases.acquire("deploy", { ttlMs: 1000 }));
-    const watches = vi.spyOn(bob.connection, "changes");
-    for (let count = 0; count < 50; count++) void bob.leases.acquire("deploy").catch(() => {});
-    await small.pass(1000);
-    const before = small.state.applied;
-    await small.pass(10_000);
-    expect(watches).toHaveBeenCalledTimes(1);
-    // Three for each caller, 30 renewals, and one shared poll whenever the holder's lease would expire.
-    expect(small.state.applied - before).toBeLessThanOrEqual(50 * 3 + 30 + 15);
-    expect(await during(100, bob.leases.get("deploy"))).toMatchObject({ waiting: 50 });
-  });
-
-  it("detect an expired holder in time, even if the caller that polls gives up", async () => {
-    const { small, join, during } = world();
-    const [ann, bob] = [join("ann"), join("bob")];
-    await during(100, ann.leases.acquire("deploy", { ttlMs: 2500 }));
-    ann.connection.cut();
-    const leaving = new AbortController();
-    void bob.leases.acquire("deploy", { signal: leaving.signal }).catch(() => {});
-    const heldAt = bob.leases.acquire("deploy").then(() => small.nowMs);
-    const propose = bob.connection.propose.bind(bob.connection);
-    await small.pass(1000);
-    vi.spyOn(bob.connection, "propose").mockImplementation((commands) => {
-      propose(commands);
-      leaving.abort();
-    });
-    expect(await during(4000, heldAt)).toBeLessThan(2700);
-  });
 });

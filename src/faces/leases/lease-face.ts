@@ -224,15 +224,16 @@ class Acquisition {
   }
 
   /**
-   * Waits until the lease is granted, its holder expires, or we must ask again to keep our place in line. The notification of a
-   * grant is enough: we then hold the lease for `waitMs`, counted from our last request.
+   * Waits until the lease is granted, its holder expires, or we must ask again. The notification of a
+   * grant is enough: we then hold the lease for `waitMs`, counted from the last renewal of our place.
    */
   async #waitIn(line: LeaseLine, waiting: InLine): Promise<Lease | undefined> {
     const claim = this.#claim;
     const waitMs = this.#waitMs;
-    const news = await line.wait(claim, waiting, waitMs / 3);
+    const inLine = { claim, waitMs, index: waiting.index, askedAtMs: waiting.askedAtMs };
+    const news = await line.wait(inLine, waiting.remainingMs);
     if (news === undefined) return undefined;
-    const { index, askedAtMs } = waiting;
+    const { index, askedAtMs } = inLine;
     const { token, place } = news;
     const lease = new HeldLease(claim, this.#places, { token, place, index, askedAtMs, firstTtlMs: waitMs });
     return lease.isOver ? undefined : lease;

@@ -1,28 +1,14 @@
 /**
- * The callers of one host that wait for one lease, through any of its handles. They share one watch for grants, and only one of them polls to detect an
- * expired holder. The others only refresh their places, so a long line costs the group little.
+ * The callers of one host that wait for one lease, through any of its handles. They share one watch for grants and the renewals
+ * of their places. Only one of them polls to detect an expired holder. So a long line costs the group little.
  */
-import type { QuorateError } from "../../core/errors.ts";
 import type { FaceClock, FaceTimer } from "../../platform/face-clock.ts";
 import { type LeaseNews, leaseTopic } from "../../state/index.ts";
 import type { Attempt } from "../session/attempts.ts";
-import { unansweredError } from "../call.ts";
 import type { Claim } from "../claim.ts";
 import { clockTickMs } from "../keep-alive.ts";
 import { endsTheWait, type TableClient, type TableNews } from "../table-client.ts";
-
-/** The group's answer to a caller in line. */
-export interface LineAnswer {
-  readonly index: number;
-  /** Time until the holder's lease expires. */
-  readonly remainingMs: number;
-}
-
-/** Refresh times are rounded to this step, so that callers refresh together: one timer, one write to the disk. */
-const stepMs = 100;
-
-/** A shared sentinel that ends a wait; no caller sees it. A new error for each wait would cost a stack trace. */
-let timeToAsk: QuorateError | undefined;
+import { type LinePlace, LineRenewals } from "./line-renewals.ts";
 
 export class LeaseLine {
   readonly #name: string;
@@ -32,6 +18,7 @@ export class LeaseLine {
   readonly #asleep = new Map<string, Attempt<void>>();
   /** Grants to this host that have not ended. One may arrive before its caller waits for it. */
   readonly #grants = new Map<string, TableNews<LeaseNews>>();
+  readonly #renewals = new LineRenewals();
   #stopWatching: (() => void) | undefined;
   #timer: FaceTimer | undefined;
   #dueAtMs = Number.POSITIVE_INFINITY;
@@ -44,34 +31,32 @@ export class LeaseLine {
     return this.#callers.size === 0;
   }
 
-  /** Resolves to the claim's grant, or to undefined when the caller must ask again: within `waitMs` at the latest. */
-  async wait(
-    claim: Claim,
-    { index, remainingMs }: LineAnswer,
-    waitMs: number,
-  ): Promise<LeaseNews | undefined> {
+  /**
+   * Keeps the place. Resolves to its grant, or to undefined when the caller must ask again. `remainingMs`: time until the
+   * holder's lease expires. Rejects with `TIMEOUT` at the claim's deadline.
+   */
+  async wait(place: LinePlace, remainingMs: number): Promise<LeaseNews | undefined> {
+    const { claim } = place;
     const { clock, questions } = claim.table.client;
     const topic = leaseTopic(this.#name, claim.id);
     const grant = (): LeaseNews | undefined => {
       const told = this.#grants.get(topic);
-      return told !== undefined && told.index > index ? told.news : undefined;
+      return told !== undefined && told.index > place.index ? told.news : undefined;
     };
-    const nowMs = clock.nowMs();
-    const timeoutMs = Math.min(waitMs - ((nowMs + waitMs) % stepMs), claim.leftMs);
+    const timeoutMs = claim.leftMs;
     this.#callers.set(topic, claim.table);
     if (grant() !== undefined || timeoutMs <= 0) return grant();
-    this.#stopWatching ??= this.#watch(claim.table, index);
-    this.#askBy(clock, nowMs, Math.min(clockTickMs, remainingMs + 1));
+    this.#stopWatching ??= this.#watch(claim.table, place.index);
+    this.#askBy(clock, Math.min(clockTickMs, remainingMs + 1));
     const sleep = (attempt: Attempt<void>): (() => void) => {
-      attempt.whenLate = () => (timeToAsk ??= unansweredError("TIMEOUT", "notDone"));
+      const stopRenewing = this.#renewals.keep(place, () => attempt.succeed());
       this.#asleep.set(topic, attempt);
-      return () => void this.#asleep.delete(topic);
+      return () => {
+        this.#asleep.delete(topic);
+        stopRenewing();
+      };
     };
-    try {
-      await questions.attempt(sleep, { timeoutMs, signal: claim.signal });
-    } catch (error) {
-      if (error !== timeToAsk) throw error;
-    }
+    await questions.attempt(sleep, { timeoutMs, signal: claim.signal });
     return grant();
   }
 
@@ -113,7 +98,8 @@ export class LeaseLine {
     });
   }
 
-  #askBy(clock: FaceClock, nowMs: number, delayMs: number): void {
+  #askBy(clock: FaceClock, delayMs: number): void {
+    const nowMs = clock.nowMs();
     if (this.#dueAtMs <= nowMs + delayMs) return;
     this.#timer?.clear();
     this.#dueAtMs = nowMs + delayMs;

@@ -145,4 +145,14 @@ export const leaseBugs = [
     test: "src/faces/leases/lease-face.test.ts",
     title: "pitfall 11: can be regained after a sleep if no other client held it meanwhile",
   },
+  {
+    pitfall: 11,
+    bug: "a waiter counts its time from the answer to the renewal of its place",
+    file: "src/faces/leases/line-renewals.ts",
+    text: "renewal.place.askedAtMs = askedAtMs;",
+    becomes: "renewal.place.askedAtMs = claim.table.client.clock.passedMs();",
+    unseen,
+    test: "src/faces/leases/lease-line.test.ts",
+    title: "S19: count a grant's time from when the renewal of their places was sent",
+  },
 ];

@@ -1,0 +1,105 @@
+/** Goal: a long line is fair and safe, and costs the group little. Method: real handles and state in simulated time. */
+import { describe, expect, it, vi } from "vitest";
+import { leaseParts, TableMachine } from "../../state/index.ts";
+import { SmallWorld } from "../test-world.ts";
+import { leaseFace } from "./lease-face.ts";
+
+function world(rules?: number) {
+  const small = new SmallWorld({ leases: new TableMachine(leaseParts) }, rules);
+  const join = (name: string) => {
+    const participant = small.join(name);
+    return Object.assign(participant, { leases: leaseFace(participant.client, "leases") });
+  };
+  return { small, during: small.during.bind(small), ann: join("ann"), bob: join("bob") };
+}
+
+describe("many callers of one client that wait for a lease", () => {
+  it.each([1, 2])("S20: get it in their order, each at once, under rules %i", async (rules) => {
+    const { small, during, ann, bob } = world(rules);
+    const first = await during(100, ann.leases.acquire("deploy"));
+    const order: number[] = [];
+    const all = Array.from({ length: 20 }, async (_, at) => {
+      await using _lease = await bob.leases.acquire("deploy");
+      order.push(at);
+    });
+    await small.pass(15_000);
+    void first.release();
+    // A grant that is missed would take seconds.
+    await small.pass(20 * 40);
+    expect(order).toEqual([...all.keys()]);
+    await during(100, Promise.all(all));
+  });
+
+  it("share one watch, and the commands that keep their places", async () => {
+    const { small, during, ann, bob } = world();
+    await during(100, ann.leases.acquire("deploy", { ttlMs: 1000 }));
+    const watches = vi.spyOn(bob.connection, "changes");
+    for (let count = 0; count < 300; count++) void bob.leases.acquire("deploy").catch(() => {});
+    await small.pass(1000);
+    const before = small.state.applied;
+    await small.pass(10_000);
+    expect(watches).toHaveBeenCalledTimes(1);
+    // Three for each of two batches, 30 renewals, and one shared poll whenever the holder's lease would expire.
+    // A caller that has polled is due at another time than its batch.
+    expect(small.state.applied - before).toBeLessThanOrEqual(2 * 3 + 30 + 2 * 15);
+    expect(await during(100, bob.leases.get("deploy"))).toMatchObject({ waiting: 300 });
+  });
+
+  it("detect an expired holder in time, even if the caller that polls gives up", async () => {
+    const { small, during, ann, bob } = world();
+    await during(100, ann.leases.acquire("deploy", { ttlMs: 2500 }));
+    ann.connection.cut();
+    const leaving = new AbortController();
+    void bob.leases.acquire("deploy", { signal: leaving.signal }).catch(() => {});
+    const heldAt = bob.leases.acquire("deploy").then(() => small.nowMs);
+    const propose = bob.connection.propose.bind(bob.connection);
+    await small.pass(1000);
+    vi.spyOn(bob.connection, "propose").mockImplementation((commands) => {
+      propose(commands);
+      leaving.abort();
+    });
+    expect(await during(4000, heldAt)).toBeLessThan(2700);
+  });
+
+  it("S19: count a grant's time from when the renewal of their places was sent", async () => {
+    const { small, during, ann, bob } = world();
+    const first = await during(100, ann.leases.acquire("deploy", { ttlMs: 60_000 }));
+    const [polling, next] = [1, 2, 3].map(async () => bob.leases.acquire("deploy"));
+    await small.pass(3000);
+    const before = small.state.applied;
+    while (small.state.applied === before) await small.pass(10);
+    const renewedAtMs = small.nowMs;
+    // The answer is late, but comes before the next poll.
+    bob.isStopped = true;
+    await small.pass(400);
+    bob.isStopped = false;
+    bob.catchUp();
+    await during(50, first.release());
+    await during(50, (await polling!).release());
+    expect(small.nowMs + (await next!).remainingMs - renewedAtMs).toBe(9000 - 10);
+  });
+
+  it("join the line again if the group has dropped them during a pause", async () => {
+    const { small, during, ann, bob } = world();
+    await during(100, ann.leases.acquire("deploy"));
+    for (const { leases } of [ann, bob, bob, bob, bob]) void leases.acquire("deploy");
+    await small.pass(100);
+    bob.isStopped = true;
+    await small.pass(20_000);
+    expect(await during(100, ann.leases.get("deploy"))).toMatchObject({ waiting: 1 });
+    bob.wake();
+    await small.pass(3500);
+    expect(await during(100, ann.leases.get("deploy"))).toMatchObject({ waiting: 5 });
+  });
+
+  it("all time out if the group stops answering", async () => {
+    const { small, during, ann, bob } = world();
+    await during(100, ann.leases.acquire("deploy"));
+    const errors: unknown[] = [];
+    for (const _ of [1, 2, 3]) bob.leases.acquire("deploy").catch((error: unknown) => errors.push(error));
+    await small.pass(100);
+    bob.connection.cut();
+    await small.pass(70_000);
+    expect(errors).toMatchObject([{ code: "TIMEOUT" }, { code: "TIMEOUT" }, { code: "TIMEOUT" }]);
+  });
+});
