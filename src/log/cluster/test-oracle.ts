@@ -1,4 +1,4 @@
-/** Checks invariants across all agents of a group for `model.test.ts`. */
+/** Checks invariants across all agents of a group in random runs. */
 import { assert, type AgentId, type LogIndex, type Ticket } from "../../core/index.ts";
 import {
   configurations,
@@ -20,9 +20,9 @@ function agree(left: readonly Entry[], right: readonly Entry[], count: number): 
 
 export class Oracle {
   readonly cluster: TestCluster;
-  readonly leaders = new Map<number, AgentId>();
+  readonly leaders = new Map<number, TestAgent>();
   readonly votes = new Map<string, AgentId>();
-  readonly terms = new Map<AgentId, number>();
+  readonly terms = new Map<TestAgent, number>();
   /** All committed entries, from index 1 on. */
   readonly decided: Entry[] = [];
   /** The term in which each was committed. */
@@ -86,9 +86,9 @@ export class Oracle {
 
   check(agent: TestAgent): void {
     if (agent.down) return;
-    const { core, id } = agent;
-    assert(core.term >= (this.terms.get(id) ?? 0), "R2: terms never fall");
-    this.terms.set(id, agent.durableHardState.term);
+    const { core } = agent;
+    assert(core.term >= (this.terms.get(agent) ?? 0), "R2: terms never fall");
+    this.terms.set(agent, agent.durableHardState.term);
     if (core.role === "leader") this.#leads(agent);
     this.#decides(agent);
   }
@@ -105,9 +105,9 @@ export class Oracle {
   #leads(agent: TestAgent): void {
     const { term } = agent.core;
     const known = this.leaders.get(term);
-    assert(known === undefined || known === agent.id, "R1, P1: one leader a term");
+    assert(known === undefined || known === agent, "R1, P1: one leader a term");
     if (known !== undefined) return;
-    this.leaders.set(term, agent.id);
+    this.leaders.set(term, agent);
     this.electionsSeen += 1;
     if (this.campaignRequests.has(`${agent.id} in ${term - 1}`)) this.transfersSeen += 1;
     // Late votes may elect a leader that lacks entries committed in later terms.
