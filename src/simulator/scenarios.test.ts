@@ -50,6 +50,15 @@ describe("a scenario", () => {
     expect(played("restart old leader").failure?.detail).toMatch("nothing has happened to any leader yet");
   });
 
+  it("leaves followers that a line has named out of the others", () => {
+    const { failure } = played(
+      "elect a1",
+      "partition followers | others",
+      "expect a1 does not lead within 3s",
+    );
+    expect(failure).toBeUndefined();
+  });
+
   it("fails when a client gets another answer", () => {
     const { failure } = played("put color blue", "get color expecting red");
     expect(failure?.detail).toBe("color is blue (example.txt:3)");

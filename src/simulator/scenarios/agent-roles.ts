@@ -64,13 +64,12 @@ export class AgentRoles {
 
   followers(): readonly SimulatedAgent[] {
     const leader = this.#leaderNow() ?? noSuchAgent("there is no leader");
-    return this.all.filter((agent) => agent !== leader);
+    return this.all.filter((agent) => agent !== leader).map((agent) => this.#name(agent));
   }
 
   /** All agents that this line has not named yet. */
   others(): readonly SimulatedAgent[] {
-    const named = new Set(this.#named);
-    return this.all.filter((agent) => !named.has(agent));
+    return this.all.filter((agent) => !this.#named.has(agent));
   }
 
   #name(agent: SimulatedAgent): SimulatedAgent {
