@@ -59,6 +59,10 @@ describe("a scenario", () => {
     expect(failure).toBeUndefined();
   });
 
+  it("meets any number of expectations at one moment", () => {
+    expect(played("repeat 20000 times", "expect a1 is up", "end").failure).toBeUndefined();
+  });
+
   it("fails when a client gets another answer", () => {
     const { failure } = played("put color blue", "get color expecting red");
     expect(failure?.detail).toBe("color is blue (example.txt:3)");

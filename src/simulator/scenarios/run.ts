@@ -227,16 +227,21 @@ export function runScript(
   done: () => void,
 ): void {
   const next = (): void => {
-    const { done: over, value } = script.next();
-    if (over === true) done();
-    else watch(value, events.now + Math.round(value.seconds * 1_000_000));
+    for (let step = script.next(); step.done !== true; step = script.next())
+      if (!check(step.value, events.now + Math.round(step.value.seconds * 1_000_000))) return;
+    done();
   };
-  const watch = (wait: Wait, ends: number): void => {
+  /** True if the wait is over. Otherwise it fails the run, or schedules the next check. */
+  const check = (wait: Wait, ends: number): boolean => {
     const held = wait.holds();
     const late = events.now >= ends;
-    if (wait.how === "once" ? held : held && late) next();
-    else if (wait.how === "once" ? late : !held) fail(unmet(wait, ends - events.now));
-    else events.after(checkMicros, () => watch(wait, ends));
+    if (wait.how === "once" ? held : held && late) return true;
+    if (wait.how === "once" ? late : !held) fail(unmet(wait, ends - events.now));
+    else
+      events.after(checkMicros, () => {
+        if (check(wait, ends)) next();
+      });
+    return false;
   };
   events.after(0, next);
 }
