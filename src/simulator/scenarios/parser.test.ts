@@ -81,6 +81,10 @@ describe("a scenario", () => {
     );
   });
 
+  it("may begin with a byte order mark", () => {
+    expect(parse("\uFEFFtitle: A scenario").title).toBe("A scenario");
+  });
+
   it("may have any text in quotes, comments after its lines, and Windows line endings", () => {
     expect(() => parse("title: A scenario\r", 'put "a # b" "=" # a comment\r', "\r")).not.toThrow();
   });

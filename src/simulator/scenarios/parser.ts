@@ -47,7 +47,8 @@ const allKinds: KindReaders = { ...kinds, conditions: readConditions };
 const noAgents = new AgentRoles([], () => undefined);
 const agentsUsual = 3;
 const agentsMax = 7;
-const title = /^title:\s*(\S.*?)\s*$/;
+/** `\s` also matches a byte order mark. */
+const title = /^\s*title:\s*(\S.*?)\s*$/;
 
 /** Throws a {@link ScenarioError} for the first error. `file` is for its message only. */
 export function parseScenario(
