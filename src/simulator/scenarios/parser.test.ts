@@ -51,6 +51,8 @@ describe("an error in a scenario", () => {
     ["repeat 5 times", '1: this has no "end"'],
     ["client: 5", '1: expected an option, but this is "client". Did you mean "clients: NUMBER"?'],
     ["loss: 5", '7: expected a share such as 10%, but this is "5"'],
+    ["calls every: 0s", '1: "calls every: TIME" takes more than 0'],
+    ["keys: 0", '1: "keys: NUMBER" takes more than 0'],
     ["agents: 9", '1: "agents: NUMBER" takes 1 to 7 here'],
     ["newcomers: 3", '1: "newcomers: NUMBER" takes 0 to 2 here'],
   ])("is explained: %s", (line, error) => {

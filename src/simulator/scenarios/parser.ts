@@ -98,7 +98,10 @@ function readOption(line: Line): Setting {
   const reader = new Reader(line, 0, allKinds);
   const { entry, given } = reader.choose(options, "last") ?? reader.fail(place);
   line.isForAll = reader.isForAll;
-  return { place, option: entry, given: given(noAgents) };
+  const values = given(noAgents);
+  if (entry.isPositive === true && Object.values(values).includes(0))
+    throw new ScenarioError(place, 1, `"${entry.form.text}" takes more than 0`);
+  return { place, option: entry, given: values };
 }
 
 function countOf(

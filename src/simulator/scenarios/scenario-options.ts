@@ -4,7 +4,9 @@ import type { SimulationOptions } from "../options.ts";
 import { forAll, formOf, type FormEntry, type FormArguments } from "./forms.ts";
 
 /** Returns what it changes in the usual world. */
-export type Option = FormEntry<(usual: SimulationOptions, given: never) => Partial<SimulationOptions>>;
+export type Option = FormEntry<(usual: SimulationOptions, given: never) => Partial<SimulationOptions>> & {
+  readonly isPositive?: true;
+};
 
 function option<const Text extends string>(
   text: Text,
@@ -27,6 +29,11 @@ function limitOption(text: `${string}: ${"BYTES" | "NUMBER"}`, limit: keyof LogL
   return option(text, ({ log }, given: { readonly bytes?: number; readonly number?: number }) => ({
     log: { ...log, limits: { ...log.limits, [limit]: given.bytes ?? given.number } },
   }));
+}
+
+/** The parser refuses 0 for this option, because the run would hang or fail. */
+function positive(entry: Option): Option {
+  return { ...entry, isPositive: true };
 }
 
 export const agentsOption: Option = forAll(
@@ -52,11 +59,11 @@ export const options: readonly Option[] = [
   option("priorities: NUMBERS", (_usual, { numbers }) => ({ priorities: numbers })),
   option("first versions: NUMBER", (_usual, given) => ({ earlierAgents: given.number })),
   forAll(partOption("clients: NUMBER", "clients", ({ number }) => ({ count: number }))),
-  partOption("calls every: TIME", "clients", ({ time }) => ({ intervalMillis: time * 1000 })),
+  positive(partOption("calls every: TIME", "clients", ({ time }) => ({ intervalMillis: time * 1000 }))),
   partOption("calls at once: NUMBER", "clients", ({ number }) => ({ inFlightMax: number })),
   partOption("reads: PERCENT", "clients", ({ percent }) => ({ readShare: percent })),
-  partOption("keys: NUMBER", "clients", ({ number }) => ({ keys: number })),
-  partOption("patience: TIME", "clients", ({ time }) => ({ patienceMillis: time * 1000 })),
+  positive(partOption("keys: NUMBER", "clients", ({ number }) => ({ keys: number }))),
+  positive(partOption("patience: TIME", "clients", ({ time }) => ({ patienceMillis: time * 1000 }))),
   forAll(partOption("loss: PERCENT", "network", ({ percent }) => ({ lossRate: percent }))),
   forAll(partOption("repeats: PERCENT", "network", ({ percent }) => ({ repeatRate: percent }))),
   forAll(
@@ -76,14 +83,14 @@ export const options: readonly Option[] = [
   option("clock drift: PERCENT", (_usual, { percent }) => ({ clockDriftMillionths: percent * 1_000_000 })),
   option("reads by lease: yes", ({ agents }) => ({ leases: Array.from({ length: agents }, () => true) })),
   option("sleep: yes", ({ log }) => ({ log: { ...log, hibernation: logHibernation } })),
-  limitOption("window: NUMBER", "inFlightAppendsMax"),
+  positive(limitOption("window: NUMBER", "inFlightAppendsMax")),
   option("append size: BYTES", ({ log }, { bytes }) => {
     const appendBytesMax = Math.min(bytes, log.limits.appendBytesMax);
     return { log: { ...log, limits: { ...log.limits, appendBytesMax } } };
   }),
   limitOption("undecided: BYTES", "uncommittedBytesMax"),
   partOption("snapshot every: BYTES", "snapshots", ({ bytes }) => ({ logBytes: bytes })),
-  partOption("snapshot pieces: BYTES", "snapshots", ({ bytes }) => ({ pieceBytes: bytes })),
+  positive(partOption("snapshot pieces: BYTES", "snapshots", ({ bytes }) => ({ pieceBytes: bytes }))),
   limitOption("log kept: BYTES", "logKeptBytesMax"),
   limitOption("log held: BYTES", "logHeldBytesMax"),
 ];
