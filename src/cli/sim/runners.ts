@@ -64,11 +64,7 @@ function storyRunner(
       "docs/simulation.md says which lines all know.",
     );
   return {
-    runSeed: betweenTurns((seed) => {
-      const play = playStory(scenario, seed, mechanism, trace);
-      while (play.advance(stepsPerSlice));
-      return play.result();
-    }),
+    runSeed: (seed, interrupts) => runInSlices(playStory(scenario, seed, mechanism, trace), interrupts),
     aboutLines: () => [scenario.title],
     countLines: ({ simulatedSeconds, steps }) => [
       `${count(Math.round(simulatedSeconds))} simulated seconds, ${count(steps)} steps`,
@@ -202,13 +198,20 @@ function otherMechanism(own: StoryMechanism): Error {
 
 const stepsPerSlice = 20_000;
 
-/** Runs in slices, so that signals and timers are handled in between. Undefined if `interrupts` aborted it. */
+/** Undefined if `interrupts` aborted it. */
 export async function runPlan(
   { options, kept }: RunPlan,
   extras: SimulationExtras,
   interrupts: AbortSignal,
 ): Promise<RunResult | undefined> {
-  const simulation = new Simulation(options, { ...extras, kept });
+  return runInSlices(new Simulation(options, { ...extras, kept }), interrupts);
+}
+
+/** Yields between slices, so that Node handles signals and timers. */
+async function runInSlices<R>(
+  simulation: { advance(steps: number): boolean; result(): R },
+  interrupts: AbortSignal,
+): Promise<R | undefined> {
   let goesOn: boolean;
   do {
     goesOn = simulation.advance(stepsPerSlice);
@@ -216,5 +219,5 @@ export async function runPlan(
     // oxlint-disable-next-line no-await-in-loop -- yields to the event loop
     await loopTurn();
   } while (goesOn && !interrupts.aborted);
-  return simulation.over ? simulation.result() : undefined;
+  return goesOn ? undefined : simulation.result();
 }

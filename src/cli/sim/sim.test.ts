@@ -22,6 +22,12 @@ async function sim(
   return { code, out, err };
 }
 
+function fileWith(text: string): string {
+  const file = join(temporaryFolder(), "input");
+  writeFileSync(file, text);
+  return file;
+}
+
 describe("quorate sim", () => {
   it("runs a seed and reports it", async () => {
     const { code, out } = await sim(["--seed", "7", "--agents", "3", "--seconds", "2"]);
@@ -154,6 +160,12 @@ describe("quorate sim", () => {
     expect(await sim(["--replay", file, "--shrink"])).toMatchObject({ code: exitCodes.usage });
     writeFileSync(file, "{}");
     expect(await sim(["--replay", file])).toMatchObject({ code: exitCodes.usage });
+  });
+
+  it.each(["pbft", "gossip"])("ends a long scenario with %s at Ctrl-C", async (mechanism) => {
+    const file = fileWith(`title: Long\nmechanism: ${mechanism}\nwait 1min`);
+    const { code } = await sim(["--scenario", file, "--seed", "1"], AbortSignal.abort());
+    expect(code).toBe(exitCodes.interrupted);
   });
 
   it("refuses options that exclude each other", async () => {
