@@ -42,7 +42,7 @@ export function readPlan(path: string): {
   const file = parsed(readFileSync(path, "utf8")) as Partial<PlanFile> | undefined;
   const { version, options, kept, scenario, hash } = file ?? {};
   const wanted = Object.keys(drawOptions(0, { profile: "light" }));
-  if (version !== planVersion || options === undefined || wanted.some((option) => !(option in options))) {
+  if (version !== planVersion || !options || wanted.some((option) => !Object.hasOwn(options, option))) {
     throw usageFailure(
       `${path} has no run that this version can replay.`,
       "Create a new one: `quorate sim --seed <n> --shrink`.",

@@ -171,7 +171,7 @@ export function choicesOf(
 ): SimulationChoices {
   const mechanism = logMechanisms.find((name) => name === options.mechanism);
   if (scenario?.mechanism === "pbft" || scenario?.mechanism === "gossip")
-    throw otherMechanism(scenario.mechanism);
+    throw usageFailure(`This scenario is for ${scenario.mechanism}.`, "Leave out --shrink.");
   if (scenario !== undefined) return { scenario, mechanism };
   const { agents, seconds, storm, light } = options;
   const mild = light === true ? "light" : "swarm";
@@ -188,12 +188,9 @@ function scenarioOf(world: WorldOptions): Scenario | undefined {
     );
   const scenario = scenarioNamed(name);
   const own = scenario.mechanism;
-  if (own !== undefined && mechanism !== undefined && own !== mechanism) throw otherMechanism(own);
+  if (own !== undefined && mechanism !== undefined && own !== mechanism)
+    throw usageFailure(`This scenario is for ${own}.`, "Leave out --mechanism.");
   return scenario;
-}
-
-function otherMechanism(own: StoryMechanism): Error {
-  return usageFailure(`This scenario is for ${own}.`, "Leave out --mechanism.");
 }
 
 const stepsPerSlice = 20_000;

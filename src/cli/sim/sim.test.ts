@@ -168,6 +168,16 @@ describe("quorate sim", () => {
     expect(code).toBe(exitCodes.interrupted);
   });
 
+  it("refuses to shrink a pbft scenario", async () => {
+    const file = fileWith("title: Mine\nmechanism: pbft");
+    expect((await sim(["--scenario", file, "--seed", "1", "--shrink"])).err).toContain("Leave out --shrink.");
+  });
+
+  it.each(["null", "5"])("refuses to replay a file whose options are %s", async (options) => {
+    const file = fileWith(`{"version":1,"options":${options}}`);
+    expect(await sim(["--replay", file])).toMatchObject({ code: exitCodes.usage });
+  });
+
   it("refuses options that exclude each other", async () => {
     expect(await sim(["--seed", "1", "--seeds", "2"])).toMatchObject({ code: exitCodes.usage });
     expect(await sim(["--trace", "x"])).toMatchObject({ code: exitCodes.usage });
