@@ -95,9 +95,9 @@ class SeedSearch {
   #tellFailure(result: SeedResult): void {
     const { failures } = this.#options;
     const replay = this.#runner.replay(result.seed);
-    if (failures !== undefined) appendFileSync(failures, `${JSON.stringify(summaryOf(result, replay))}\n`);
     if (!this.#context.json)
       for (const line of verdict(result, this.#context.printers.err.paint, replay)) this.#live.print(line);
+    if (failures !== undefined) appendFileSync(failures, `${JSON.stringify(summaryOf(result, replay))}\n`);
   }
 
   #showProgress(): void {

@@ -178,6 +178,12 @@ describe("quorate sim", () => {
     expect(await sim(["--replay", file])).toMatchObject({ code: exitCodes.usage });
   });
 
+  it("names a failing seed even if it can't write the file of failures", async () => {
+    const file = fileWith("title: Fails\nexpect a1 is down");
+    const { err } = await sim(["--scenario", file, "--first", "7", "--failures", temporaryFolder()]);
+    expect(err).toContain("--seed 7");
+  });
+
   it("refuses options that exclude each other", async () => {
     expect(await sim(["--seed", "1", "--seeds", "2"])).toMatchObject({ code: exitCodes.usage });
     expect(await sim(["--trace", "x"])).toMatchObject({ code: exitCodes.usage });
