@@ -30,6 +30,13 @@ describe("quorate sim --workers", { timeout: 60_000 }, () => {
     expect(rounded(together)).toEqual(rounded(alone));
   });
 
+  test("reads a scenario from a pipe, with one worker", async () => {
+    await using place = new Workplace();
+    const piped = ["sh", "-c", 'echo "title: Mine" | "$@"', "sh"];
+    const running = place.start(["sim", "--scenario", "/dev/stdin", "--seeds", "2"], {}, piped);
+    expect(await running.exited).toBe(0);
+  });
+
   test("ends cleanly at Ctrl-C, with its children", async () => {
     await using place = new Workplace();
     const running = place.start(["sim", "--soak", "--agents", "1", "--seconds", "1", "--workers", "2"]);

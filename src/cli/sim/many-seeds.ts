@@ -60,8 +60,9 @@ class SeedSearch {
     const { interrupts } = this.#context;
     if (!this.#context.json)
       this.#context.printers.err.line(`Seeds from ${this.#first} on, ${this.#workers} at a time.`);
-    const newWorker = this.#workers === 1 ? localWorker : childWorker;
-    const workers = Array.from({ length: this.#workers }, () => newWorker(this.#options, interrupts));
+    const workers = Array.from({ length: this.#workers }, () =>
+      this.#workers === 1 ? localWorker(this.#runner, interrupts) : childWorker(this.#options, interrupts),
+    );
     const timer = setInterval(() => this.#showProgress(), this.#live.isLive ? progressMs : progressLogMs);
     try {
       await Promise.all(workers.map(async (worker) => this.#keepBusy(worker)));

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { refusal, type ExitCode, exitCodes } from "../failure.ts";
 import { mainFile } from "../package-root.ts";
 import type { SeedResult } from "./reports.ts";
-import { runnerFor } from "./runners.ts";
+import { runnerFor, type SeedRunner } from "./runners.ts";
 import type { WorldOptions } from "./sim-options.ts";
 
 /**
@@ -30,8 +30,8 @@ interface SeedRequest {
   readonly world: WorldOptions;
 }
 
-export function localWorker(world: WorldOptions, interrupts: AbortSignal): SeedWorker {
-  return { run: (seed) => runnerFor(world).runSeed(seed, interrupts), close: () => {} };
+export function localWorker(runner: SeedRunner, interrupts: AbortSignal): SeedWorker {
+  return { run: (seed) => runner.runSeed(seed, interrupts), close: () => {} };
 }
 
 export function childWorker(world: WorldOptions, interrupts: AbortSignal): SeedWorker {
@@ -68,14 +68,14 @@ export async function serveParent(): Promise<ExitCode> {
   const gone = new AbortController();
   if (!process.connected) return exitCodes.ok;
   process.once("disconnect", () => gone.abort());
+  let runner: SeedRunner | undefined;
   process.on("message", (order) => {
     const { seed, world } = order as SeedRequest;
-    void runnerFor(world)
-      .runSeed(seed, gone.signal)
-      .then((result) => {
-        // The parent may end at any time; then the result is not needed.
-        if (process.connected) process.send?.(result, undefined, undefined, () => {});
-      });
+    runner ??= runnerFor(world);
+    void runner.runSeed(seed, gone.signal).then((result) => {
+      // The parent may end at any time; then the result is not needed.
+      if (process.connected) process.send?.(result, undefined, undefined, () => {});
+    });
   });
   await once(gone.signal, "abort");
   return exitCodes.ok;
