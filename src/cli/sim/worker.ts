@@ -1,5 +1,5 @@
 /** Runs seeds in child processes, one per processor: the parent sends seeds, and the child runs them one by one. */
-import { type ChildProcess, fork } from "node:child_process";
+import { fork } from "node:child_process";
 import { once } from "node:events";
 
 import { refusal, type ExitCode, exitCodes } from "../failure.ts";
@@ -41,26 +41,25 @@ export function childWorker(world: WorldOptions, interrupts: AbortSignal): SeedW
     execArgv: [...workerNodeFlags, ...process.execArgv],
     stdio: ["ignore", "ignore", "inherit", "ipc"],
   });
-  const ended = once(child, "exit").then(() => undefined);
+  // No `Promise.race` with the exit: that promise would keep every result.
+  let answer: ((result?: SeedResult) => void) | undefined;
+  child.on("message", (result) => answer?.(result as SeedResult));
+  child.once("exit", () => answer?.());
   const close = (): void => {
     if (child.connected) child.disconnect();
   };
   // The terminal sends Ctrl-C to the child as well, but the child leaves its handling to this process.
   interrupts.addEventListener("abort", close, { once: true });
   const runThere = async (seed: number): Promise<SeedResult | undefined> => {
-    const result = await Promise.race([answerOf(child, { seed, world }), ended]);
+    const result = await new Promise<SeedResult | undefined>((resolve) => {
+      answer = resolve;
+      // An error means that the child has ended.
+      child.send({ seed, world } satisfies SeedRequest, (error) => error && resolve(undefined));
+    });
     if (result !== undefined || interrupts.aborted) return result;
     throw refusal("INTERNAL", `A worker process ended while it ran seed ${seed}.`, "Replay it with --seed.");
   };
   return { run: runThere, close };
-}
-
-async function answerOf(child: ChildProcess, order: SeedRequest): Promise<SeedResult> {
-  return new Promise((resolve) => {
-    child.once("message", (result) => resolve(result as SeedResult));
-    // An error means that the child has ended; its exit is handled anyway.
-    if (child.connected) child.send(order, () => {});
-  });
 }
 
 /** The child's side: runs seeds until the parent is gone. */
