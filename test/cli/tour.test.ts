@@ -97,6 +97,20 @@ describe("the tour", { timeout: 90_000 }, () => {
     expect(again.stderr).toContain("already");
   });
 
+  test.each([
+    ["byzantine --file missing.jsonl", 1],
+    ["byzantine --file few.jsonl", 0],
+    ["agents", 0],
+  ])("%s: with a closed output, it leaves no folder and prints no stack", async (words, code) => {
+    await using place = new Workplace();
+    writeFew(place, 1);
+    const tour = place.start(["tour", ...words.split(" ")], { TMPDIR: place.folder });
+    tour.child.stdout?.destroy();
+    expect(await tour.exited).toBe(code);
+    expect(tour.stderr).not.toContain("EPIPE");
+    expect(readdirSync(place.folder)).toEqual(["few.jsonl"]);
+  });
+
   test("agents of another process are left alone", async () => {
     await using place = new Workplace();
     const { up } = await place.up("--agents", "4");

@@ -24,6 +24,8 @@ export function agentsCommand(context: CommandContext): Command {
       [join(packageRoot, "examples/coding-agents/main.mjs"), String(tasks)],
       { stdio: ["ignore", "pipe", "inherit"] },
     );
+    // Finish even if the reader of our output has gone, so that the example does not outlive us.
+    process.stdout.on("error", () => {});
     const closed = once(example, "close");
     context.interrupts.addEventListener("abort", () => example.kill("SIGINT"));
     for await (const line of createInterface(example.stdout)) context.result({ line }, [line]);

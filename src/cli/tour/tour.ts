@@ -89,12 +89,14 @@ function byzantineCommand(context: CommandContext): Command {
       commandOf: (id: string) => (id === liarOnTour ? ["tour", "liar"] : undefined),
     } as const;
     const ending = data === undefined ? "Their data is deleted." : `The data stays in ${data}.`;
+    // Finish even if the reader of our output has gone, so that we remove the temporary folder.
+    process.stdout.on("error", () => {});
     let hasFailed = false;
     try {
       return await guide(context, file, cluster, byzantineTour, ending);
     } catch (error) {
-      // Its data and logs are kept for a bug report.
-      hasFailed = !context.interrupts.aborted;
+      // Keep the agents' data and logs, if there are any, for a bug report.
+      hasFailed = !context.interrupts.aborted && existsSync(cluster.folder);
       throw error;
     } finally {
       if (temporary !== undefined && !hasFailed) rmSync(temporary, { recursive: true });
