@@ -15,6 +15,12 @@ describe("the tour's check of an agent's log", () => {
     expect(difference(values, decisions)).toBeUndefined();
   });
 
+  test("takes no quadratic time", { timeout: 5000 }, () => {
+    const numbers = Array.from({ length: 80_000 }, (_, at) => at);
+    const many = numbers.map((value) => ({ line: value + 1, id: String(value), value }));
+    expect(difference(numbers, many)).toBeUndefined();
+  });
+
   test("reports the loss of one of two equal decisions", () => {
     expect(difference([values[0]!], [decisions[0]!, decisions[0]!])).toBe("1 of 2 decisions are not there");
   });

@@ -242,7 +242,8 @@ function claimFailed(message: string): Error {
 export function difference(values: readonly Json[], decisions: readonly FileDecision[]): string | undefined {
   const found = values.map((value) => JSON.stringify(value));
   const sent = decisions.map((decision) => JSON.stringify(decision.value));
-  const missing = Math.max(sent.filter((text) => !found.includes(text)).length, sent.length - found.length);
+  const distinct = new Set(found);
+  const missing = Math.max(sent.filter((text) => !distinct.has(text)).length, sent.length - found.length);
   if (missing > 0) return `${missing} of ${sent.length} decisions are not there`;
   if (found.length > sent.length) return `${found.length - sent.length} decisions are there more than once`;
   const at = found.findIndex((text, position) => text !== sent[position]);
