@@ -1,7 +1,7 @@
 /** The agents of one moment in a ring, with their links and the messages on their way. */
 import { html } from "./html.js";
 
-/** @typedef {import("../simulator/stories/index.js").AgentFrame} AgentView */
+/** @typedef {import("../simulator/stories/index.js").AgentFrame} AgentFrame */
 /** @typedef {import("../simulator/stories/index.js").Film} Film */
 /** @typedef {readonly [x: number, y: number]} Point */
 
@@ -16,7 +16,7 @@ export function purposeOf(kind) {
   return /heartbeat|ping|ack$|status|hibernat|rules|read/i.test(kind) ? "other" : "data";
 }
 
-/** An agent's role and faults. @param {AgentView} agent @param {number} time */
+/** An agent's role and faults. @param {AgentFrame} agent @param {number} time */
 export function labelsOf({ condition, role, isSlow, isLiar, diskHangsUntil = 0 }, time) {
   if (condition === "down") return ["down"];
   const flags = {
@@ -85,7 +85,7 @@ function message([x, y], kind) {
     : html`<circle class=${purpose} cx=${x} cy=${y} r=${purpose === "data" ? 7 : 3} />`;
 }
 
-/** @param {AgentView} agent @param {{ time: number, radius: number, place: Point, isChosen: boolean, isCaught: boolean, choose: (name: string) => void }} how */
+/** @param {AgentFrame} agent @param {{ time: number, radius: number, place: Point, isChosen: boolean, isCaught: boolean, choose: (name: string) => void }} how */
 function node(agent, { time, radius, place, isChosen, isCaught, choose }) {
   const { name, condition, role, value = "", asked } = agent;
   const onKey = (/** @type {KeyboardEvent} */ event) => {

@@ -239,7 +239,7 @@ function start() {
 let lastMs = performance.now();
 /** @param {number} nowMs */
 function frame(nowMs) {
-  // After a while in the background, it goes on where it was.
+  // Limit the step, so that a tab resumes where it was when it went into the background.
   if (advance(Math.max(0, Math.min(100, nowMs - lastMs)))) draw();
   lastMs = nowMs;
   requestAnimationFrame(frame);

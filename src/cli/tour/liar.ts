@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { groupDefault, type GroupName, type AgentId, agentId, groupName } from "../../core/ids.ts";
+import { groupDefault, type AgentId, agentId, groupName } from "../../core/ids.ts";
 import type { Network } from "../../driver/world.ts";
 import { Digests } from "../../pbft/batches.ts";
 import type { PbftMessage, PbftPromise, PrePrepare } from "../../pbft/messages.ts";
@@ -23,7 +23,7 @@ export function liarCommand(context: CommandContext): Command {
   return context.act(command, async ({ data }: { readonly data: string }) => {
     const { id, file } = readAgentFolder(data);
     const others = file.agents.map((agent) => agent.id).filter((other) => other !== agentId(id));
-    const lie = new Equivocation(groupName(groupDefault), keysIn(file) ?? new Map(), others);
+    const lie = new Equivocation(keysIn(file) ?? new Map(), others);
     process.on("message", (message: unknown) => {
       if (requestIn(message) === "lie") lie.begin();
     });
@@ -36,15 +36,13 @@ export function liarCommand(context: CommandContext): Command {
  * nothing more. Otherwise it is a normal agent.
  */
 class Equivocation {
-  readonly #group: GroupName;
   readonly #keys: ReadonlyMap<string, Uint8Array>;
   readonly #others: readonly AgentId[];
   #isWanted = false;
-  #isTold = false;
+  #hasLied = false;
 
   /** `keys`: of all members, by name. `others`: all members but this one. */
-  constructor(group: GroupName, keys: ReadonlyMap<string, Uint8Array>, others: readonly AgentId[]) {
-    this.#group = group;
+  constructor(keys: ReadonlyMap<string, Uint8Array>, others: readonly AgentId[]) {
     this.#keys = keys;
     this.#others = others;
   }
@@ -55,22 +53,25 @@ class Equivocation {
   }
 
   readonly speaksThrough: SpeaksThrough = (network, { cluster, signer }) => {
-    const court = verificationContext(nodeVerifier, rosterOf(cluster, this.#group, this.#keys));
+    const verification = verificationContext(
+      nodeVerifier,
+      rosterOf(cluster, groupName(groupDefault), this.#keys),
+    );
     const digests = new Digests(nodeVerifier(new Map()));
     const otherThan = (honest: PrePrepare): PrePrepare => {
       const { view, sequence } = honest;
       const batch = { ...honest.batch, time: honest.batch.time + 1 };
-      const said = statement(court.group, "prePrepare", view, sequence, digests.ofBatch(batch));
+      const said = statement(verification.group, "prePrepare", view, sequence, digests.ofBatch(batch));
       return { ...honest, batch, signature: signer.sign(said) };
     };
     const send: Network["send"] = (to, group, channel, message) => {
-      if (this.#isTold) return;
+      if (this.#hasLied) return;
       const said = message as PbftMessage | PbftPromise;
       if (!this.#isWanted || said.kind !== "prePrepare") {
         network.send(to, group, channel, message);
         return;
       }
-      this.#isTold = true;
+      this.#hasLied = true;
       const other = otherThan(said);
       // To all members at once: this message may have been a retransmission to just one of them.
       for (const [at, id] of this.#others.entries())

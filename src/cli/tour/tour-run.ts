@@ -12,7 +12,7 @@ import { type OpenLog, connectTo } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { DecisionSender } from "../input/decision-sender.ts";
 import { refusal } from "../failure.ts";
-import { count, counted, duration } from "../../platform/numbers.ts";
+import { counted, duration } from "../../platform/numbers.ts";
 import { progressBar } from "../terminal/progress-bar.ts";
 import { TourReport } from "./tour-report.ts";
 import type { FileDecision } from "../input/decisions.ts";
@@ -68,7 +68,7 @@ export class TourRun {
     });
   }
 
-  /** The first status that fits, of the agent that the client of this log is connected to. */
+  /** Waits until the agent that `log` is connected to reports a status that fits. */
   async statusWhen(log: OpenLog, fits: (status: Status) => boolean): Promise<Status> {
     const late = endsWithin(this.interrupts, electionMsMax);
     for await (const status of log.log.watch({ signal: late })) if (fits(status)) return status;
@@ -114,7 +114,7 @@ export class TourRun {
     const path = this.#path;
     this.report.step({
       kind: "note",
-      left: `${count(decisions.length)} decisions from ${path}, sent to ${to.id} (a follower)`,
+      left: `${counted(decisions.length, "decision")} from ${path}, sent to ${to.id} (a follower)`,
       data: { step: "decisions", count: decisions.length, file: path, to: to.id },
     });
     const half = Math.ceil(decisions.length / 2);
@@ -171,7 +171,7 @@ export class TourRun {
     });
   }
 
-  /** The newest log index, that of a write of its own. */
+  /** Writes an entry to learn the newest log index. */
   async newestIndex(log: OpenLog): Promise<number> {
     return log.log.state.map.put("tour", this.name, this.call);
   }

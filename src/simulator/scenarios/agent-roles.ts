@@ -10,7 +10,7 @@ export class AgentRoles {
   #follower: SimulatedAgent | undefined;
   /** Agents that the current line has named. */
   #named = new Set<SimulatedAgent>();
-  /** Released names. */
+  /** Aliases from an earlier release, which scripts may still use. */
   readonly befalls = (): void => this.noteAffected();
   readonly leaderGoes = (): void => this.noteLeaderChange();
 

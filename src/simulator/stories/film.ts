@@ -42,9 +42,9 @@ interface Links {
 /** At this many messages we drop the older half. All other lines stay. */
 const flightsMax = 100_000;
 
-type ViewUpdate = (line: TraceLine, before: AgentFrame) => Partial<AgentFrame>;
+type FrameUpdate = (line: TraceLine, before: AgentFrame) => Partial<AgentFrame>;
 
-const changes: Readonly<Record<string, ViewUpdate>> = {
+const changes: Readonly<Record<string, FrameUpdate>> = {
   start: () => ({ condition: "running", doubts: {} }),
   crash: () => ({ condition: "down" }),
   diskFailure: () => ({ condition: "down" }),
@@ -71,23 +71,23 @@ export class Film {
   /** By name, in order of time. */
   readonly agents: Map<string, AgentFrame[]> = new Map();
   readonly #links: Links[] = [{ time: 0, cut: new Set() }];
-  /** The last message of each content that has not arrived. */
+  /** Messages in flight, by content. Of equal ones we keep the latest. */
   readonly #open = new Map<string, Flight>();
 
   /** A `TraceSink`. */
   readonly add = (text: string): void => {
     const line = JSON.parse(text) as TraceLine;
     this.lines.push(line);
-    if (line.name === "begin") for (const name of line["members"] as string[]) this.#viewsOf(name);
+    if (line.name === "begin") for (const name of line["members"] as string[]) this.#framesOf(name);
     if (line.name === "send" || line.name === "receive") this.#addMessage(line);
     else {
       this.#addLinks(line);
-      if (line.agent !== undefined) this.#addView(line, this.#viewsOf(line.agent));
+      if (line.agent !== undefined) this.#addFrame(line, this.#framesOf(line.agent));
     }
   };
 
   agentsAt(time: number): readonly AgentFrame[] {
-    return [...this.agents.values()].map((views) => views[Math.max(0, countUpTo(views, time) - 1)]!);
+    return [...this.agents.values()].map((frames) => frames[Math.max(0, countUpTo(frames, time) - 1)]!);
   }
 
   cutAt(time: number): ReadonlySet<string> {
@@ -124,7 +124,7 @@ export class Film {
    */
   twoMindsMicros(until: number): number {
     const moments = [...this.agents.values()]
-      .flatMap((views) => views.map(({ time }) => time))
+      .flatMap((frames) => frames.map(({ time }) => time))
       .filter((time) => time < until);
     const sorted = [...new Set(moments)].toSorted((a, b) => a - b);
     return sorted.reduce((sum, time, at) => {
@@ -138,19 +138,19 @@ export class Film {
     }, 0);
   }
 
-  #viewsOf(name: string): AgentFrame[] {
-    const views = this.agents.get(name) ?? [{ time: 0, name, condition: "running", asked: [], doubts: {} }];
-    this.agents.set(name, views);
-    return views;
+  #framesOf(name: string): AgentFrame[] {
+    const frames = this.agents.get(name) ?? [{ time: 0, name, condition: "running", asked: [], doubts: {} }];
+    this.agents.set(name, frames);
+    return frames;
   }
 
-  #addView(line: TraceLine, views: AgentFrame[]): void {
+  #addFrame(line: TraceLine, frames: AgentFrame[]): void {
     const { time, role, term, vote, last, commit } = line;
     const change = changes[line.name];
     if (change === undefined && role === undefined) return;
-    const before = views.at(-1)!;
+    const before = frames.at(-1)!;
     const facts = role === undefined ? {} : ({ role, term, vote, last, commit } as Partial<AgentFrame>);
-    views.push({ ...before, ...facts, ...change?.(line, before), time });
+    frames.push({ ...before, ...facts, ...change?.(line, before), time });
   }
 
   #addLinks({ time, name, agent, to, cut, well }: TraceLine): void {

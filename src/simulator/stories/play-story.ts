@@ -62,7 +62,7 @@ class SmallPlay implements Play {
     const fail = (error: Error): never => {
       throw error;
     };
-    // `needsLog` says that it uses nothing but a `StoryRun`.
+    // Without `needsLog`, the script uses only the methods of `StoryRun`.
     runScript(
       scenario.script(this.#run as unknown as ScenarioRun),
       { events: this.#run.events, fail },

@@ -84,7 +84,7 @@ export class Screening {
     return true;
   }
 
-  /** The story as it was played up to this moment, and then this command. What came later is left out. */
+  /** Cuts the story off at `time`, and appends `command`. */
   storyWith(time: number, command: string): string {
     const played = this.film.lines.filter((line) => line.name === "line");
     const begun = played.filter((line) => line.time <= time);
