@@ -1,5 +1,6 @@
 /** What people feel: a command's start, and the restart of an agent with a large state. */
 import { execFileSync } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 import { connect } from "../dist/index.js";
@@ -28,14 +29,21 @@ export async function benchRestart(
       while (next < keys) await map.put(`key/${next++}`, value, patient);
     };
     await Promise.all(Array.from({ length: callers }, fill));
-    const cpu: number[] = [];
-    for (let repeat = 0; repeat < repeats; repeat++) {
-      progress(`restart: ${repeat + 1}/${repeats}`);
-      await cluster.end(0);
-      cluster.restart(0);
-      await map.get(`key/${keys - 1}`, patient);
-      cpu.push(1000 * (readProcessCost(cluster.pids[0]!)?.cpuSeconds ?? Number.NaN));
-    }
+    const restartMs = async (): Promise<number> => {
+      const cpu: number[] = [];
+      for (let repeat = 0; repeat < repeats; repeat++) {
+        progress(`restart: ${repeat + 1}/${repeats}`);
+        await cluster.end(0);
+        cluster.restart(0);
+        await map.get(`key/${keys - 1}`, patient);
+        cpu.push(1000 * (readProcessCost(cluster.pids[0]!)?.cpuSeconds ?? Number.NaN));
+      }
+      return Math.round(median(cpu));
+    };
+    const afterLoadMs = await restartMs();
+    progress("restart: half a minute without writes");
+    await sleep(30_000);
+    const afterRestMs = await restartMs();
     const get = [command, "get", "key/1", "--agent", cluster.addresses[0]!];
     const turns = Array.from({ length: 21 }, () => ({
       node: msOf(["-e", ""]),
@@ -49,7 +57,8 @@ export async function benchRestart(
         what: "quorate get without its code cache",
         ms: Math.round(median(turns.map(({ uncached }) => uncached))),
       },
-      { what: "CPU until an agent with a million keys answers", ms: Math.round(median(cpu)) },
+      { what: "CPU until an agent with a million keys answers", ms: afterLoadMs },
+      { what: "the same, if it had half a minute without writes", ms: afterRestMs },
     ];
   } finally {
     await cluster.stop();

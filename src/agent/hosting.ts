@@ -268,6 +268,8 @@ export class Hosting {
         namesKinds: hasStandbys,
         anew: removedAt !== undefined,
         snapshotLogBytes: group.snapshotLogBytes,
+        // In a database, snapshots cost more, and a standby has applied the log already.
+        snapshotsEarly: hasStandbys !== true,
         // Members take snapshots at different times. A sole founder needs no such delay, and a shorter log is quicker to replay.
         snapshotPatience: () => (group.members.voters.length === 1 ? 1 : 1 + Math.random() / 2),
       },

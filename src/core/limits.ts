@@ -230,7 +230,7 @@ const declared = {
   kindsOfStateMax: 1024,
 
   // ── snapshots ──
-  /** agent: Applied bytes after which a snapshot is taken and the log compacted. The threshold is at least the last snapshot's size, plus up to half as jitter. Until then, each sync takes about 150 bytes of memory. */
+  /** agent: Applied bytes after which a snapshot is taken and the log compacted. The threshold is at least the last snapshot's size (a quarter of it while writes are slow), plus up to half as jitter. Until then, each sync takes about 150 bytes of memory. */
   snapshotLogBytes: 33_554_432, // 32 MiB
   /** wire, disk: The unit in which a snapshot is written, sent and read. */
   snapshotPieceBytesMax: 262_144, // 256 KiB

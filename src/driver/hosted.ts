@@ -158,6 +158,8 @@ export interface HostOptions<P extends LogProtocol> {
   readonly lost?: readonly AgentId[] | undefined;
   /** Take a snapshot after this many applied bytes. Default `limits.snapshotLogBytes`. */
   readonly snapshotLogBytes?: number | undefined;
+  /** Keep the log of a large state shorter while writes are slow, so that a restart has less to replay. */
+  readonly snapshotsEarly?: boolean | undefined;
   /** Byzantine groups only: hashes snapshots, to distinguish different ones with the same digest. */
   readonly hashSnapshot?: (() => RunningHash) | undefined;
   /**

@@ -72,6 +72,26 @@ describe("a snapshot", () => {
     expect(world.core.base?.index).toBe(31);
   });
 
+  it.each([
+    [true, [10, 40, 40]],
+    [false, [10, 10, 10]],
+  ])(
+    "D30: is taken after a quarter of its size if writes are slow: snapshotsEarly is %s",
+    (snapshotsEarly, bases) => {
+      const world = worldOf({ snapshotsEarly });
+      const baseAt = (micros: number): number | undefined => {
+        world.advance(micros);
+        return world.core.base?.index;
+      };
+      world.state.contents = new Uint8Array(100 * entryBytes);
+      world.apply(10);
+      world.apply(40);
+      const seen = [baseAt(9 * entryBytes), baseAt(11 * entryBytes)];
+      world.apply(60);
+      expect([...seen, baseAt(100 * entryBytes)]).toEqual(bases);
+    },
+  );
+
   it("D30: waits until the log of an earlier life is applied", () => {
     const world = new World({ snapshotLogBytes: 10 * entryBytes });
     const { hosting } = world;

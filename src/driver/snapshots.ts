@@ -21,6 +21,10 @@ import { transfersAddedIn, type TransferMessage } from "./transfer-messages.ts";
 
 const pausedMicros = microsFromMs(limits.snapshotPausedMsMax);
 const checkAgainMicros = microsFromMs(limits.transferAnswerMsMax);
+/** An early snapshot is due once the log has this share of the last snapshot's size. */
+const earlyShare = 1 / 4;
+/** Early snapshots write at most 10 MB a second, so a group under heavy load takes none. */
+const earlyBytesPerMicro = 10;
 
 /** A snapshot that is being taken. */
 interface Taking {
@@ -72,6 +76,8 @@ export class GroupSnapshots {
   #onlyForPeer: LogIndex | undefined;
   /** See `HostOptions.snapshotPatience`. */
   #delayFactor = 1;
+  /** No early snapshot before this time. */
+  #earlyFrom: number = never;
   readonly #touch = (): void => this.#group.touch();
 
   constructor(group: GroupRunner) {
@@ -85,8 +91,10 @@ export class GroupSnapshots {
   }
 
   get deadline(): Micros {
-    const paused = this.#pausedUntil > this.#group.host.now.monotonic ? this.#pausedUntil : never;
-    return Math.min(this.sending.deadline, this.receiving.deadline, paused) as Micros;
+    const { monotonic } = this.#group.host.now;
+    const paused = this.#pausedUntil > monotonic ? this.#pausedUntil : never;
+    const early = this.#earlyFrom > monotonic ? this.#earlyFrom : never;
+    return Math.min(this.sending.deadline, this.receiving.deadline, paused, early) as Micros;
   }
 
   /** Why the last snapshot failed, or the next one will. */
@@ -173,8 +181,12 @@ export class GroupSnapshots {
 
   /** Starts counting towards the next snapshot. */
   #countFrom(appliedBytes: number): void {
+    const { core, options, host } = this.#group;
     this.#appliedBytes = appliedBytes;
-    this.#delayFactor = this.#group.options.snapshotPatience?.() ?? 1;
+    this.#delayFactor = options.snapshotPatience?.() ?? 1;
+    if (options.snapshotsEarly !== true || core.base === undefined) return;
+    const waitMicros = Math.ceil((core.base.byteLength / earlyBytesPerMicro) * this.#delayFactor);
+    this.#earlyFrom = host.now.monotonic + waitMicros;
   }
 
   #isDue(): boolean {
@@ -190,7 +202,8 @@ export class GroupSnapshots {
     if (applying.isReplaying) return false;
     const { snapshotLogBytes = limits.snapshotLogBytes } = options;
     const bytes = applying.appliedBytes - this.#appliedBytes;
-    return bytes >= Math.max(snapshotLogBytes, core.base?.byteLength ?? 0) * this.#delayFactor;
+    const share = host.now.monotonic < this.#earlyFrom ? 1 : earlyShare;
+    return bytes >= Math.max(snapshotLogBytes, (core.base?.byteLength ?? 0) * share) * this.#delayFactor;
   }
 
   /**

@@ -320,6 +320,7 @@ export interface WorldOptions {
   /** Options for the snapshots taken here. */
   readonly pieceBytes?: number;
   readonly snapshotLogBytes?: number;
+  readonly snapshotsEarly?: boolean;
   readonly snapshotPatience?: () => number;
   readonly hashSnapshot?: HostOptions<TestProtocol>["hashSnapshot"];
 }
@@ -419,6 +420,7 @@ export class World {
       create: (recovered) => (this.core = new ScriptedCore(recovered, this.#options.base)),
       state: this.state,
       snapshotLogBytes: this.#options.snapshotLogBytes,
+      snapshotsEarly: this.#options.snapshotsEarly,
       snapshotPatience: this.#options.snapshotPatience,
       hashSnapshot: this.#options.hashSnapshot,
       observer: {
