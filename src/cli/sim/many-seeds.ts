@@ -75,7 +75,8 @@ class SeedSearch {
 
   async #keepBusy(worker: SeedWorker): Promise<void> {
     while (!this.#isOver) {
-      const seed = this.#first + this.#begun;
+      // After the highest seed comes 0.
+      const seed = Number(BigInt.asUintN(53, BigInt(this.#first) + BigInt(this.#begun)));
       this.#begun += 1;
       // oxlint-disable-next-line no-await-in-loop -- each worker runs one seed after the other
       const result = await worker.run(seed);

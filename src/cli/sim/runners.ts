@@ -1,7 +1,7 @@
 /** What `quorate sim` runs: clusters by Raft or Paxos, pbft groups with liars, or gossiping agents. */
 import { setImmediate as loopTurn } from "node:timers/promises";
 
-import { byzantineQuorum } from "../../core/index.ts";
+import { byzantineQuorum, type Steps } from "../../core/index.ts";
 import { logMechanisms } from "../../log/options.ts";
 import {
   type ByzantineResult,
@@ -10,7 +10,6 @@ import {
   type FleetResult,
   optionLines,
   playByzantine,
-  playFleet,
   replayCommand,
   type RunPlan,
   type RunResult,
@@ -28,6 +27,7 @@ import type { SeedResult } from "./reports.ts";
 import { scenarioNamed } from "./scenario-files.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import type { StoryMechanism } from "../../simulator/scenarios/parser.ts";
+import { playingFleet } from "../../simulator/fleet/fleet-storm.ts";
 import { playStory } from "../../simulator/stories/play-story.ts";
 
 /** How a seed is run and reported. */
@@ -64,7 +64,8 @@ function storyRunner(
       "docs/simulation.md says which lines all know.",
     );
   return {
-    runSeed: (seed, interrupts) => runInSlices(playStory(scenario, seed, mechanism, trace), interrupts),
+    runSeed: (seed, interrupts) =>
+      runSteps(inSlices(playStory(scenario, seed, mechanism, trace)), interrupts),
     aboutLines: () => [scenario.title],
     countLines: ({ simulatedSeconds, steps }) => [
       `${count(Math.round(simulatedSeconds))} simulated seconds, ${count(steps)} steps`,
@@ -124,7 +125,8 @@ function byzantineRunner(
     ...(lies !== undefined && { lies: lies.filter(isLie) }),
   };
   return {
-    runSeed: betweenTurns((seed) => playByzantine(seed, choices)),
+    // These runs are short, so Ctrl-C can wait for the next one.
+    runSeed: (seed) => loopTurn().then(() => playByzantine(seed, choices)),
     aboutLines: ({ members: size, liars: those }) => {
       const lying =
         those.length === 0 ? "none does" : `${those.join(" and ")} ${those.length === 1 ? "does" : "do"}`;
@@ -140,21 +142,13 @@ function byzantineRunner(
 
 function fleetRunner({ agents }: WorldOptions, trace: TraceSink | undefined): SeedRunner<FleetResult> {
   return {
-    runSeed: betweenTurns((seed) => playFleet({ seed, agents, trace })),
+    runSeed: (seed, interrupts) => runSteps(playingFleet({ seed, agents, trace }), interrupts),
     aboutLines: (result) => [counted(result.agents, "agent")],
     countLines: ({ simulatedSeconds, messages, steps, restarts, calmSeconds }) => [
       `${count(Math.round(simulatedSeconds))} simulated seconds, ${count(messages)} messages`,
       `${counted(steps, "fault")}, ${counted(restarts, "restart")}; ${count(Math.round(calmSeconds))} s without faults until all agents agreed`,
     ],
     replay: replayWith({ mechanism: "gossip", agents }),
-  };
-}
-
-/** Lets Ctrl-C and timers be handled between runs. */
-function betweenTurns<R>(play: (seed: number) => R): (seed: number) => Promise<R> {
-  return async (seed) => {
-    await loopTurn();
-    return play(seed);
   };
 }
 
@@ -201,20 +195,21 @@ export async function runPlan(
   extras: SimulationExtras,
   interrupts: AbortSignal,
 ): Promise<RunResult | undefined> {
-  return runInSlices(new Simulation(options, { ...extras, kept }), interrupts);
+  return runSteps(inSlices(new Simulation(options, { ...extras, kept })), interrupts);
 }
 
-/** Yields between slices, so that Node handles signals and timers. */
-async function runInSlices<R>(
-  simulation: { advance(steps: number): boolean; result(): R },
-  interrupts: AbortSignal,
-): Promise<R | undefined> {
-  let goesOn: boolean;
-  do {
-    goesOn = simulation.advance(stepsPerSlice);
-    // Needed even after a single slice, because Ctrl-C is only handled here.
+function* inSlices<R>(simulation: { advance(steps: number): boolean; result(): R }): Steps<R> {
+  while (simulation.advance(stepsPerSlice)) yield;
+  return simulation.result();
+}
+
+/** Lets Node handle Ctrl-C and timers after each step, the last one included. */
+async function runSteps<R>(steps: Steps<R>, interrupts: AbortSignal): Promise<R | undefined> {
+  for (;;) {
+    const step = steps.next();
     // oxlint-disable-next-line no-await-in-loop -- yields to the event loop
     await loopTurn();
-  } while (goesOn && !interrupts.aborted);
-  return goesOn ? undefined : simulation.result();
+    if (step.done === true) return step.value;
+    if (interrupts.aborted) return undefined;
+  }
 }

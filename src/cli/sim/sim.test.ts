@@ -168,6 +168,19 @@ describe("quorate sim", () => {
     expect(code).toBe(exitCodes.interrupted);
   });
 
+  it("ends the run of a gossip fleet at Ctrl-C", async () => {
+    const { code } = await sim(
+      ["--mechanism", "gossip", "--agents", "40", "--seed", "1"],
+      AbortSignal.abort(),
+    );
+    expect(code).toBe(exitCodes.interrupted);
+  });
+
+  it("continues with 0 after the highest seed", async () => {
+    const { code } = await sim(["--first", `${Number.MAX_SAFE_INTEGER}`, "--seeds", "2", "--steps", "1"]);
+    expect(code).toBe(exitCodes.ok);
+  });
+
   it("refuses to shrink a pbft scenario", async () => {
     const file = fileWith("title: Mine\nmechanism: pbft");
     expect((await sim(["--scenario", file, "--seed", "1", "--shrink"])).err).toContain("Leave out --shrink.");

@@ -1,5 +1,5 @@
 /** Runs a gossip fleet with random faults from a seed, and waits until it agrees. */
-import { Prng } from "../../core/index.ts";
+import { Prng, runToEnd, type Steps } from "../../core/index.ts";
 import { gossipProfiles, type GossipEvent } from "../../gossip/index.ts";
 import { exchangeMs } from "../../gossip/timings.ts";
 import { RunningHash } from "../tracing/running-hash.ts";
@@ -48,11 +48,16 @@ const onTheWayMs = 1000;
 const quietMs = 15_000;
 
 export function playFleet(choices: FleetChoices): FleetResult {
+  return runToEnd(playingFleet(choices));
+}
+
+/** In steps, because a large fleet takes minutes. */
+export function* playingFleet(choices: FleetChoices): Steps<FleetResult> {
   const stormy = new StormyFleet(choices);
   let failure: ToldFailure | undefined;
   try {
-    stormy.storm();
-    stormy.calm();
+    yield* stormy.storm();
+    yield* stormy.calm();
   } catch (error) {
     failure = failureWithStory(error, stormy.disagreements(), stormy.story);
   }
@@ -121,18 +126,18 @@ class StormyFleet {
     };
   }
 
-  storm(): void {
+  *storm(): Steps<void> {
     const { fleet } = this;
     const random = this.#random;
-    fleet.run(random.pick([0, 1000, 10_000]));
+    yield* fleet.running(random.pick([0, 1000, 10_000]));
     for (let step = 0; step < this.#steps; step++) {
-      random.pick(faults)(this, random.pick(fleet.agents), random);
-      fleet.run(fleet.nowMs + random.pick([0, 10, 300, 1000, 3000, 10_000]));
+      yield* random.pick(faults)(this, random.pick(fleet.agents), random) ?? [];
+      yield* fleet.running(fleet.nowMs + random.pick([0, 10, 300, 1000, 3000, 10_000]));
     }
   }
 
   /** Ends the faults: leaving agents stop, hanging ones resume. Of those that are down, only the first, the seed, restarts. */
-  calm(): void {
+  *calm(): Steps<void> {
     const { fleet } = this;
     this.note("all is calm");
     fleet.heal();
@@ -141,7 +146,7 @@ class StormyFleet {
     const [first, ...others] = fleet.agents;
     if (!first!.isPresent) this.restart(first!);
     const hanging = fleet.agents.map(({ stalledUntil }) => stalledUntil - fleet.now.monotonic);
-    fleet.run(fleet.nowMs + Math.max(0, ...hanging) / 1000 + onTheWayMs);
+    yield* fleet.running(fleet.nowMs + Math.max(0, ...hanging) / 1000 + onTheWayMs);
     // Some agents may have joined through one that knew no others, and an agent that counts as left is never looked for.
     const strangers = others.filter((agent) => {
       const known = agent.core.membership.roster.get(first!.id)?.kind;
@@ -150,16 +155,16 @@ class StormyFleet {
     const seeds = strangers.map(({ core }) => core.membership.card.address);
     fleet.act(first!, (core, now, out) => core.join(seeds, now, out));
     const began = fleet.nowMs;
-    this.#runUntilAgreed(began);
+    yield* this.#runUntilAgreed(began);
     this.#calmMs = fleet.nowMs - began;
     // A probe from before may still be unanswered and cause a suspicion.
-    fleet.run(fleet.nowMs + quietMs);
-    this.#runUntilAgreed(began);
+    yield* fleet.running(fleet.nowMs + quietMs);
+    yield* this.#runUntilAgreed(began);
     this.#isSettled = true;
     // By then all agents have repeated claims that only their earlier lives or dead agents had sent.
-    fleet.run(fleet.nowMs + 2 * this.#exchangeMs);
+    yield* fleet.running(fleet.nowMs + 2 * this.#exchangeMs);
     const quietAt = fleet.now.monotonic;
-    fleet.run(fleet.nowMs + quietMs);
+    yield* fleet.running(fleet.nowMs + quietMs);
     if (this.#watch.newsAt > quietAt)
       throw new Violation("newsEnd", "agents send updates although nothing happens");
     const [open] = this.disagreements();
@@ -167,14 +172,14 @@ class StormyFleet {
       throw new Violation("convergence", `the agents agreed, but no longer do: ${open}`);
   }
 
-  #runUntilAgreed(calmSinceMs: number): void {
+  *#runUntilAgreed(calmSinceMs: number): Steps<void> {
     const { fleet } = this;
     while (this.disagreements().length > 0) {
       if (fleet.nowMs - calmSinceMs >= calmMsMax) {
         const invariant = disagreements(fleet).length > 0 ? "convergence" : "valuesAgree";
         throw new Violation(invariant, "the agents do not agree");
       }
-      fleet.run(fleet.nowMs + calmStepMs);
+      yield* fleet.running(fleet.nowMs + calmStepMs);
     }
   }
 
@@ -225,7 +230,8 @@ class StormyFleet {
   }
 }
 
-type Fault = (stormy: StormyFleet, agent: FleetAgent, random: Prng) => void;
+/** A fault that takes time returns its steps. */
+type Fault = (stormy: StormyFleet, agent: FleetAgent, random: Prng) => Steps<unknown> | void;
 
 const calmNetwork = { loss: 0, repetition: 0, latencyMs: [1, 2] as const };
 
@@ -297,7 +303,7 @@ const faults: readonly Fault[] = [
     note(`the network loses ${fleet.loss}, repeats ${fleet.repetition}, and takes ${takes} ms`);
   },
   // Waits long enough to detect dead agents.
-  ({ fleet }, _agent, random) => void fleet.run(fleet.nowMs + random.pick([10_000, 60_000])),
+  ({ fleet }, _agent, random) => fleet.running(fleet.nowMs + random.pick([10_000, 60_000])),
   write,
   write,
   write,

@@ -13,6 +13,7 @@ import {
   type Now,
   type Outbox,
 } from "../../core/index.ts";
+import { runToEnd, type Steps } from "../../core/steps.ts";
 import {
   decodeGossip,
   encodeGossip,
@@ -143,14 +144,20 @@ export class SimulatedFleet {
   }
 
   /** Runs until `untilMs`, in milliseconds since the start, or until `isOver` returns true after an event. */
-  run(untilMs: number, isOver: () => boolean = () => false): boolean {
+  run(untilMs: number, isOver?: () => boolean): boolean {
+    return runToEnd(this.running(untilMs, isOver));
+  }
+
+  /** Like `run`, in steps of a thousand events. */
+  *running(untilMs: number, isOver: () => boolean = () => false): Steps<boolean> {
     let isDue = false;
     this.queue.after(Math.max(0, untilMs * 1000 - this.queue.now), () => {
       isDue = true;
     });
-    while (!isDue) {
+    for (let count = 1; !isDue; count++) {
       this.queue.step();
       if (isOver()) return true;
+      if (count % 1000 === 0) yield;
     }
     return false;
   }
