@@ -349,10 +349,13 @@ export class ReplicatedState {
   /** Throws `DATA_VERSION` unless we can follow these rules. `used`: a kind that is in use. */
   #requireRules({ number, kinds }: Rules, index: number, used?: string): void {
     const { known } = this.#machines;
+    // A full set may lack some, so any kind may have been skipped.
+    const isFull = this.#skippedKinds.size === limits.kindsOfStateMax;
     const needed = [...(kinds ?? [])].filter(
       ([name]) =>
         this.#needs === "all" ||
-        (this.#needs === "used" && (known.kinds.has(name) || name === used || this.#skippedKinds.has(name))),
+        (this.#needs === "used" &&
+          (known.kinds.has(name) || name === used || isFull || this.#skippedKinds.has(name))),
     );
     const unknown = unknownRules(known, { number, kinds: new Map(needed) }, index);
     if (unknown !== undefined) throw unknown;
@@ -361,7 +364,8 @@ export class ReplicatedState {
   #noteUnknown(kind: string | undefined, index: number): void {
     const { inForce, known } = this.rules;
     this.#requireRules(inForce, index, kind);
-    if (kind !== undefined && inForce.kinds === undefined) this.#skippedKinds.add(kind);
+    if (kind !== undefined && inForce.kinds === undefined && this.#skippedKinds.size < limits.kindsOfStateMax)
+      this.#skippedKinds.add(kind);
     // The first release also logged commands for kinds that nobody had. Rules that name the kinds give all others no effect.
     if (inForce.number === 1 || inForce.kinds !== undefined) return;
     if (kind !== undefined && !known.kinds.has(kind)) this.lackedKind = kind;

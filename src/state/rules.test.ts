@@ -5,7 +5,7 @@
  */
 import { describe, expect, it } from "vitest";
 import { hex, StateLog, type StateOptions } from "../../test/support/state-log.ts";
-import { type AnyStateMachine, ByteWriter, type Rules, writeRules } from "../core/index.ts";
+import { type AnyStateMachine, ByteWriter, limits, type Rules, writeRules } from "../core/index.ts";
 import { noVersion } from "../core/rules.ts";
 import { decodeAnswer } from "./answers.ts";
 import { callBytes, decodeResult } from "./calls.ts";
@@ -216,6 +216,15 @@ describe("other rules", () => {
     const refusal: unknown = expect.objectContaining({ code: "DATA_VERSION" });
     expect(() => follow(used, { number: 2, kinds: kinds(2) })).toThrow(refusal);
     expect(() => unused.state.restore(whole.state.snapshot())).toThrow(refusal);
+  });
+
+  it("S30: stop an agent that lacks a machine if its log has more unknown ones than it remembers", () => {
+    const lacking = new StateLog({}, { rules: 1, needs: "used" });
+    lacking.open(1);
+    for (let count = 1; count <= limits.kindsOfStateMax; count++)
+      lacking.command(1, count, callBytes("add", 5), { machine: `other ${count}` });
+    const refusal: unknown = expect.objectContaining({ code: "DATA_VERSION" });
+    expect(() => follow(lacking, { number: 2, kinds: kinds(2) })).toThrow(refusal);
   });
 
   it("need not name an added machine before it can be read", () => {
