@@ -36,6 +36,12 @@ describe("shared values", () => {
     expect(agents.readAll("max/m")).toEqual([5, 5, 5]);
   });
 
+  test("get no new set by a removal", () => {
+    const agents = three();
+    agents.change("a", "dots/s", remove(1));
+    expect(entriesOf(agents, "a")).toEqual([]);
+  });
+
   test("G7: have the same sum of fractions, in whatever order they arrive", () => {
     const agents = three();
     for (const [place, amount] of [0.1, 0.2, -0.3].entries())
