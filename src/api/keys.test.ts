@@ -143,10 +143,10 @@ describe("at the port of an agent with keys", { timeout: 60_000 }, () => {
   });
 
   test("an agent takes new keys while it runs, and continues when the old ones expire", async () => {
-    const keys = await TestKeys.make("a");
+    const keys = await TestKeys.make();
+    await keys.add("a", { days: -0.5 });
     const agent = await single(keys.folder);
     const ann = await keys.add("ann", { isAgent: false });
-    await keys.add("a", { days: -0.5 });
     const told = await complaint(async () => connect({ agents: [agent.address], keys: ann, ...call }));
     expect(told).toMatch(/^DENIED: .* expired, and the clock here says \d{4}-/);
     await keys.add("a", { days: 30 });

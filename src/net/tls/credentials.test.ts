@@ -115,6 +115,21 @@ describe("a file of keys", () => {
     expect(credentials.endsAtMs - Date.now()).toBeGreaterThan(80 * 24 * 60 * 60 * 1000);
   });
 
+  test("whose certificate has expired does not replace keys that work", async () => {
+    const keys = await TestKeys.make();
+    const notes = new Notes();
+    const path = await keys.add("a", { days: 90 });
+    const credentials = new Credentials(path, notes);
+    const { context } = credentials;
+    // The old file keeps its inode, so the change shows however coarse the clock is.
+    renameSync(path, `${path}.old`);
+    await keys.add("a", { days: -1 });
+    credentials.refresh();
+    credentials.refresh();
+    expect(credentials.context).toBe(context);
+    expect(notes.lines).toEqual([expect.stringMatching(/old keys are still in use: .* has expired/)]);
+  });
+
   test("counts as changed after chmod, which may have made it readable", async () => {
     const path = join((await TestKeys.make("a")).folder, "a.pem");
     const before = stampOf(path);

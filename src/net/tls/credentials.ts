@@ -118,6 +118,12 @@ export class Credentials {
       if (held.party.name !== name || held.party.isAgent !== isAgent) {
         throw badOption(`${this.path} has the keys of ${whose(held.party)} now.`, "Put back its own.");
       }
+      if (held.endsAtMs < Date.now() && this.daysLeft >= 0) {
+        throw badOption(
+          `The certificate in ${this.path} has expired.`,
+          "Make another one with `quorate keys`.",
+        );
+      }
       this.#held = held;
     } catch (error) {
       this.#logger.error(`the old keys are still in use: ${(error as Error).message}`);
