@@ -108,6 +108,18 @@ describe("quorate keys", { timeout: 60_000 }, () => {
     expect(none.code).toBeGreaterThan(0);
   });
 
+  test("without --trust, a note names the files that lose an authority", async () => {
+    await using place = new Workplace();
+    await place.run(["keys", "a", "--in", "old"]);
+    const renew = ["keys", "a", "--force"];
+    const trust = ["--trust", "old/authority.pem"];
+    await place.run(["keys", "a", ...trust]);
+    expect(await place.run([...renew, ...trust])).toMatchObject({ code: 0, stderr: "" });
+    expect((await place.run(["keys", "b"])).stderr).toMatch(/no longer trusted in keys.authority\.crt\. /);
+    expect((await place.run(renew)).stderr).toMatch(/no longer trusted in keys.a\.pem\. .*--trust/);
+    expect(await place.run(renew)).toMatchObject({ code: 0, stderr: "" });
+  });
+
   test("the guide's commands replace one authority by another", async () => {
     await using place = new Workplace();
     const guide = readFileSync(join(root, "docs/guides/several-machines.md"), "utf8");

@@ -34,6 +34,8 @@ export interface NewKeys {
   readonly files: readonly KeyFile[];
   /** The file of the authority, if it was created, too. */
   readonly newAuthority: string | undefined;
+  /** The replaced files that trusted an authority which they no longer do. */
+  readonly narrowedFiles: readonly string[];
 }
 
 const authorityName = "authority";
@@ -61,6 +63,11 @@ export async function makeKeys(
     );
   }
   const authority = await authorityIn(folder);
+  const trusted = [authority.certificate, ...others];
+  const publicFile = join(folder, `${authorityName}.crt`);
+  const narrowedFiles = [...names.map((name) => pathOf(folder, name)), publicFile].filter((path) =>
+    trustsBeyond(path, trusted),
+  );
   const endsAtMs = days === undefined ? authority.endsAtMs : Date.now() + days * dayMs;
   for (const name of names) {
     const given = hostsOf?.(name) ?? [];
@@ -70,10 +77,11 @@ export async function makeKeys(
     writeFileDurably(pathOf(folder, name), pem, 0o600);
   }
   // Public: curl and clients with a token verify the agents with it.
-  writeFileDurably(join(folder, `${authorityName}.crt`), [authority.certificate, ...others].join(""), 0o644);
+  writeFileDurably(publicFile, trusted.join(""), 0o644);
   return {
     files: names.map((name) => describe(folder, name)),
     newAuthority: isNew ? pathOf(folder, authorityName) : undefined,
+    narrowedFiles,
   };
 }
 
@@ -135,6 +143,15 @@ function requireSameKind(path: string, isAgent: boolean): void {
     `${path} has the keys of ${party.isAgent ? "an agent" : "a client"}.`,
     party.isAgent ? "Leave out --client." : "Add --client.",
   );
+}
+
+function trustsBeyond(path: string, trusted: readonly string[]): boolean {
+  try {
+    return authoritiesIn(path).some((certificate) => !trusted.includes(certificate));
+  } catch {
+    // A missing or damaged file trusts nobody.
+    return false;
+  }
 }
 
 /** The host names and addresses of existing keys. HTTPS clients may use any of them. */

@@ -58,7 +58,7 @@ export function keysCommand(context: CommandContext): Command {
       context.result({ folder, files }, linesOf(files, context));
       return;
     }
-    const { files, newAuthority } = await makeKeys(folder, {
+    const { files, newAuthority, narrowedFiles } = await makeKeys(folder, {
       names: names.map((name) => agentId(name)),
       isAgent: options.client !== true,
       days: options.days,
@@ -66,6 +66,10 @@ export function keysCommand(context: CommandContext): Command {
       hostsOf: () => options.host,
       replace: options.force,
     });
+    if (narrowedFiles.length > 0)
+      context.note(
+        `Another authority is no longer trusted in ${narrowedFiles.join(", ")}. To keep it, repeat this with --force --trust <its authority.pem>.`,
+      );
     const { file, name } = present(files[0], "at least one name was given");
     const use =
       options.client === true
