@@ -140,6 +140,12 @@ describe("quorate vote", { timeout: 120_000 }, () => {
         code: 2,
         stderr: expect.stringContaining("asks for one number") as string,
       });
+    const veto = ["?", "--voters", "ann,bob", "--veto", "ann"];
+    expect(await place.run(["vote", "open", "size", ...veto, "--number", "1..9"])).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining("--veto has no effect on a number") as string,
+    });
+    expect(await place.run(["vote", "open", "ship", ...veto])).toMatchObject({ code: 0, stderr: "" });
     await place.json(["vote", "open", "order", "?", "--voters", "17,3,ann"]);
     expect(await place.json(["vote", "list"])).toMatchObject({
       votes: expect.arrayContaining([expect.objectContaining({ missing: ["17", "3", "ann"] })]) as unknown,

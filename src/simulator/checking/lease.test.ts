@@ -55,6 +55,12 @@ describe("a lease", () => {
     expect(verdict(...ended, acquire(2, [4, 5], 4))).toBe("notLinearizable");
   });
 
+  it("is never granted without a token", () => {
+    // Histories come from users' own systems, which no compiler has checked.
+    const output = { kind: "granted" } as LeaseOutput;
+    expect(verdict(call(1, [0, 1], { kind: "acquire", lease }, output))).toBe("notLinearizable");
+  });
+
   it("may be held by a client that never got the answer, for an unknown time", () => {
     const refused = acquire(2, [4, 5]);
     expect(verdict(refused)).toBe("notLinearizable");
