@@ -14,7 +14,7 @@ import type { Accusation, Card } from "../../gossip/claims.ts";
 import type { GossipMessage, Note, Rumour } from "../../gossip/messages.ts";
 import { addressOf, endpointOf } from "./endpoint.ts";
 import { decompress } from "./lzw.ts";
-import { pack, Unpacker, type GoStruct, type Packable } from "./msgpack.ts";
+import { pack, uint32Max, Unpacker, type GoStruct, type Packable } from "./msgpack.ts";
 
 /** The first byte of each message on the wire. */
 export const kinds = {
@@ -47,7 +47,6 @@ const checksumBytes = 4;
 const compoundPartsMax = 255;
 /** A compound message may be compressed, and contain others. Real programs nest once. */
 const nestingMax = 4;
-const uint32Max = 0xffff_ffff;
 
 export function metadataOf(versions: ProtocolVersions, tags: Uint8Array): Uint8Array {
   assert(tags.length <= tagsBytesMax, "a member's metadata is within its limit");

@@ -6,6 +6,9 @@ import { concatBytes, partOf } from "../../core/bytes.ts";
 import { MalformedError } from "../../core/errors.ts";
 import { decodeText, encodeText } from "../../core/text.ts";
 
+/** The limit of a field that is a `uint32` in Go. */
+export const uint32Max = 0xffff_ffff;
+
 export type Packable =
   | undefined
   | boolean

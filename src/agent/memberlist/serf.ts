@@ -5,7 +5,7 @@ import { limits } from "../../core/limits.ts";
 import { decodeText } from "../../core/text.ts";
 import { addressOf, endpointOf } from "./endpoint.ts";
 import { bodyOf, nameOf, tagsBytesMax, type ProtocolVersions } from "./memberlist.ts";
-import { asBytes, asFields, Unpacker, type GoStruct, type Packed } from "./msgpack.ts";
+import { asBytes, asFields, uint32Max, Unpacker, type GoStruct, type Packed } from "./msgpack.ts";
 
 /** The first byte of each message on the wire. */
 const kinds = {
@@ -29,7 +29,6 @@ const noForwardFlag = 2;
 const nodeFilter = 0;
 const tagFilter = 1;
 const nanosPerMs = 1_000_000;
-const uint32Max = 0xffff_ffff;
 
 /** A member joins or leaves, by its own claim or, if it failed, by an operator's. The latest claim counts. */
 export interface Intent {

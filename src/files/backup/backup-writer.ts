@@ -12,7 +12,7 @@ import {
   renameSync,
   rmSync,
   unlinkSync,
-  writeSync,
+  writeFileSync,
 } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { notDone, type QuorateError } from "../../core/errors.ts";
@@ -109,9 +109,7 @@ export class BackupWriter {
   }
 
   #write(bytes: Uint8Array): void {
-    this.#attempt(() => {
-      for (let written = 0; written < bytes.length;) written += writeSync(this.#file, bytes, written);
-    });
+    this.#attempt(() => writeFileSync(this.#file, bytes));
   }
 
   #attempt<T>(action: () => T): T {
