@@ -7,7 +7,12 @@ import { expect, onTestFinished, test } from "vitest";
 import { expectWholeOrAsBefore } from "../../../test/support/power-failures.ts";
 import { agentId } from "../../core/ids.ts";
 import { keysIn, makeKeys } from "../keys/key-folder.ts";
-import { createClusterFolder, readClusterFolder } from "./cluster-folder.ts";
+import {
+  clearClusterFolder,
+  createClusterFolder,
+  readClusterFolder,
+  wasMovedAside,
+} from "./cluster-folder.ts";
 
 test("after a power failure, a cluster's folder is complete or absent", async () => {
   const agents = [{ id: agentId("a"), address: "127.0.0.1:7400" }];
@@ -40,6 +45,9 @@ test("links to another disk are followed, and never replaced by an empty cluster
   const [link, real, moved] = [join(root, "link"), join(root, "real"), join(root, "moved")];
   mkdirSync(real);
   symlinkSync(real, link);
+  await createClusterFolder(link, agents);
+  expect(clearClusterFolder(link)).toContain("real.old-");
+  expect(wasMovedAside(link)).toBe(true);
   await createClusterFolder(link, agents);
   renameSync(join(real, "agent_1"), moved);
   symlinkSync(moved, join(real, "agent_1"));

@@ -338,6 +338,13 @@ export function changePorts(folder: string, firstPort: number): AgentFolder[] {
  */
 export function clearClusterFolder(folder: string): string | undefined {
   if (!existsSync(folder)) return undefined;
+  if (isLinkToFolder(resolve(folder))) {
+    // Keep the link and give it an empty folder, so that new data goes to the disk that the user has chosen.
+    const target = realpathSync(folder);
+    const aside = clearClusterFolder(target);
+    mkdirSync(target, { recursive: true });
+    return aside;
+  }
   if (isAgentFolder(folder))
     throw refusal(
       "DATA_EXISTS",
@@ -383,6 +390,7 @@ export function clearClusterFolder(folder: string): string | undefined {
 
 /** Whether `clearClusterFolder` has moved data of this name aside, perhaps in a command that then failed. */
 export function wasMovedAside(folder: string): boolean {
+  if (isLinkToFolder(resolve(folder)) && wasMovedAside(realpathSync(folder))) return true;
   const { dir, base } = parse(resolve(folder));
   return (
     isPresent(dir) && allowed(dir, () => readdirSync(dir)).some((name) => name.startsWith(`${base}.old-`))
