@@ -52,3 +52,29 @@ test.each([1, 2])("%i of two calls are cancelled: only the last gives up the pla
   await pass(120_000);
   expect(lease.release).toHaveBeenCalledTimes(count - 1);
 });
+
+test("a place keeps nothing of the calls that have ended", async () => {
+  const line = new Line<Lease>();
+  const granted = new Promise<Lease>(() => {});
+  // A pending promise keeps every reaction, also those of `Promise.race`.
+  const reactions = vi.spyOn(granted, "then");
+  const call = async () =>
+    line.wait("merge", () => granted, { waitMs: 1, cancelled: new AbortController().signal });
+  await call();
+  reactions.mockClear();
+  await call();
+  expect(reactions).not.toHaveBeenCalled();
+});
+
+test("an error between two calls goes to the next one", async () => {
+  const line = new Line<Lease>();
+  let fail!: (error: Error) => void;
+  const granted = new Promise<Lease>((_resolve, reject) => (fail = reject));
+  const call = async () =>
+    line.wait("merge", () => granted, { waitMs: 1, cancelled: new AbortController().signal });
+  await call();
+  fail(new Error("denied"));
+  await expect(granted).rejects.toThrow("denied");
+  await expect(call()).rejects.toThrow("denied");
+  expect(line.has("merge")).toBe(false);
+});

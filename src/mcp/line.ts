@@ -8,8 +8,9 @@ const keptMs = 60_000;
 interface PendingGrant<Held> {
   readonly granted: Promise<Held>;
   readonly leave: () => void;
-  /** The calls that wait now. Only the last one may give up the place. */
-  calls: number;
+  /** Wakes the calls that wait now. Only the last one may give up the place. */
+  readonly calls: Set<() => void>;
+  isSettled: boolean;
   timer?: NodeJS.Timeout;
 }
 
@@ -29,23 +30,27 @@ export class Line<Held extends Lease> {
     cancelled.throwIfAborted();
     const place = this.#places.get(key) ?? this.#join(key, acquire);
     clearTimeout(place.timer);
-    place.calls += 1;
-    let giveUp!: () => void;
-    const late = new Promise<undefined>((resolve) => (giveUp = () => resolve(undefined)));
+    // No `Promise.race` with the grant: that promise would keep something of every call.
+    let end!: (granted: Promise<Held> | undefined) => void;
+    const outcome = new Promise<Held | undefined>((resolve) => (end = resolve));
+    const giveUp = (): void => end(undefined);
+    const wake = (): void => end(place.granted);
+    place.calls.add(wake);
+    if (place.isSettled) wake();
     // Cleaned up by hand, not with an abort signal: an abort would create two errors, each with a stack trace.
     cancelled.addEventListener("abort", giveUp);
     const timer = setTimeout(giveUp, waitMs);
     try {
-      const held = await Promise.race([place.granted, late]);
+      const held = await outcome;
       if (held !== undefined) this.#remove(key, place);
-      else if (place.calls === 1 && cancelled.aborted) place.leave();
-      else if (place.calls === 1) place.timer = setTimeout(place.leave, keptMs).unref();
+      else if (place.calls.size === 1 && cancelled.aborted) place.leave();
+      else if (place.calls.size === 1) place.timer = setTimeout(place.leave, keptMs).unref();
       if (held?.remainingMs !== 0) return held;
     } catch (error) {
       this.#remove(key, place);
       throw error;
     } finally {
-      place.calls -= 1;
+      place.calls.delete(wake);
       clearTimeout(timer);
       cancelled.removeEventListener("abort", giveUp);
     }
@@ -66,15 +71,19 @@ export class Line<Held extends Lease> {
   #join(key: string, acquire: (signal: AbortSignal) => Promise<Held>): PendingGrant<Held> {
     const left = new AbortController();
     const granted = acquire(left.signal);
+    const settle = (): void => {
+      place.isSettled = true;
+      for (const wake of place.calls) wake();
+    };
     // The next call, if any, gets the error.
-    granted.catch(() => {});
+    granted.then(settle, settle);
     const leave = (): void => {
       clearTimeout(place.timer);
       if (!this.#remove(key, place)) return;
       left.abort();
       granted.then(async (held) => held.release()).catch(() => {});
     };
-    const place: PendingGrant<Held> = { granted, leave, calls: 0 };
+    const place: PendingGrant<Held> = { granted, leave, calls: new Set(), isSettled: false };
     this.#places.set(key, place);
     return place;
   }
