@@ -2,7 +2,8 @@
  * Goal: task queues work in a real group within one process. Tasks are held for a day, and waiting workers ask only
  * every ten seconds, so whatever comes sooner shows that they are notified.
  */
-import { expect, onTestFinished, test } from "vitest";
+import { getEventListeners } from "node:events";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { MemoryNetwork } from "../net/memory-network.ts";
 import { createConsensus } from "./create-consensus.ts";
 import { queues } from "../faces/state-kinds.ts";
@@ -151,4 +152,14 @@ test("invalid arguments are refused before anything is sent", async () => {
   for (const call of wrong) await expect(call).rejects.toMatchObject({ code: "BAD_OPTION" });
   await expect(face.enqueue("mail", undefined as never)).rejects.toMatchObject({ code: "BAD_VALUE" });
   expect(await face.list()).toEqual([]);
+});
+
+test("work that ends with its handle leaves nothing on the caller's signal", async () => {
+  // On Node 20, a signal keeps a little of every signal that `any` made from it.
+  using any = vi.spyOn(AbortSignal, "any");
+  const group = threeMembers();
+  const { signal } = new AbortController();
+  await Promise.all([group.state.queues.work("letters", () => {}, { signal }), group.close()]);
+  expect(any).not.toHaveBeenCalled();
+  expect(getEventListeners(signal, "abort")).toEqual([]);
 });

@@ -1,6 +1,7 @@
 /** Finds the address of a folder's active replica, for clients. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { notDone, type QuorateError } from "../core/errors.ts";
+import { controllerUnder } from "../platform/signals.ts";
 import type { Engine, Head } from "./engine.ts";
 import { openEngine } from "./url.ts";
 import { HeadWatch } from "./watch.ts";
@@ -129,9 +130,8 @@ export class Finder {
 async function inTime<T>(look: Promise<T>, name: string, waitMs: number, signal?: AbortSignal): Promise<T> {
   const { least, most } = firstCheckMs;
   const limitMs = waitMs > 0 ? Math.min(Math.max(waitMs, least), most) : most;
-  const over = new AbortController();
-  const either = AbortSignal.any(signal === undefined ? [over.signal] : [over.signal, signal]);
-  const late = sleep(limitMs, undefined, { ref: false, signal: either }).then(() => {
+  const over = controllerUnder(signal);
+  const late = sleep(limitMs, undefined, { ref: false, signal: over.signal }).then(() => {
     throw notDone("CANNOT_CONNECT", `${name} does not answer.`, "Check the way to it.");
   });
   return Promise.race([look, late]).finally(() => over.abort());

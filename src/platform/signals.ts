@@ -38,3 +38,16 @@ export function stopListeningToAbort(signal: AbortSignal | undefined, listener: 
   if (audience?.listeners.delete(listener) !== true || audience.listeners.size > 0) return;
   signal.removeEventListener("abort", audience);
 }
+
+/**
+ * A controller that also aborts with `signal`. Abort it when you are done. Not `AbortSignal.any`: on Node 20, that keeps
+ * memory for as long as `signal` lives.
+ */
+export function controllerUnder(signal: AbortSignal | undefined): AbortController {
+  const controller = new AbortController();
+  const listener = { aborted: () => controller.abort(signal?.reason) };
+  controller.signal.addEventListener("abort", () => stopListeningToAbort(signal, listener));
+  if (signal?.aborted === true) listener.aborted();
+  else listenToAbort(signal, listener);
+  return controller;
+}

@@ -2,6 +2,7 @@
 import { badOption, shown } from "../../core/arguments.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
+import { controllerUnder } from "../../platform/signals.ts";
 import {
   checkedJson,
   type DeadTask,
@@ -112,14 +113,14 @@ export function queueFace<V extends Json>(client: GroupClient, machine: string):
       const name = table.named(queue);
       const work = checkWork(run, options);
       // Closing the client ends the work, like the caller's signal does.
-      const closing = new AbortController();
-      const cancelAbort = client.beforeClosing(async () => closing.abort());
-      const signal = AbortSignal.any([closing.signal, ...(work.signal === undefined ? [] : [work.signal])]);
+      const end = controllerUnder(work.signal);
+      const cancelAbort = client.beforeClosing(async () => end.abort());
       const claim: ClaimTask<V> = (want, onWait) => new TaskClaim<V>(table, name, want).wait(onWait);
       try {
-        await doTasks({ ...work, signal }, claim, client.clock);
+        await doTasks({ ...work, signal: end.signal }, claim, client.clock);
       } finally {
         cancelAbort();
+        end.abort();
       }
     },
     get,
