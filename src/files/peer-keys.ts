@@ -48,6 +48,8 @@ export class PeerKeys {
   /** The key with which each peer was last accepted by this process. */
   readonly #admitted = new Map<AgentId, Uint8Array | undefined>();
   readonly #groups: Map<string, KnownGroup>;
+  /** The members of all configurations that this process has seen. */
+  readonly #everMembers = new Set<AgentId>();
   readonly #flush = (): void => this.flush();
   /** Whether there are changes that are not on disk. */
   #isStale = false;
@@ -90,6 +92,11 @@ export class PeerKeys {
     return this.#groups.get(group)?.members.size ?? 0;
   }
 
+  /** Whether the peer was a member, and no group has it any more. */
+  wasRemoved(peer: AgentId): boolean {
+    return this.#everMembers.has(peer) && this.#keysInGroups(peer).length === 0;
+  }
+
   /** Checks a peer's key without storing it. Returns an error if it is wrong. */
   objection(peer: AgentId, key: Uint8Array | undefined): QuorateError | undefined {
     if (this.#isConsistent(peer, key)) return undefined;
@@ -99,6 +106,7 @@ export class PeerKeys {
 
   /** A group has committed a configuration. After a restart the same ones are reported again, which changes nothing. */
   decided(group: GroupName, index: LogIndex, members: Members): void {
+    for (const id of allMembers(members)) this.#everMembers.add(id);
     const before = this.#groups.get(group);
     if (before !== undefined && before.index >= index) return;
     const now = new Map([...allMembers(members)].map((id) => [id, members.keys.get(id)]));

@@ -28,6 +28,12 @@ const keepAlive = {
   bulk: { pingMs: 10_000, silenceMsMax: limits.bulkSilenceMsMax },
 } as const;
 
+/**
+ * A removed member has usually gone for good, and each dial costs about a millisecond. So after about a minute we dial it only at every
+ * 30th retry. We never stop: if it comes back, it must learn of its removal.
+ */
+const removedRetries = { dialled: 100, thenEvery: 30 };
+
 /** How to handle a connection that the peer dialled. */
 export interface InboundHandlers {
   readonly handler: ConnectionHandler;
@@ -41,6 +47,8 @@ class Lane {
   open: { readonly connection: Connection; readonly version: WireVersion } | undefined;
   dialling: Connection | undefined;
   retry: NodeJS.Timeout | undefined;
+  /** Since the last connection, or the last message for the peer. */
+  retryCount = 0;
   readonly backOff = new BackOff();
 }
 
@@ -51,13 +59,15 @@ export class Link {
   /** Whether this side dials. */
   readonly dials: boolean;
   readonly #network: TcpNetwork;
+  readonly #connect: typeof dial;
   readonly #lanes: Readonly<Record<PeerRole, Lane>> = { control: new Lane(), bulk: new Lane() };
   #closed = false;
   #up = false;
   /** The last complaint, so that a peer that stays away is one line in the log, not one per attempt. */
   #complaint = "";
 
-  constructor(network: TcpNetwork, peer: AgentId, address: HostPort) {
+  constructor(network: TcpNetwork, peer: AgentId, address: HostPort, connect: typeof dial = dial) {
+    this.#connect = connect;
     this.#network = network;
     this.peer = peer;
     this.address = address;
@@ -101,6 +111,7 @@ export class Link {
   /** Counts a message that we can't send: there is no connection, or the peer's version does not know it. */
   drop(role: PeerRole): void {
     this.#lanes[role].queue.dropped += 1;
+    this.#lanes.control.retryCount = this.#lanes.bulk.retryCount = 0;
   }
 
   /** The latest lazy message of each group. */
@@ -151,8 +162,7 @@ export class Link {
     const lane = this.#lanes[role];
     const { self, cluster, wireVersionMax, key, credentials } = this.#network.options;
     const { peer } = this;
-    lane.retry = undefined;
-    lane.dialling = dial({
+    lane.dialling = this.#connect({
       to: this.address,
       credentials,
       hello: {
@@ -170,6 +180,7 @@ export class Link {
         if (refusal !== undefined) throw refusal;
         lane.dialling = undefined;
         lane.backOff.reset();
+        lane.retryCount = 0;
         return this.#opened(lane, role, connection, version);
       },
       failed: (error) => {
@@ -183,7 +194,15 @@ export class Link {
 
   #dialLater(lane: Lane, role: PeerRole): void {
     if (this.#closed || !this.dials || lane.retry !== undefined) return;
-    lane.retry = setTimeout(() => this.#dial(role), lane.backOff.next());
+    lane.retry = setTimeout(() => this.#retry(lane, role), lane.backOff.next());
+  }
+
+  #retry(lane: Lane, role: PeerRole): void {
+    lane.retry = undefined;
+    const count = ++lane.retryCount;
+    const maySkip = count > removedRetries.dialled && count % removedRetries.thenEvery !== 0;
+    if (maySkip && this.#network.options.keys?.wasRemoved(this.peer) === true) this.#dialLater(lane, role);
+    else this.#dial(role);
   }
 
   #opened(lane: Lane, role: PeerRole, connection: Connection, version: WireVersion): ConnectionHandler {
