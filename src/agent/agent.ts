@@ -309,7 +309,10 @@ export class AgentRuntime {
   }
 
   sharesGroupWith(peer: AgentId): boolean {
-    return this.groups.some((name) => this.hub(name)?.status()?.members.includes(peer) === true);
+    return this.groups.some((name) => {
+      const { members = [], outgoing = [], learners = [] } = this.hub(name)?.status() ?? {};
+      return [members, outgoing, learners].some((ids) => ids.includes(peer));
+    });
   }
 
   /** The status report for clients. */

@@ -48,6 +48,18 @@ test("R102: an agent that cuts a peer off drops its queued messages at once", as
   expect(dropped.mock.calls).toEqual([[b]]);
 });
 
+test("an agent shares a group with its learners, so gossip keeps their links", async () => {
+  const dataDir = join(temporaryFolder(), a);
+  createDataFolder(dataDir, { agent: a, cluster: testCluster });
+  const groups = [{ name: "main", mechanism: "raft" as const, members: [a], machines: {} }];
+  const agent = await AgentRuntime.start({ id: a, dataDir, listen: "127.0.0.1:0", groups });
+  onTestFinished(async () => agent.close());
+  const hub = agent.hub("main")!;
+  const status = { ...hub.status()!, learners: [b] };
+  using _status = vi.spyOn(hub, "status").mockReturnValue(status);
+  expect([b, c].map((peer) => agent.sharesGroupWith(peer))).toEqual([true, false]);
+});
+
 describe("a hub", () => {
   const key = new Uint8Array(publicKeyBytes).fill(7);
   const asked: string[] = [];
