@@ -160,21 +160,19 @@ class Acquisition {
 
   async #wait(lines: Map<string, LeaseLine>): Promise<Lease> {
     const claim = this.#claim;
-    let busy: InLine | undefined;
     let line: LeaseLine | undefined;
     try {
       for (;;) {
         const reply = this.#replyIn(await this.#ask(this.#waitMs));
         if (reply?.kind === "held") return reply.lease;
         if (reply?.kind !== "waiting") continue;
-        busy = reply;
         line = lines.get(claim.name) ?? new LeaseLine(claim.name);
         lines.set(claim.name, line);
         const lease = await this.#waitIn(line, reply);
         if (lease !== undefined) return lease;
       }
     } catch (error) {
-      throw busy !== undefined && claim.leftMs === 0 ? stillBusy(claim.name, busy) : error;
+      throw line?.busy !== undefined && claim.leftMs === 0 ? stillBusy(claim.name, line.busy) : error;
     } finally {
       line?.leave(claim);
       if (line?.isEmpty === true) lines.delete(claim.name);
@@ -231,7 +229,7 @@ class Acquisition {
     const claim = this.#claim;
     const waitMs = this.#waitMs;
     const inLine = { claim, waitMs, index: waiting.index, askedAtMs: waiting.askedAtMs };
-    const news = await line.wait(inLine, waiting.remainingMs);
+    const news = await line.wait(inLine, waiting);
     if (news === undefined) return undefined;
     const { index, askedAtMs } = inLine;
     const { token, place } = news;
@@ -244,7 +242,7 @@ function endOf({ holders }: LeaseState): number {
   return Math.min(...holders.map(({ untilMs }) => untilMs));
 }
 
-function stillBusy(name: string, { holder, remainingMs }: InLine): QuorateError {
+function stillBusy(name: string, { holder, remainingMs }: Omit<BusyLease, "kind">): QuorateError {
   const message = `The lease ${shown(name)} is still held by ${holder}.`;
   const hint = `Its time is over in ${Math.ceil(remainingMs / 1000)} s unless it is renewed: wait longer with timeoutMs, or try again.`;
   return new QuorateError("TIMEOUT", message, { outcome: "notDone", hint });

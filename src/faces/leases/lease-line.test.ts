@@ -92,6 +92,17 @@ describe("many callers of one client that wait for a lease", () => {
     expect(await during(100, ann.leases.get("deploy"))).toMatchObject({ waiting: 5 });
   });
 
+  it("name the current holder when they time out", async () => {
+    const { small, during, ann, bob } = world();
+    const first = await during(100, ann.leases.acquire("deploy"));
+    const all = Promise.allSettled(
+      [1, 2, 3, 4, 5].map(async () => bob.leases.acquire("deploy", { timeoutMs: 5000 })),
+    );
+    await small.pass(100);
+    await during(5100, first.release());
+    expect((await all).at(-1)).toMatchObject({ reason: { message: /held by bob/ } });
+  });
+
   it("all time out if the group stops answering", async () => {
     const { small, during, ann, bob } = world();
     await during(100, ann.leases.acquire("deploy"));

@@ -3,7 +3,7 @@
  * of their places. Only one of them polls to detect an expired holder. So a long line costs the group little.
  */
 import type { FaceClock, FaceTimer } from "../../platform/face-clock.ts";
-import { type LeaseNews, leaseTopic } from "../../state/index.ts";
+import { type Busy, type LeaseNews, leaseTopic } from "../../state/leases.ts";
 import type { Attempt } from "../session/attempts.ts";
 import type { Claim } from "../claim.ts";
 import { clockTickMs } from "../keep-alive.ts";
@@ -11,6 +11,8 @@ import { endsTheWait, type TableClient, type TableNews } from "../table-client.t
 import { type LinePlace, LineRenewals } from "./line-renewals.ts";
 
 export class LeaseLine {
+  /** The holder, by the latest answer to any caller. A caller's own answer may be much older. */
+  busy: Busy | undefined;
   readonly #name: string;
   /** The callers between their first `wait` and their `leave`, with their handles. Keyed by topic, like the two maps below. */
   readonly #callers = new Map<string, TableClient>();
@@ -32,10 +34,11 @@ export class LeaseLine {
   }
 
   /**
-   * Keeps the place. Resolves to its grant, or to undefined when the caller must ask again. `remainingMs`: time until the
-   * holder's lease expires. Rejects with `TIMEOUT` at the claim's deadline.
+   * Keeps the place. Resolves to its grant, or to undefined when the caller must ask again. Rejects
+   * with `TIMEOUT` at the claim's deadline.
    */
-  async wait(place: LinePlace, remainingMs: number): Promise<LeaseNews | undefined> {
+  async wait(place: LinePlace, busy: Busy): Promise<LeaseNews | undefined> {
+    this.busy = busy;
     const { claim } = place;
     const { clock, questions } = claim.table.client;
     const topic = leaseTopic(this.#name, claim.id);
@@ -47,7 +50,7 @@ export class LeaseLine {
     this.#callers.set(topic, claim.table);
     if (grant() !== undefined || timeoutMs <= 0) return grant();
     this.#stopWatching ??= this.#watch(claim.table, place.index);
-    this.#askBy(clock, Math.min(clockTickMs, remainingMs + 1));
+    this.#askBy(clock, Math.min(clockTickMs, busy.remainingMs + 1));
     const sleep = (attempt: Attempt<void>): (() => void) => {
       const stopRenewing = this.#renewals.keep(place, () => attempt.succeed());
       this.#asleep.set(topic, attempt);
