@@ -375,10 +375,13 @@ export function clearClusterFolder(folder: string): string | undefined {
   try {
     renameSync(folder, away);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EBUSY") throw error;
+    const { code } = error as NodeJS.ErrnoException;
+    if (code !== "EBUSY" && code !== "EACCES") throw error;
+    const what =
+      code === "EBUSY" ? "a mount point or the current folder" : "in a folder that you may not change";
     throw refusal(
       "DATA_EXISTS",
-      `${folder} is a mount point or the current folder, so it can't be replaced.`,
+      `${folder} is ${what}, so it can't be replaced.`,
       `Name a new folder in it: --data ${join(folder, ".quorate")}`,
     );
   }
