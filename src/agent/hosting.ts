@@ -22,6 +22,7 @@ import { codecOf, hostCore } from "./hosted-cores.ts";
 import { GroupHub } from "./group-hub.ts";
 import type { HubServices } from "./hub-services.ts";
 import type { HostingNetwork, HostingOptions } from "./hosting-options.ts";
+import { MemoryDisk } from "../journal/memory-disk.ts";
 import { DiskWatch } from "./disk-watch.ts";
 import { handOver } from "./hand-over.ts";
 import { describeError, silentLogger, type Logger } from "../platform/logger.ts";
@@ -268,8 +269,8 @@ export class Hosting {
         namesKinds: hasStandbys,
         anew: removedAt !== undefined,
         snapshotLogBytes: group.snapshotLogBytes,
-        // In a database, snapshots cost more, and a standby has applied the log already.
-        snapshotsEarly: hasStandbys !== true,
+        // A group in memory never restarts. In a database, snapshots cost more, and a standby has applied the log already.
+        snapshotsEarly: !(this.#options.snapshots instanceof MemoryDisk) && hasStandbys !== true,
         // Members take snapshots at different times. A sole founder needs no such delay, and a shorter log is quicker to replay.
         snapshotPatience: () => (group.members.voters.length === 1 ? 1 : 1 + Math.random() / 2),
       },
