@@ -28,6 +28,7 @@ function drawArgument(prng: Prng, earlier: readonly Named[], names: number): Jso
   return {
     name,
     claim,
+    claims: [claim, "b"],
     worker: claim,
     places: 2,
     id,
@@ -82,7 +83,9 @@ describe.each([
   });
 
   it("S51: have the bytes that earlier programs gave them, also if the memtable overflows", () => {
-    expect(compare(parts, 2, 1, 3000, 4000)).toBe(digest);
+    // They lacked this command, and one more to draw from would give another run.
+    const { stay: _, ...commands } = parts.commands;
+    expect(compare({ ...parts, commands }, 2, 1, 3000, 4000)).toBe(digest);
   });
 });
 
