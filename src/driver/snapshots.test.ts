@@ -92,6 +92,20 @@ describe("a snapshot", () => {
     },
   );
 
+  it("D30: is not taken early while a peer may still need the last one", () => {
+    const world = worldOf({ snapshotsEarly: true });
+    const behind = { id: peer, matched: 9 };
+    Object.assign(world.core, { reported: { peers: [behind] } });
+    world.state.contents = new Uint8Array(100 * entryBytes);
+    world.apply(10);
+    world.apply(40);
+    world.advance(60_000_000);
+    expect(world.core.base?.index).toBe(10);
+    behind.matched = 10;
+    world.advance(120_000_000);
+    expect(world.core.base?.index).toBe(40);
+  });
+
   it("D30: waits until the log of an earlier life is applied", () => {
     const world = new World({ snapshotLogBytes: 10 * entryBytes });
     const { hosting } = world;

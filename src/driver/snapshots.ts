@@ -202,8 +202,20 @@ export class GroupSnapshots {
     if (applying.isReplaying) return false;
     const { snapshotLogBytes = limits.snapshotLogBytes } = options;
     const bytes = applying.appliedBytes - this.#appliedBytes;
-    const share = host.now.monotonic < this.#earlyFrom ? 1 : earlyShare;
-    return bytes >= Math.max(snapshotLogBytes, (core.base?.byteLength ?? 0) * share) * this.#delayFactor;
+    const baseBytes = core.base?.byteLength ?? 0;
+    if (bytes >= Math.max(snapshotLogBytes, baseBytes) * this.#delayFactor) return true;
+    return (
+      bytes >= Math.max(snapshotLogBytes, baseBytes * earlyShare) * this.#delayFactor && this.#mayTakeEarly()
+    );
+  }
+
+  /** Not while a peer is behind the base: it may have received a part of it, and would have to start again. */
+  #mayTakeEarly(): boolean {
+    const { core, host } = this.#group;
+    if (host.now.monotonic < this.#earlyFrom) return false;
+    if (core.status().peers.every(({ matched }) => matched >= this.#base)) return true;
+    this.#earlyFrom = host.now.monotonic + checkAgainMicros;
+    return false;
   }
 
   /**
