@@ -269,7 +269,7 @@ export class Hosting {
         namesKinds: hasStandbys,
         anew: removedAt !== undefined,
         snapshotLogBytes: group.snapshotLogBytes,
-        // A group in memory never restarts. In a database, snapshots cost more, and a standby has applied the log already.
+        // A group in memory ends with its process. In a database, snapshots cost more, and a standby has applied the log already.
         snapshotsEarly: !(this.#options.snapshots instanceof MemoryDisk) && hasStandbys !== true,
         // Members take snapshots at different times. A sole founder needs no such delay, and a shorter log is quicker to replay.
         snapshotPatience: () => (group.members.voters.length === 1 ? 1 : 1 + Math.random() / 2),
