@@ -4,6 +4,7 @@
  */
 import type { Socket } from "node:net";
 import type { Visitor } from "../net/tls/entrance.ts";
+import { takesPart } from "../net/gateway.ts";
 import { notDone } from "../core/errors.ts";
 import { agentId, type AgentId, type GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
@@ -310,8 +311,8 @@ export class AgentRuntime {
 
   sharesGroupWith(peer: AgentId): boolean {
     return this.groups.some((name) => {
-      const { members = [], outgoing = [], learners = [] } = this.hub(name)?.status() ?? {};
-      return [members, outgoing, learners].some((ids) => ids.includes(peer));
+      const status = this.hub(name)?.status();
+      return status !== undefined && takesPart({ ...status, self: peer });
     });
   }
 

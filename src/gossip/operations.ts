@@ -82,9 +82,10 @@ export function saidAfter(values: Values, key: string, change: ValueChange, now:
       const text = canonicalJson(change.value);
       const isThat = (value: Json): boolean => canonicalJson(value) === text;
       const value = change.kind === "insert" ? change.value : undefined;
+      const set = values.read(dotsKind, key);
       // Sets can't be deleted, so a removal must not create one.
-      if (value === undefined && Object.keys(values.read(dotsKind, key).seen).length === 0) return undefined;
-      return replaced(values.read(dotsKind, key), by, isThat, value) as unknown as Json;
+      if (value === undefined && Object.keys(set.seen).length === 0) return undefined;
+      return replaced(set, by, isThat, value) as unknown as Json;
     }
     case "replace":
       return replaced(values.read(dotsKind, key), by, () => true, change.value) as unknown as Json;

@@ -1,4 +1,4 @@
-import { listenToAbort, stopListeningToAbort } from "./signals.ts";
+import { controllerUnder } from "./signals.ts";
 import { Timer } from "./timer.ts";
 
 /**
@@ -7,15 +7,8 @@ import { Timer } from "./timer.ts";
  */
 export function endsWithin(signal: AbortSignal, timeoutMs: number): AbortSignal {
   if (signal.aborted) return signal;
-  const either = new AbortController();
-  const listener = {
-    aborted: (): void => {
-      timer.clear();
-      stopListeningToAbort(signal, listener);
-      either.abort(signal.reason);
-    },
-  };
-  const timer = new Timer(timeoutMs, listener.aborted);
-  listenToAbort(signal, listener);
+  const either = controllerUnder(signal);
+  const timer = new Timer(timeoutMs, () => either.abort());
+  either.signal.addEventListener("abort", () => timer.clear());
   return either.signal;
 }
