@@ -31,6 +31,7 @@ export async function benchCrowds(
       [10, 1000, 10_000],
       async (host, size) => line(host, size, writes),
     ],
+    "Callers that wait at one gate": [[1000, 10_000], async (host, size) => gate(host, size, writes)],
     "Calls of group(), each with one write and without close()": [[1000, 10_000], handles],
     "Values of 900 KB": [[100, 1000], largeValues],
     "Watches of keys that nobody writes": [[1000, 10_000], async (host, size) => watches(host, size, writes)],
@@ -94,6 +95,22 @@ async function line(host: Host, size: number, writes: () => Promise<number>): Pr
     "others' writes/s": meanwhile,
     "of those without a line": meanwhile / without,
   };
+}
+
+/** One caller runs the action, and the others wait for its receipt. */
+async function gate(host: Host, size: number, writes: () => Promise<number>): Promise<Figures> {
+  const { gates, map } = host.group().state;
+  const without = await writes();
+  let finish!: () => void;
+  const action = new Promise<void>((resolve) => (finish = resolve));
+  const callers = Array.from({ length: size }, async () => gates.once("crowd", {}, async () => action));
+  // A handle's commands keep their order, so all callers wait after this write.
+  await map.put("next", 1);
+  const meanwhile = await writes();
+  finish();
+  const seconds = await secondsOf(async () => Promise.all(callers));
+  await gates.forget("crowd");
+  return { "others' writes, of those without": meanwhile / without, "ms until all end": seconds * 1000 };
 }
 
 async function handles(host: Host, size: number): Promise<Figures> {

@@ -2,6 +2,7 @@ import type { LeaseLine } from "./leases/lease-line.ts";
 import { SendBudget } from "./session/send-budget.ts";
 import type { SessionClient } from "./session/session-client.ts";
 import { SessionPool } from "./session/session-pool.ts";
+import type { SharedWait } from "./shared-wait.ts";
 
 /** What a host's handles of one group share, so that a handle for each request costs the group no more than a single one. */
 export class Siblings {
@@ -9,6 +10,8 @@ export class Siblings {
   readonly requestPrefix: string;
   readonly sessions: SessionPool<SessionClient> = new SessionPool();
   readonly budget: SendBudget = new SendBudget();
+  /** By state machine and topic. */
+  readonly waits: Map<string, SharedWait> = new Map();
   readonly #lines = new Map<string, Map<string, LeaseLine>>();
   #requestCount = 0;
 

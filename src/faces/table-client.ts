@@ -27,6 +27,7 @@ import {
 } from "./options.ts";
 import type { Command } from "./session/pending-command.ts";
 import type { Attempt } from "./session/attempts.ts";
+import { SharedWait } from "./shared-wait.ts";
 
 /** A command's answer, and the log index at which it was applied. */
 export interface IndexedAnswer<T> {
@@ -166,12 +167,40 @@ export class TableClient<Row extends object = object> {
    * Waits for news of `topic` after log index `after`, until the history is gone or the time is over. Rejects only with
    * `ABORTED`, `CLOSED` and `DENIED`.
    */
-  async waitForNews(topic: string, after: number, wait: CheckedWait): Promise<void> {
-    try {
-      await this.client.questions.attempt(
-        this.#looking(topic, after, (_, attempt) => attempt.succeed()),
-        wait,
+  waitForNews(topic: string, after: number, wait: CheckedWait): Promise<void> {
+    return this.#wait(
+      this.#looking(topic, after, (_, attempt) => attempt.succeed()),
+      wait,
+    );
+  }
+
+  /** Like `waitForNews`, for callers that would all get the same answer. Only one of them returns within `pollMs`, to poll. */
+  waitWithOthers(topic: string, after: number, pollMs: number, wait: CheckedWait): Promise<void> {
+    const { waits } = this.client.siblings;
+    const key = JSON.stringify([this.#machine, topic]);
+    const running = waits.get(key);
+    // Our answer is older than the watch, which may have missed news. So we ask again.
+    if (running !== undefined && running.after > after) return Promise.resolve();
+    const open = (): SharedWait => {
+      const shared = new SharedWait(this.client.clock, after, () => {
+        waits.delete(key);
+        stop();
+      });
+      const stop = this.follow(
+        topic,
+        after,
+        () => shared.wakeAll(),
+        (error) => shared.wakeAll(error),
       );
+      waits.set(key, shared);
+      return shared;
+    };
+    return this.#wait((attempt) => (running ?? open()).add(attempt, pollMs), wait);
+  }
+
+  async #wait(start: (attempt: Attempt<void>) => Cancel, wait: CheckedWait): Promise<void> {
+    try {
+      await this.client.questions.attempt(start, wait);
     } catch (error) {
       if (!(error instanceof QuorateError) || endsTheWait(error)) throw error;
     }

@@ -71,14 +71,13 @@ export async function enter(
       if (!isWaiting(answer) || (answer.kind !== "running" && whenAsked === "return"))
         return { answer, askedAtMs };
       waitsFor = waitedFor(answer);
-      const untilMs =
-        answer.kind === "running"
-          ? Math.min(answer.remainingMs + 1, clockTickMs)
-          : answer.kind === "asking"
-            ? checkIntervalMs
-            : clockTickMs;
-      const timeoutMs = Math.min(untilMs, claim.leftMs);
-      await table.waitForNews(gateTopic(name), index, { timeoutMs, signal });
+      if (answer.kind === "running") {
+        const pollMs = Math.min(answer.remainingMs + 1, clockTickMs);
+        await table.waitWithOthers(gateTopic(name), index, pollMs, { timeoutMs: claim.leftMs, signal });
+      } else {
+        const timeoutMs = Math.min(answer.kind === "asking" ? checkIntervalMs : clockTickMs, claim.leftMs);
+        await table.waitForNews(gateTopic(name), index, { timeoutMs, signal });
+      }
     }
   };
   try {

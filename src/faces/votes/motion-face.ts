@@ -215,8 +215,8 @@ async function awaitOutcome(
     if (answer.outcome !== undefined) return answer.outcome;
     // Our clock may be ahead of the group's: past the deadline, the pauses grow again.
     const untilCloseMs = Math.abs(answer.closesAtMs - Date.now()) + closeMarginMs;
-    const timeoutMs = Math.min(clockTickMs, claim.leftMs, untilCloseMs);
-    await table.waitForNews(motionTopic(name, "closed"), index, { ...options, timeoutMs });
+    const wait = { signal: claim.signal, timeoutMs: claim.leftMs };
+    await table.waitWithOthers(motionTopic(name, "closed"), index, Math.min(clockTickMs, untilCloseMs), wait);
   }
 }
 

@@ -1,0 +1,63 @@
+/** Goal: many callers at one gate cost the group as little as one, and none waits too long. Method: real handles in simulated time. */
+import { expect, it, vi } from "vitest";
+import { gateParts, TableMachine } from "../state/index.ts";
+import { gateFace, type GateOptions } from "./gates/gate-face.ts";
+import { SmallWorld } from "./test-world.ts";
+
+/** Ann runs the action until `finish`, and `count` callers of Bob wait for it. */
+async function crowd(count: number) {
+  const small = new SmallWorld({ gates: new TableMachine(gateParts) });
+  const [ann, bob] = [small.join("ann"), small.join("bob")];
+  let finish!: () => void;
+  const action = new Promise<void>((resolve) => (finish = resolve));
+  void gateFace(ann.client, "gates")
+    .once("refund", {}, async () => action, { ttlMs: 9000 })
+    .catch(() => {});
+  await small.pass(100);
+  const watches = vi.spyOn(bob.connection, "changes");
+  const gates = gateFace(bob.client, "gates");
+  const ends: string[] = [];
+  const call = (options?: GateOptions): void =>
+    void gates
+      .once("refund", {}, () => {}, options)
+      .then(
+        ({ kind }) => ends.push(kind),
+        (error: Error) => ends.push(error.message),
+      );
+  for (let at = 0; at < count; at++) call();
+  await small.pass(100);
+  return { small, ann, bob, finish, watches, ends, call };
+}
+
+it("they share one watch and one poll, and all get the receipt at once", async () => {
+  const { small, finish, watches, ends } = await crowd(50);
+  const before = small.state.applied;
+  await small.pass(10_000);
+  expect(watches).toHaveBeenCalledTimes(1);
+  // Five polls and three renewals.
+  expect(small.state.applied - before).toBe(8);
+  finish();
+  await small.pass(100);
+  expect(ends).toEqual(Array(50).fill("alreadyRan"));
+});
+
+it("S23: all learn of the doubt as soon as the holder has expired", async () => {
+  const { small, ann, ends } = await crowd(50);
+  ann.connection.cut();
+  await small.pass(9000);
+  expect(ends).toEqual(Array(50).fill("inDoubt"));
+});
+
+it("each keeps its own deadline", async () => {
+  const { small, ends, call } = await crowd(5);
+  call({ timeoutMs: 500 });
+  await small.pass(600);
+  expect(ends).toEqual([expect.stringContaining("is being run by ann")]);
+});
+
+it("all give up once the group has been silent for a minute", async () => {
+  const { small, bob, ends } = await crowd(50);
+  bob.connection.cut();
+  await small.pass(67_000);
+  expect(ends).toHaveLength(50);
+});
