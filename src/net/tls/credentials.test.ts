@@ -5,7 +5,7 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { TestKeys } from "../../../test/support/keys.ts";
 import { hasOpenssl, OpensslAuthority } from "../../../test/support/openssl-authority.ts";
 import { complaint, Notes, temporaryFolder } from "../../../test/support/runtime.ts";
@@ -129,6 +129,30 @@ describe("a file of keys", () => {
     expect(credentials.context).toBe(context);
     expect(notes.lines).toEqual([expect.stringMatching(/old keys are still in use: .* has expired/)]);
   });
+
+  test.each(["certificate", "authority"])(
+    "whose %s is not valid yet replaces keys that work only once it is",
+    async (early) => {
+      onTestFinished(() => void vi.useRealTimers());
+      const [nowMs, laterMs] = [Date.now(), Date.now() + 5 * 24 * 60 * 60 * 1000];
+      const notes = new Notes();
+      const path = await (await TestKeys.make()).add("a", { days: 90 });
+      const credentials = new Credentials(path, notes);
+      const { context } = credentials;
+      vi.setSystemTime(early === "authority" ? laterMs : nowMs);
+      const keys = await TestKeys.make();
+      vi.setSystemTime(early === "certificate" ? laterMs : nowMs);
+      renameSync(await keys.add("a", { days: 90 }), path);
+      vi.setSystemTime(nowMs);
+      credentials.refresh();
+      credentials.refresh();
+      expect(credentials.context).toBe(context);
+      expect(notes.lines).toEqual([expect.stringMatching(/old keys are still in use: .* not valid before/)]);
+      vi.setSystemTime(laterMs);
+      credentials.refresh();
+      expect(credentials.context).not.toBe(context);
+    },
+  );
 
   test("counts as changed after chmod, which may have made it readable", async () => {
     const path = join((await TestKeys.make("a")).folder, "a.pem");

@@ -29,6 +29,7 @@ export const warningDays = 30;
 interface LoadedKeys {
   readonly text: string;
   readonly party: Party;
+  readonly startsAtMs: number;
   readonly endsAtMs: number;
   readonly widest: string | undefined;
   readonly options: SecureContextOptions;
@@ -48,6 +49,8 @@ export class Credentials {
   #held: LoadedKeys;
   /** Tells one state of the file from another. */
   #stamp: string;
+  /** When the keys that wait in the file become valid. */
+  #rereadAtMs = Infinity;
   #warnedAtMs = 0;
   readonly #renewed: (() => void)[] = [];
 
@@ -108,8 +111,9 @@ export class Credentials {
   refresh(): void {
     this.#warn();
     const stamp = stampOf(this.path);
-    if (stamp === this.#stamp) return;
+    if (stamp === this.#stamp && Date.now() < this.#rereadAtMs) return;
     this.#stamp = stamp;
+    this.#rereadAtMs = Infinity;
     try {
       const held = this.#read(this.path);
       // Some programs rewrite the file with the same content.
@@ -123,6 +127,11 @@ export class Credentials {
           `The certificate in ${this.path} has expired.`,
           "Make another one with `quorate keys`.",
         );
+      }
+      if (held.startsAtMs > Date.now()) {
+        this.#rereadAtMs = held.startsAtMs;
+        const start = new Date(held.startsAtMs).toISOString();
+        throw badOption(`The certificate in ${this.path} is not valid before ${start}.`, "Wait until then.");
       }
       this.#held = held;
     } catch (error) {
@@ -256,6 +265,10 @@ function read(path: string): LoadedKeys {
   return {
     text,
     party: partyOf(own),
+    startsAtMs: Math.max(
+      Date.parse(own.validFrom),
+      firstStartOf(believed.filter((one) => own.checkIssued(one))),
+    ),
     endsAtMs: endOf(own, believed),
     widest: above && partyOf(above).name,
     options,
@@ -269,6 +282,11 @@ function endOf(own: X509Certificate, authorities: readonly X509Certificate[]): n
   return Math.min(Date.parse(own.validTo), ends.length > 0 ? Math.max(...ends) : Infinity);
 }
 
+/** When the first of these authorities becomes valid; 0 if there is none. */
+function firstStartOf(authorities: readonly X509Certificate[]): number {
+  return authorities.length > 0 ? Math.min(...authorities.map(({ validFrom }) => Date.parse(validFrom))) : 0;
+}
+
 function readTrust(path: string): LoadedKeys {
   const text = textOf(path);
   const authorities = text.includes("PRIVATE KEY") ? [] : certificatesIn(path, text);
@@ -279,7 +297,15 @@ function readTrust(path: string): LoadedKeys {
     minVersion: "TLSv1.3",
   } as const;
   const endsAtMs = Math.max(...authorities.map(({ validTo }) => Date.parse(validTo)));
-  return { text, party: nobody, endsAtMs, widest: undefined, options, context: contextOf(path, options) };
+  return {
+    text,
+    party: nobody,
+    startsAtMs: firstStartOf(authorities),
+    endsAtMs,
+    widest: undefined,
+    options,
+    context: contextOf(path, options),
+  };
 }
 
 function isRoot(certificate: X509Certificate): boolean {
