@@ -54,6 +54,8 @@ describe("an error in a scenario", () => {
     ["calls every: 0s", '1: "calls every: TIME" takes more than 0'],
     ["keys: 0", '1: "keys: NUMBER" takes more than 0'],
     ["agents: 9", '1: "agents: NUMBER" takes 1 to 7 here'],
+    ["quorums: 9,9", '1: "quorums: NUMBERS" takes 1 to 7'],
+    ["quorums: 2,0", '1: "quorums: NUMBERS" takes 1 to 7'],
     ["newcomers: 3", '1: "newcomers: NUMBER" takes 0 to 2 here'],
   ])("is explained: %s", (line, error) => {
     expect(errorFor(line)).toBe(`ScenarioError: example.txt:2:${error}`);

@@ -44,6 +44,13 @@ export const newcomersOption: Option = option("newcomers: NUMBER", (_usual, { nu
   joiners: number,
 }));
 
+export const quorumsOption: Option = option(
+  "quorums: NUMBERS",
+  (_usual, { numbers: [replicationQuorum = 1, electionQuorum = 1] }) => ({
+    quorums: { replicationQuorum, electionQuorum },
+  }),
+);
+
 /** We apply them in this order, so later ones can use earlier ones. */
 export const options: readonly Option[] = [
   agentsOption,
@@ -53,9 +60,7 @@ export const options: readonly Option[] = [
   // These two have worlds of their own: see `Scenario.mechanism`.
   forAll(option("mechanism: pbft", () => ({}))),
   forAll(option("mechanism: gossip", () => ({}))),
-  option("quorums: NUMBERS", (_usual, { numbers: [replicationQuorum = 1, electionQuorum = 1] }) => ({
-    quorums: { replicationQuorum, electionQuorum },
-  })),
+  quorumsOption,
   option("priorities: NUMBERS", (_usual, { numbers }) => ({ priorities: numbers })),
   option("first versions: NUMBER", (_usual, given) => ({ earlierAgents: given.number })),
   forAll(partOption("clients: NUMBER", "clients", ({ number }) => ({ count: number }))),
