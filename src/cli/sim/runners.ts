@@ -184,6 +184,8 @@ function scenarioOf(world: WorldOptions): Scenario | undefined {
   const own = scenario.mechanism;
   if (own !== undefined && mechanism !== undefined && own !== mechanism)
     throw usageFailure(`This scenario is for ${own}.`, "Leave out --mechanism.");
+  if ((own === "pbft" || own === "gossip") && world.steps !== undefined)
+    throw usageFailure(`This scenario is for ${own}.`, "Leave out --steps.");
   return scenario;
 }
 

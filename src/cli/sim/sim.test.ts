@@ -181,6 +181,12 @@ describe("quorate sim", () => {
     expect(code).toBe(exitCodes.ok);
   });
 
+  it.each(["pbft", "gossip"])("refuses --steps for a %s scenario", async (mechanism) => {
+    const file = fileWith(`title: Mine\nmechanism: ${mechanism}`);
+    const { code, err } = await sim(["--scenario", file, "--seed", "1", "--steps", "5"]);
+    expect([code, err]).toEqual([exitCodes.usage, expect.stringContaining("Leave out --steps.")]);
+  });
+
   it("refuses to shrink a pbft scenario", async () => {
     const file = fileWith("title: Mine\nmechanism: pbft");
     expect((await sim(["--scenario", file, "--seed", "1", "--shrink"])).err).toContain("Leave out --shrink.");
