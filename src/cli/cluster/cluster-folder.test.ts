@@ -56,6 +56,15 @@ test("links to another disk are followed, and never replaced by an empty cluster
   await expect(createClusterFolder(link, agents)).rejects.toThrow("leads to no agent's data");
 });
 
+test("a dangling link is explained, and its target is not created", async () => {
+  const root = newFolder();
+  const [link, target] = [join(root, "link"), join(root, "unmounted")];
+  symlinkSync(target, link);
+  const created = createClusterFolder(link, [{ id: agentId("a"), address: "127.0.0.1:7400" }]);
+  await expect(created).rejects.toThrow(`${link} is a link to ${target}, which does not exist.`);
+  expect(existsSync(target)).toBe(false);
+});
+
 test("renewed keys keep their host names", async () => {
   const [folder, request] = [newFolder(), { names: ["a"], isAgent: true, replace: true }];
   const hosts = () => new X509Certificate(readFileSync(join(folder, "a.pem"))).subjectAltName;

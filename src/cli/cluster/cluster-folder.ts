@@ -9,6 +9,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   realpathSync,
   renameSync,
   rmSync,
@@ -418,6 +419,13 @@ async function createAtomically(folder: string, fill: (temporary: string) => Pro
   const place = resolve(folder);
   const temporary = `${place}.new-${randomBytes(4).toString("hex")}`;
   makeFolderDurably(dirname(place));
+  // Don't create the target: it may be on a disk that is not mounted.
+  if (lstatSync(place, { throwIfNoEntry: false })?.isSymbolicLink() === true && !isPresent(place))
+    throw refusal(
+      "DENIED",
+      `${folder} is a link to ${readlinkSync(place)}, which does not exist.`,
+      "Mount its disk, create that folder, or remove the link.",
+    );
   try {
     await fill(temporary);
     renameSync(temporary, place);
