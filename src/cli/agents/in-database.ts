@@ -24,6 +24,8 @@ export async function findInDatabase(
   delete options.data;
   if (options.agent.length > 0) return;
   options.database = url;
+  // Scheduled backups find the replica themselves, and wait while the database is down.
+  if (command.name() === "backup" && "every" in options) return;
   Object.assign(options, await atActiveReplica(options, interrupts));
 }
 

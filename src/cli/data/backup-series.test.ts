@@ -1,11 +1,14 @@
-/** Goal: scheduled backups go on after the clock was set back. Method: a source that writes empty files, and a file from the future. */
+/** Goal: scheduled backups go on after the clock was set back, and in an outage. Method: fake sources, and a file from the future. */
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import type { BackupReport } from "../../files/backup/backup-file.ts";
 import { backUpInto, type Source } from "./backup-series.ts";
 import { CommandContext } from "../context.ts";
+import { notDone } from "../../core/errors.ts";
+import { Finder } from "../../database/finder.ts";
+import { run } from "../program.ts";
 
 test("a backup dated in the future neither holds up the next ones nor pushes them out", async () => {
   const folder = temporaryFolder();
@@ -26,4 +29,20 @@ test("a backup dated in the future neither holds up the next ones nor pushes the
   await backUpInto(folder, { everyMs: 1, keep: 2 }, context, find, () => void taken++);
   expect(taken).toBe(3);
   expect(readdirSync(folder).toSorted()).toEqual([expect.any(String), expect.any(String), future]);
+});
+
+test("scheduled backups wait for a database that is down at their start", async () => {
+  const open = vi
+    .spyOn(Finder, "open")
+    .mockRejectedValue(notDone("CANNOT_CONNECT", "It is down.", "Start it."));
+  onTestFinished(() => open.mockRestore());
+  const interrupts = new AbortController();
+  let printed = "";
+  const write = (text: string): void => {
+    printed += text;
+    interrupts.abort();
+  };
+  const args = ["backup", temporaryFolder(), "--every", "1d", "--data", "postgres://127.0.0.1:24599/app"];
+  await run(args, { out: { write }, err: { write }, environment: {} }, interrupts.signal);
+  expect(printed).toContain("Start it. It is tried again.");
 });
