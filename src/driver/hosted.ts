@@ -237,7 +237,10 @@ export interface HostedGroup {
   campaign(): void;
   /** Gives the leader, which must be this agent, an order. Calls `done` exactly once, asynchronously. */
   order(order: Order, done: (result: OrderResult) => void): void;
-  /** Takes a snapshot of the applied entries, unless there is one that is as new. Calls `done` exactly once, asynchronously. */
+  /**
+   * Takes a snapshot of the applied entries, unless there is one that is as new. Calls `done` exactly once, asynchronously.
+   * PBFT members take snapshots only at agreed checkpoints, so `done` waits for the next one: in an idle group, until it closes.
+   */
   takeSnapshot(done: (taken: SnapshotTaken) => void): void;
   /** A snapshot that was taken or received here, while it is still needed here. The caller must close it. */
   readSnapshot(index: LogIndex): SnapshotFound;

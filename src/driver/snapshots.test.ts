@@ -535,6 +535,19 @@ describe("a snapshot that the core wants at a checkpoint", () => {
     world.settle();
   }
 
+  it("is the one that a request waits for", () => {
+    const world = worldOf();
+    Object.assign(world.core, { snapshotDue: false });
+    world.apply(2);
+    const taken: SnapshotTaken[] = [];
+    world.group.takeSnapshot((result) => taken.push(result));
+    world.settle();
+    expect(taken).toEqual([]);
+    world.core.onApplied = () => Object.assign(world.core, { snapshotDue: true });
+    world.apply(5);
+    expect(taken).toMatchObject([{ kind: "taken", snapshot: { index: 5 } }]);
+  });
+
   it("does not wait for the snapshot of another group", () => {
     const world = worldOf();
     expect((world.group as GroupRunner).host.takings.take()).toBe(true);
