@@ -1,10 +1,10 @@
 /** Goal: `up` and `keys` create files completely or not at all, even if the power fails. Method: as in `files/durable-file.test.ts`. */
 import { X509Certificate } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { expectWholeOrAsBefore } from "../../../test/support/power-failures.ts";
+import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { agentId } from "../../core/ids.ts";
 import { keysIn, makeKeys } from "../keys/key-folder.ts";
 import {
@@ -33,16 +33,13 @@ test("keys and their authority survive a power failure once they were created", 
   });
 });
 
-function newFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-folder-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return folder;
-}
-
 test("links to another disk are followed, and never replaced by an empty cluster", async () => {
   const agents = [{ id: agentId("agent_1"), address: "127.0.0.1:7400" }];
-  const root = newFolder();
+  const root = temporaryFolder();
   const [link, real, moved] = [join(root, "link"), join(root, "real"), join(root, "moved")];
+  // `up --fresh` moves the folder aside twice, often within a millisecond.
+  vi.useFakeTimers({ toFake: ["Date"] });
+  onTestFinished(() => void vi.useRealTimers());
   mkdirSync(real);
   symlinkSync(real, link);
   await createClusterFolder(link, agents);
@@ -57,7 +54,7 @@ test("links to another disk are followed, and never replaced by an empty cluster
 });
 
 test("a dangling link is explained, and its target is not created", async () => {
-  const root = newFolder();
+  const root = temporaryFolder();
   const [link, target] = [join(root, "link"), join(root, "unmounted")];
   symlinkSync(target, link);
   const created = createClusterFolder(link, [{ id: agentId("a"), address: "127.0.0.1:7400" }]);
@@ -66,7 +63,7 @@ test("a dangling link is explained, and its target is not created", async () => 
 });
 
 test("renewed keys keep their host names", async () => {
-  const [folder, request] = [newFolder(), { names: ["a"], isAgent: true, replace: true }];
+  const [folder, request] = [temporaryFolder(), { names: ["a"], isAgent: true, replace: true }];
   const hosts = () => new X509Certificate(readFileSync(join(folder, "a.pem"))).subjectAltName;
   await makeKeys(folder, { ...request, hostsOf: () => ["agents.example.com", "10.0.0.1", "fd00::a"] });
   const before = hosts();

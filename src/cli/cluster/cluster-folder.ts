@@ -372,7 +372,7 @@ export function clearClusterFolder(folder: string): string | undefined {
       "Mount its disk, or remove the link. Nothing was changed.",
     );
   // Renamed in one step, so that no agent can be started from a half-moved folder.
-  const away = `${resolve(folder)}.old-${new Date().toISOString().replaceAll(":", "-")}`;
+  const away = freeNameBeside(folder, Date.now());
   try {
     renameSync(folder, away);
   } catch (error) {
@@ -390,6 +390,11 @@ export function clearClusterFolder(folder: string): string | undefined {
     return join(dirname(folder), basename(away));
   rmSync(away, { recursive: true, force: true });
   return undefined;
+}
+
+function freeNameBeside(folder: string, atMs: number): string {
+  const path = `${resolve(folder)}.old-${new Date(atMs).toISOString().replaceAll(":", "-")}`;
+  return existsSync(path) ? freeNameBeside(folder, atMs + 1) : path;
 }
 
 /** Whether `clearClusterFolder` has moved data of this name aside, perhaps in a command that then failed. */
