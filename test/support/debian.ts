@@ -19,8 +19,12 @@ const proofs = {
   "r-cran-pscl": ["Rscript", "-e", "library(pscl)"],
 } as const;
 
+type Package = keyof typeof proofs;
+
+export const packages = Object.keys(proofs) as readonly Package[];
+
 /** Installs what is missing, if possible. Resolves to why a package is missing; undefined: all are there. */
-export async function missingPackage(names: readonly (keyof typeof proofs)[]): Promise<string | undefined> {
+export async function missingPackage(names: readonly Package[]): Promise<string | undefined> {
   const found = await Promise.all(
     names.map(async (name) => {
       const [command, ...args] = proofs[name];
