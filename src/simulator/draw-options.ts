@@ -18,6 +18,7 @@ import {
   type SimulationChoices,
   type SimulationOptions,
 } from "./options.ts";
+import { streamOf } from "./world/streams.ts";
 
 /** With this drift the fastest and the slowest clock differ by just as much as leases allow (`clockDriftPercentMax`). */
 const driftMillionthsMax = 47_000;
@@ -82,6 +83,7 @@ class Swarm {
       choices.agents ?? prng.pick(this.#isStorm ? [2, 3, 4, 5, 5, 6] : [1, 2, 3, 3, 3, 4, 5, 5, 5]);
     const network = this.#network();
     const clients = this.#clients();
+    const features = streamOf(seed, "features");
     return {
       seed,
       mechanism,
@@ -106,6 +108,7 @@ class Swarm {
         // A state that remembers request ids is large. Sending it in the smallest pieces would take minutes.
         pieceBytes: prng.pick(happens(clients.restarts) ? [1000, 100_000] : [64, 200, 1000, 100_000]),
         extraSteps: prng.pick([0, 0, 30, 1000]),
+        early: features.chance(0.3),
       },
       snapshotsByHand: this.#recurring(0.2, [0.3, 2]),
       clients,

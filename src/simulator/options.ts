@@ -120,6 +120,8 @@ export interface SnapshotOptions {
   readonly logBytes: number;
   /** An agent may wait for up to this multiple of `logBytes`. At least 1; with 1, all take theirs at the same entry. */
   readonly patienceMax: number;
+  /** See `HostOptions.snapshotsEarly`. */
+  readonly early?: boolean | undefined;
   readonly pieceBytes: number;
   /** Extra turns that a restore takes, since simulated states are small. */
   readonly extraSteps: number;
@@ -280,6 +282,7 @@ export const plainWorld: SimulationOptions = {
   snapshots: {
     logBytes: limits.snapshotLogBytes,
     patienceMax: 1,
+    early: false,
     pieceBytes: limits.snapshotPieceBytesMax,
     extraSteps: 0,
   },

@@ -505,6 +505,7 @@ export class SimulatedAgent {
       state: this.#applied,
       observer: this.#observer(),
       snapshotLogBytes: options.snapshots.logBytes,
+      snapshotsEarly: options.snapshots.early,
       snapshotPatience: () => 1 + this.#prng.unit() * (options.snapshots.patienceMax - 1),
     });
   }
