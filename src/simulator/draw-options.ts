@@ -112,7 +112,7 @@ class Swarm {
       },
       snapshotsByHand: this.#recurring(0.2, [0.3, 2]),
       clients,
-      holders: this.#holders(),
+      holders: this.#holders(features),
       idleTimes: this.#recurring(0.7, [1, 2, 4], [0.5, 1, 3]),
       log: this.#log(network),
     };
@@ -240,7 +240,7 @@ class Swarm {
     };
   }
 
-  #holders(): HolderOptions {
+  #holders(features: Prng): HolderOptions {
     const prng = this.#prng;
     if (!prng.chance(0.4)) return plainWorld.holders;
     const everything = ["lock", "turns", "seats", "gate", "gate", "task", "task", "vote", "areas"] as const;
@@ -253,6 +253,7 @@ class Swarm {
       stops: this.#recurring(0.7, [0.3, 1, 3], [0.2, 1]),
       suspendedShare: prng.pick([0, 0.3]),
       badMoments: prng.pick([0, 0.05, 0.2]),
+      stays: features.chance(0.5),
     };
   }
 

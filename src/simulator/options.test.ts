@@ -44,6 +44,7 @@ const kinds: Readonly<Record<string, (options: SimulationOptions) => boolean>> =
   transfers: ({ transfers }) => happens(transfers),
   "snapshots by hand": ({ snapshotsByHand }) => happens(snapshotsByHand),
   "early snapshots": ({ snapshots }) => snapshots.early === true,
+  "shared renewals": ({ holders }) => holders.stays === true,
   "bad moments": ({ badMoments }) => badMoments > 0,
   "reads by lease": ({ leases }) => leases.includes(true),
   "mixed versions": ({ earlierAgents }) => earlierAgents > 0,

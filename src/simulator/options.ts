@@ -134,6 +134,8 @@ export interface HolderOptions {
   readonly wanted: readonly Resource[];
   /** TTL of leases, gates, tasks and places in line. */
   readonly ttlMillis: number;
+  /** Waiters also renew each other's places in line, by `stay`. Fewer places and leases expire then. */
+  readonly stays?: boolean | undefined;
   /** Their processes end without releasing anything. */
   readonly ends: Recurring;
   /** Their processes stop for a while and then continue. */
@@ -271,6 +273,7 @@ export const plainWorld: SimulationOptions = {
     count: 0,
     wanted: [],
     ttlMillis: 1000,
+    stays: false,
     ends: never,
     stops: never,
     suspendedShare: 0,

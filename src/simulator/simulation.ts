@@ -58,6 +58,8 @@ export interface RunCounts extends NetworkCounts, Readonly<FaultSchedule["counts
   /** Leases granted, writes with an old token that resources rejected, actions behind gates, and tasks done. */
   readonly leases: number;
   readonly fencedOff: number;
+  /** Answered `stay` commands, which renew places in the line for a lease. */
+  readonly stays: number;
   readonly gated: number;
   readonly tasks: number;
   /** Motions whose outcome was heard. */
@@ -233,6 +235,7 @@ export class Simulation {
         reads: this.#sum((client) => client.readsAnswered),
         leases: this.#holders.ledger.grants,
         fencedOff: this.#holders.ledger.fencedOff + this.#holders.tasks.holdings.fencedOff,
+        stays: this.#holders.ledger.stays,
         gated: this.#holders.actions.done,
         tasks: this.#holders.tasks.done,
         votes: this.#holders.votes.closed,

@@ -48,11 +48,12 @@ describe("simulated holders", () => {
   });
 
   it("finish with a mix of leases, gates and tasks, and replay from the seed", () => {
-    const { failure, counts, hash } = run(3, {});
+    const { failure, counts, hash } = run(3, { stays: true });
     expect(failure?.detail).toBeUndefined();
     expect(counts.leases).toBeGreaterThan(0);
     expect(counts.gated).toBeGreaterThan(0);
     expect(counts.tasks).toBeGreaterThan(0);
-    expect(run(3, {}).hash).toBe(hash);
+    expect(counts.stays).toBeGreaterThan(0);
+    expect(run(3, { stays: true }).hash).toBe(hash);
   });
 });

@@ -38,6 +38,7 @@ export class Holders {
   readonly #holders: readonly HolderProcess[];
   /** Those that must still check, once the faults are over, that no task is left. */
   readonly #owingTasks: Set<HolderProcess>;
+  readonly #lastClaims = new Map<HolderProcess, string>();
   #uses = 0;
 
   constructor(stage: Stage) {
@@ -113,7 +114,17 @@ export class Holders {
     if (what === "areas" && firstRules(this.#stage) > 1) return useAreas(process, this.#areaLedger, name);
     if (what === "gate" || what === "vote" || what === "areas") return passGate(process, this.actions, name);
     if (what === "task") return useQueue(process, this.tasks, name, this.#stage.faultSchedule.isOver);
-    return useLease({ process, lease: what, claim: name, ledger: this.ledger, calls: this.calls });
+    this.#lastClaims.set(process, name);
+    const mayStay = this.#stage.options.holders.stays === true && firstRules(this.#stage) > 1;
+    const lastClaims = mayStay ? this.#lastClaims : undefined;
+    return useLease({
+      process,
+      lease: what,
+      claim: name,
+      lastClaims,
+      ledger: this.ledger,
+      calls: this.calls,
+    });
   }
 
   #injectFault(holder: HolderProcess): void {

@@ -22,6 +22,8 @@ interface Grant extends ObservedGrant {
 export class LeaseLedger {
   /** Writes to protected resources that were rejected because the writer had lost its lease. */
   fencedOff = 0;
+  /** Answered `stay` commands. */
+  stays = 0;
   readonly #events: EventQueue;
   readonly #grants: Grant[] = [];
   readonly #holdings = new Set<ObservedGrant>();

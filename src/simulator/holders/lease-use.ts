@@ -6,9 +6,11 @@ import {
   leaseTopic,
   type ReleaseAnswer,
   type RenewAnswer,
+  type StayAnswer,
 } from "../../state/leases.ts";
 import type { LeaseInput, LeaseOutput } from "../checking/lease.ts";
 import type { ClientCalls } from "../clients/client-calls.ts";
+import { Violation } from "../violation.ts";
 import type { ObservedGrant, LeaseLedger } from "./lease-ledger.ts";
 import { type HolderProcess, type Instant, type Coroutine, Tenure } from "./holder-process.ts";
 
@@ -27,6 +29,8 @@ export interface LeaseUse {
   readonly lease: LeaseName;
   /** Unique. */
   readonly claim: string;
+  /** The last claim of each process, in line or not. Undefined: this run has no `stay`. */
+  readonly lastClaims: ReadonlyMap<HolderProcess, string> | undefined;
   readonly ledger: LeaseLedger;
   readonly calls: ClientCalls<LeaseInput, LeaseOutput>;
 }
@@ -39,12 +43,16 @@ interface Grant {
   readonly inLineSince: number | undefined;
 }
 
+type StayResult = readonly [answer: { readonly kind: "waiting" | "gone" }, index: number];
+
 /** Delay between a check of the clock and the write that follows, and until the next check, as a share of the TTL. */
 const workShare = 0.1;
 /** Probability that the holder stops working at each check of its clock. */
 const doneShare = 0.2;
 /** Mean delay before it asks again, as a share of the TTL. */
 const waitShare = 1 / 6;
+/** Probability that a waiter asks again by `stay`. Below 1, because `stay` does not end an expired lease. */
+const stayShare = 0.7;
 
 export function* useLease(use: LeaseUse): Coroutine {
   const { process, lease, ledger } = use;
@@ -92,13 +100,18 @@ function* acquire(use: LeaseUse): Coroutine<Grant | undefined> {
   let inLine: Tenure | undefined;
   let since: number | undefined;
   for (;;) {
-    const askedAt = process.now();
+    let askedAt = process.now();
     const wanted = { ttlMs, places, waitMs: hasLine ? ttlMs : 0 };
-    const [answer, index] = yield* ask<AcquireAnswer>(use, "acquire", wanted);
+    const stayed = inLine === undefined ? undefined : yield* stay(use);
+    if (stayed?.[0].kind === "gone") askedAt = process.now();
+    const [answer, index] =
+      stayed?.[0].kind === "waiting" ? stayed : yield* ask<AcquireAnswer>(use, "acquire", wanted);
     const inLineSince = inLine?.isReliable === true ? since : undefined;
     if (answer.kind === "held") return { ...answer, askedAt, inLineSince };
     if (answer.kind === "busy") return undefined;
     if (answer.kind !== "waiting") throw new Error(`unexpected answer of a lease: ${answer.kind}`);
+    if (stayed?.[0].kind === "gone" && inLineSince !== undefined)
+      throw new Violation("lineIsKept", `${claim} is told too early that it has left the line for ${lease}`);
     since = inLineSince ?? process.now().micros;
     const place = new Tenure(process, askedAt);
     inLine = place;
@@ -115,6 +128,15 @@ function* acquire(use: LeaseUse): Coroutine<Grant | undefined> {
     );
     if (news !== undefined) return { ...news, askedAt, inLineSince: place.isReliable ? since : undefined };
   }
+}
+
+/** Sometimes renews the places of all processes in one command, as a host does for its callers. Undefined: not this time. */
+function* stay({ process, lease, claim, lastClaims, ledger }: LeaseUse): Coroutine<StayResult | undefined> {
+  if (lastClaims === undefined || !process.chance(stayShare)) return undefined;
+  const argument = { name: lease, claims: [...lastClaims.values()], waitMs: process.ttlMs };
+  const [{ gone }, index] = yield* process.ask<StayAnswer>("leases", "stay", argument);
+  ledger.stays += 1;
+  return [{ kind: gone.includes(claim) ? "gone" : "waiting" }, index];
 }
 
 /** Calls to a lease without a line are recorded in the form of the model. */

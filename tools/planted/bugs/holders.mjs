@@ -105,6 +105,14 @@ export const holderBugs = [
   const isCrowded`,
   },
   {
+    pitfall: 11,
+    bug: "a shared renewal keeps only its first waiter in line",
+    file: "src/state/leases.ts",
+    text: "claims.filter((claim) => !renewWaiter(table, name, claim, until));",
+    becomes:
+      "claims.filter((claim, at) => (at > 0 ? !turnOf(table, name, claim) : !renewWaiter(table, name, claim, until)));",
+  },
+  {
     pitfall: 17,
     bug: "a restored state has lost the clients that wait for a lease",
     file: "src/state/table.ts",
