@@ -12,6 +12,9 @@ import { type Finished, type Running, Workplace } from "./harness.ts";
 const names = ["a", "b", "c"] as const;
 type Name = (typeof names)[number];
 
+/** Each poll starts a process, so we pause between them. */
+const patience = { timeout: 20_000, interval: 500 };
+
 /** Words that must not appear for a healthy group. */
 const destructive = /recover|--fresh|anew|lost|gone/i;
 
@@ -74,9 +77,7 @@ class Company {
   /** Resolves to the leader that this machine's agent follows. */
   async leader(from: Name): Promise<Name> {
     let found: string | null = null;
-    await expect
-      .poll(async () => (found = (await this.status(from)).leader), { timeout: 20_000 })
-      .not.toBeNull();
+    await expect.poll(async () => (found = (await this.status(from)).leader), patience).not.toBeNull();
     return found as unknown as Name;
   }
 
@@ -97,7 +98,7 @@ test("an agent is cut off from the leader, then from all: the doctor blames the 
   await using place = new Workplace();
   const company = await new Company(place).start();
   const leader = await company.leader("a");
-  await expect.poll(async () => company.ills("a"), { timeout: 20_000 }).toEqual([]);
+  await expect.poll(async () => company.ills("a"), patience).toEqual([]);
   const [alone, between] = others(leader) as [Name, Name];
 
   company.machines.cut(alone, leader);
@@ -105,7 +106,7 @@ test("an agent is cut off from the leader, then from all: the doctor blames the 
     const { agents } = await company.status(alone);
     return agents.some(({ id, status }) => id === alone && status?.leader === undefined);
   };
-  await expect.poll(isAlone, { timeout: 20_000 }).toBe(true);
+  await expect.poll(isAlone, patience).toBe(true);
   // The third agent hears the leader, and no other one was elected.
   expect(await company.status(alone)).toMatchObject({ leader });
   const cut = await company.ills(alone);
@@ -117,7 +118,7 @@ test("an agent is cut off from the leader, then from all: the doctor blames the 
 
   company.machines.unplug(alone);
   await expect
-    .poll(async () => (await company.ills(alone))[0], { timeout: 20_000 })
+    .poll(async () => (await company.ills(alone))[0], patience)
     .toMatch(/^agents: problem: no other machine is reached from here: . ?,? ?./);
   const page = (await company.on(alone, "doctor")).stdout;
   expect(page).toContain("Check this machine's network first");
@@ -153,10 +154,10 @@ test("a moved agent is found at its new address, and a replaced one is not repor
   const moved = await company.on("a", "members", "add", "c=10.9.0.33:7400");
   expect(moved).toMatchObject({ code: 0 });
   for (const name of names) {
-    await expect.poll(async () => company.ills(name), { timeout: 20_000 }).toEqual([]);
+    await expect.poll(async () => company.ills(name), patience).toEqual([]);
   }
 
   await company.agents.get("b")?.end("SIGTERM");
   expect(await company.on("a", "members", "remove", "b")).toMatchObject({ code: 0 });
-  await expect.poll(async () => company.ills("a"), { timeout: 20_000 }).toEqual([]);
+  await expect.poll(async () => company.ills("a"), patience).toEqual([]);
 }, 120_000);

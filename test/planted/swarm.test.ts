@@ -15,43 +15,44 @@ const root = fileURLToPath(new URL("../../", import.meta.url));
 const seedsMax = 100;
 const timeoutMs = 120_000;
 
-/** Each with the checks that may see it first. */
-const seenSoon: readonly (readonly [bug: string, checks: readonly string[]])[] = [
-  ["votes are asked for before the own vote is on disk", ["promiseDurability"]],
-  ["the vote is forgotten at a restart", ["recovery"]],
-  ["a vote that is out counts as a yes", ["electionQuorum", "noCrash"]],
-  ["a vote goes to any log", ["upToDateVote"]],
-  ["one voter too few commits", ["commitDurability"]],
-  ["entries of any term are decided by counting", ["ownTerm"]],
-  ["a confirmed read is answered before the state is there", ["linearizable"]],
-  ["any answer is a pledge", ["leaseIsExclusive"]],
-  ["a voter that hears a leader votes for another one", ["leaderIsBacked"]],
-  ["a repeat runs again", ["exactlyOnce"]],
-  ["random numbers are not the entry's own", ["sameContext"]],
-  ["a snapshot has the newest configuration", ["snapshotMembers", "noCrash"]],
-  ["answers to heartbeats ask about no lost append", ["convergence"]],
-  ["a gate in doubt opens by itself", ["runsOnce"]],
-  ["the last client in line gets the lease first", ["lineIsKept"]],
-  ["a task that no worker has begun has used up an attempt", ["attemptsAreBegun"]],
-  ["promises leave before they are on disk", ["oneWord", "stateMachineSafety"]],
-  ["a restart begins with the first request number again", ["oneWord", "noCrash"]],
-  ["a read is answered as soon as it is ordered", ["linearizable"]],
-  ["a restart is told apart by its incarnation alone", ["claimsOnlyRise"]],
-  ["what is known already is told again", ["newsEnd"]],
+/** Each with the checks that may see it first, and the seed that we try first. An outdated seed only costs time. */
+const seenSoon: readonly (readonly [bug: string, checks: readonly string[], seed: number])[] = [
+  ["votes are asked for before the own vote is on disk", ["promiseDurability"], 1],
+  ["the vote is forgotten at a restart", ["recovery"], 2],
+  ["a vote that is out counts as a yes", ["electionQuorum", "noCrash"], 1],
+  ["a vote goes to any log", ["upToDateVote"], 2],
+  ["one voter too few commits", ["commitDurability"], 1],
+  ["entries of any term are decided by counting", ["ownTerm"], 4],
+  ["a confirmed read is answered before the state is there", ["linearizable"], 24],
+  ["any answer is a pledge", ["leaseIsExclusive"], 4],
+  ["a voter that hears a leader votes for another one", ["leaderIsBacked"], 2],
+  ["a repeat runs again", ["exactlyOnce"], 2],
+  ["random numbers are not the entry's own", ["sameContext"], 1],
+  ["a snapshot has the newest configuration", ["snapshotMembers", "noCrash"], 4],
+  ["answers to heartbeats ask about no lost append", ["convergence"], 6],
+  ["a gate in doubt opens by itself", ["runsOnce"], 20],
+  ["the last client in line gets the lease first", ["lineIsKept"], 4],
+  ["a task that no worker has begun has used up an attempt", ["attemptsAreBegun"], 2],
+  ["promises leave before they are on disk", ["oneWord", "stateMachineSafety"], 7],
+  ["a restart begins with the first request number again", ["oneWord", "noCrash"], 7],
+  ["a read is answered as soon as it is ordered", ["linearizable"], 2],
+  ["a restart is told apart by its incarnation alone", ["claimsOnlyRise"], 1],
+  ["what is known already is told again", ["newsEnd"], 1],
 ];
 
 describe("planted bugs", () => {
   it.concurrent.each(seenSoon)(
     "%s: chance finds it",
-    async (name, checks) => {
+    async (name, checks, seed) => {
       const mutant = mutants.find(({ bug }) => bug === name);
       expect(mutant, "tools/planted/bugs has it").toBeDefined();
-      const found = await playSeeds(await swarmProgram(mutant), {
-        first: 1,
-        seedsMax,
-        workers: 1,
-        mechanism: mutant?.mechanism,
-      });
+      const program = await swarmProgram(mutant);
+      const options = { workers: 1, mechanism: mutant?.mechanism };
+      let found = await playSeeds(program, { ...options, first: seed, seedsMax: 1 });
+      if (!checks.includes(found?.invariant ?? "")) {
+        found = await playSeeds(program, { ...options, first: 1, seedsMax });
+        if (found !== undefined) console.log(`${name}: its seed is now ${found.seed}`);
+      }
       expect(checks, `${found?.detail}`).toContain(found?.invariant);
     },
     timeoutMs,

@@ -10,7 +10,7 @@ import { releasedProgram, releases } from "./released-program.ts";
 import { upOnStored } from "./stored.ts";
 
 const hourMs = 60 * 60 * 1000;
-const patience = { timeout: 30_000 };
+const patience = { timeout: 30_000, interval: 500 };
 
 describe.each(releases)("between today's agents and those of %s", { timeout: 120_000 }, (release) => {
   test.each([
