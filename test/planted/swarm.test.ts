@@ -51,7 +51,7 @@ describe("planted bugs", () => {
       let found = await playSeeds(program, { ...options, first: seed, seedsMax: 1 });
       if (!checks.includes(found?.invariant ?? "")) {
         found = await playSeeds(program, { ...options, first: 1, seedsMax });
-        if (found !== undefined) console.log(`${name}: its seed is now ${found.seed}`);
+        if (found !== undefined) process.stdout.write(`${name}: its seed is now ${found.seed}\n`);
       }
       expect(checks, `${found?.detail}`).toContain(found?.invariant);
     },

@@ -2,4 +2,4 @@
 import { missingPackage, packages } from "./debian.ts";
 
 // The headless shell stands in for the whole browser.
-console.log((await missingPackage(packages.filter((name) => name !== "chromium"))) ?? "all are there");
+await missingPackage(packages.filter((name) => name !== "chromium"));
