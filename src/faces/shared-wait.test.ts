@@ -48,6 +48,42 @@ it("S23: all learn of the doubt as soon as the holder has expired", async () => 
   expect(ends).toEqual(Array(50).fill("inDoubt"));
 });
 
+it("they learn of it in time, even if the caller that polls gives up", async () => {
+  const { small, ann, bob, ends, call } = await crowd(0);
+  ann.connection.cut();
+  await small.pass(6000);
+  const leaving = new AbortController();
+  call({ signal: leaving.signal });
+  call();
+  await small.pass(100);
+  const propose = bob.connection.propose.bind(bob.connection);
+  vi.spyOn(bob.connection, "propose").mockImplementation((commands) => {
+    propose(commands);
+    leaving.abort();
+  });
+  await small.pass(2900);
+  expect(ends.slice(1)).toEqual(["inDoubt"]);
+});
+
+it("none asks again just because the handle that watches closes", async () => {
+  const { small, bob, finish, ends, call } = await crowd(0);
+  const { client } = small.join("first");
+  Object.assign(client.siblings, { waits: bob.client.siblings.waits });
+  void gateFace(client, "gates")
+    .once("refund", {}, () => {})
+    .catch(() => {});
+  await small.pass(100);
+  call();
+  await small.pass(100);
+  const commands = vi.spyOn(bob.connection, "propose");
+  client.close();
+  await small.pass(500);
+  expect(commands).not.toHaveBeenCalled();
+  finish();
+  await small.pass(100);
+  expect(ends).toEqual(["alreadyRan"]);
+});
+
 it("each keeps its own deadline", async () => {
   const { small, ends, call } = await crowd(5);
   call({ timeoutMs: 500 });

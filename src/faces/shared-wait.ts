@@ -1,49 +1,102 @@
 /**
  * The callers of one host that wait for the same event, such as the end of a gate's action. They share one watch, and take turns
- * to poll. A poll lets the state machine notice the time; if that changes anything, the news wakes all callers.
+ * to poll, so that the state machine notices the time. All ask again when there is news, or when a poll ends its caller's wait.
  */
-import type { QuorateError } from "../core/errors.ts";
 import type { Cancel } from "../net/gateway.ts";
 import type { FaceClock, FaceTimer } from "../platform/face-clock.ts";
+import { unansweredError } from "./call.ts";
+import type { Claim } from "./claim.ts";
 import { clockTickMs } from "./keep-alive.ts";
 import type { Attempt } from "./session/attempts.ts";
+import type { IndexedAnswer, TableClient } from "./table-client.ts";
+
+/**
+ * Asks until the answer is final, or rejects at the claim's deadline. `dueMsOf`: undefined for a final answer, or else
+ * when it may change without news. An answer that is not final must be the same for all callers.
+ */
+export async function askInTurns<Sent extends IndexedAnswer<unknown>>(
+  claim: Claim,
+  topic: string,
+  ask: () => Promise<Sent>,
+  dueMsOf: (answer: Sent["answer"]) => number | undefined,
+): Promise<Sent> {
+  const { table, signal } = claim;
+  const { clock, questions, siblings } = table.client;
+  let pollsFor: SharedWait | undefined;
+  try {
+    for (;;) {
+      const sent = await ask();
+      const dueMs = dueMsOf(sent.answer);
+      if (dueMs === undefined) return sent;
+      pollsFor = undefined;
+      const key = JSON.stringify([table.machine, topic]);
+      const shared =
+        siblings.waits.get(key) ?? new SharedWait(clock, topic, sent.index, () => siblings.waits.delete(key));
+      // The watch began after our answer, and may have missed news in between.
+      if (shared.after > sent.index) continue;
+      const wait = (attempt: Turn): Cancel => {
+        attempt.whenLate = () => unansweredError("TIMEOUT", "notDone");
+        siblings.waits.set(key, shared);
+        return shared.add(attempt, table, Math.min(dueMs, clockTickMs));
+      };
+      if ((await questions.attempt(wait, { timeoutMs: claim.leftMs, signal })) === "poll") pollsFor = shared;
+    }
+  } finally {
+    pollsFor?.wakeAll();
+  }
+}
+
+/** Settles when its caller must ask again: alone, or with all others. */
+type Turn = Attempt<"poll" | "all">;
 
 export class SharedWait {
   /** The watch sees the news after this log index. */
   readonly after: number;
   readonly #clock: FaceClock;
+  readonly #topic: string;
   readonly #onEmpty: () => void;
-  /** Oldest first. An attempt leaves when it settles. */
-  readonly #waiting = new Set<Attempt<void>>();
+  /** The callers with their handles, oldest first. */
+  readonly #waiting = new Map<Turn, TableClient>();
+  #stopWatching: Cancel | undefined;
   #timer: FaceTimer | undefined;
   #dueAtMs = Number.POSITIVE_INFINITY;
   #isPolling = false;
 
-  constructor(clock: FaceClock, after: number, onEmpty: () => void) {
+  constructor(clock: FaceClock, topic: string, after: number, onEmpty: () => void) {
     this.after = after;
     this.#clock = clock;
+    this.#topic = topic;
     this.#onEmpty = onEmpty;
   }
 
-  /** Settles the attempt when its caller must ask again. Some caller will poll within `pollMs`. */
-  add(attempt: Attempt<void>, pollMs: number): Cancel {
-    this.#waiting.add(attempt);
+  /** Some caller will poll within `pollMs`. */
+  add(turn: Turn, table: TableClient, pollMs: number): Cancel {
+    this.#waiting.set(turn, table);
+    this.#stopWatching ??= this.#watch(table);
     this.#isPolling = false;
     this.#pollWithin(pollMs);
     return () => {
-      this.#waiting.delete(attempt);
+      this.#waiting.delete(turn);
       if (this.#waiting.size > 0) return;
       this.#timer?.clear();
+      this.#stopWatching?.();
       this.#onEmpty();
     };
   }
 
-  /** The watch has news, or has failed. `CLOSED` concerns only the handle that watched, so the others ask again. */
-  wakeAll(error?: QuorateError): void {
-    for (const attempt of this.#waiting) {
-      if (error?.code === "DENIED") attempt.fail(error);
-      else attempt.succeed();
-    }
+  wakeAll(): void {
+    for (const turn of this.#waiting.keys()) turn.succeed("all");
+  }
+
+  #watch(table: TableClient): Cancel {
+    const heard = (): void => this.wakeAll();
+    return table.follow(this.#topic, this.after, heard, (error) => {
+      const newest = [...this.#waiting.values()].at(-1)!;
+      // If only that handle has closed, continue through the newest caller's, which likely stays longest.
+      if (error.code === "CLOSED" && newest !== table) this.#stopWatching = this.#watch(newest);
+      else if (error.code === "DENIED") for (const turn of this.#waiting.keys()) turn.fail(error);
+      else this.wakeAll();
+    });
   }
 
   #pollWithin(delayMs: number): void {
@@ -55,12 +108,12 @@ export class SharedWait {
   }
 
   #poll(): void {
-    // The last poll's caller has not come back. The group may be down or refuse us, and each caller must find that out.
+    // The last poll has no answer yet. The group may be down, and each caller must find that out.
     if (this.#isPolling) return this.wakeAll();
     this.#isPolling = true;
     this.#dueAtMs = Number.POSITIVE_INFINITY;
     this.#pollWithin(clockTickMs);
-    const [first] = this.#waiting;
-    first?.succeed();
+    const [first] = this.#waiting.keys();
+    first?.succeed("poll");
   }
 }

@@ -27,7 +27,6 @@ import {
 } from "./options.ts";
 import type { Command } from "./session/pending-command.ts";
 import type { Attempt } from "./session/attempts.ts";
-import { SharedWait } from "./shared-wait.ts";
 
 /** A command's answer, and the log index at which it was applied. */
 export interface IndexedAnswer<T> {
@@ -55,13 +54,13 @@ export interface RowFormat<Row> {
 export class TableClient<Row extends object = object> {
   readonly client: GroupClient;
   readonly rows: RowFormat<Row>;
-  readonly #machine: string;
+  readonly machine: string;
   readonly #command: Command<IndexedAnswer<unknown>, MachineCall>;
 
   constructor(client: GroupClient, machine: string, rows: RowFormat<Row>) {
     this.client = client;
     this.rows = rows;
-    this.#machine = machine;
+    this.machine = machine;
     const decode = (bytes: Uint8Array, index: number): IndexedAnswer<unknown> => {
       return { answer: decodeResult(bytes), index };
     };
@@ -156,7 +155,7 @@ export class TableClient<Row extends object = object> {
       return { ...toldIn<News>(change).news, index: change.index };
     };
     const watch = {
-      machine: this.#machine,
+      machine: this.machine,
       prefix: topic,
       read: (changes: readonly MachineChange[]) => changes.map(read),
     };
@@ -167,40 +166,12 @@ export class TableClient<Row extends object = object> {
    * Waits for news of `topic` after log index `after`, until the history is gone or the time is over. Rejects only with
    * `ABORTED`, `CLOSED` and `DENIED`.
    */
-  waitForNews(topic: string, after: number, wait: CheckedWait): Promise<void> {
-    return this.#wait(
-      this.#looking(topic, after, (_, attempt) => attempt.succeed()),
-      wait,
-    );
-  }
-
-  /** Like `waitForNews`, for callers that would all get the same answer. Only one of them returns within `pollMs`, to poll. */
-  waitWithOthers(topic: string, after: number, pollMs: number, wait: CheckedWait): Promise<void> {
-    const { waits } = this.client.siblings;
-    const key = JSON.stringify([this.#machine, topic]);
-    const running = waits.get(key);
-    // Our answer is older than the watch, which may have missed news. So we ask again.
-    if (running !== undefined && running.after > after) return Promise.resolve();
-    const open = (): SharedWait => {
-      const shared = new SharedWait(this.client.clock, after, () => {
-        waits.delete(key);
-        stop();
-      });
-      const stop = this.follow(
-        topic,
-        after,
-        () => shared.wakeAll(),
-        (error) => shared.wakeAll(error),
-      );
-      waits.set(key, shared);
-      return shared;
-    };
-    return this.#wait((attempt) => (running ?? open()).add(attempt, pollMs), wait);
-  }
-
-  async #wait(start: (attempt: Attempt<void>) => Cancel, wait: CheckedWait): Promise<void> {
+  async waitForNews(topic: string, after: number, wait: CheckedWait): Promise<void> {
     try {
-      await this.client.questions.attempt(start, wait);
+      await this.client.questions.attempt(
+        this.#looking(topic, after, (_, attempt) => attempt.succeed()),
+        wait,
+      );
     } catch (error) {
       if (!(error instanceof QuorateError) || endsTheWait(error)) throw error;
     }
@@ -235,7 +206,7 @@ export class TableClient<Row extends object = object> {
     after: number,
     found: (changes: readonly MachineChange[], attempt: Attempt<void>) => void,
   ): (attempt: Attempt<void>) => Cancel {
-    const filter = encodeQuestion(this.#machine, encodeMapFilter(topic));
+    const filter = encodeQuestion(this.machine, encodeMapFilter(topic));
     return askingForChanges(this.client, filter, after + 1, (changes, attempt) =>
       changes.length > 0 ? found(changes, attempt) : attempt.start(),
     );
@@ -244,7 +215,7 @@ export class TableClient<Row extends object = object> {
   /** Runs a query, without a `tick`. */
   ask<T>(name: string, argument: Json, read: CheckedRead): Promise<T> {
     const question = {
-      machine: this.#machine,
+      machine: this.machine,
       bytes: callBytes(name, argument),
       decode: (reply: Uint8Array) => decodeResult(reply) as T,
     };

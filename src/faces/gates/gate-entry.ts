@@ -15,6 +15,7 @@ import {
 import type { Claim } from "../claim.ts";
 import { clockTickMs } from "../keep-alive.ts";
 import { checkName, checkWhole } from "../options.ts";
+import { askInTurns } from "../shared-wait.ts";
 import type { IndexedAnswer, Details } from "../table-client.ts";
 
 /** While we wait for approvals, we ask again this often, in case a notification was lost. */
@@ -65,19 +66,17 @@ export async function enter(
 ): Promise<EnterResult> {
   const { name, signal, table } = claim;
   let waitsFor = "";
+  const dueMsOf = (answer: Answer): number | undefined => {
+    if (isWaiting(answer)) waitsFor = waitedFor(answer);
+    return answer.kind === "running" ? answer.remainingMs + 1 : undefined;
+  };
   const wait = async (): Promise<EnterResult> => {
     for (;;) {
-      const { answer, index, askedAtMs } = await ask();
+      const { answer, index, askedAtMs } = await askInTurns(claim, gateTopic(name), ask, dueMsOf);
       if (!isWaiting(answer) || (answer.kind !== "running" && whenAsked === "return"))
         return { answer, askedAtMs };
-      waitsFor = waitedFor(answer);
-      if (answer.kind === "running") {
-        const pollMs = Math.min(answer.remainingMs + 1, clockTickMs);
-        await table.waitWithOthers(gateTopic(name), index, pollMs, { timeoutMs: claim.leftMs, signal });
-      } else {
-        const timeoutMs = Math.min(answer.kind === "asking" ? checkIntervalMs : clockTickMs, claim.leftMs);
-        await table.waitForNews(gateTopic(name), index, { timeoutMs, signal });
-      }
+      const timeoutMs = Math.min(answer.kind === "asking" ? checkIntervalMs : clockTickMs, claim.leftMs);
+      await table.waitForNews(gateTopic(name), index, { timeoutMs, signal });
     }
   };
   try {

@@ -47,6 +47,15 @@ describe("a motion", () => {
     expect(outcome).toMatchObject({ kind: "undecided", why: "quorum", missing: ["ann", "bob", "cyd"] });
   });
 
+  it("tells all callers of a client at once that its deadline has passed", async () => {
+    const { small, join, during } = world();
+    const { motions } = join("ann");
+    await during(100, motions.open("merge:17", { ...motion, closesInMs: 3000 }));
+    const ends = [1, 2, 3].map(async () => motions.outcome("merge:17").then(() => small.nowMs));
+    const times = await during(8000, Promise.all(ends));
+    expect(Math.max(...times) - Math.min(...times)).toBeLessThan(100);
+  });
+
   it("shuffles the choices for each voter, the same way each time", async () => {
     const { join, during } = world();
     const names = Array.from({ length: 12 }, (_, at) => `voter ${at}`);

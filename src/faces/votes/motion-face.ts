@@ -31,6 +31,7 @@ import {
   readChecks,
 } from "../options.ts";
 import { derived } from "../stream.ts";
+import { askInTurns } from "../shared-wait.ts";
 import { TableClient, type Details } from "../table-client.ts";
 import type { SignAnswer } from "../../state/motions.ts";
 import { ballotContent } from "../../state/signed-ballots.ts";
@@ -209,15 +210,18 @@ async function awaitOutcome(
 ): Promise<Outcome> {
   const { requestId: _, ...options } = checkWait(call);
   const claim = new Claim(table, name, { ...options, ttlMs: clockTickMs });
-  for (;;) {
-    const { answer, index } = await claim.ask<StoredMotion | null>("look", {});
-    if (answer === null) throw badOption(`There is no motion ${shown(name)}.`, "Open it first.");
-    if (answer.outcome !== undefined) return answer.outcome;
-    // Our clock may be ahead of the group's: past the deadline, the pauses grow again.
-    const untilCloseMs = Math.abs(answer.closesAtMs - Date.now()) + closeMarginMs;
-    const wait = { signal: claim.signal, timeoutMs: claim.leftMs };
-    await table.waitWithOthers(motionTopic(name, "closed"), index, Math.min(clockTickMs, untilCloseMs), wait);
-  }
+  const { answer } = await askInTurns(
+    claim,
+    motionTopic(name, "closed"),
+    async () => claim.ask<StoredMotion | null>("look", {}),
+    (motion) => {
+      if (motion === null || motion.outcome !== undefined) return undefined;
+      // Our clock may be ahead of the group's: past the deadline, the pauses grow again.
+      return Math.abs(motion.closesAtMs - Date.now()) + closeMarginMs;
+    },
+  );
+  if (answer?.outcome === undefined) throw badOption(`There is no motion ${shown(name)}.`, "Open it first.");
+  return answer.outcome;
 }
 
 function seenBy(
