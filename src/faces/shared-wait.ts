@@ -3,10 +3,11 @@
  * to poll, so that the state machine notices the time. All ask again when there is news, or when a poll ends its caller's wait.
  */
 import type { Cancel } from "../net/gateway.ts";
-import type { FaceClock, FaceTimer } from "../platform/face-clock.ts";
+import type { FaceClock } from "../platform/face-clock.ts";
 import { unansweredError } from "./call.ts";
 import type { Claim } from "./claim.ts";
 import { clockTickMs } from "./keep-alive.ts";
+import { PollTimer } from "./poll-timer.ts";
 import type { Attempt } from "./session/attempts.ts";
 import type { IndexedAnswer, TableClient } from "./table-client.ts";
 
@@ -58,8 +59,7 @@ export class SharedWait {
   /** The callers with their handles, oldest first. */
   readonly #waiting = new Map<Turn, TableClient>();
   #stopWatching: Cancel | undefined;
-  #timer: FaceTimer | undefined;
-  #dueAtMs = Number.POSITIVE_INFINITY;
+  readonly #timer = new PollTimer(() => this.#poll());
   #isPolling = false;
 
   constructor(clock: FaceClock, topic: string, after: number, onEmpty: () => void) {
@@ -74,11 +74,11 @@ export class SharedWait {
     this.#waiting.set(turn, table);
     this.#stopWatching ??= this.#watch(table);
     this.#isPolling = false;
-    this.#pollWithin(pollMs);
+    this.#timer.fireWithin(this.#clock, pollMs);
     return () => {
       this.#waiting.delete(turn);
       if (this.#waiting.size > 0) return;
-      this.#timer?.clear();
+      this.#timer.clear();
       this.#stopWatching?.();
       this.#onEmpty();
     };
@@ -99,20 +99,11 @@ export class SharedWait {
     });
   }
 
-  #pollWithin(delayMs: number): void {
-    const dueAtMs = this.#clock.nowMs() + delayMs;
-    if (this.#dueAtMs <= dueAtMs) return;
-    this.#timer?.clear();
-    this.#dueAtMs = dueAtMs;
-    this.#timer = this.#clock.after(delayMs, () => this.#poll());
-  }
-
   #poll(): void {
     // The last poll has no answer yet. The group may be down, and each caller must find that out.
     if (this.#isPolling) return this.wakeAll();
     this.#isPolling = true;
-    this.#dueAtMs = Number.POSITIVE_INFINITY;
-    this.#pollWithin(clockTickMs);
+    this.#timer.fireWithin(this.#clock, clockTickMs);
     const [first] = this.#waiting.keys();
     first?.succeed("poll");
   }

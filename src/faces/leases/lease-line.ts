@@ -2,11 +2,11 @@
  * The callers of one host that wait for one lease, through any of its handles. They share one watch for grants and the renewals
  * of their places. Only one of them polls to detect an expired holder. So a long line costs the group little.
  */
-import type { FaceClock, FaceTimer } from "../../platform/face-clock.ts";
 import { type Busy, type LeaseNews, leaseTopic } from "../../state/leases.ts";
 import type { Attempt } from "../session/attempts.ts";
 import type { Claim } from "../claim.ts";
 import { clockTickMs } from "../keep-alive.ts";
+import { PollTimer } from "../poll-timer.ts";
 import { endsTheWait, type TableClient, type TableNews } from "../table-client.ts";
 import { type LinePlace, LineRenewals } from "./line-renewals.ts";
 
@@ -22,8 +22,7 @@ export class LeaseLine {
   readonly #grants = new Map<string, TableNews<LeaseNews>>();
   readonly #renewals = new LineRenewals();
   #stopWatching: (() => void) | undefined;
-  #timer: FaceTimer | undefined;
-  #dueAtMs = Number.POSITIVE_INFINITY;
+  readonly #timer = new PollTimer(() => this.#wakeOne());
 
   constructor(name: string) {
     this.#name = name;
@@ -50,7 +49,7 @@ export class LeaseLine {
     this.#callers.set(topic, claim.table);
     if (grant() !== undefined || timeoutMs <= 0) return grant();
     this.#stopWatching ??= this.#watch(claim.table, place.index);
-    this.#askBy(clock, Math.min(clockTickMs, busy.remainingMs + 1));
+    this.#timer.fireWithin(clock, Math.min(clockTickMs, busy.remainingMs + 1));
     const sleep = (attempt: Attempt<void>): (() => void) => {
       const stopRenewing = this.#renewals.keep(place, () => attempt.succeed());
       this.#asleep.set(topic, attempt);
@@ -67,9 +66,9 @@ export class LeaseLine {
   leave(claim: Claim): void {
     this.#callers.delete(leaseTopic(this.#name, claim.id));
     if (this.isEmpty) {
-      this.#timer?.clear();
+      this.#timer.clear();
       this.#stopWatching?.();
-    } else if (this.#timer === undefined) {
+    } else if (!this.#timer.isSet) {
       // The leaving caller may have been the one that polls, so wake another.
       this.#wakeOne();
     }
@@ -98,18 +97,6 @@ export class LeaseLine {
         if (endsTheWait(error)) attempt.fail(error);
         else attempt.succeed();
       }
-    });
-  }
-
-  #askBy(clock: FaceClock, delayMs: number): void {
-    const nowMs = clock.nowMs();
-    if (this.#dueAtMs <= nowMs + delayMs) return;
-    this.#timer?.clear();
-    this.#dueAtMs = nowMs + delayMs;
-    this.#timer = clock.after(delayMs, () => {
-      this.#timer = undefined;
-      this.#dueAtMs = Number.POSITIVE_INFINITY;
-      this.#wakeOne();
     });
   }
 
