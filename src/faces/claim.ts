@@ -48,8 +48,6 @@ export class Claim {
   readonly table: TableClient;
   /** Infinity without a `timeoutMs`. */
   readonly #deadlineMs: number;
-  /** The client is closing and has released the claim, so we must not ask for it again. */
-  #isClosing = false;
   /** Timeout of each request, if the call has no `timeoutMs`. */
   answerTimeoutMs: number = ordinaryCall.timeoutMs;
 
@@ -75,7 +73,7 @@ export class Claim {
     command: string,
     details: Details,
   ): Promise<IndexedAnswer<T> & { readonly askedAtMs: number }> {
-    if (this.#isClosing) throw closedError();
+    if (this.table.client.isClosing) throw closedError();
     const askedAtMs = this.table.client.clock.passedMs();
     const timeoutMs = Number.isFinite(this.#deadlineMs) ? this.leftMs : this.answerTimeoutMs;
     if (timeoutMs <= 0) throw unansweredError("TIMEOUT", "notDone");
@@ -101,13 +99,11 @@ export class Claim {
    */
   async giveUpUnlessAnswered<T>(command: GiveUp, ask: () => Promise<T>): Promise<T> {
     const { client } = this.table;
-    const cancelTask = client.beforeClosing(() => {
-      this.#isClosing = true;
-      return this.giveUp(command);
-    });
+    if (client.isClosing) throw closedError();
+    const cancelTask = client.beforeClosing(() => this.giveUp(command));
     try {
       const reply = await ask();
-      if (this.#isClosing) throw closedError();
+      if (client.isClosing) throw closedError();
       return reply;
     } catch (error) {
       const call = error instanceof QuorateError && error.outcome === "unknown" ? undoingCall : ordinaryCall;

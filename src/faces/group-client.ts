@@ -55,6 +55,7 @@ export class GroupClient {
   readonly #closingTasks = new NumberTable<() => Promise<unknown>>();
   #closingTaskCount = 0;
   #closing: AbortController | undefined;
+  #isClosing = false;
   #closed: QuorateError | undefined;
 
   constructor(options: GroupClientOptions) {
@@ -87,6 +88,11 @@ export class GroupClient {
   /** The reason why it is closed; undefined while it is open. */
   get closedBecause(): QuorateError | undefined {
     return this.#closed;
+  }
+
+  /** It has begun to close gracefully, so it must not ask for a further lease, gate or task. */
+  get isClosing(): boolean {
+    return this.#isClosing;
   }
 
   /** Aborts when the client begins to close gracefully. */
@@ -130,12 +136,21 @@ export class GroupClient {
     if (this.gateway.problem() === undefined) await this.#waitOrTimeOut(finished);
   }
 
-  /** Releases what this client holds (leases, tasks, gates), for at most `closingMsMax`, then closes. */
+  /** Gives back leases and tasks and waits for the receipts of gates, for at most `closingMsMax`, then closes. */
   async closeGracefully(): Promise<void> {
-    const tasks = this.#closingTasks.toArray();
+    this.#isClosing = true;
     this.#closing?.abort();
-    if (tasks.length > 0) await this.#waitOrTimeOut(Promise.all(tasks.map(async (task) => task())));
+    if (this.#closingTasks.count > 0) await this.#waitOrTimeOut(this.#runClosingTasks());
     this.close();
+  }
+
+  /** Also runs those that are added in the meantime: the action of a gate may end while we release a lease. */
+  async #runClosingTasks(done: ReadonlySet<unknown> = new Set()): Promise<void> {
+    const all = this.#closingTasks.toArray();
+    const tasks = all.filter((task) => !done.has(task));
+    if (tasks.length === 0) return;
+    await Promise.all(tasks.map(async (task) => task()));
+    await this.#runClosingTasks(new Set(all));
   }
 
   async #waitOrTimeOut(work: Promise<unknown>): Promise<void> {

@@ -69,24 +69,27 @@ export class GateHold {
     args: A,
     action: (args: A, lease: Lease) => Promise<R> | R,
   ): Promise<Ran<R>> {
+    const { client } = this.#claim.table;
     let receipt: R;
     try {
       receipt = await action(args, this.lease);
     } catch (error) {
       this.#keepAlive.end("is given up: its action failed");
       if (error instanceof NothingDone) {
-        await this.#claim.giveUp("withdraw");
+        await client.finishBeforeClosing(this.#claim.giveUp("withdraw"));
         throw error;
       }
-      await this.#reportDoubt(error);
+      await client.finishBeforeClosing(this.#reportDoubt(error));
       throw asUnknownOutcome(
         error,
         "The action had begun. Find out what it has done, then call gates.resolve.",
       );
     }
-    await this.#finish(receipt ?? null);
+    const finished = this.#finish(receipt ?? null);
+    await client.finishBeforeClosing(finished.catch(() => {}));
+    await finished;
     this.#keepAlive.end("is done");
-    return { kind: "ran", receipt, by: this.#claim.table.client.proposer };
+    return { kind: "ran", receipt, by: client.proposer };
   }
 
   async #reportDoubt(error: unknown): Promise<void> {

@@ -31,7 +31,8 @@ export interface WorkOptions {
    */
   readonly retryMs?: number | undefined;
   /**
-   * Called with every error that `run` throws. Default: the first error of each `work` call is reported as a process
+   * Called, and not awaited, after each failed attempt: `run` threw, or the task could not be acknowledged.
+   * Default: the first error of each `work` call is reported as a process
    * warning, so that a bug in `run` does not go unnoticed. The error's message is also kept with the task until it is
    * done. If `onError` throws, that worker ends, and `work` rejects once the others have ended. A transient `QuorateError`,
    * such as `TIMEOUT`, only pauses the worker.

@@ -72,6 +72,7 @@ export class TaskClaim<V extends Json> {
   async wait(onWait?: OnWait): Promise<HeldTask<V> | undefined> {
     const signal = this.#signal;
     const { client } = this.#table;
+    if (client.isClosing) throw closedError();
     // A new signal costs as much as the rest of a claim, so we make one only to combine the caller's signal with the client's.
     const both = signal && new AbortController();
     const over = both?.signal ?? client.closing;
