@@ -14,6 +14,7 @@ import {
   type MemberChange,
   type Status,
 } from "../../gossip/index.ts";
+import { checkGossip } from "../gossip/tuning.ts";
 import { Envelope, labelBytesMax } from "./envelope.ts";
 import { metadataOf, newsBytes, noteBytesMax, noteOf, tagsOf, type ProtocolVersions } from "./memberlist.ts";
 import { isKey, Keyring } from "./seal.ts";
@@ -221,7 +222,9 @@ export class MemberlistAgent {
 }
 
 /** Checks all options before a port is taken. */
-function readSettings({ name, listen, advertise, label = "", keys = [], join = [] }: MemberlistOptions) {
+function readSettings(options: MemberlistOptions) {
+  const { name, listen, advertise, profile, label = "", keys = [], join = [] } = options;
+  checkGossip({ profile: profile ?? undefined });
   if (!isAgentId(name)) {
     throw badOption(`No agent can be called ${shown(name)}.`, "Use 1 to 64 letters, digits, dots, - and _.");
   }

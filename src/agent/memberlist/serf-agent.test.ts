@@ -73,6 +73,26 @@ describe("two agents", () => {
     expect(statusOf(second, "first")).toBe("alive");
   });
 
+  test("log an answer that is neither text nor bytes", async () => {
+    const logger = new Notes();
+    const first = await start("first", { logger, onQuery: () => null as never });
+    const second = await start("second", { join: [first.address] });
+    await second.joined();
+    const asked = second.ask("how", "", { timeoutMs: 2_000_000 / 3 });
+    await until(() => logger.count("the query how was not handled") === 1, "the answer fails");
+    // Closing ends the query, long before its timeout.
+    second.close();
+    expect(await asked).toEqual([]);
+  });
+
+  test("don't wait for their own answer to a query", async () => {
+    const first = await start("first", { onQuery: () => "well" });
+    const second = await start("second", { join: [first.address] });
+    await Promise.all([first.joined(), second.joined()]);
+    const options = { names: ["first", "second"], timeoutMs: 600_000 };
+    expect(await second.ask("how", "", options)).toMatchObject([{ from: "first" }]);
+  });
+
   test("with the same name detect each other, and a third one answers where it knows the name", async () => {
     const logger = new Notes();
     const web = await start("web");
@@ -151,6 +171,7 @@ describe("an agent does not start", () => {
     ["with a key of the wrong length", { keys: [new Uint8Array(5)] }],
     ["with a label that takes too much of each datagram", { label: "x".repeat(65) }],
     ["on every interface without `advertise`", { listen: "0.0.0.0:0" }],
+    ["with an unknown profile", { profile: "WAN" as "wan" }],
     ["with a host name in `advertise`", { advertise: "example:7946" }],
   ])("%s", async (_, options) => {
     expect(await failure(async () => start("agent", options))).toMatchObject({ code: "BAD_OPTION" });

@@ -70,8 +70,8 @@ export class SerfAgent {
   readonly #options: SerfOptions;
   readonly #broadcasts: SerfBroadcasts;
   readonly #agent: MemberlistAgent;
-  /** Receive the answers to open queries, by time and id. */
-  readonly #openQueries = new Map<string, (answer: Answer) => void>();
+  /** By time and id. */
+  readonly #openQueries = new Map<string, { hear(answer: Answer): void; end(): void }>();
 
   private constructor(options: SerfOptions, broadcasts: SerfBroadcasts, agent: MemberlistAgent) {
     this.#options = options;
@@ -124,7 +124,7 @@ export class SerfAgent {
     this.#tell(this.#broadcasts.event(name, bytesOf(payload)));
   }
 
-  /** Sends a query to all members, and returns the answers that arrive in time. Throws `TOO_LARGE`. */
+  /** Sends a query to all other members, and returns the answers that arrive in time. Throws `TOO_LARGE`. */
   async ask(
     name: string,
     payload: Uint8Array | string = "",
@@ -150,12 +150,15 @@ export class SerfAgent {
     const key = keyOf(query);
     await new Promise<void>((resolve) => {
       const timer = new Timer(timeoutMs, resolve).ref();
-      this.#openQueries.set(key, ({ from, payload: answer }) => {
-        answers.set(from, { from, payload: answer });
-        if (names?.every((asked) => answers.has(asked)) !== true) return;
+      const end = (): void => {
         timer.clear();
         resolve();
-      });
+      };
+      const hear = ({ from, payload: answer }: Answer): void => {
+        answers.set(from, { from, payload: answer });
+        if (names?.every((asked) => answers.has(asked) || asked === this.#options.name) === true) end();
+      };
+      this.#openQueries.set(key, { hear, end });
     });
     this.#openQueries.delete(key);
     return [...answers.values()];
@@ -172,11 +175,13 @@ export class SerfAgent {
   async leave(): Promise<void> {
     this.#agent.tell(this.#broadcasts.announce("leave"));
     await this.#agent.leave();
+    this.close();
   }
 
-  /** Stops without an announcement, so peers take the agent for failed. Idempotent. */
+  /** Stops without an announcement, so peers take the agent for failed. Open queries return the answers so far. Idempotent. */
   close(): void {
     this.#agent.close();
+    for (const query of this.#openQueries.values()) query.end();
   }
 
   #tell(note: Note | undefined): void {
@@ -190,7 +195,8 @@ export class SerfAgent {
     if (forward !== undefined) this.#agent.tell(forward);
     if (message?.kind === "event") this.#handleUserEvent(message);
     if (message?.kind === "query") this.#handleQuery(message);
-    if (message?.kind === "answer" && !message.isReceipt) this.#openQueries.get(keyOf(message))?.(message);
+    if (message?.kind === "answer" && !message.isReceipt)
+      this.#openQueries.get(keyOf(message))?.hear(message);
   }
 
   #reportMembers(names: readonly string[]): void {
@@ -209,16 +215,18 @@ export class SerfAgent {
     if (query.wantsReceipt) this.#agent.send(query.asker, this.#broadcasts.receipt(query));
     if (name === conflictQuery) answer(this.#answerConflict(decodeText(payload)));
     else if (name.startsWith(ownPrefix)) answer(this.#changeKeys(query));
-    else void this.#callUser(`the query ${name}`, () => this.#options.onQuery?.(name, payload)).then(answer);
+    else
+      void this.#callUser(`the query ${name}`, async () =>
+        answer(await this.#options.onQuery?.(name, payload)),
+      );
   }
 
   /** Logs an error of the user's function, which must not stop the agent. */
-  async #callUser<T>(about: string, action: () => T | Promise<T>): Promise<T | undefined> {
+  async #callUser(about: string, action: () => unknown): Promise<void> {
     try {
-      return await action();
+      await action();
     } catch (error) {
       this.#options.logger?.error(`serf: ${about} was not handled: ${describeError(error)}`);
-      return undefined;
     }
   }
 
