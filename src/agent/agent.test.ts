@@ -6,6 +6,7 @@ import {
   renameSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { createServer } from "node:net";
@@ -341,6 +342,14 @@ describe("finding an agent", () => {
     const agent = await startAlone({ dataDir: folderFor("agent_1", join(top, ".quorate")) });
     expect(findAgentSockets(deep)).toEqual([agent.socketPath]);
     await new TestSession((await clientOf(findAgentSockets(deep))).gateway("main")).open();
+  });
+
+  test("follows a link to an agent's folder", async () => {
+    const [top, dataDir] = [temporaryFolder(), folderFor("agent_1", temporaryFolder())];
+    await startAlone({ dataDir });
+    mkdirSync(join(top, ".quorate"));
+    symlinkSync(dataDir, join(top, ".quorate", "agent_1"));
+    expect(findAgentSockets(top)).toEqual([join(top, ".quorate", "agent_1", "agent.sock")]);
   });
 
   test("skips the stale socket of an agent that was killed", async () => {

@@ -3,7 +3,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
-import { allowed, isPresent } from "../files/access.ts";
+import { allowed, isLinkToFolder, isPresent } from "../files/access.ts";
 import { agentSocketName, findSocketPath, socketExists } from "../files/socket-path.ts";
 import { Credentials, credentialsFileName } from "../net/tls/credentials.ts";
 import { projectAt, withParents } from "./project.ts";
@@ -111,7 +111,8 @@ export function agentSocketsIn(folder: string): readonly string[] {
 function placesIn(folder: string): readonly string[] {
   try {
     const entries = readdirSync(folder, { withFileTypes: true });
-    return [folder, ...entries.filter((entry) => entry.isDirectory()).map(({ name }) => join(folder, name))];
+    const inside = entries.filter((entry) => entry.isDirectory() || isLinkToFolder(join(folder, entry.name)));
+    return [folder, ...inside.map(({ name }) => join(folder, name))];
   } catch {
     return [folder];
   }

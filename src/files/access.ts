@@ -2,7 +2,7 @@
  * An unreadable file must not be mistaken for a missing one. So these checks have three results: present, missing, or a
  * `DENIED` error that names the inaccessible path, its owner and a remedy.
  */
-import { readFileSync, statSync } from "node:fs";
+import { existsSync, lstatSync, readFileSync, statSync } from "node:fs";
 import { userInfo } from "node:os";
 import { basename, dirname, resolve } from "node:path";
 import { notDone, QuorateError } from "../core/errors.ts";
@@ -113,4 +113,8 @@ function nameOf(uid: number): string {
     // Fall through to the number.
   }
   return `#${uid}`;
+}
+
+export function isLinkToFolder(path: string): boolean {
+  return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true && existsSync(`${path}/.`);
 }

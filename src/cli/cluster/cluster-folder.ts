@@ -28,7 +28,7 @@ import {
   writeClusterFile,
 } from "../../files/cluster-file.ts";
 import { newClusterId } from "../../files/cluster-id.ts";
-import { allowed, isPresent, unusable } from "../../files/access.ts";
+import { allowed, isLinkToFolder, isPresent, unusable } from "../../files/access.ts";
 import { isLoopback, parseAddress } from "../../platform/address.ts";
 import { createDataFolder, readIdentity } from "../../files/data-folder.ts";
 import { makeFolderDurably, syncFolder } from "../../files/durable-file.ts";
@@ -120,10 +120,6 @@ export function agentFoldersIn(folder: string): string[] {
     )
     .map((entry) => join(folder, entry.name))
     .toSorted(compareNames);
-}
-
-function isLinkToFolder(path: string): boolean {
-  return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true && existsSync(`${path}/.`);
 }
 
 /** The agents' data folders in a folder of `up`, or the folder itself if it is one agent's. */
