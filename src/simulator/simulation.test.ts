@@ -94,6 +94,18 @@ describe("a run", () => {
     expect(count("arrivals")).toBeGreaterThan(0);
   });
 
+  it("D30: takes more snapshots if it may take them early", () => {
+    const [late, early] = [false, true].map((isEarly) => {
+      const drawn = drawOptions(1, { profile: "light", agents: 3, seconds: 2 });
+      const clients = { ...drawn.clients, count: 4, intervalMillis: 20, readShare: 0 };
+      const snapshots = { ...drawn.snapshots, logBytes: 100, patienceMax: 1, early: isEarly };
+      const { counts, failure } = new Simulation({ ...drawn, clients, snapshots }).run();
+      expect(failure).toBeUndefined();
+      return counts.snapshots;
+    });
+    expect(early).toBeGreaterThan(1.5 * late!);
+  });
+
   it("adds and removes founders and other agents", () => {
     const deciders = new Set<string>();
     const note = (line: string): void => {
