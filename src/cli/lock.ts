@@ -77,7 +77,7 @@ without the lease.`,
         suspender: held.suspender,
         output: context.json ? process.stderr : process.stdout,
       });
-      await held.settle();
+      await held.settle(exitCode);
       if (held.signal.aborted) {
         const { message } = held.signal.reason as QuorateError;
         throw new CommandFailure({
@@ -157,10 +157,11 @@ class HeldLease {
   }
 
   /** The command may have ended while this process was paused. Then it counts as lost, unless the group confirms it soon. */
-  async settle(): Promise<void> {
+  async settle(exitCode: number): Promise<void> {
     const { interrupts } = this.#context;
     const { signal } = this.#lease;
-    if (!signal.aborted || interrupts.aborted) return;
+    // An interrupted command keeps its own exit code, unless that would report success.
+    if (!signal.aborted || (interrupts.aborted && exitCode !== exitCodes.ok)) return;
     await Promise.race([this.#asking, untilInterrupted(endsWithin(interrupts, confirmMsMax))]);
     if (this.#lease.signal.aborted) this.#lost.abort(signal.reason);
   }

@@ -222,22 +222,37 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     expect(await running.exited).toBe(130);
   });
 
-  test("fails if its command ended while it was paused and another process had the lease", async () => {
+  test("after SIGTERM, keeps the lease while a process of its dead shell cleans up", async () => {
     await using place = new Workplace();
     await place.up();
-    const running = place.start(["lock", "deploy", "--ttl", "1s", "--", ...untilInputEnds]);
+    const worker = "trap 'sleep 1; touch clean; exit' TERM; echo runs; while :; do sleep 0.1; done";
+    const running = place.start(["lock", "deploy", "--", "sh", "-c", `sh -c "${worker}"; echo done`]);
     await running.shows(/runs/);
-    running.child.kill("SIGSTOP");
-    try {
-      expect(await place.run(["lock", "deploy", "--", "true"])).toMatchObject({ code: 0 });
-      running.child.stdin?.end();
-      await sleep(2000);
-    } finally {
-      running.child.kill("SIGCONT");
-    }
-    expect(await running.exited).toBe(1);
-    expect(running.stderr).toContain("LEASE_LOST");
+    running.child.kill("SIGTERM");
+    expect(await place.run(["lock", "deploy", "--", "test", "-e", "clean"])).toMatchObject({ code: 0 });
+    expect(await running.exited).toBe(143);
   });
+
+  test.each(["SIGCONT", "SIGTERM"] as const)(
+    "fails at %s if its command ended while it was paused and another process had the lease",
+    async (signal) => {
+      await using place = new Workplace();
+      await place.up();
+      const running = place.start(["lock", "deploy", "--ttl", "1s", "--", ...untilInputEnds]);
+      await running.shows(/runs/);
+      running.child.kill("SIGSTOP");
+      try {
+        expect(await place.run(["lock", "deploy", "--", "true"])).toMatchObject({ code: 0 });
+        running.child.stdin?.end();
+        await sleep(2000);
+        running.child.kill(signal);
+      } finally {
+        running.child.kill("SIGCONT");
+      }
+      expect(await running.exited).toBe(1);
+      expect(running.stderr).toContain("LEASE_LOST");
+    },
+  );
 
   test("stops and continues its command with Ctrl-Z and fg", async () => {
     await using place = new Workplace();
