@@ -187,3 +187,15 @@ test("the QR code of a login has its link", { timeout: 60_000 }, async () => {
   expect((await ann("login", "bob")).stderr).toContain("DENIED");
   expect((await ann("login", "ann", "--url", "example.com")).code).toBe(2);
 });
+
+test("a first rule fails if nobody reads the admin's token, and a repeat demotes local clients", async () => {
+  await using place = new Workplace();
+  await place.up("--agents", "1");
+  const rule = ["gates", "rule", "refund:*", "--of", "ann"];
+  const unread = place.start(rule);
+  unread.child.stdout?.destroy();
+  expect(await unread.exited).toBe(3);
+  expect(unread.stderr).toContain("still admins");
+  expect(await place.json(rule)).toMatchObject({ admin: { name: "admin-2" } });
+  expect(await place.run(rule)).toMatchObject({ code: 1, stderr: /DENIED/ });
+});

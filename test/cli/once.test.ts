@@ -211,6 +211,16 @@ describe("quorate once", { timeout: 60_000 }, () => {
     expect(timesDone()).toBe(1);
   });
 
+  test("keeps its command's exit code if its reader leaves while the result is being stored", async () => {
+    await using place = new Workplace();
+    const { pids } = await place.up();
+    const command = `kill -STOP ${pids.join(" ")}; head -c 100000 /dev/zero; touch ended; exit 5`;
+    const reader = `until [ -e ended ]; do sleep 0.1; done; sleep 0.3; exec <&-; sleep 0.3; kill -CONT ${pids.join(" ")}`;
+    const piped = ["bash", "-o", "pipefail", "-c", `"$@" | { ${reader}; }`, "bash"];
+    const ended = await place.runProcess(["once", "refund:17", "--", "sh", "-c", command], "", {}, piped);
+    expect(ended).toMatchObject({ code: 5, stderr: /in doubt/ });
+  });
+
   test("ends at the first Ctrl-C if no agent answers to store the result", async () => {
     await using place = new Workplace();
     const { pids } = await place.up();

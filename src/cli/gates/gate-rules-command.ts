@@ -5,7 +5,7 @@ import type { CertificateRule, GateRule } from "../../state/gate-rules.ts";
 import { localClients, otherCertificates } from "../../state/grants.ts";
 import { openLog, type OpenLog, rightsIn, useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
-import { refusal, usageFailure } from "../failure.ts";
+import { CommandFailure, exitCodes, refusal, usageFailure } from "../failure.ts";
 import { type ConnectionOptions, newCommand, wholeNumber } from "../options.ts";
 import { agentPlaces } from "../places.ts";
 import { shownText } from "../input/values.ts";
@@ -95,7 +95,7 @@ async function setRule(
   context: CommandContext,
 ): Promise<void> {
   const { log, call } = group;
-  const isFirst = (await log.state.gates.rules(call)).length === 0;
+  const before = await log.state.gates.rules(call);
   await log.state.gates.setRule(rule, call);
   const grants = await log.access.list(call);
   const isAdmin = (name: string): boolean =>
@@ -106,7 +106,10 @@ async function setRule(
     );
   if (!isAdmin(localClients)) return context.result(rule, [ruleLine(rule)]);
   const isProven = (await rightsIn(group)).name !== undefined;
-  if (!isFirst) {
+  // This may repeat a first rule that was cut short before the demotion.
+  const isRepeat =
+    before.every(({ gates }) => gates === rule.gates) && grants.every(({ name }) => name !== localClients);
+  if (before.length > 0 && !isRepeat) {
     context.note(
       `Clients without a token are admins, and their names are taken at their word: see quorate access.`,
     );
@@ -125,6 +128,9 @@ async function setRule(
     `  QUORATE_ACCESS_TOKEN=${token}`,
     `Keep it where your bots can't read it. With it, let people in: quorate login NAME, or quorate access token NAME --role write`,
   ];
+  let isOutputLost = false;
+  const loseOutput = (): void => void (isOutputLost = true);
+  process.stdout.on("error", loseOutput);
   // Print the token first, so that it is not lost if this command dies after the demotion.
   context.result({ ...rule, ...(token !== undefined && { admin: { name, token } }) }, [
     ruleLine(rule),
@@ -132,8 +138,22 @@ async function setRule(
       ? ["From now on, clients without a token or certificate have the role write."]
       : handedOver),
   ]);
+  await context.printers.out.flushed();
+  process.stdout.off("error", loseOutput);
+  if (isOutputLost && token !== undefined) throw tokenNotShown();
   await using admin = await openLog({ ...options, ...(token !== undefined && { token }) }, context);
   await admin.log.access.grant(localClients, "write", call);
   // Until now, any program on the machine could sign in under any name.
   for (const grant of await admin.log.access.list(call)) await admin.log.access.signOut(grant.name, call);
+}
+
+function tokenNotShown(): CommandFailure {
+  return new CommandFailure({
+    code: "OUTPUT_LOST",
+    message:
+      "The rule is set, but the admin's token could not be printed. So clients without a token are still admins.",
+    hint: "Repeat the command.",
+    outcome: "unknown",
+    exitCode: exitCodes.unknown,
+  });
 }

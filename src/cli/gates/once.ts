@@ -37,6 +37,14 @@ const silentMs = 1000;
 /** `EX_TEMPFAIL` of sysexits.h: nothing was done, so the action may run again. */
 const nothingDoneExitCode = 75;
 
+const details = `
+The command's output is stored, and printed again for later callers. It gets QUORATE_GATE and QUORATE_TOKEN.
+If the command fails or is cut off, it is unknown how much it did: the gate is in doubt until you have checked that and settled
+it (\`quorate gates resolve\`). Exit code ${nothingDoneExitCode} means that nothing was done, so it may run again.
+
+Exit codes: 0 it has run, now or before; 3 in doubt; 1 it was refused, or the name was used with other arguments;
+${nothingDoneExitCode} it waits for approval (--ask); if it fails now, its own.`;
+
 export function onceCommand(context: CommandContext): Command {
   const command = newCommand("once", "run a command at most once", [
     "quorate once refund:1017 -- ./refund.sh 1017 42.00",
@@ -56,16 +64,7 @@ export function onceCommand(context: CommandContext): Command {
       "--ask",
       `if a rule or --approver wants approvals, ask for them and end with ${nothingDoneExitCode}, instead of waiting`,
     )
-    .addHelpText(
-      "after",
-      `
-The command's output is stored, and printed again for later callers. It gets QUORATE_GATE and QUORATE_TOKEN.
-If the command fails or is cut off, it is unknown how much it did: the gate is in doubt until you have checked that and settled
-it (\`quorate gates resolve\`). Exit code ${nothingDoneExitCode} means that nothing was done, so it may run again.
-
-Exit codes: 0 it has run, now or before; 3 in doubt; 1 it was refused, or the name was used with other arguments;
-${nothingDoneExitCode} it waits for approval (--ask); if it fails now, its own.`,
-    );
+    .addHelpText("after", details);
   return useGroup(
     context,
     withName(command),
@@ -74,6 +73,8 @@ ${nothingDoneExitCode} it waits for approval (--ask); if it fails now, its own.`
       const { gates } = log.state;
       const run: Run = { token: 0 };
       const output = context.json ? process.stderr : process.stdout;
+      // The result must be stored, also if our output has no reader any more.
+      process.stdout.on("error", () => {});
       const telling = setTimeout(() => void showWaitReason(gates, name, run, context), silentMs);
       try {
         await refuseWithin(gates, name, { timeoutMs: options.timeout, signal: context.interrupts });
@@ -138,8 +139,9 @@ async function showWaitReason(
   gates: GateFace,
   name: string,
   run: Run,
-  { printers }: CommandContext,
+  { printers, json }: CommandContext,
 ): Promise<void> {
+  if (json) return;
   const gate = await gates.get(name).catch(() => undefined);
   if (run.token > 0 || (gate?.kind !== "open" && gate?.kind !== "running")) return;
   const why =
