@@ -57,7 +57,7 @@ also the other survivors: quorate init --join, quorate members add.`,
     );
     if (options.force !== true) {
       const { agent, groups } = survivor;
-      context.result({ agent, groups: groups.map(jsonOf), others, changed: false }, [
+      context.result({ agent, groups: groups.map(jsonOf), others, unasked, changed: false }, [
         ...groups.map((group) => `${agent} has ${lineOf(group)}`),
         ...others.map(({ id, address }) => `${id} answers, at ${address}: it is not lost`),
         ...doubts,
@@ -78,7 +78,7 @@ also the other survivors: quorate init --join, quorate members add.`,
     writeSingleMemberFile(options.data);
     const { agent, groups, unmoved } = done;
     const cluster = clusterIdText(done.cluster);
-    context.result({ agent, cluster, groups: groups.map(jsonOf), unmoved, changed: true }, [
+    context.result({ agent, cluster, groups: groups.map(jsonOf), unmoved, unasked, changed: true }, [
       ...groups.map((group) => `${agent} continues alone with ${lineOf(group)}`),
       ...unmoved.map(
         (group) => `${group} may give out lost versions again: restart its clients, so that they read anew.`,

@@ -8,7 +8,7 @@ import { refuseExisting } from "../../files/backup/backup-writer.ts";
 import { makeFolderDurably, writeFileDurably } from "../../files/durable-file.ts";
 import { Authority } from "../../net/tls/authority.ts";
 import { authoritiesIn, Credentials, credentialsFileName, type Party } from "../../net/tls/credentials.ts";
-import { refusal, usageFailure } from "../failure.ts";
+import { refusal, usageFailure, withHint } from "../failure.ts";
 import { compareNames } from "../name-order.ts";
 
 export interface KeyFile extends Party {
@@ -137,7 +137,12 @@ async function authorityIn(folder: string): Promise<Authority> {
 /** Keeps a forgotten `--client` from turning a client's keys into an agent's. */
 function requireSameKind(path: string, isAgent: boolean): void {
   if (!existsSync(path)) return;
-  const { party } = new Credentials(path);
+  let party: Credentials["party"];
+  try {
+    ({ party } = new Credentials(path));
+  } catch (error) {
+    throw withHint(error, () => "To replace these keys, delete the file and repeat the command.");
+  }
   if (party.isAgent === isAgent) return;
   throw usageFailure(
     `${path} has the keys of ${party.isAgent ? "an agent" : "a client"}.`,

@@ -77,10 +77,10 @@ function sayCommand(context: CommandContext, verdict: "affirm" | "deny"): Comman
   if (verdict === "deny") command.requiredOption("--reason <text>", "what is wrong");
   return useGroupAsPerson(context, command, async ({ log, call }, thing: string, options: SayOptions) => {
     const { says, reason, as } = options;
-    const about: About = { subject: await subjectOf(thing), says };
+    const about: About = { subject: await subjectOf(thing, context.interrupts), says };
     const more = {
       ...call,
-      evidence: await Promise.all(options.evidence.map(subjectOf)),
+      evidence: await Promise.all(options.evidence.map(async (one) => subjectOf(one, context.interrupts))),
       expiresInMs: options.expires,
     };
     const { statements } = log.state;
@@ -141,7 +141,7 @@ function explainCommand(context: CommandContext): Command {
     withPolicy(command),
     async ({ log, call }, thing: string, { says, policy }: PolicyOptions) => {
       const explanation = await log.state.statements.explain(
-        { subject: await subjectOf(thing), says },
+        { subject: await subjectOf(thing, context.interrupts), says },
         policy,
         call,
       );
@@ -159,7 +159,7 @@ function certifyCommand(context: CommandContext): Command {
     context,
     withOut(withPolicy(command)),
     async (group, thing: string, options: PolicyOptions) => {
-      const about = { subject: await subjectOf(thing), says: options.says };
+      const about = { subject: await subjectOf(thing, context.interrupts), says: options.says };
       await saveCertificate(group, options, context, async ({ state }, call) => {
         const found = await state.statements.certify(about, options.policy, call);
         if (found.kind === "certified") return found.certificate;

@@ -147,7 +147,7 @@ export function verifyCommand(context: CommandContext): Command {
         "Give --keys with a file from `quorate attest keys`.",
       );
     const expected = {
-      sha256: about === undefined ? undefined : (await subjectOf(about)).sha256,
+      sha256: about === undefined ? undefined : (await subjectOf(about, context.interrupts)).sha256,
       says,
       policy: policy === undefined ? undefined : checkPolicy(policy),
     };

@@ -2,14 +2,17 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { basename } from "node:path";
+import { finished } from "node:stream/promises";
 
 import type { Subject } from "../../attestation/dsse.ts";
+import { unlessInterrupted } from "../interrupts.ts";
 
 /** A file, or a hash: bare, after `sha256:`, or as a line of `sha256sum`. */
-export async function subjectOf(given: string): Promise<Subject> {
+export async function subjectOf(given: string, interrupts: AbortSignal): Promise<Subject> {
   const [, sha256, name] = /^\s*(?:sha256[:=-])?([0-9a-f]{64})(?:\s+\*?(.*?))?\s*$/i.exec(given) ?? [];
   if (sha256 !== undefined) return { name: name || "_", sha256: sha256.toLowerCase() };
   const hash = createHash("sha256");
-  for await (const piece of createReadStream(given)) hash.update(piece as Buffer);
+  const reading = createReadStream(given).on("data", (piece) => hash.update(piece));
+  await unlessInterrupted(interrupts, finished(reading));
   return { name: basename(given), sha256: hash.digest("hex") };
 }

@@ -6,6 +6,7 @@ import { newCommand } from "../options.ts";
 import { counted } from "../../platform/numbers.ts";
 import { tableLines } from "../terminal/table.ts";
 import { shownText } from "../input/values.ts";
+import { unlessInterrupted } from "../interrupts.ts";
 import { readPastVotes } from "./past-votes.ts";
 
 export function worthCommand(context: CommandContext): Command {
@@ -13,7 +14,7 @@ export function worthCommand(context: CommandContext): Command {
     "quorate vote worth past.csv     # a column `right`, and one for each voter",
   ]).argument("<file>", "CSV, or one JSON object per line; - reads stdin");
   return context.act(command, async (file: string) => {
-    const past = await readPastVotes(file);
+    const past = await unlessInterrupted(context.interrupts, readPastVotes(file));
     const worth = worthOfVotes(past);
     context.result({ votes: past.length, ...worth }, worthLines(past.length, worth, context));
   });
