@@ -400,6 +400,7 @@ describe("arguments", () => {
 
   it.each<[string, unknown]>([
     ["an asynchronous schema", schema(() => Promise.resolve({ value: 1 }))],
+    ["a schema that rejects", schema(() => Promise.reject(new Error("no URL")))],
     ["a schema that returns nothing", schema(() => undefined)],
   ])("with %s can't be checked", (_what, wrong) => {
     expect(() => encodeCall(withSchema(wrong), "add", 1)).toThrow(

@@ -37,7 +37,12 @@ export function validateArgument(
     );
   }
   if (typeof result !== "object" || result === null || "then" in result) {
-    throw badOption(`The schema for "${name}" answers later.`, "Use one that validates at once.");
+    // zod returns a rejected promise if a transform throws. Unhandled, it would end the process.
+    if (result instanceof Promise) result.catch(() => {});
+    throw badOption(
+      `The schema for "${name}" threw or is asynchronous.`,
+      "Use one that returns its `issues` at once.",
+    );
   }
   if ("issues" in result && Array.isArray(result.issues)) {
     const issues = result.issues as readonly Issue[];
