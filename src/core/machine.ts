@@ -13,7 +13,7 @@ export interface ApplyContext {
   readonly proposer: string;
   /** The logged time, in milliseconds since 1970. Never falls along the log. See `StateMachine.clockWasSet` for how fast it runs. */
   readonly time: number;
-  /** A number in [0, 1), seeded by the entry. */
+  /** A number in [0, 1), seeded by the entry. The seed has 32 bits, so use `index` for unique ids. */
   random(): number;
 }
 

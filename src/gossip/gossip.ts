@@ -315,7 +315,7 @@ export class Gossip implements Core<GossipProtocol> {
       // Send the refutation to the accuser directly: it may be no member that we know.
       this.#sender.send(from, { kind: "news", news: this.#sender.news() });
     } else if (result === "denied") {
-      // The accuser has missed our refutation. A copy, since the check of G10 counts how often the queued rumour is sent.
+      // The accuser has missed our refutation. We send a copy, so that the check of G10 does not count it as a retransmission.
       this.#sender.send(from, { kind: "news", news: [{ ...this.membership.card }] });
     } else if (result === "stale" && claim.kind === "alive" && this.#isFromMember(claim, from)) {
       this.membership.sendAccusation(from, claim.member);

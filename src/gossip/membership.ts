@@ -38,7 +38,7 @@ export interface MembershipOptions {
 /**
  * `news`: the claim changed what is known.
  * `stale`: an alive claim that is outranked by what is known.
- * `refuted`: an accusation against this agent that it has refuted before.
+ * `denied`: an accusation against this agent that it has refuted before.
  */
 export type HearResult = "news" | "known" | "stale" | "denied";
 
@@ -262,7 +262,7 @@ export class Membership {
     this.#doubted.delete(card.member);
     if (card.address !== before.address && card.generation === before.generation) {
       // Only this message reaches the old address, where another agent of the same name may listen: it must learn of
-      // the conflict. A copy, since the check of G10 counts how often the queued rumour is sent.
+      // the conflict. We send a copy, so that the check of G10 does not count it as a retransmission.
       this.#options.sender.send(before.address, { kind: "news", news: [{ ...card }] });
     }
     if (known.kind === "dead" || known.kind === "left") changes.push({ change: "joined", card });

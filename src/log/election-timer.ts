@@ -93,7 +93,7 @@ export function waitForResult(state: LogState): void {
   state.deadline = electionDeadline(state);
 }
 
-/** A leader is heard. If it fails, we must notice that as soon as ever. */
+/** There is a leader again. We return to normal timeouts, to notice its failure quickly. */
 export function electionSucceeded(state: LogState): void {
   const isStretched = state.votesWithoutLeader > votesBeforeBackOff || state.suffixTimeouts > 0;
   if (isStretched && state.deadline !== never) resetElectionTimer(state);

@@ -125,7 +125,7 @@ interface Pace {
   startedAt: number;
   /** When a commit was last slow. */
   slowAt: number;
-  /** The last durable record, and since when it is. */
+  /** The last durable record, and when we first saw it durable. */
   durableRecord: number;
   syncedAt: number;
 }

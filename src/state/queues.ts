@@ -337,7 +337,7 @@ function fitting<Shown extends Json>(found: readonly Task[], show: (task: Task) 
   let characters = 0;
   for (const task of found) {
     const shown = show(task);
-    // Each character takes up to three bytes.
+    // We count characters. In UTF-8, the reply may reach 1.5 times `mapRangeBytesMax`.
     characters += JSON.stringify(shown).length;
     if (all.length > 0 && characters > limits.mapRangeBytesMax / 2) break;
     all.push(shown);
