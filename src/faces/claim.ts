@@ -73,7 +73,7 @@ export class Claim {
     command: string,
     details: Details,
   ): Promise<IndexedAnswer<T> & { readonly askedAtMs: number }> {
-    if (this.table.client.isClosing) throw closedError();
+    if (this.table.client.isClosing) return this.table.client.refuse();
     const askedAtMs = this.table.client.clock.passedMs();
     const timeoutMs = Number.isFinite(this.#deadlineMs) ? this.leftMs : this.answerTimeoutMs;
     if (timeoutMs <= 0) throw unansweredError("TIMEOUT", "notDone");
@@ -99,7 +99,7 @@ export class Claim {
    */
   async giveUpUnlessAnswered<T>(command: GiveUp, ask: () => Promise<T>): Promise<T> {
     const { client } = this.table;
-    if (client.isClosing) throw closedError();
+    if (client.isClosing) return client.refuse();
     const cancelTask = client.beforeClosing(() => this.giveUp(command));
     try {
       const reply = await ask();

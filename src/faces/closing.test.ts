@@ -47,9 +47,42 @@ it("takes no further lease, gate or task", async () => {
   expect(await small.during(100, taken)).toMatchObject([{ kind: "held" }, { kind: "ran" }, { attempt: 1 }]);
 });
 
+it("lets the event loop run between the tries of a caller that does not pause", async () => {
+  const { small, ann } = world();
+  await small.during(100, ann.leases.acquire("deploy"));
+  const closed = ann.client.closeGracefully();
+  let tries = 0;
+  const retry = async (): Promise<void> => {
+    while (ann.client.closedBecause === undefined && ++tries < 100)
+      await ann.leases.acquire("deploy").catch(() => {});
+  };
+  await small.during(100, Promise.all([retry(), closed]));
+  expect(tries).toBeLessThan(100);
+});
+
+it("gives back a task whose signal closes the client", async () => {
+  const { small, ann, bob } = world();
+  await small.during(100, ann.queues.enqueue("mail", "a letter"));
+  const task = (await small.during(100, ann.queues.claim("mail")))!;
+  task.signal.addEventListener("abort", () => void ann.client.closeGracefully());
+  await small.during(100, task.giveBack());
+  expect(await small.during(100, bob.queues.get("mail"))).toMatchObject({ ready: 1 });
+});
+
+it("may exit right after it has aborted a claim that the group granted", async () => {
+  const { small, ann, bob } = world();
+  await small.during(100, ann.queues.enqueue("mail", "a letter"));
+  const ending = new AbortController();
+  const exited = ann.queues.claim("mail", { signal: ending.signal }).catch(() => ann.client.close());
+  await small.pass(1);
+  ending.abort();
+  await small.during(200, exited);
+  expect(await small.during(100, bob.queues.get("mail"))).toMatchObject({ ready: 1 });
+});
+
 describe.each([
   ["before it closes", 0],
-  ["while it releases a lease", 20],
+  ["while it closes", 100],
 ])("if the action of a gate ends %s", (_when, afterMs) => {
   it.each([
     ["its receipt", undefined, "alreadyRan"],
@@ -57,7 +90,6 @@ describe.each([
     ["that nothing was done", new NothingDone(), "ran"],
   ])("reports %s", async (_, error, kind) => {
     const { small, ann, bob } = world();
-    if (afterMs > 0) await small.during(100, ann.leases.acquire("deploy"));
     const action = async (): Promise<void> => {
       void settle().then(async () => ann.client.closeGracefully());
       if (afterMs > 0) await new Promise<void>((resolve) => small.after(afterMs, resolve));
@@ -66,7 +98,7 @@ describe.each([
       small.after(50, () => ann.connection.mend());
       if (error !== undefined) throw error;
     };
-    await small.during(200, Promise.allSettled([ann.gates.once("refund", 1, action)]));
+    await small.during(400, Promise.allSettled([ann.gates.once("refund", 1, action)]));
     expect(ann.client.closedBecause).toBeDefined();
     const next = bob.gates.once("refund", 1, () => {}, { timeoutMs: 100 });
     expect(await small.during(200, next)).toMatchObject({ kind });

@@ -95,6 +95,12 @@ export class GroupClient {
     return this.#isClosing;
   }
 
+  /** Rejects with `CLOSED`. Until the client has closed, that takes a turn of the event loop, which a retry loop would starve. */
+  async refuse(): Promise<never> {
+    if (this.#closed === undefined) await new Promise<void>((resolve) => this.clock.idle(resolve));
+    throw this.#closed ?? closedError();
+  }
+
   /** Aborts when the client begins to close gracefully. */
   get closing(): AbortSignal {
     return (this.#closing ??= new AbortController()).signal;
@@ -127,30 +133,29 @@ export class GroupClient {
     return work.then(this.beforeClosing(() => work));
   }
 
+  /** Like `finishBeforeClosing`, for work that has yet to begin. It lasts until the result is disposed. */
+  delayClosing(): Disposable {
+    let end!: () => void;
+    void this.finishBeforeClosing(new Promise<void>((resolve) => (end = resolve)));
+    return { [Symbol.dispose]: end };
+  }
+
   /**
    * Like `finishBeforeClosing`, but waits for at most `closingMsMax`, and not at all if no agent can be reached. So if the
    * process ends right after this call, the group has usually received the command.
    */
-  async waitBriefly(work: Promise<void>): Promise<void> {
+  async waitBriefly(work: Promise<unknown>): Promise<void> {
     const finished = this.finishBeforeClosing(work);
     if (this.gateway.problem() === undefined) await this.#waitOrTimeOut(finished);
   }
 
-  /** Gives back leases and tasks and waits for the receipts of gates, for at most `closingMsMax`, then closes. */
+  /** Gives back leases and tasks and waits for the actions of gates, for at most `closingMsMax`, then closes. */
   async closeGracefully(): Promise<void> {
     this.#isClosing = true;
+    const tasks = this.#closingTasks.toArray();
     this.#closing?.abort();
-    if (this.#closingTasks.count > 0) await this.#waitOrTimeOut(this.#runClosingTasks());
+    if (tasks.length > 0) await this.#waitOrTimeOut(Promise.all(tasks.map(async (task) => task())));
     this.close();
-  }
-
-  /** Also runs those that are added in the meantime: the action of a gate may end while we release a lease. */
-  async #runClosingTasks(done: ReadonlySet<unknown> = new Set()): Promise<void> {
-    const all = this.#closingTasks.toArray();
-    const tasks = all.filter((task) => !done.has(task));
-    if (tasks.length === 0) return;
-    await Promise.all(tasks.map(async (task) => task()));
-    await this.#runClosingTasks(new Set(all));
   }
 
   async #waitOrTimeOut(work: Promise<unknown>): Promise<void> {

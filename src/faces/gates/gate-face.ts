@@ -300,8 +300,8 @@ async function once<A extends Plain<A>, R extends Plain<R> | void>(
     switch (answer.kind) {
       case "yours": {
         const hold = new GateHold(claim, answer.token, askedAtMs);
-        if (!hold.isOver) return hold.run(args, run);
-        // The answer took so long that the gate may be in doubt. Nothing was done yet, so withdraw and ask again.
+        if (!hold.isOver && !table.client.isClosing) return hold.run(args, run);
+        // The client closes, or the answer took so long that the gate may be in doubt. Nothing was done yet, so withdraw.
         await table.client.finishBeforeClosing(claim.giveUp("withdraw"));
         break;
       }

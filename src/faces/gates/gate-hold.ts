@@ -69,27 +69,26 @@ export class GateHold {
     args: A,
     action: (args: A, lease: Lease) => Promise<R> | R,
   ): Promise<Ran<R>> {
-    const { client } = this.#claim.table;
+    // A client that closes waits a moment for the action and its report. Without them, the gate would go into doubt.
+    using _ = this.#claim.table.client.delayClosing();
     let receipt: R;
     try {
       receipt = await action(args, this.lease);
     } catch (error) {
       this.#keepAlive.end("is given up: its action failed");
       if (error instanceof NothingDone) {
-        await client.finishBeforeClosing(this.#claim.giveUp("withdraw"));
+        await this.#claim.giveUp("withdraw");
         throw error;
       }
-      await client.finishBeforeClosing(this.#reportDoubt(error));
+      await this.#reportDoubt(error);
       throw asUnknownOutcome(
         error,
         "The action had begun. Find out what it has done, then call gates.resolve.",
       );
     }
-    const finished = this.#finish(receipt ?? null);
-    await client.finishBeforeClosing(finished.catch(() => {}));
-    await finished;
+    await this.#finish(receipt ?? null);
     this.#keepAlive.end("is done");
-    return { kind: "ran", receipt, by: client.proposer };
+    return { kind: "ran", receipt, by: this.#claim.table.client.proposer };
   }
 
   async #reportDoubt(error: unknown): Promise<void> {

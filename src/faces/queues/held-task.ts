@@ -163,11 +163,13 @@ export class HeldTask<V extends Json> implements Task<V> {
   }
 
   async #leave(command: "decline" | "giveBack", details: Details): Promise<void> {
-    this.#keepAlive.end("was given back");
     // If this does not arrive, the claim expires soon.
     const leaving = this.#send(command, details, ordinaryCall).catch(() => false);
     this.#ending = leaving.then(() => false);
-    await this.#table.client.finishBeforeClosing(leaving);
+    const left = this.#table.client.finishBeforeClosing(leaving);
+    // Last, because a listener of the signal may close the client.
+    this.#keepAlive.end("was given back");
+    await left;
   }
 
   /** Sends a command about this task. Resolves to false if it is no longer this worker's. */

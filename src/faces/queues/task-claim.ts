@@ -72,7 +72,7 @@ export class TaskClaim<V extends Json> {
   async wait(onWait?: OnWait): Promise<HeldTask<V> | undefined> {
     const signal = this.#signal;
     const { client } = this.#table;
-    if (client.isClosing) throw closedError();
+    if (client.isClosing) return client.refuse();
     // A new signal costs as much as the rest of a claim, so we make one only to combine the caller's signal with the client's.
     const both = signal && new AbortController();
     const over = both?.signal ?? client.closing;
@@ -99,6 +99,8 @@ export class TaskClaim<V extends Json> {
       return await waiting;
     } catch (error) {
       if (isStopped) return undefined;
+      // The process may exit right after an abort, and the group may have handed us a task.
+      if (signal?.aborted === true && isUnanswered(error)) await client.waitBriefly(left);
       const isClosing = over.aborted && signal?.aborted !== true;
       throw isClosing ? closedError() : error;
     } finally {
@@ -148,8 +150,7 @@ export class TaskClaim<V extends Json> {
     const { client } = this.#table;
     if (client.closedBecause !== undefined) return undefined;
     const { name, worker } = this.#argument;
-    const requestId =
-      error instanceof QuorateError && error.outcome === "unknown" ? error.requestId : undefined;
+    const requestId = isUnanswered(error) ? error.requestId : undefined;
     try {
       if (requestId !== undefined) {
         const askedAtMs = client.clock.passedMs();
@@ -163,4 +164,8 @@ export class TaskClaim<V extends Json> {
     }
     return undefined;
   }
+}
+
+function isUnanswered(error: unknown): error is QuorateError {
+  return error instanceof QuorateError && error.outcome === "unknown";
 }

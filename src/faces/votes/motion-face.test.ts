@@ -47,6 +47,16 @@ describe("a motion", () => {
     expect(outcome).toMatchObject({ kind: "undecided", why: "quorum", missing: ["ann", "bob", "cyd"] });
   });
 
+  it("is not changed by an aborted wait for its outcome", async () => {
+    const { join, during } = world();
+    const [ann, ending] = [join("ann"), new AbortController()];
+    await during(100, ann.motions.open("merge:17", motion));
+    const outcome = ann.motions.outcome("merge:17", { signal: ending.signal });
+    ann.clock.tick();
+    ending.abort();
+    await expect(outcome).rejects.toMatchObject({ code: "ABORTED", outcome: "notDone" });
+  });
+
   it("tells all callers of a client at once that its deadline has passed", async () => {
     const { small, join, during } = world();
     const { motions } = join("ann");

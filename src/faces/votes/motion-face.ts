@@ -10,7 +10,7 @@ import {
   type OpenAnswer,
 } from "../../state/index.ts";
 import { usualQuorum, type Ballot, type Outcome, type Rule, type Scale } from "../../voting/index.ts";
-import { unlessEnded } from "../call.ts";
+import { asNotDone, unlessEnded } from "../call.ts";
 import { orderedFor } from "./choice-order.ts";
 import { Claim, claimChecks, silenceMsMax } from "../claim.ts";
 import type { GroupClient } from "../group-client.ts";
@@ -219,7 +219,9 @@ async function awaitOutcome(
       // Our clock may be ahead of the group's: past the deadline, the pauses grow again.
       return Math.abs(motion.closesAtMs - Date.now()) + closeMarginMs;
     },
-  );
+  ).catch((error: unknown) => {
+    throw asNotDone(error);
+  });
   if (answer?.outcome === undefined) throw badOption(`There is no motion ${shown(name)}.`, "Open it first.");
   return answer.outcome;
 }
