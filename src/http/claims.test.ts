@@ -1,6 +1,8 @@
 /** Goal: no client is told that it holds what it has lost. Method: a running agent, and an operator who evicts its holders. */
+import { request } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
 
+import { until } from "../../test/support/runtime.ts";
 import { TableClient } from "../faces/table-client.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 
@@ -141,4 +143,31 @@ test("a task whose worker has gone silent is not shown as claimed", async () => 
   await expect
     .poll(async () => agent.ask("GET", `/v1/queues/mail/tasks/${id}`))
     .toMatchObject({ state: "ready" });
+});
+
+test.each([
+  ["/v1/gates/pay/begin", { kind: "run" }],
+  ["/v1/queues/mail/take", { task: { attempt: 1 } }],
+])("a client that leaves %s before the answer uses up nothing", async (path, granted) => {
+  const agent = await runningAgent();
+  await agent.ask("POST", "/v1/queues/mail/tasks", { value: 1, attemptsMax: 1 });
+  const [commands, aborts] = [
+    vi.spyOn(TableClient.prototype, "command"),
+    vi.spyOn(AbortController.prototype, "abort"),
+  ];
+  onTestFinished(() => void vi.restoreAllMocks());
+  const leaving = request(`${agent.url}${path}?ttl=10m`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+  });
+  commands.mockImplementationOnce(async function (this: TableClient, name, argument, call) {
+    const answered = await this.command(name, argument, call);
+    aborts.mockClear();
+    leaving.destroy();
+    await until(() => aborts.mock.calls.length > 0, "the agent notices it");
+    call.signal?.throwIfAborted();
+    return answered;
+  });
+  await new Promise((resolve) => leaving.on("error", resolve).end("{}"));
+  expect(await agent.ask("POST", `${path}?wait=10s`, {})).toMatchObject(granted);
 });

@@ -48,13 +48,14 @@ export function newClaim(given: string | undefined): string {
 export async function releaseIfUnheard<T>(
   table: TableClient,
   given: string | undefined,
-  own: { readonly claim: string },
+  own: { readonly name?: string; readonly claim: string },
   asking: Promise<T>,
+  command: "release" | "withdraw" = "release",
 ): Promise<T> {
   try {
     return await asking;
   } catch (error) {
-    if (given === undefined) table.commandWithClaim("release", own, ordinaryCall).catch(() => {});
+    if (given === undefined) table.commandWithClaim(command, own, ordinaryCall).catch(() => {});
     throw error;
   }
 }

@@ -2,8 +2,9 @@
 import { createHash } from "node:crypto";
 import * as v from "valibot";
 
-import { ordinaryCall } from "../faces/options.ts";
-import type { IndexedAnswer, Details } from "../faces/table-client.ts";
+import { abortedError } from "../faces/call.ts";
+import { type CheckedCall, ordinaryCall } from "../faces/options.ts";
+import type { Details, IndexedAnswer, TableClient } from "../faces/table-client.ts";
 import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts";
 import { askUntil, checkedCall, claiming, newClaim, placeMs } from "./claims.ts";
 import { atOf, callOf, readWithNews } from "./news.ts";
@@ -52,6 +53,19 @@ const reports = {
 
 const digestOf = (text: string): string => createHash("sha256").update(text).digest("base64url");
 
+/** Awaits the answer even if the client leaves: a task that nobody has seen must not lose an attempt. */
+async function claimOrDecline(
+  queues: TableClient,
+  argument: Details,
+  call: CheckedCall,
+): Promise<IndexedAnswer<ClaimAnswer>> {
+  const claimed = await queues.command<ClaimAnswer>("claim", argument, { ...call, signal: undefined });
+  const { answer } = claimed;
+  if (answer.kind !== "task" || call.signal?.aborted !== true) return claimed;
+  await queues.command("decline", { ...argument, id: answer.id, token: answer.token }, ordinaryCall);
+  throw abortedError("notDone");
+}
+
 /**
  * A worker that waits asks again and again, and the group repeats its first answer to a request id. So each round has an id of its own,
  * made from the Idempotency-Key. A retry goes through the same rounds, and finds the task that one of them took.
@@ -62,13 +76,13 @@ function claimInRounds(
 ): () => Promise<IndexedAnswer<ClaimAnswer>> {
   const { queues, hub } = request.group();
   const { requestId: key, ...wait } = checkedCall(request);
+  if (key === "") return async () => claimOrDecline(queues, argument, checkedCall(request));
   let round = 0;
   return async () => {
     const { appliedIndex } = hub;
-    const requestId = key === "" || round === 0 ? key : digestOf(`${round} ${key}`);
+    const requestId = round === 0 ? key : digestOf(`${round} ${key}`);
     round += 1;
     const { answer, index } = await queues.command<ClaimAnswer>("claim", argument, { ...wait, requestId });
-    if (key === "") return { answer, index };
     // Don't wait again after an answer that was given before.
     if (answer.kind === "empty")
       return { answer: index > appliedIndex ? answer : { ...answer, dueMs: 0 }, index };
