@@ -34,6 +34,8 @@ export class GossipHost {
   readonly #out: Outbox<GossipProtocol> = createOutbox<GossipProtocol>();
   #cancel: (() => void) | undefined;
   #armedFor: Micros = Number.POSITIVE_INFINITY as Micros;
+  /** The checks of pending `until` calls. */
+  readonly #checks = new Set<() => void>();
   #isClosed = false;
 
   constructor(options: GossipHostOptions) {
@@ -54,17 +56,20 @@ export class GossipHost {
     return result;
   }
 
-  /** Resolves to true once the condition holds, or to false after the timeout. */
+  /** Resolves to true once the condition holds, or to false after the timeout or at `close`. */
   async until(condition: (core: Gossip) => boolean, timeoutMs: number): Promise<boolean> {
     const { clock, scheduler } = this.#options;
     const endsAt = clock.monotonic() + timeoutMs * 1000;
     return new Promise((resolve) => {
       const look = (): void => {
         const now = clock.monotonic();
-        if (condition(this.core)) resolve(true);
-        else if (now >= endsAt) resolve(false);
-        else scheduler.at((now + checkIntervalMicros) as Micros, look);
+        const holds = condition(this.core);
+        if (holds || now >= endsAt || this.#isClosed) {
+          this.#checks.delete(look);
+          resolve(holds);
+        } else scheduler.at((now + checkIntervalMicros) as Micros, look);
       };
+      this.#checks.add(look);
       look();
     });
   }
@@ -72,6 +77,7 @@ export class GossipHost {
   /** Idempotent. Stops sending and waking. */
   close(): void {
     this.#isClosed = true;
+    for (const look of this.#checks) look();
     this.#cancel?.();
     this.#cancel = undefined;
   }

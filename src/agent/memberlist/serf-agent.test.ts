@@ -165,6 +165,15 @@ test("malformed messages are counted, and close only their own connection", asyn
   await friend.joined();
 });
 
+test("no call waits for an agent that has closed, or for its own answer", async () => {
+  const [agent, timeoutMs] = [await start("agent"), 600_000];
+  expect(await agent.ask("how", "", { names: ["agent"], timeoutMs })).toEqual([]);
+  const joined = failure(async () => agent.joined(timeoutMs));
+  await Promise.all([agent.leave(), agent.leave()]);
+  expect(await joined).toMatchObject({ code: "CANNOT_CONNECT" });
+  expect(await agent.ask("how", "", { timeoutMs })).toEqual([]);
+});
+
 describe("an agent does not start", () => {
   test.each<[why: string, options: Partial<SerfOptions>]>([
     ["with an invalid name", { name: "two words" }],

@@ -72,6 +72,7 @@ export class SerfAgent {
   readonly #agent: MemberlistAgent;
   /** By time and id. */
   readonly #openQueries = new Map<string, { hear(answer: Answer): void; end(): void }>();
+  #isClosed = false;
 
   private constructor(options: SerfOptions, broadcasts: SerfBroadcasts, agent: MemberlistAgent) {
     this.#options = options;
@@ -147,6 +148,9 @@ export class SerfAgent {
     });
     this.#tell(note);
     const answers = new Map<string, SerfAnswer>();
+    const hasAll = (): boolean =>
+      names?.every((asked) => answers.has(asked) || asked === this.#options.name) === true;
+    if (this.#isClosed || hasAll()) return [];
     const key = keyOf(query);
     await new Promise<void>((resolve) => {
       const timer = new Timer(timeoutMs, resolve).ref();
@@ -156,7 +160,7 @@ export class SerfAgent {
       };
       const hear = ({ from, payload: answer }: Answer): void => {
         answers.set(from, { from, payload: answer });
-        if (names?.every((asked) => answers.has(asked) || asked === this.#options.name) === true) end();
+        if (hasAll()) end();
       };
       this.#openQueries.set(key, { hear, end });
     });
@@ -180,6 +184,7 @@ export class SerfAgent {
 
   /** Stops without an announcement, so peers take the agent for failed. Open queries return the answers so far. Idempotent. */
   close(): void {
+    this.#isClosed = true;
     this.#agent.close();
     for (const query of this.#openQueries.values()) query.end();
   }
