@@ -22,7 +22,7 @@ describe("quorate gossip", { timeout: 60_000 }, () => {
     expect((await place.run(["gossip", "list", "gpu"])).stdout).toBe("gpu0  0.7\n");
     const watch = place.start(["gossip", "watch", "gpu"]);
     await watch.shows(/gpu0 {2}0\.7/);
-    await place.run(["gossip", "set", "gpu1", "idle"]);
+    await place.runProcess(["gossip", "set", "gpu1", "idle"]);
     await watch.shows(/gpu1 {2}idle/);
     const deleted = await place.run(["gossip", "delete", "gpu0", "--seen-by", "all"]);
     expect(deleted.stdout).toBe("gpu0 is deleted, seen by all agents that are up\n");

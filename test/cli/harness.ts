@@ -93,6 +93,7 @@ const asks: ReadonlySet<string | undefined> = new Set([
   "evidence",
   "gates",
   "get",
+  "gossip",
   "init",
   "journal",
   "keys",
@@ -101,12 +102,22 @@ const asks: ReadonlySet<string | undefined> = new Set([
   "members",
   "propose",
   "put",
+  "queue",
   "recover",
   "restore",
   "service",
   "status",
   "transact",
   "transfer",
+  "vote",
+]);
+
+/** The exceptions among their subcommands: these start programs, or use the process's own streams or signals. */
+const needProcess: ReadonlySet<string> = new Set([
+  "gossip watch",
+  "queue import",
+  "queue take",
+  "queue work",
 ]);
 
 /** Whether the command can run in this process. `members add` without an address starts a new agent, so it can't. */
@@ -114,7 +125,7 @@ function onlyAsks(args: readonly string[]): boolean {
   const [name, what, ...more] = args;
   if (args.at(-1) === "--help") return true;
   const isNewAgent = what === "add" && !more.some((text) => text.includes("=") || text === "--agent");
-  return asks.has(name) && !isNewAgent;
+  return asks.has(name) && !isNewAgent && !needProcess.has(`${name} ${what}`);
 }
 
 /** A temporary folder, and commands that run in it. */

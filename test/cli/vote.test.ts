@@ -31,7 +31,7 @@ describe("quorate vote", { timeout: 120_000 }, () => {
       const [, number = ""] = await voting.shows(/(\d) {2}not yet[^]*Your vote: /);
       voting.child.stdin?.write(`${number}\n`);
       expect(await voting.exited).toBe(0);
-      expect((await place.run(["vote", "result", "merge"])).stdout).toMatch(/^not yet\n/);
+      expect((await place.runProcess(["vote", "result", "merge"])).stdout).toMatch(/^not yet\n/);
     },
   );
 
@@ -42,12 +42,17 @@ describe("quorate vote", { timeout: 120_000 }, () => {
       return agents as { id: string; pid: number }[];
     };
     /** Takes a step while the leader dies, and starts that agent again. */
-    const step = async (...commands: readonly (readonly string[])[]): Promise<readonly object[]> => {
+    const step = async (...commands: readonly (readonly string[])[]): Promise<void> => {
       const agents = await start();
       const { leader } = await place.statusWithLeader();
-      const steps = commands.map(async (words) => place.json(["vote", ...words, "--timeout", "20s"]));
+      const steps = commands.map(async (words) =>
+        place.runProcess(["vote", ...words, "--timeout", "20s", "--json"]),
+      );
       process.kill(agents.find(({ id }) => id === leader)!.pid, "SIGKILL");
-      return Promise.all(steps);
+      for (const { code, stdout, stderr } of await Promise.all(steps)) {
+        expect({ code, stderr }).toMatchObject({ code: 0 });
+        expect(JSON.parse(stdout)).toBeTypeOf("object");
+      }
     };
     const voters = Array.from({ length: 12 }, (_, at) => `v${at + 1}`);
     // One who never answers keeps the vote open.
