@@ -226,7 +226,8 @@ export class Workplace implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const running of this.#running) {
+    // Last first: a client that outlives its agents waits for them before it ends.
+    for (const running of this.#running.toReversed()) {
       if (running.child.exitCode === null && running.child.signalCode === null) await running.end("SIGTERM");
     }
     // Agents in the background are not our children.
