@@ -50,12 +50,6 @@ export function installIn(folder: string): void {
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }\n');
 }
 
-/** Compiles the block, and fails the test if that gives errors. */
-function compiled(folder: string, code: string): string {
-  expect(compileAll(folder, [code])).toBe("");
-  return join(folder, "block-0.js");
-}
-
 /** Compiles each program as its own file, `block-0.ts` and so on. Returns the compiler's errors. */
 export function compileAll(folder: string, programs: readonly string[]): string {
   const options =
@@ -71,27 +65,43 @@ export function compileAll(folder: string, programs: readonly string[]): string 
   return stdout;
 }
 
-/** Saves the block unchanged, and fails the test if its syntax is wrong. */
+/** Saves the block unchanged. */
 function asWritten(folder: string, code: string): string {
   const file = join(folder, "block.mjs");
   writeFileSync(file, code);
-  expect(spawnSync(process.execPath, ["--check", file], { encoding: "utf8" }).stderr).toBe("");
   return file;
 }
 
+/** The real `npx` takes longer to start than most commands take, so only this page uses it. */
+const pageWithRealNpx = "docs/guides/page.md";
+const quickNpx = 'npx() { "node_modules/.bin/$1" "${@:2}"; }\n';
+
 /** Goes through a page in one folder, as a reader would: runs runnable blocks and compares their output, and compiles the others. */
 export async function followPage(place: Workplace, page: string): Promise<void> {
-  installIn(place.folder);
-  for (const { language, runnable, code } of blocksIn(page)) {
-    if (language === "ts" || language === "js") {
-      const file = language === "ts" ? compiled(place.folder, code) : asWritten(place.folder, code);
-      if (runnable) expectPrints(file, expectedOutput(code));
-    } else if (runnable && (language === "python" || /curl |\$\(| \| /.test(code))) {
-      expectRuns(place.folder, language === "python" ? "python3" : "bash", code);
-    } else if (runnable) {
+  const { folder } = place;
+  installIn(folder);
+  const blocks = blocksIn(page);
+  const programs = blocks.filter(({ language }) => language === "ts").map(({ code }) => code);
+  if (programs.length > 0) expect(compileAll(folder, programs)).toBe("");
+  for (const { language, runnable, code } of blocks) {
+    if (!runnable) {
+      if (language === "js") expectParses(asWritten(folder, code));
+    } else if (language === "ts") {
+      expectPrints(join(folder, `block-${programs.indexOf(code)}.js`), expectedOutput(code));
+    } else if (language === "js") {
+      expectPrints(asWritten(folder, code), expectedOutput(code));
+    } else if (language === "python") {
+      expectRuns(folder, "python3", code);
+    } else if (/curl |\$\(| \| /.test(code)) {
+      expectRuns(folder, "bash", page === pageWithRealNpx ? code : quickNpx + code);
+    } else {
       for (const line of code.trim().split("\n")) await expectWorks(place, line);
     }
   }
+}
+
+function expectParses(file: string): void {
+  expect(spawnSync(process.execPath, ["--check", file], { encoding: "utf8" }).stderr).toBe("");
 }
 
 function expectPrints(file: string, output: string): void {
