@@ -1,9 +1,11 @@
 // An agent of one framework with one tool, which a model calls as the prompt says. Prints what the tool answered.
-// node refund.mjs FRAMEWORK URL PROMPT [look]
+// node refund.mjs FRAMEWORK URL
+// Each line of input is a request, { prompt, canLook }, and gets one line of output.
+import { createInterface } from "node:readline";
 import { once } from "../../dist/tools/index.js";
 import { z } from "zod";
 
-const [framework, baseURL, prompt, canLook] = process.argv.slice(2);
+const [framework, baseURL] = process.argv.slice(2);
 const [name, description] = ["refund", "Refunds an order."];
 const schema = z.object({ order: z.number(), cents: z.number(), why: z.string() });
 const bank = async (method, input) => (await fetch(`${baseURL}/refunds/${input.order}`, { method })).json();
@@ -13,20 +15,20 @@ const execute = async (input) => {
   if (input.why === "throw") throw new Error("no answer");
   return receipt;
 };
-const options = {
+const optionsFor = (canLook) => ({
   key: ({ order }) => `${framework}:${order}`,
   bind: ({ cents }) => cents,
   look: canLook && (async (input) => ({ ran: await bank("GET", input) })),
-};
+});
 const frameworks = {
-  async ai() {
+  async ai(prompt, options) {
     const { generateText, stepCountIs, tool } = await import("ai");
     const { createOpenAICompatible } = await import("@ai-sdk/openai-compatible");
     const model = createOpenAICompatible({ name, baseURL })("m");
     const refund = once(tool({ description, inputSchema: schema, execute }), options);
     return (await generateText({ model, prompt, tools: { refund }, stopWhen: stepCountIs(2) })).text;
   },
-  async langchain() {
+  async langchain(prompt, options) {
     const { createAgent, tool } = await import("langchain");
     const { ChatOpenAI } = await import("@langchain/openai");
     const model = new ChatOpenAI({ model: "m", apiKey: "none", configuration: { baseURL } });
@@ -34,7 +36,7 @@ const frameworks = {
     const { messages } = await createAgent({ model, tools: [refund] }).invoke({ messages: prompt });
     return messages.at(-1).content;
   },
-  async openai() {
+  async openai(prompt, options) {
     const { Agent, OpenAIProvider, Runner, setTracingDisabled, tool } = await import("@openai/agents");
     setTracingDisabled(true);
     const modelProvider = new OpenAIProvider({ apiKey: "none", baseURL, useResponses: false });
@@ -43,4 +45,7 @@ const frameworks = {
       .finalOutput;
   },
 };
-console.log(await frameworks[framework]());
+for await (const line of createInterface({ input: process.stdin })) {
+  const { prompt, canLook } = JSON.parse(line);
+  console.log(JSON.stringify(await frameworks[framework](prompt, optionsFor(canLook))));
+}

@@ -7,8 +7,9 @@ import { existsSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { json } from "node:stream/consumers";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 
 import { root, Running, Workplace } from "../cli/harness.ts";
 
@@ -30,6 +31,27 @@ function completion({
   return { id: role, object: "chat.completion", created: 1, model: "m", choices: [choice] };
 }
 
+/** Starts `refund.mjs`. It answers several requests, because a framework takes a second to load. */
+function startProgram(cwd: string, framework: string, url: string) {
+  const child = spawn(process.execPath, [join(folder, "refund.mjs"), framework, url], { cwd, env: {} });
+  onTestFinished(() => void child.kill("SIGKILL"));
+  const running = new Running(child);
+  const answers = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  return {
+    /** Resolves to the answer or, if the program dies, to its errors. */
+    async ask(order: number, cents: number, why: string, canLook?: "look"): Promise<string> {
+      child.stdin.write(`${JSON.stringify({ prompt: JSON.stringify({ order, cents, why }), canLook })}\n`);
+      const answer = await answers.next();
+      return answer.done === true ? running.exited.then(() => running.stderr) : answer.value;
+    },
+    /** Waits until the program ends by itself: `once` must leave no connection open. */
+    async finish(): Promise<void> {
+      child.stdin.destroy();
+      await running.exited;
+    },
+  };
+}
+
 test.runIf(existsSync(join(folder, "node_modules"))).for(["ai", "langchain", "openai"])(
   "%s",
   { timeout: 120_000 },
@@ -48,31 +70,19 @@ test.runIf(existsSync(join(folder, "node_modules"))).for(["ai", "langchain", "op
     });
     await new Promise<void>((resolve) => void server.listen(0, "127.0.0.1", resolve));
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const ask = async (
-      order: number,
-      cents: number,
-      why: string,
-      ...more: readonly string[]
-    ): Promise<string> => {
-      const args = [
-        join(folder, "refund.mjs"),
-        framework,
-        url,
-        JSON.stringify({ order, cents, why }),
-        ...more,
-      ];
-      const program = new Running(spawn(process.execPath, args, { cwd: place.folder, env: {} }));
-      await program.exited;
-      return program.stdout + program.stderr;
-    };
+    const one = startProgram(place.folder, framework, url);
+    const other = startProgram(place.folder, framework, url);
 
-    for (const answer of await Promise.all([ask(1, 900, "late"), ask(1, 900, "reworded")]))
+    for (const answer of await Promise.all([one.ask(1, 900, "late"), other.ask(1, 900, "reworded")]))
       expect(answer).toContain("receipt-0");
-    expect(await ask(1, 901, "late")).toContain("other arguments");
+    for (const program of [one, other])
+      expect(await program.ask(1, 901, "late")).toContain("other arguments");
     // A killed process is in doubt only after ten seconds, so only one framework tests that.
-    await ask(2, 900, framework === "ai" ? "die" : "throw");
-    expect(await ask(2, 900, "again")).toContain("may have taken effect");
-    expect(await ask(2, 900, "again", "look")).toContain("receipt-1");
+    await one.ask(2, 900, framework === "ai" ? "die" : "throw");
+    await one.finish();
+    expect(await other.ask(2, 900, "again")).toContain("may have taken effect");
+    expect(await other.ask(2, 900, "again", "look")).toContain("receipt-1");
+    await other.finish();
     expect(refunds).toEqual(["/refunds/1", "/refunds/2"]);
   },
 );
