@@ -8,6 +8,8 @@ import { freePort } from "./ports.ts";
 import { until } from "./runtime.ts";
 
 const run = promisify(execFile);
+/** Each question to serf starts a process, so we ask rarely. */
+const serfPauseMs = 100;
 
 abstract class Program {
   readonly #process: ChildProcess;
@@ -62,7 +64,7 @@ export class Serf extends Program {
     const serf = new Serf(name, port ?? (await freePort(2)), [...joining, ...args]);
     const countMin = other === undefined ? 1 : 2;
     const isThere = async (): Promise<boolean> => (await serf.statuses()).length >= countMin;
-    await until(isThere, `${name} is there`, 20_000).catch((cause: unknown) => {
+    await until(isThere, `${name} is there`, 20_000, serfPauseMs).catch((cause: unknown) => {
       throw new Error(`${name} did not start: ${serf.log}`, { cause });
     });
     return serf;
@@ -94,6 +96,7 @@ export class Serf extends Program {
       async () => (await this.statuses()).includes(status),
       `${this.name} sees "${status}"`,
       timeoutMs,
+      serfPauseMs,
     );
   }
 }

@@ -25,11 +25,12 @@ export async function until(
   condition: () => boolean | Promise<boolean>,
   what: string,
   timeoutMs = 10_000,
+  pauseMs = 5,
 ): Promise<void> {
   const endMs = performance.now() + timeoutMs;
   while (!(await condition())) {
     if (performance.now() > endMs) throw new Error(`it did not happen in time: ${what}`);
-    await pause(5);
+    await pause(pauseMs);
   }
 }
 
