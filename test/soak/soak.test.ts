@@ -25,8 +25,9 @@ function agentsBelow(folder: string): number[] {
 
 test("kill -9 leaves no agent and no file, even if an agent is stopped", { timeout: 60_000 }, async () => {
   const folder = temporaryFolder();
-  const soak = spawn(process.execPath, ["--import", "tsx", program, "--seed", "1"], {
-    env: { ...process.env, TMPDIR: folder },
+  // We change the temporary folder only once tsx has found its cache in the usual one.
+  const useFolder = `data:text/javascript,process.env.TMPDIR = ${JSON.stringify(folder)}`;
+  const soak = spawn(process.execPath, ["--import", "tsx", "--import", useFolder, program, "--seed", "1"], {
     stdio: "ignore",
   });
   onTestFinished(() => void soak.kill("SIGKILL"));
@@ -35,7 +36,6 @@ test("kill -9 leaves no agent and no file, even if an agent is stopped", { timeo
   process.kill(pids[0]!, "SIGSTOP");
   soak.kill("SIGKILL");
   await allGone(pids);
-  // The compiler also has a cache there.
-  await until(() => !readdirSync(folder).some((name) => name.startsWith("q-soak-")), "the folder is empty");
+  await until(() => readdirSync(folder).length === 0, "the folder is empty");
   expect(soak.exitCode).toBe(null);
 });
