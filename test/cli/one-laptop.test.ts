@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import { connect, map } from "../../src/index.ts";
+import { skipTime } from "../support/skip-time.ts";
 import { type Finished, Workplace, allGone, leftBehind, takePort } from "./harness.ts";
 
 interface Up {
@@ -129,6 +130,7 @@ describe("agents in the background", { timeout: 60_000 }, () => {
     const { pids } = await place.up();
     const [pid] = pids as [number];
     process.kill(pid, "SIGSTOP");
+    skipTime(8000);
     expect((await place.run(["down", "agent_1"])).stdout).toContain(`(process ${pid}, killed after 8.00 s)`);
     await allGone(pids);
   });
