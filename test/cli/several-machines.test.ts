@@ -107,14 +107,19 @@ test("an agent is cut off from the leader, then from all: the doctor blames the 
     return agents.some(({ id, status }) => id === alone && status?.leader === undefined);
   };
   await expect.poll(isAlone, patience).toBe(true);
+  // Each command waits for the agent that it can't reach, so they run together.
+  const [view, cut, advice] = await Promise.all([
+    company.status(alone),
+    company.ills(alone),
+    company.on(alone, "doctor"),
+  ]);
   // The third agent hears the leader, and no other one was elected.
-  expect(await company.status(alone)).toMatchObject({ leader });
-  const cut = await company.ills(alone);
+  expect(view).toMatchObject({ leader });
   expect(cut[0]).toMatch(
     new RegExp(`^agents: warning: ${leader} is not reached from here: .*; ${between} reaches it$`),
   );
   expect(cut.join("\n")).not.toMatch(/problem|no member leads/);
-  expect((await company.on(alone, "doctor")).stdout).not.toMatch(destructive);
+  expect(advice.stdout).not.toMatch(destructive);
 
   company.machines.unplug(alone);
   await expect
