@@ -40,6 +40,7 @@ class MixedCluster implements AsyncDisposable {
     await this.#agents.get(number)?.end("SIGTERM");
     const running = this.places[program].start(["agent", "--data", this.folder(number)]);
     this.#agents.set(number, running);
+    await running.shows(/listens on/);
     await expect.poll(async () => this.#serves(number), { timeout: 30_000 }).toBe(true);
   }
 
@@ -93,7 +94,7 @@ describe.each(releases)("from %s to today's program", { timeout: 180_000 }, (rel
     await released.json(["up", "--detach", "--mechanism", mechanism, "--agents", String(count)]);
     await released.json(["down"]);
     const numbers = Array.from({ length: count }, (_, at) => at + 1);
-    for (const number of numbers) await cluster.run(number, "released");
+    await Promise.all(numbers.map(async (number) => cluster.run(number, "released")));
 
     await using agents = await connect(patient);
     const { state } = agents.group("main", { mechanism, state: { map: map<number>() } });
