@@ -1,7 +1,9 @@
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
+import { workersMax } from "./test/support/ports.ts";
 import { playsAllSeeds } from "./test/support/seeds.ts";
+import { MixingSequencer } from "./test/support/sequencer.ts";
 import { bindImports } from "./tools/bind-imports.mjs";
 
 const source = fileURLToPath(new URL("./src/", import.meta.url));
@@ -55,10 +57,16 @@ const withPaxos = {
   test: {
     ...everywhere,
     name: "paxos",
+    // These only compute, and each worker loads and optimizes the sources anew.
+    maxWorkers: availableParallelism(),
+    sequence: { groupOrder: 1 },
     include: ["src/log/cluster/*.test.ts", "test/spec/*.test.ts"],
     env: { QUORATE_MECHANISM: "paxos" },
   },
 };
+
+/** Many tests wait. Those outside of `npm test` start processes, which need the cores too. */
+const workersPerCore = process.env["npm_lifecycle_event"] === "test" ? 2 : 1.5;
 
 export default defineConfig({
   ...sources,
@@ -67,8 +75,9 @@ export default defineConfig({
     include: ["src/**/*.test.ts", "test/**/*.test.ts"],
     // This file itself stands for the tests above. Plugins that `tools/planted` adds reach only those.
     projects: ["vitest.config.ts", withPaxos],
-    // More than cores: the longest tests run real processes, and mostly wait for them.
-    maxWorkers: Math.ceil(availableParallelism() * 1.5),
+    maxWorkers: Math.min(Math.ceil(availableParallelism() * workersPerCore), workersMax),
+    // A sequencer would override `--sequence.shuffle`.
+    sequence: process.argv.some((flag) => flag.includes("shuffle")) ? {} : { sequencer: MixingSequencer },
     coverage: {
       provider: "v8",
       include: ["src/**/*.ts"],

@@ -3,7 +3,7 @@ import { createServer } from "node:net";
 
 /** The system only hands out ports from 32,768 on by itself. We use lower ones, so that an agent finds its port free after a restart. Each test worker has its own range. */
 const portsPerWorker = 1000;
-const workersMax = 12;
+export const workersMax = 12;
 const firstPort = 20_000 + (Number(process.env["VITEST_POOL_ID"] ?? 0) % workersMax) * portsPerWorker;
 let portsTaken = process.pid;
 
