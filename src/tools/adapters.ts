@@ -1,8 +1,12 @@
 /** Finds and wraps a tool's function in each framework. Goes by the tool's shape, so that no framework is a dependency. */
 import { badOption, isRecord, thrownMessage } from "../core/arguments.ts";
 
-/** Runs `act` for this input, or answers without it. */
-export type Guard = (input: unknown, act: () => Promise<unknown>) => Promise<unknown>;
+/** Runs `act` for this input, or answers without it. `signal` aborts when the framework cancels the call. */
+export type Guard = (
+  input: unknown,
+  signal: AbortSignal | undefined,
+  act: () => Promise<unknown>,
+) => Promise<unknown>;
 
 type Method = (...values: unknown[]) => unknown;
 
@@ -22,10 +26,10 @@ export function guarded<Tool extends object>(tool: Tool, guard: Guard): Tool {
     );
   const run = (Reflect.get(tool, name) as Method).bind(tool);
   const direct: Method = async (input, ...more) =>
-    guard(input, async () => resultOf(await run(input, ...more)));
+    guard(input, signalIn(more), async () => resultOf(await run(input, ...more)));
   const byText: Method = async (context, text, ...more) => {
     try {
-      return await guard(JSON.parse(text as string), async () => {
+      return await guard(JSON.parse(text as string), signalIn(more), async () => {
         const result = await run(context, text, ...more);
         if (typeof result === "string" && result.startsWith(swallowedError))
           throw new Error("The tool has failed.");
@@ -46,6 +50,14 @@ export function guarded<Tool extends object>(tool: Tool, guard: Guard): Tool {
     ...Object.getOwnPropertyDescriptors(tool),
     [name]: own,
   }) as Tool;
+}
+
+/** `ai` calls it `abortSignal`, the others `signal`. */
+function signalIn(values: readonly unknown[]): AbortSignal | undefined {
+  return values
+    .filter(isRecord)
+    .map((options) => options["abortSignal"] ?? options["signal"])
+    .find((signal) => signal instanceof AbortSignal);
 }
 
 /** Drains a streaming tool, which is only done at its end. The result is its return value, or else its last item. */

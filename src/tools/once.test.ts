@@ -30,3 +30,24 @@ test("a tool runs again only after NothingDone or notRun from look; a streaming 
   expect(runs).toBe(3);
   expect(() => once({}, { key: () => "" })).toThrow("not a tool");
 });
+
+test("other arguments are refused, also if `bind` is asynchronous", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  const options = { key: () => "pay", bind: async (cents: number) => cents, gates: group.state.gates };
+  const pay = once({ execute: async (cents: number) => cents }, options);
+  await pay.execute(1);
+  await expect(pay.execute(999)).rejects.toThrow("other arguments");
+});
+
+test.each(["abortSignal", "signal"])(
+  "a call stops waiting for approval at the framework's %s",
+  async (name) => {
+    await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+    await group.state.gates.once("pay", 1, () => 1, { approvers: ["ann"], whenAsked: "return" });
+    const tool = { execute: async (cents: number, _options: object) => cents };
+    const pay = once(tool, { key: () => "pay", gates: group.state.gates });
+    await expect(pay.execute(1, { [name]: AbortSignal.timeout(20) })).rejects.toMatchObject({
+      code: "ABORTED",
+    });
+  },
+);

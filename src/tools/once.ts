@@ -31,10 +31,10 @@ export function once<Tool extends object, Input = any>(tool: Tool, options: Once
       "once needs a function key.",
       "For example: once(tool, { key: ({ order }) => `refund:${order}` })",
     );
-  return guarded(tool, async (input, act) => {
-    if (options.gates !== undefined) return runOnce(options.gates, input as Input, act, options);
+  return guarded(tool, async (input, signal, act) => {
+    if (options.gates !== undefined) return runOnce(options.gates, input as Input, act, options, signal);
     await using agents = await connect();
-    return await runOnce(agents.group().state.gates, input as Input, act, options);
+    return await runOnce(agents.group().state.gates, input as Input, act, options, signal);
   });
 }
 
@@ -43,11 +43,13 @@ async function runOnce<Input>(
   input: Input,
   act: () => Promise<unknown>,
   { key, bind, look }: OnceOptions<Input>,
+  signal: AbortSignal | undefined,
 ): Promise<unknown> {
   const name = key(input);
-  const args = asJson(bind === undefined ? input : bind(input));
+  const args = asJson(bind === undefined ? input : await bind(input));
   let result: unknown;
   const outcome = await gates.once(name, args, async () => asJson((result = await act())), {
+    signal,
     look: async () => {
       const found = (await look?.(input)) ?? "unknown";
       return typeof found === "string" ? found : { ran: asJson(found.ran) };
