@@ -3,12 +3,13 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import socket
 import ssl
 import threading
 import time
 import uuid
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any, Callable, Iterator, Optional
@@ -23,7 +24,11 @@ class QuorateError(Exception):
 
     def __init__(self, code: str, detail: str, hint: str, outcome: str, found: Any = None, **_: Any) -> None:
         super().__init__(f"{detail} {hint} ({code})")
-        self.code, self.hint, self.outcome, self.found = code, hint, outcome, found or {}
+        self.code, self.detail, self.hint, self.outcome, self.found = code, detail, hint, outcome, found or {}
+
+    def __reduce__(self) -> Any:
+        """`multiprocessing` pickles the errors of its workers."""
+        return type(self), (self.code, self.detail, self.hint, self.outcome, self.found)
 
 
 class Quorate:
@@ -75,7 +80,9 @@ class Quorate:
                 yield lease
                 lease.check()
         finally:
-            self.ask("DELETE", path, claim=claim)
+            # If this fails, the lock expires. An error would hide what became of the block.
+            with suppress(QuorateError):
+                self.ask("DELETE", path, claim=claim)
 
     def once(self, name: str, args: Any, action: Callable[[Any], Any], wait: float = DAY, ttl: float = 30) -> Any:
         """Returns what `action(args)` returned, now or when it ran before. In doubt if that raises."""
@@ -113,9 +120,15 @@ class Quorate:
                 yield task
         except BaseException as error:
             delay = 1000 * 2 ** min(task["attempt"] - 1, 16)
-            self.ask("POST", f"{path}/back", {**mine, "reason": repr(error)[:150], "delayMs": delay})
+            with suppress(QuorateError):
+                self.ask("POST", f"{path}/back", {**mine, "reason": repr(error)[:150], "delayMs": delay})
             raise
-        self.ask("POST", f"{path}/done", mine)
+        try:
+            self.ask("POST", f"{path}/done", mine)
+        except QuorateError as error:
+            # The block has run.
+            error.outcome = "unknown"
+            raise
 
     @contextmanager
     def _held(self, wait: float, ttl: float, *request: Any, **query: Any) -> Iterator[tuple[Any, Lease]]:
@@ -239,11 +252,25 @@ def _span(until: float) -> str:
     return f"{min(10, max(0.001, until - _now())):.3f}s"
 
 
+def _places(here: Path) -> list[Path]:
+    """This folder and those above it. In a linked git worktree, the same ones of the main worktree follow its own."""
+    above = [here, *here.parents]
+    try:
+        root = next(folder for folder in above if (folder / ".git").exists())
+        own = root / (root / ".git").read_text().removeprefix("gitdir:").strip()
+        common = (own / (own / "commondir").read_text().strip()).resolve()
+        named = re.search(r"^\s*worktree = (.+)", (common / "config").read_text(), re.MULTILINE)
+    except (StopIteration, OSError):
+        return above
+    main = common / (named[1] if named else ".." if common.name.startswith(".") else ".")
+    same = main.resolve() / here.relative_to(root)
+    return [*above[: above.index(root) + 1], same, *same.parents, *above]
+
+
 def _sockets() -> list[str]:
     """Those in QUORATE_DATA, or in the nearest .quorate folder."""
-    here = Path.cwd()
     named = os.environ.get("QUORATE_DATA")
-    for folder in [Path(named)] if named else [above / ".quorate" for above in (here, *here.parents)]:
+    for folder in [Path(named)] if named else [above / ".quorate" for above in _places(Path.cwd())]:
         if folder.is_dir():
             found = [*folder.glob("agent.sock"), *folder.glob("*/agent.sock")]
             return [os.path.abspath(path) for path in found]

@@ -2,12 +2,13 @@
  * Goal: programs in Python are as safe as others, with `examples/quorate.py` alone. Method: they use three agents, of which
  * we kill one. We also kill and suspend the programs.
  */
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
 import { root, Running, Workplace } from "../cli/harness.ts";
+import { temporaryFolder } from "../support/runtime.ts";
 
 let place: Workplace;
 let agents: readonly number[];
@@ -146,4 +147,31 @@ test("errors say what happened, in any working folder", async () => {
     "except QuorateError as error: print(error.code, error.outcome, error.found['receipt'])",
   );
   expect(await outputOf(program)).toBe("NOT_FOUND\nBAD_VALUE unknown 1234567890123456789");
+});
+
+test("an error can be pickled, and an outage at the end of a block never says notDone", async () => {
+  const program = python(
+    "import pickle",
+    "with q.lock('outage'): q._agents = []",
+    "q = Quorate()",
+    "q.add('outage', 1)",
+    "try:",
+    "  with q.take('outage'): q._agents = []",
+    "except QuorateError as error: print(pickle.loads(pickle.dumps(error)).outcome)",
+  );
+  expect(await outputOf(program)).toBe("unknown");
+});
+
+test("a linked worktree uses the agents of the main one", async () => {
+  const linked = join(temporaryFolder(), "linked");
+  const git = (...args: string[]) => execFileSync("git", args, { cwd: place.folder, stdio: "ignore" });
+  git("init");
+  git("-c", "user.name=a", "-c", "user.email=a@example.com", "commit", "--allow-empty", "-m", "first");
+  git("worktree", "add", linked);
+  const program = python(
+    "q.put('tree', 1)",
+    `os.chdir(${JSON.stringify(linked)})`,
+    "print(Quorate().get('tree'))",
+  );
+  expect(await outputOf(program)).toBe("1");
 });
