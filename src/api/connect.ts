@@ -243,7 +243,7 @@ async function openHost(options: CheckedConnect, ifNone: "wait" | "fail"): Promi
       finder = isDatabaseUrl(data)
         ? await (
             await import("../database/finder.ts")
-          ).Finder.open(data, 0.9 * (attempt.deadlineMs - nodeFaceClock.nowMs()))
+          ).Finder.open(data, 0.9 * (attempt.deadlineMs - nodeFaceClock.nowMs()), options.signal)
         : undefined;
       close = () => void finder?.close();
       const pool = poolFor(options, name, finder);

@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { rejectionOf } from "../../test/support/rejection-of.ts";
 import { limits } from "../core/limits.ts";
 import { QuorateError } from "../core/errors.ts";
@@ -482,6 +482,20 @@ describe("dataDir", () => {
     keep(second);
     expect((await second.state.config.get("k"))?.value).toBe("kept");
     expect(await second.learnDecision("d-1")).toBe("decided");
+  });
+
+  test("a group with other members warns that it starts empty", async () => {
+    const dataDir = folder();
+    using warn = vi.spyOn(process, "emitWarning").mockReturnValue();
+    for (const [peers, warnings] of [
+      [["b"], 0],
+      [["b"], 0],
+      [[], 1],
+    ] as const) {
+      await using group = createConsensus("raft", "a", peers, { network: new MemoryNetwork(), dataDir });
+      await group.propose(1);
+      expect(warn).toHaveBeenCalledTimes(warnings);
+    }
   });
 
   test("a folder in use by another group rejects DATA_LOCKED", async () => {

@@ -34,8 +34,8 @@ export interface ConsensusOptions<S = StateKinds> extends GroupTimings, QuorumOp
   /** The in-memory network that connects the members. Default: one that the whole process shares. */
   readonly network?: MemoryNetwork | undefined;
   /**
-   * Keep journals on disk: each member gets a subfolder here, and a later process continues from it. Default: in
-   * memory.
+   * Keep journals on disk: each member gets a subfolder here, and a later process with the same mechanism and members
+   * continues from it. Default: in memory.
    */
   readonly dataDir?: string | undefined;
   /** Gossip only: how often an agent sends updates to others. Default 100 ms. */

@@ -324,6 +324,7 @@ class InProcessGroup {
         forward: (_group, leader, order, done) => this.#forward(leader, order, done),
         onFatal: leave,
       });
+      if (member.id === members[0]) this.#warnOfOtherGroup(hosting.stored);
       const machines = makeMachines(kinds);
       const hub = hosting.host({
         name: this.name,
@@ -354,6 +355,15 @@ class InProcessGroup {
       leave();
       throw error;
     }
+  }
+
+  /** A group is named after its mechanism and members. We only warn, because programs may keep several in one folder. */
+  #warnOfOtherGroup(stored: readonly GroupName[]): void {
+    if (stored.length === 0 || stored.includes(this.name)) return;
+    process.emitWarning(
+      `The data in ${this.#options.dataDir} is of other members or another mechanism, so this group starts empty. Give the earlier ones to open it.`,
+      "QuorateWarning",
+    );
   }
 
   #forward(leader: AgentId, order: Order, done: (result: OrderOutcome) => void): void {
