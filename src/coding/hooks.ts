@@ -86,7 +86,7 @@ class HookSession {
   readonly #name: string;
   readonly #call: HookCall;
   readonly #watch: ChangeWatch;
-  /** Those of all worktrees. */
+  /** The watches of all worktrees. */
   readonly #watches: ReadonlyMap<string, ChangeWatch>;
   readonly #face: AreaFace;
   readonly #callId: string;

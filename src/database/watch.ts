@@ -30,7 +30,7 @@ export class HeadWatch {
     return performance.now() - this.#sinceMs;
   }
 
-  /** For a head that we wrote ourselves. */
+  /** Records a head that we read or wrote. */
   remember(head: Head): void {
     if (head.number !== this.#known?.number) {
       this.#sinceMs = performance.now();
