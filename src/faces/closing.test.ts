@@ -60,6 +60,19 @@ it("lets the event loop run between the tries of a caller that does not pause", 
   expect(tries).toBeLessThan(100);
 });
 
+it("keeps its leases while it waits for the action of a gate, but not for ever", async () => {
+  const { small, ann, bob } = world();
+  await small.during(100, ann.leases.acquire("deploy"));
+  void ann.gates.once("refund", 1, async () => new Promise<void>(() => {}));
+  const work = ann.queues.work("mail", () => {});
+  await small.pass(100);
+  const closed = ann.client.closeGracefully();
+  await small.during(100, bob.queues.enqueue("mail", "a letter"));
+  expect(await small.during(100, bob.leases.tryAcquire("deploy"))).toMatchObject({ kind: "busy" });
+  await small.during(1000, Promise.all([closed, work]));
+  expect(await small.during(100, bob.leases.tryAcquire("deploy"))).toMatchObject({ kind: "held" });
+});
+
 it("gives back a task whose signal closes the client", async () => {
   const { small, ann, bob } = world();
   await small.during(100, ann.queues.enqueue("mail", "a letter"));

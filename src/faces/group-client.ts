@@ -55,6 +55,8 @@ export class GroupClient {
   readonly #closingTasks = new NumberTable<() => Promise<unknown>>();
   #closingTaskCount = 0;
   #closing: AbortController | undefined;
+  #actions: Set<Promise<void>> | undefined;
+  #refused: (() => void)[] | undefined;
   #isClosing = false;
   #closed: QuorateError | undefined;
 
@@ -95,10 +97,11 @@ export class GroupClient {
     return this.#isClosing;
   }
 
-  /** Rejects with `CLOSED`. Until the client has closed, that takes a turn of the event loop, which a retry loop would starve. */
+  /** Rejects once the client has closed. If it did so at once, a caller's retry loop would starve the closing. */
   async refuse(): Promise<never> {
-    if (this.#closed === undefined) await new Promise<void>((resolve) => this.clock.idle(resolve));
-    throw this.#closed ?? closedError();
+    if (this.#closed === undefined)
+      await new Promise<void>((resolve) => (this.#refused ??= []).push(resolve));
+    throw closedError();
   }
 
   /** Aborts when the client begins to close gracefully. */
@@ -133,10 +136,12 @@ export class GroupClient {
     return work.then(this.beforeClosing(() => work));
   }
 
-  /** Like `finishBeforeClosing`, for work that has yet to begin. It lasts until the result is disposed. */
+  /** For the action of a gate. Until the result is disposed, a client that closes keeps its leases and tasks, which may guard the action. */
   delayClosing(): Disposable {
     let end!: () => void;
-    void this.finishBeforeClosing(new Promise<void>((resolve) => (end = resolve)));
+    const ended = new Promise<void>((resolve) => (end = resolve));
+    const actions = (this.#actions ??= new Set()).add(ended);
+    void ended.then(() => actions.delete(ended));
     return { [Symbol.dispose]: end };
   }
 
@@ -149,9 +154,11 @@ export class GroupClient {
     if (this.gateway.problem() === undefined) await this.#waitOrTimeOut(finished);
   }
 
-  /** Gives back leases and tasks and waits for the actions of gates, for at most `closingMsMax`, then closes. */
+  /** Waits for the actions of gates, then gives back leases and tasks, each for at most `closingMsMax`. Then closes. */
   async closeGracefully(): Promise<void> {
     this.#isClosing = true;
+    const actions = [...(this.#actions ?? [])];
+    if (actions.length > 0) await this.#waitOrTimeOut(Promise.all(actions));
     const tasks = this.#closingTasks.toArray();
     this.#closing?.abort();
     if (tasks.length > 0) await this.#waitOrTimeOut(Promise.all(tasks.map(async (task) => task())));
@@ -189,6 +196,7 @@ export class GroupClient {
     this.session.close(error);
     this.questions.close(error);
     this.#listeners.clear();
+    for (const wake of this.#refused ?? []) wake();
   }
 }
 
