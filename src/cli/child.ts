@@ -62,7 +62,7 @@ const turnsToRead = 8;
 /** Shells report a program killed by a signal as 128 plus the signal's number. */
 const signalExitCode = 128;
 
-/** Resolves to the exit code once the program has ended, and what got SIGTERM with it. Rejects if it can't be started. */
+/** Resolves to the exit code once the program has ended; see also `ProcessTree.terminated`. Rejects if it can't be started. */
 export async function runChild(options: ChildOptions): Promise<number> {
   const { command, until, suspender, input, output = process.stdout, onOutput } = options;
   const [program = ""] = command;
@@ -96,7 +96,8 @@ export async function runChild(options: ChildOptions): Promise<number> {
   output.on("error", readOn);
   try {
     const exitCode = await exitCodeOf(child, program);
-    if (killing === undefined) await tree.terminated();
+    // A success must be reported at once: SIGKILL may follow.
+    if (killing === undefined && exitCode !== 0) await tree.terminated();
     await readRest(stdout, (chunk) => isRead && output.write(chunk));
     return exitCode;
   } finally {

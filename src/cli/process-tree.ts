@@ -2,7 +2,7 @@
 import { type ChildProcess, spawnSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** How long we wait for processes that got SIGTERM and outlive the program. */
+/** How long we wait for processes that were told to end, and outlive the program. */
 const endingMsMax = 10_000;
 const checkIntervalMs = 100;
 
@@ -22,7 +22,7 @@ export class ProcessTree {
   signal(how: NodeJS.Signals): void {
     const { pid, exitCode, signalCode } = this.root ?? {};
     if (pid === undefined) return;
-    this.#wasTerminated ||= how === "SIGTERM";
+    this.#wasTerminated ||= how === "SIGTERM" || how === "SIGHUP";
     // Others in its group may still run after it has ended.
     if (this.#isGroup) return signalTo(-pid, how);
     const own = exitCode === null && signalCode === null ? [pid] : [];
@@ -30,7 +30,7 @@ export class ProcessTree {
     for (const each of [...own, ...this.#signalled]) signalTo(each, how);
   }
 
-  /** Waits for those that got SIGTERM. A shell dies of it at once, while the process that does its work may still clean up. */
+  /** Waits for those that got SIGTERM or SIGHUP. A shell dies of it at once, while the process that does its work may still clean up. */
   async terminated(): Promise<void> {
     const endMs = performance.now() + endingMsMax;
     const isOurs = ({ pid, group }: Process): boolean =>
