@@ -3,7 +3,7 @@ import { QuorateError } from "../../core/errors.ts";
 import { LockHolder, lockHolder } from "../../files/folder-lock.ts";
 import { awaitLeader, servingLeader } from "./await-leader.ts";
 import { readClusterFolder } from "../cluster/cluster-folder.ts";
-import { type ClusterOptions, movedAside, runCluster } from "../cluster/running-cluster.ts";
+import { type ClusterOptions, movedAside, namingOldData, runCluster } from "../cluster/running-cluster.ts";
 import type { CommandContext } from "../context.ts";
 import { dataHint } from "../places.ts";
 
@@ -50,11 +50,11 @@ async function startDetached(context: CommandContext, options: ClusterOptions): 
   await using running = await runCluster(context, { ...options, outlives: true });
   const { agents } = running.cluster;
   const started = agents.filter(({ isOurs }) => isOurs).map(({ id }) => id);
-  const found = await awaitLeader(running, context);
+  const found = await awaitLeader(running, context).catch((error: unknown) => ({ error, isOfOthers: false }));
   if ("error" in found) {
     // Members on other machines may become reachable later, and need the agents here.
     if (found.isOfOthers) await running.letGo();
-    throw found.error;
+    throw namingOldData(found.error, options.folder, running.movedTo);
   }
   await running.letGo();
   for (const { leftOut } of agents) if (leftOut !== undefined) context.printers.err.line(leftOut);

@@ -73,10 +73,17 @@ export async function runCluster(context: CommandContext, options: ClusterOption
     try {
       return await begin(context, options, movedTo, tell);
     } catch (error) {
-      if (movedTo === undefined) throw error;
-      throw withHint(error, (hint) => `${hint} The old data of ${folder} is in ${movedTo}.`);
+      throw namingOldData(error, folder, movedTo);
     }
   });
+}
+
+/** A failure after `--fresh` must say where the data went. */
+export function namingOldData(error: unknown, folder: string, movedTo: string | undefined): unknown {
+  if (movedTo === undefined) return error;
+  const where = `The old data of ${folder} is in ${movedTo}.`;
+  // The hint of an abort says that nothing happened.
+  return withHint(error, (hint) => (failureFrom(error).code === "ABORTED" ? where : `${hint} ${where}`));
 }
 
 async function begin(
