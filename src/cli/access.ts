@@ -66,7 +66,11 @@ function tokenCommand(context: CommandContext): Command {
     const grant = await grantOf(group, name, options);
     const { log, call } = group;
     const token = await log.access.newToken(name, options.role, { ...call, prefixes: grant.prefixes });
-    context.result({ ...grant, token }, [token]);
+    await context.deliver(
+      { ...grant, token },
+      [token],
+      "The new token could not be printed, and an earlier one no longer works.",
+    );
     // Scripts only need the token, so they get no advice.
     if (context.json || !context.printers.out.isTerminal) return;
     context.printers.err.line(

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 import type { Json } from "../state/index.ts";
-import { exitCodes } from "./failure.ts";
+import { CommandFailure, exitCodes } from "./failure.ts";
 import { usesNearest } from "./options.ts";
 import { strangersNotice } from "../client/find-socket.ts";
 import { LiveRegion } from "./terminal/live-region.ts";
@@ -63,6 +63,23 @@ export class CommandContext {
   /** Adds a note to the next result: on stderr, or as `note` in JSON. */
   note(text: string): void {
     this.#notes.push(text);
+  }
+
+  /** Like `result`, for one that must not get lost. Rejects with this message if the output has no reader, or no room. */
+  async deliver(value: object, lines: readonly string[], message: string): Promise<void> {
+    let isLost = false;
+    const lose = (): void => void (isLost = true);
+    process.stdout.on("error", lose);
+    this.result(value, lines);
+    await this.printers.out.flushed();
+    if (!isLost) return void process.stdout.off("error", lose);
+    throw new CommandFailure({
+      code: "OUTPUT_LOST",
+      message,
+      hint: "Repeat the command.",
+      outcome: "unknown",
+      exitCode: exitCodes.unknown,
+    });
   }
 
   /** Prints a result: JSON for programs, or lines for people. */

@@ -61,7 +61,7 @@ export function setRule(table: Table, fields: Fields, { index }: TableContext): 
   return null;
 }
 
-function isSameRule(one: GateRule | CertificateRule, other: GateRule | CertificateRule): boolean {
+export function isSameRule(one: GateRule | CertificateRule, other: GateRule | CertificateRule): boolean {
   if ("needed" in one) return "needed" in other && isAsStrict(one, other) && isAsStrict(other, one);
   return (
     "policy" in other && one.says === other.says && canonicalJson(one.policy) === canonicalJson(other.policy)

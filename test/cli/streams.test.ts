@@ -43,3 +43,16 @@ test.each([
   await using place = new Workplace();
   expect(await place.run(line.split(" "))).toMatchObject({ code });
 });
+
+test("a task or a token that nobody reads is a failure, and the task comes back", async () => {
+  await using place = new Workplace();
+  await place.up("--agents", "1");
+  await place.json(["queue", "enqueue", "mail", "1", "--attempts", "1"]);
+  for (const line of ["queue take mail", "access token ci --role write"]) {
+    const unread = place.start(line.split(" "));
+    unread.child.stdout?.destroy();
+    expect(await unread.exited).toBe(3);
+    expect(unread.stderr).toContain("OUTPUT_LOST");
+  }
+  expect(await place.json(["queue", "take", "mail"])).toMatchObject({ attempt: 1 });
+});

@@ -1,11 +1,11 @@
 /** `quorate gates rule`: sets, lists and removes the rules of gates. */
 import { type Command, Option } from "commander";
 
-import type { CertificateRule, GateRule } from "../../state/gate-rules.ts";
+import { type CertificateRule, type GateRule, isSameRule } from "../../state/gate-rules.ts";
 import { localClients, otherCertificates } from "../../state/grants.ts";
 import { openLog, type OpenLog, rightsIn, useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
-import { CommandFailure, exitCodes, refusal, usageFailure } from "../failure.ts";
+import { refusal, usageFailure } from "../failure.ts";
 import { type ConnectionOptions, newCommand, wholeNumber } from "../options.ts";
 import { agentPlaces } from "../places.ts";
 import { shownText } from "../input/values.ts";
@@ -108,7 +108,8 @@ async function setRule(
   const isProven = (await rightsIn(group)).name !== undefined;
   // This may repeat a first rule that was cut short before the demotion.
   const isRepeat =
-    before.every(({ gates }) => gates === rule.gates) && grants.every(({ name }) => name !== localClients);
+    before.every((one) => one.gates === rule.gates && isSameRule(one, rule)) &&
+    grants.every(({ name }) => name !== localClients);
   if (before.length > 0 && !isRepeat) {
     context.note(
       `Clients without a token are admins, and their names are taken at their word: see quorate access.`,
@@ -128,32 +129,22 @@ async function setRule(
     `  QUORATE_ACCESS_TOKEN=${token}`,
     `Keep it where your bots can't read it. With it, let people in: quorate login NAME, or quorate access token NAME --role write`,
   ];
-  let isOutputLost = false;
-  const loseOutput = (): void => void (isOutputLost = true);
-  process.stdout.on("error", loseOutput);
   // Print the token first, so that it is not lost if this command dies after the demotion.
-  context.result({ ...rule, ...(token !== undefined && { admin: { name, token } }) }, [
-    ruleLine(rule),
-    ...(token === undefined
-      ? ["From now on, clients without a token or certificate have the role write."]
-      : handedOver),
-  ]);
-  await context.printers.out.flushed();
-  process.stdout.off("error", loseOutput);
-  if (isOutputLost && token !== undefined) throw tokenNotShown();
+  await context.deliver(
+    { ...rule, ...(token !== undefined && { admin: { name, token } }) },
+    [
+      ruleLine(rule),
+      ...(token === undefined
+        ? ["From now on, clients without a token or certificate have the role write."]
+        : handedOver),
+    ],
+    "The rule is set, but the result could not be printed. So clients without a token are still admins.",
+  );
   await using admin = await openLog({ ...options, ...(token !== undefined && { token }) }, context);
-  await admin.log.access.grant(localClients, "write", call);
+  // Ctrl-C must not stop us halfway: a repeat would find nothing to do.
+  const toTheEnd = { ...call, signal: undefined };
+  const { access } = admin.log;
+  await access.grant(localClients, "write", toTheEnd);
   // Until now, any program on the machine could sign in under any name.
-  for (const grant of await admin.log.access.list(call)) await admin.log.access.signOut(grant.name, call);
-}
-
-function tokenNotShown(): CommandFailure {
-  return new CommandFailure({
-    code: "OUTPUT_LOST",
-    message:
-      "The rule is set, but the admin's token could not be printed. So clients without a token are still admins.",
-    hint: "Repeat the command.",
-    outcome: "unknown",
-    exitCode: exitCodes.unknown,
-  });
+  for (const grant of await access.list(toTheEnd)) await access.signOut(grant.name, toTheEnd);
 }

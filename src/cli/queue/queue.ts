@@ -175,8 +175,11 @@ function takeCommand(context: CommandContext): Command {
       if (task === undefined) throw noTask(queue);
       // Printed before it is acknowledged: a task may be printed twice, but is never lost.
       const { id, value, key, attempt } = task;
-      context.result({ queue, id, value, key, attempt }, [textFromValue(value)]);
-      await unlessInterrupted(context.interrupts, context.printers.out.flushed());
+      const ifLost = "The task could not be printed, and goes back into its queue.";
+      await unlessInterrupted(
+        context.interrupts,
+        context.deliver({ queue, id, value, key, attempt }, [textFromValue(value)], ifLost),
+      );
       await task.acknowledge();
     },
   );
