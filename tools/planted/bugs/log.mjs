@@ -70,6 +70,7 @@ export const logBugs = [
     file: "src/log/election.ts",
     text: "const votes = new Map<AgentId, boolean>();",
     becomes: "const votes = new Map<AgentId, boolean>([[state.self, true]]);",
+    unseen: "no other vote can come sooner, because the requests wait for the same record",
     test: unit,
     title: "pitfall 2: R3: a candidate's own vote counts only once it is durable",
   },
