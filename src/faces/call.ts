@@ -106,11 +106,15 @@ export function asUnknownOutcome(error: unknown, hint: string): unknown {
  * retry.
  */
 export function asNotDone(error: unknown): unknown {
-  if (!(error instanceof QuorateError) || error.outcome !== "unknown") return error;
+  if (!hasUnknownOutcome(error)) return error;
   const { code, message, hint, cause } = error;
   if (code === "ABORTED") return abortedError("notDone", undefined, cause);
   const truth = hint === hints.unknown ? hints.notDone : hint;
   return new QuorateError(code, message, { outcome: "notDone", hint: truth, cause });
+}
+
+export function hasUnknownOutcome(error: unknown): error is QuorateError {
+  return error instanceof QuorateError && error.outcome === "unknown";
 }
 
 /** The state machine rejected the command by throwing. Every member did the same, and the state did not change. */

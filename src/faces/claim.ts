@@ -5,8 +5,7 @@
  * With `timeoutMs`, the client stops asking after that time. Without it, it waits for other clients as long as needed, but each
  * request to the group still has a timeout.
  */
-import { QuorateError } from "../core/errors.ts";
-import { asNotDone, closedError, unansweredError } from "./call.ts";
+import { asNotDone, closedError, hasUnknownOutcome, unansweredError } from "./call.ts";
 import { checkTtlMs } from "./keep-alive.ts";
 import { checkSignal, checkTimeoutMs, optional, ordinaryCall, type CheckedCall } from "./options.ts";
 import type { IndexedAnswer, Details, TableClient } from "./table-client.ts";
@@ -106,7 +105,7 @@ export class Claim {
       if (client.isClosing) throw closedError();
       return reply;
     } catch (error) {
-      const call = error instanceof QuorateError && error.outcome === "unknown" ? undoingCall : ordinaryCall;
+      const call = hasUnknownOutcome(error) ? undoingCall : ordinaryCall;
       if (client.closedBecause === undefined) await client.waitBriefly(this.giveUp(command, call));
       throw asNotDone(error);
     } finally {

@@ -104,7 +104,7 @@ export class GroupClient {
     throw closedError();
   }
 
-  /** Aborts when the client begins to close gracefully. */
+  /** Aborts when a closing client begins to give back its leases and tasks. */
   get closing(): AbortSignal {
     return (this.#closing ??= new AbortController()).signal;
   }

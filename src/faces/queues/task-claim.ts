@@ -1,9 +1,8 @@
 /** Waits for one task of a queue. */
-import { QuorateError } from "../../core/errors.ts";
 import type { Cancel } from "../../net/gateway.ts";
 import { type ClaimAnswer, type Json, type QueueState, queueTopic } from "../../state/index.ts";
 import { workerCheckMs } from "../../state/task-queue.ts";
-import { closedError } from "../call.ts";
+import { closedError, hasUnknownOutcome } from "../call.ts";
 import { checkTaskTtlMs, type ClaimedTask, HeldTask } from "./held-task.ts";
 import { clockTickMs } from "../keep-alive.ts";
 import { checker, type Checks, checkSignal, checkTimeoutMs, ordinaryCall } from "../options.ts";
@@ -100,7 +99,7 @@ export class TaskClaim<V extends Json> {
     } catch (error) {
       if (isStopped) return undefined;
       // The process may exit right after an abort, and the group may have handed us a task.
-      if (signal?.aborted === true && isUnanswered(error)) await client.waitBriefly(left);
+      if (signal?.aborted === true && hasUnknownOutcome(error)) await client.waitBriefly(left);
       const isClosing = over.aborted && signal?.aborted !== true;
       throw isClosing ? closedError() : error;
     } finally {
@@ -150,7 +149,7 @@ export class TaskClaim<V extends Json> {
     const { client } = this.#table;
     if (client.closedBecause !== undefined) return undefined;
     const { name, worker } = this.#argument;
-    const requestId = isUnanswered(error) ? error.requestId : undefined;
+    const requestId = hasUnknownOutcome(error) ? error.requestId : undefined;
     try {
       if (requestId !== undefined) {
         const askedAtMs = client.clock.passedMs();
@@ -164,8 +163,4 @@ export class TaskClaim<V extends Json> {
     }
     return undefined;
   }
-}
-
-function isUnanswered(error: unknown): error is QuorateError {
-  return error instanceof QuorateError && error.outcome === "unknown";
 }
