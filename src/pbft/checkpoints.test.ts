@@ -32,6 +32,17 @@ describe("a checkpoint", () => {
     expect(one).toEqual(other);
   });
 
+  test("B20: gets a member's vote only once a crash can't take its batch from that member", () => {
+    const member = TestMember.woken().decideThrough(3);
+    const decision = member.messages.decision(4, member.batch("last"), [0, 2, 3]);
+    member.deliver(0, { kind: "decisions", decisions: [decision] });
+    member.applyNext();
+    expect(member.sentOf("checkpoint")).toEqual([]);
+    member.sync();
+    expect(member.sentOf("checkpoint")).toMatchObject([{ sequence: 4 }]);
+    expect(member.restart().core.executed).toBe(4);
+  });
+
   test("covers the executed requests, which are not part of the state machine", () => {
     const messages = new TestMember().messages;
     const members = [1, 2].map((place) => TestMember.woken({ place, messages }));

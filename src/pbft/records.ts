@@ -214,16 +214,16 @@ const deferredFor = microsFromMs(10);
 /**
  * Folds the record of a batch, but writes it later, with the next urgent one. A crash may lose it: the other members know the
  * decision, too, and the votes for it are already on disk. This saves a sync that other writes would have to wait for.
- * `isLast`: a checkpoint follows.
+ * `isLast`: a checkpoint follows. Then we write at once, because the vote for the checkpoint must wait for the record (B20).
  */
 export function persistExecuted(state: PbftState, record: ExecutedRecord, isLast: boolean): void {
   foldNext(state, record);
-  if (isLast) {
-    const content = state.content();
+  const content = isLast ? state.content() : undefined;
+  state.deferredRecords.push(content === undefined ? record : { ...record, content });
+  if (content !== undefined) {
     foldCheckpoint(state, content);
-    state.deferredRecords.push({ ...record, content });
-  } else state.deferredRecords.push(record);
-  if (state.flushDue === never) state.flushDue = (state.now.monotonic + deferredFor) as Micros;
+    flushDeferred(state);
+  } else if (state.flushDue === never) state.flushDue = (state.now.monotonic + deferredFor) as Micros;
 }
 
 export function flushIfDue(state: PbftState): void {

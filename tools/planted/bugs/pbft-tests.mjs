@@ -4,6 +4,13 @@ import { pbftBugs } from "./pbft.mjs";
 /** Bugs that a single member shows best. @type {readonly import("../bugs.mjs").Mutant[]} */
 const more = [
   {
+    pitfall: 40,
+    bug: "a member votes for a checkpoint before its batch is on disk",
+    file: "src/pbft/records.ts",
+    text: "    flushDeferred(state);\n  } else if (",
+    becomes: "  }\n  if (",
+  },
+  {
     pitfall: 39,
     bug: "a restart has forgotten batches without entries",
     file: "src/pbft/records.ts",
@@ -30,7 +37,7 @@ const more = [
     bug: "the new-view message is not repeated for members that missed it",
     file: "src/pbft/catch-up.ts",
     text: "  if (maySay && newView.view >= status.view) state.sendOnceDurable(",
-    becomes: "  if (maySay && newView.view < status.view) sendOnceDurable(",
+    becomes: "  if (maySay && newView.view < status.view) state.sendOnceDurable(",
   },
   {
     pitfall: 48,
@@ -133,6 +140,10 @@ const seen = {
     ],
   ],
   checkpoints: [
+    [
+      "a member votes for a checkpoint before its batch is on disk",
+      "B20: gets a member's vote only once a crash can't take its batch from that member",
+    ],
     [
       "after a restart a member says no more of the checkpoint that its state is of",
       "B8: makes its member repeat its checkpoint vote after a restart, because others may need it",
