@@ -63,6 +63,8 @@ export const invariants = {
   validity: "A client asked for each command that is decided, even where some members lie.",
   oneWord:
     "An honest member signs one value for each sequence number in a view, and nothing more in a view that it has left.",
+  provenSteps:
+    "An honest member prepares, decides, moves its window or enters a view only once a quorum has really voted for it (B4, B8, B11).",
   justAccusation: "Only members that lied are accused, and each accusation has a proof.",
   claimsOnlyRise:
     "What an agent knows about a peer is replaced only by a newer claim of that peer, or by a worse state for the same claim (G1, G5).",

@@ -17,6 +17,7 @@ import { Violation } from "../violation.ts";
 import { Checker } from "./checker.ts";
 import { asOnWire, Member, wallStart, type GroupMessage, type TakenSnapshot } from "./member.ts";
 import { SimulatedKeys } from "./simulated-keys.ts";
+import { RecordWatch } from "./record-watch.ts";
 import { SignatureWatch } from "./signature-watch.ts";
 import { Trace, type TraceSink } from "../tracing/trace.ts";
 
@@ -83,6 +84,7 @@ export class ByzantineGroup {
   readonly trace: Trace | undefined;
   readonly checker: Checker;
   readonly signatures: SignatureWatch;
+  readonly records: RecordWatch;
   /** Directions that are cut, as "from to". */
   readonly cuts: Set<string> = new Set();
   /** Kinds of messages that a member does not get. */
@@ -116,6 +118,7 @@ export class ByzantineGroup {
     this.checker = new Checker(this.liars, timeMax);
     const state = new PbftState(this.optionsOf(this.names[0]!, this.prng));
     this.signatures = new SignatureWatch(state, this.liars);
+    this.records = new RecordWatch(state, this.liars);
     this.members = this.names.map((id) => new Member(id, this));
   }
 

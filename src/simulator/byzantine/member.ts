@@ -55,7 +55,7 @@ export class Member {
   readonly #process: SimulatedProcess;
   readonly #out: Outbox<PbftProtocol> = createOutbox();
   /** Records and snapshots, which survive a crash. */
-  #journal = new SimulatedJournal();
+  #journal = this.#emptyJournal();
   #snapshots = new Map<LogIndex, TakenSnapshot>();
   #core: PbftCore | undefined;
   #promises: PromiseGate<PbftPromise> | undefined;
@@ -139,8 +139,12 @@ export class Member {
   /** Deletes all that it ever wrote, without its knowledge. From then on it counts as a liar. */
   loseDisk(): void {
     this.crash();
-    this.#journal = new SimulatedJournal();
+    this.#journal = this.#emptyJournal();
     this.#snapshots = new Map();
+  }
+
+  #emptyJournal(): SimulatedJournal {
+    return new SimulatedJournal((record) => this.#group.records.durable(this.id, record));
   }
 
   /** Suspends the process. Its inputs and timers wait. */
@@ -267,7 +271,10 @@ export class Member {
   #carryOut(): void {
     const out = this.#out;
     for (const { to, message } of out.sends.toArray()) this.#send(to as AgentId, message);
-    for (const record of out.records.toArray()) this.#journal.push(record);
+    for (const record of out.records.toArray()) {
+      this.#group.records.written(this.id, record);
+      this.#journal.push(record);
+    }
     const promises = present(this.#promises, "a running member has a promise gate");
     for (const promise of out.sendsOnceDurable.toArray()) promises.add(promise, this.#journal.last);
     for (const { run, digestAfter } of out.commits.toArray())

@@ -71,9 +71,6 @@ export class SignatureWatch {
     const about = `${from} newView ${view}`;
     if (primaryOf(state, view) !== place || this.#signed.has(about)) return;
     const { stable, digests } = planOf(state, changes);
-    // The plan comes from the code under test. Null batches before a checkpoint would replace decided ones, but rarely get a quorum.
-    if (changes.some(({ change }) => change.stable.sequence > stable.sequence))
-      throw new Violation("leaderCompleteness", `${from} begins view ${view} before a stable checkpoint`);
     this.#signed.set(about, stable.digest);
     for (const [at, digest] of digests.entries()) {
       this.#once(from, "prePrepare", view, stable.sequence + 1 + at, digest);

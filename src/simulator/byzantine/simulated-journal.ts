@@ -4,6 +4,7 @@ import { concatBytes } from "../../core/bytes.ts";
 import type { RecordNumber } from "../../core/ids.ts";
 import { pbftCodec } from "../../pbft/codec.ts";
 import type { PbftRecord } from "../../pbft/messages.ts";
+import { Violation } from "../violation.ts";
 
 const segmentRecords = 8;
 
@@ -12,6 +13,13 @@ export class SimulatedJournal {
   /** Number of dropped records. */
   #dropped = 0;
   #durable = 0;
+  /** Numbers of the newest durable view and base. Without them, a crash would make the member forget its promises. */
+  readonly #newest = { standing: Infinity, base: Infinity };
+  readonly #onDurable: (record: PbftRecord) => void;
+
+  constructor(onDurable: (record: PbftRecord) => void) {
+    this.#onDurable = onDurable;
+  }
 
   /** Number of the last record; 0: none. */
   get last(): number {
@@ -27,7 +35,12 @@ export class SimulatedJournal {
   }
 
   synced(through: number): void {
-    this.#durable = through;
+    while (this.#durable < through) {
+      const record = this.#records[this.#durable - this.#dropped]!;
+      this.#durable += 1;
+      if (record.kind === "standing" || record.kind === "base") this.#newest[record.kind] = this.#durable;
+      this.#onDurable(record);
+    }
   }
 
   from(number: number): PbftRecord[] {
@@ -36,6 +49,8 @@ export class SimulatedJournal {
   }
 
   release(neededFrom: RecordNumber): void {
+    if (neededFrom > Math.min(this.#newest.standing, this.#newest.base))
+      throw new Violation("recovery", "a member releases its view or base before the next one is on disk");
     const count = neededFrom - 1 - this.#dropped;
     const segments = Math.floor(count / segmentRecords) * segmentRecords;
     if (segments === 0) return;
@@ -45,7 +60,7 @@ export class SimulatedJournal {
 
   /** `surviving`: the share of the unsynced records that survives, from the first on. */
   crash(surviving: number): void {
-    this.#durable += Math.floor((this.last - this.#durable) * surviving);
+    this.synced(this.#durable + Math.floor((this.last - this.#durable) * surviving));
     this.#records = this.#records.slice(0, this.#durable - this.#dropped);
   }
 

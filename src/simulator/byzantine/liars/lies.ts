@@ -4,7 +4,7 @@
  */
 import { emptyBytes } from "../../../core/bytes.ts";
 import type { AgentId, Sequence, Term } from "../../../core/ids.ts";
-import type { Batch, NewView, PrePrepare, Status } from "../../../pbft/messages.ts";
+import type { Batch, CheckpointProof, NewView, PrePrepare, Status } from "../../../pbft/messages.ts";
 import { primaryOf } from "../../../pbft/state.ts";
 import type { Lie } from "../group.ts";
 import type { GroupMessage } from "../member.ts";
@@ -38,6 +38,10 @@ function votesFor({ view, sequence, batch }: PrePrepare, tools: LiarTools): read
   return (["prepare", "commit"] as const).map((kind) =>
     tools.signed({ kind, view, sequence, digest, signature: emptyBytes }),
   );
+}
+
+function unproven(proof: CheckpointProof): CheckpointProof {
+  return { ...proof, signatures: proof.signatures.slice(1) };
 }
 
 export type LieName =
@@ -146,10 +150,14 @@ const lies: Readonly<Record<LieName, MakeLie>> = {
     });
   },
 
-  liesOfCheckpoints: (tools) => (message) =>
-    message.kind === "checkpoint" || message.kind === "snapshot"
-      ? [tools.signed({ ...message, digest: new Uint8Array(32).fill(3) })]
-      : [message],
+  /** Votes for a wrong state, and shows checkpoints with too few signatures. */
+  liesOfCheckpoints: (tools) => (message) => {
+    if (message.kind === "checkpointNews") return [{ ...message, proof: unproven(message.proof) }];
+    if (message.kind === "snapshotNews")
+      return [{ ...message, proof: { ...message.proof, checkpoint: unproven(message.proof.checkpoint) } }];
+    if (message.kind !== "checkpoint" && message.kind !== "snapshot") return [message];
+    return [tools.signed({ ...message, digest: new Uint8Array(32).fill(3) })];
+  },
 
   // ── views ──
 
