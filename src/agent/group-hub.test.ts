@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { FakeGroup } from "../../test/support/fake-group.ts";
 import { until } from "../../test/support/runtime.ts";
 import { encodeCommand } from "../core/entry.ts";
@@ -330,6 +330,31 @@ describe("long polls for changes and entries", () => {
       { kind: "entries", withoutEffect: [] },
       { kind: "entries", withoutEffect: [2] },
     ]);
+  });
+
+  test("readers share one timer while an entry is not on disk, and need none at a diverged member", async () => {
+    const timers: (() => void)[] = [];
+    const at: Scheduler["at"] = (_, task) => {
+      timers.push(task);
+      return () => {};
+    };
+    const { group, hub } = hosted(systemClock, { soon: setImmediate, at });
+    group.apply(1, 1, answer);
+    const notOnDisk = vi.spyOn(group, "entries").mockReturnValue(undefined);
+    const got: string[] = [];
+    for (const from of [0, 1]) hub.entries(from, ({ kind }) => got.push(kind));
+    await turn();
+    timers.pop()!();
+    await turn();
+    expect(timers).toHaveLength(1);
+    notOnDisk.mockRestore();
+    group.diverge();
+    timers.pop()!();
+    await turn();
+    expect([timers, got]).toEqual([[], []]);
+    group.lead("leader", "agent_1", 2);
+    await turn();
+    expect(got).toEqual(["entries", "entries"]);
   });
 
   test("a cancelled poll gets no answer", async () => {

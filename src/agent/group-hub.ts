@@ -116,6 +116,7 @@ export class GroupHub implements GroupObserver {
   #lastBefore = Number.POSITIVE_INFINITY;
   #pollsScheduled = false;
   #cancelCheck: Cancel | undefined;
+  #cancelRecordCheck: Cancel | undefined;
   #led = "";
   #leaderChanges = 0;
   #closed = false;
@@ -431,15 +432,17 @@ export class GroupHub implements GroupObserver {
 
   /** Answers once an entry at `from` is applied; never synchronously. */
   entries(from: number, done: (entries: LocalEntries) => void): Cancel {
+    const first = Math.max(from, 1);
     return this.#poll((isOver) => {
-      if (Math.max(from, 1) <= this.appliedIndex && this.#readable !== undefined && isOver()) return false;
+      const isDue = first <= this.appliedIndex && this.#readable !== undefined;
+      if (isDue && isOver()) return false;
       const earliest = this.#access?.readableFrom ?? 1;
       const found =
-        earliest > Math.max(from, 1)
+        earliest > first
           ? { kind: "compacted", earliest }
-          : this.#readable?.entries(logIndex(Math.max(from, 1)), entriesBytesPerAnswerMax);
+          : this.#readable?.entries(logIndex(first), entriesBytesPerAnswerMax);
       if (found === undefined) {
-        if (from <= this.appliedIndex) this.#checkPollsIn(recordCheckMs);
+        if (isDue) this.#awaitRecord();
         return false;
       }
       if ("kind" in found) done({ kind: "compacted", earliest: found.earliest });
@@ -456,7 +459,7 @@ export class GroupHub implements GroupObserver {
       const held = proofs && this.#hosted?.recordAt(logIndex(Math.max(index, 1)));
       if (proofs === undefined) done({ kind: "unsigned" });
       else if (held === undefined) {
-        if (index <= this.appliedIndex) this.#checkPollsIn(recordCheckMs);
+        if (index <= this.appliedIndex) this.#awaitRecord();
         return false;
       } else if (held.kind === "compacted") done(held);
       // The members signed the entry, but it was denied, so it is not a decision.
@@ -470,8 +473,12 @@ export class GroupHub implements GroupObserver {
     });
   }
 
-  #checkPollsIn(ms: number): void {
-    this.#after(ms, () => this.#schedulePolls());
+  /** All polls share one timer. Each timer checks every poll, so timers of their own would multiply. */
+  #awaitRecord(): void {
+    this.#cancelRecordCheck ??= this.#after(recordCheckMs, () => {
+      this.#cancelRecordCheck = undefined;
+      this.#schedulePolls();
+    });
   }
 
   #after(ms: number, task: () => void): Cancel {
@@ -494,7 +501,7 @@ export class GroupHub implements GroupObserver {
     const waitsUntil = this.#clock.monotonic() + microsFromMs(campaignCheckMs);
     let hasCampaigned = false;
     if (hosted.role !== "leader") hosted.campaign();
-    this.#checkPollsIn(campaignCheckMs);
+    this.#after(campaignCheckMs, () => this.#schedulePolls());
     const check = (): boolean => {
       const { role, leader, term } = hosted.status();
       // A candidate follows no leader.
@@ -544,6 +551,7 @@ export class GroupHub implements GroupObserver {
     this.#polls.clear();
     this.#watchers.clear();
     this.#cancelCheck?.();
+    this.#cancelRecordCheck?.();
     this.#subscribers.close(error);
   }
 
