@@ -285,6 +285,18 @@ describe("questions", () => {
     expect(log.filter((line) => line === "interrupted")).toHaveLength(2);
   });
 
+  test("end only once if their agent stops taking part", async () => {
+    const { agents, groups } = await fakeCluster(2);
+    leads(groups, 0);
+    const { gateway } = client({ agents: [agents[0]!.address] });
+    const got: string[] = [];
+    gateway.order({ kind: "transfer", to: agentId("agent_2") }, ({ kind }) => got.push(kind));
+    await until(() => groups[0]!.orders.length === 1, "it arrives");
+    groups[0]!.stop();
+    await until(() => gateway.agent === "agent_2", "it goes elsewhere");
+    expect(got).toEqual(["lost"]);
+  });
+
   test("that don't fit into a frame are refused", async () => {
     const { gateway } = client({ agents: [(await fakeCluster(1)).agents[0]!.address] });
     const huge = new Uint8Array(limits.frameBytesMax);
@@ -588,8 +600,9 @@ describe("connecting and closing", () => {
     expect(log.slice(-3).toSorted()).toEqual(["closed ", "late lost", "query lost"]);
     other.query(question, "local", ({ kind }) => otherLog.push(`query ${kind}`));
     await until(() => groups[0]!.queries.length === 2, "the other one works");
-    groups[0]!.queries.at(-1)!.done({ kind: "reply", bytes: answer });
+    for (const { done } of groups[0]!.queries) done({ kind: "reply", bytes: answer });
     await until(() => otherLog.includes("query reply"), "and is answered");
+    expect(log).not.toContain("query reply");
     pool.close();
     await until(() => otherLog.includes("closed "), "the pool closes it");
   });

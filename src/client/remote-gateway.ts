@@ -208,9 +208,7 @@ export class RemoteGateway extends AskingGateway {
     this.listeners.clear();
     setImmediate(() => {
       // Settle them only now, so that the caller can still cancel them after `close`.
-      for (const call of this.#calls.toArray()) {
-        if (this.#calls.delete(call.number) !== undefined) call.settle(undefined);
-      }
+      for (const call of this.#calls.toArray()) this.#end(call);
       for (const listener of listeners) listener.closed(error);
     });
   }
@@ -247,13 +245,16 @@ export class RemoteGateway extends AskingGateway {
         typeof failure === "object" ||
         failure === "overloaded" ||
         failure === "unreadable";
-      if (isOver || !requests[call.kind].repeats) {
-        this.#calls.delete(call.number);
-        call.settle(answer, failure);
-      }
+      if (isOver || !requests[call.kind].repeats) this.#end(call, answer, failure);
       // Otherwise keep the call, and retry it at the next agent.
       else if (failure !== undefined) this.#groupFailed(this.#current, failure);
     });
+  }
+
+  /** Settles a call once. Cancels its request too, since other gateways may keep the link open. */
+  #end(call: Call, answer?: Answers[RequestKind], failure?: LinkFailure): void {
+    call.takeBack?.();
+    this.#calls.delete(call.number)?.settle(answer, failure);
   }
 
   /** A watch has no deadline, so its caller would never learn why it hears nothing. */
@@ -412,8 +413,7 @@ export class RemoteGateway extends AskingGateway {
       // A watch would silently skip all changes until the new log has reached its index.
       for (const call of this.#calls.toArray()) {
         if (call.kind !== "changes" || (call.question as Questions["changes"]).from <= last + 1) continue;
-        call.takeBack?.();
-        this.#calls.delete(call.number)?.settle({ kind: "compacted", earliest: 1 });
+        this.#end(call, { kind: "compacted", earliest: 1 });
       }
     }
     this.cluster = cluster;
@@ -433,10 +433,7 @@ export class RemoteGateway extends AskingGateway {
       this.#current = undefined;
       // We start again with the first address, not with the lost agent: the others know sooner who leads now.
       this.#tried = 0;
-      for (const call of this.#calls.toArray()) {
-        if (requests[call.kind].repeats || this.#calls.delete(call.number) === undefined) continue;
-        call.settle(undefined);
-      }
+      for (const call of this.#calls.toArray()) if (!requests[call.kind].repeats) this.#end(call);
     }
     setImmediate(() => this.#seek());
   }
