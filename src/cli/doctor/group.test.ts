@@ -227,6 +227,17 @@ test("members that answer, but tell their status too late, need not be started",
   ]);
 });
 
+test.each<[string, AgentView]>([
+  ["has a contradicting log", running("b", { status: { contradiction } })],
+  ["has a hanging disk", running("b", { report: { diskHangsMs: 5000 } })],
+  ["lacks the group", { ...running("b", { report: { groups: [] } }), groups: new Map() }],
+])("a needed voter that %s is neither late nor to be started", (_, view) => {
+  const findings = groupFindings("main", [running("a", { status: { members: ["a", "b"] } }), view]);
+  expect(findings.find(({ what }) => what.endsWith("missing: b"))?.toDo).toBe(
+    "They run: see the other findings about them.",
+  );
+});
+
 test("an agent of the first version is checked, too, although it does not report a full disk", () => {
   const { diskFull: _, ...early } = running("b").groups.get("main") ?? {};
   const views = [

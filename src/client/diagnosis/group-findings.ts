@@ -25,6 +25,7 @@ import { grouped } from "../../platform/grouped.ts";
 const lagEntriesMax = 1000;
 /** How long a member may go without hearing from a leader: many election timeouts. */
 const silenceMsMax = 2000;
+const theyRun = "They run: see the other findings about them";
 
 interface MemberStatus {
   readonly id: string;
@@ -63,12 +64,13 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
 export function groupFindings(group: string, views: readonly AgentView[]): readonly Finding[] {
   const found = new Findings(`group ${group}`);
   compareHistories(found, group, views);
-  compareMembers(found, group, withoutStopped(group, views));
+  compareMembers(found, group, views);
   return found.list;
 }
 
 /** For the members that share one history. */
-function compareMembers(found: Findings, group: string, views: readonly AgentView[]): void {
+function compareMembers(found: Findings, group: string, allViews: readonly AgentView[]): void {
+  const views = withoutStopped(group, allViews);
   const statuses = views.flatMap(({ id, groups }): MemberStatus[] => {
     const status = groups.get(group);
     return status === undefined ? [] : [{ id, status }];
@@ -78,7 +80,7 @@ function compareMembers(found: Findings, group: string, views: readonly AgentVie
   if (newest === undefined || newest.members.length === 0) return;
   const leader = findLeader(views, group);
   const here = new Set(statuses.map(({ id }) => id));
-  const voters: Voters = { views, here, hasLeader: leader !== undefined };
+  const voters: Voters = { views: allViews, here, hasLeader: leader !== undefined };
   compareMechanisms(found, statuses);
   compareLeaders(found, statuses, leader, views);
   checkQuorum(found, newest, voters);
@@ -219,8 +221,7 @@ function countVoters(
     found.fine(reached.length > 0 ? what : `${what}: ${spare === 0 ? "none" : count(spare)} may fail`);
     return;
   }
-  const run = missing.every((id) => views.some((view) => view.id === id && view.report !== undefined));
-  const startThem = run ? "They run: see the other findings about them" : "Start them";
+  const startThem = allAnswer(missing, views) ? theyRun : "Start them";
   const start = far.length === 0 ? startThem : "Check the network to them, and whether they run";
   if (spare > 0) found.warning(what, `${start}.`);
   else if (spare === 0) found.warning(what, `${start}: if one more fails, nothing is decided.`);
@@ -231,6 +232,10 @@ function countVoters(
   else found.problem(what, withoutQuorum(status, voters.length - needed, missing, views));
 }
 
+function allAnswer(ids: readonly string[], views: readonly AgentView[]): boolean {
+  return ids.every((id) => views.some((view) => view.id === id && view.report !== undefined));
+}
+
 /** All voters are on this machine, so we know what is wrong with each. `spare`: how many the group can do without. */
 function withoutQuorum(
   { group, mechanism }: GroupStatus,
@@ -239,8 +244,9 @@ function withoutQuorum(
   views: readonly AgentView[],
 ): string {
   const late = views.filter(({ report, groups }) => report?.groups.includes(group) && !groups.has(group));
-  if (missing.every((id) => late.some((view) => view.id === id)))
+  if (allAnswer(missing, late))
     return "They run, but did not tell their status in time. If they are far away, give --timeout 10s.";
+  if (allAnswer(missing, views)) return `${theyRun}.`;
   const damaged = missing.filter((id) => views.some((view) => view.id === id && view.note !== ""));
   if (damaged.length <= spare) return "Nothing is decided until more of them run: start them.";
   const putBack = `Nothing is decided without the data of ${damaged.join(", ")}: restore what is missing there.`;
