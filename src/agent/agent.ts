@@ -138,7 +138,6 @@ export class AgentRuntime {
       isAgent: (name) => name === this.id || this.#peers.network.addressOf(name as AgentId) !== undefined,
       localAdmin: options.localAdmin,
     });
-    // Before the journal is opened, because bad gossip settings throw.
     this.#gossip = this.#makeGossip();
     this.#hosting = this.#makeHosting(memory);
     this.#server = this.#makeServer();
@@ -319,8 +318,7 @@ export class AgentRuntime {
   /** The status report for clients. */
   report(hub: GroupHub | undefined): StatusReport {
     const status = hub?.status();
-    const { groups, agents } = this;
-    const { syncTimes } = this;
+    const { groups, agents, syncTimes } = this;
     const syncs = syncTimes.report();
     const syncingMs = Math.round(syncTimes.syncingMs(performance.now()));
     return {
@@ -442,16 +440,14 @@ export class AgentRuntime {
   }
 
   #makeServer(): AgentServer {
-    const { id, scheduler, logger, asker } = this.#checked;
+    const { id, folder, scheduler, logger, asker } = this.#checked;
     const gossip = this.#gossip;
     const { http } = this.#options;
     return new AgentServer({
       agent: id,
       cluster: asker.cluster,
       network: this.#peers.network,
-      forBrowsers:
-        asker.credentials &&
-        new BrowserCertificate(this.#checked.folder.path, asker.credentials, this.#checked.logger),
+      forBrowsers: asker.credentials && new BrowserCertificate(folder.path, asker.credentials, logger),
       credentials: asker.credentials,
       wireVersionMax: this.#checked.wireVersionMax,
       logger,

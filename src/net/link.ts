@@ -139,7 +139,7 @@ export class Link {
     return { handler, source: lane.queue };
   }
 
-  /** Closes the connection, or the attempt to open one. The side that dials tries again. */
+  /** Closes both connections, and the attempts to open them. The side that dials tries again. */
   cutOff(reason: string): void {
     for (const { dialling, open } of Object.values(this.#lanes)) {
       dialling?.close(reason);

@@ -215,7 +215,7 @@ export class TcpNetwork implements Network {
     return link.accept(connection, role, version);
   }
 
-  /** Whether there is a connection to that peer. */
+  /** Whether both connections to that peer are open. */
   isUp(peer: AgentId): boolean {
     return this.#links.get(peer)?.isUp === true;
   }

@@ -1,5 +1,5 @@
 /** The messages that serf agents send inside memberlist's. `serf-broadcasts.ts` handles them. */
-import { MalformedError } from "../../core/errors.ts";
+import { MalformedError, unlessMalformed } from "../../core/errors.ts";
 import type { Address, AgentId } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import { decodeText } from "../../core/text.ts";
@@ -233,13 +233,11 @@ export function encodeTags(tags: Tags): Uint8Array | undefined {
 /** Empty if the metadata holds no tags. */
 export function decodeTags(bytes: Uint8Array): Tags {
   if (bytes[0] !== tagsMark) return {};
-  try {
+  const tags = unlessMalformed(() => {
     const fields = new Unpacker(bytes, 1).fields();
     return Object.fromEntries(fields.names.map((name) => [name, fields.text(name)]));
-  } catch (error) {
-    if (error instanceof MalformedError) return {};
-    throw error;
-  }
+  });
+  return tags ?? {};
 }
 
 /** The address of a member, for an agent that asks because two members use its name. */
