@@ -1,5 +1,5 @@
 import { createPublicKey, verify } from "node:crypto";
-import { mkdirSync, readFileSync, readdirSync, rmdirSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, readdirSync, rmSync, rmdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { failure, temporaryFolder } from "../../test/support/runtime.ts";
@@ -106,6 +106,16 @@ describe("a data folder", () => {
     expect(error.code).toBe("DATA_FOREIGN");
     writeFileSync(join(path, "a", "key.pem"), "no key");
     expect((await failure(async () => DataFolder.open(join(path, "a")))).code).toBe("DATA_CORRUPT");
+  });
+
+  test("whose key can't be read is not called corrupt, unless the key is gone", async () => {
+    const path = join(temporaryFolder(), "a");
+    createDataFolder(path, { agent: "a" });
+    rmSync(join(path, "key.pem"));
+    expect((await failure(async () => DataFolder.open(path))).code).toBe("DATA_CORRUPT");
+    // Unlike a file without permissions, this fails for root, too.
+    mkdirSync(join(path, "key.pem"));
+    expect((await failure(async () => DataFolder.open(path))).code).toBe("DENIED");
   });
 
   test("of a later format is rejected with the newest format that this version reads", async () => {

@@ -256,14 +256,15 @@ function checkOwner(path: string, identity: Identity, expected: DataFolderExpect
   }
 }
 
-/** Throws `DATA_CORRUPT` if the private key can't be read, `DATA_FOREIGN` if it does not match the identity. */
+/** Throws `DATA_CORRUPT` if the private key is gone or damaged, `DENIED` if it can't be read, `DATA_FOREIGN` if it is another's. */
 export function readKey(path: string, identity: Identity): KeyObject {
   const file = join(path, files.key);
   let key: KeyObject;
   try {
     key = createPrivateKey(readFileSync(file));
   } catch (cause) {
-    throw corrupt(file, cause);
+    const { syscall, code } = cause as NodeJS.ErrnoException;
+    throw syscall === undefined || code === "ENOENT" ? corrupt(file, cause) : unusable(file, cause);
   }
   const found = rawPublicKey(createPublicKey(key));
   if (Buffer.compare(found, identity.publicKey) !== 0) {
