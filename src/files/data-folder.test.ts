@@ -1,5 +1,14 @@
 import { createPublicKey, verify } from "node:crypto";
-import { mkdirSync, readFileSync, readdirSync, rmSync, rmdirSync, statSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  rmdirSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { failure, temporaryFolder } from "../../test/support/runtime.ts";
@@ -50,6 +59,14 @@ describe("a data folder", () => {
     mkdirSync(join(path, "empty"));
     createDataFolder(join(path, "empty"), { agent: "a" });
     expect(readIdentity(join(path, "empty")).agent).toBe("a");
+  });
+
+  test("is created where a link to an empty folder leads", () => {
+    const path = temporaryFolder();
+    mkdirSync(join(path, "disk"));
+    symlinkSync(join(path, "disk"), join(path, "link"));
+    const made = createDataFolder(join(path, "link"), { agent: "a" });
+    expect(readIdentity(join(path, "disk"))).toEqual(made);
   });
 
   test("of the first version gets a snapshot folder when it is opened; an existing one stays unchanged", async () => {

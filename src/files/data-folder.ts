@@ -10,7 +10,7 @@ import {
   sign,
   type KeyObject,
 } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, readdirSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { agentId, publicKeyBytes, type AgentId } from "../core/ids.ts";
@@ -48,8 +48,9 @@ export interface Identity {
 export function createDataFolder(path: string, options: { agent: string; cluster?: Uint8Array }): Identity {
   const agent = agentId(options.agent);
   if (isPresent(join(path, files.identity))) throw exists(path);
+  const place = existsSync(path) ? realpathSync(path) : resolve(path);
   // Fill it under a temporary name, so that it is either complete or absent.
-  const temporary = `${resolve(path)}.new-${randomBytes(4).toString("hex")}`;
+  const temporary = `${place}.new-${randomBytes(4).toString("hex")}`;
   try {
     makeFolderDurably(dirname(temporary));
     mkdirSync(temporary, { mode: 0o700 });
@@ -64,8 +65,8 @@ export function createDataFolder(path: string, options: { agent: string; cluster
     beginJournalIn(join(temporary, files.journal), identity);
     mkdirSync(join(temporary, files.snapshots), { mode: 0o700 });
     writeIdentity(temporary, identity);
-    renameSync(temporary, resolve(path));
-    syncFolder(dirname(resolve(path)));
+    renameSync(temporary, place);
+    syncFolder(dirname(place));
     return identity;
   } catch (error) {
     if (existsSync(temporary)) rmSync(temporary, { recursive: true, force: true });
