@@ -19,12 +19,9 @@ export interface DatabaseUrl {
 
 /** Also true for `mysql://…` and `host=… port=…`: mistaken for a path, they would give each machine its own locks. */
 export function isDatabaseUrl(data: unknown): data is `${string}://${string}` {
-  return (
-    typeof data === "string" &&
-    /^\s*["']?(?:(?:jdbc:)?[a-z][a-z\d+]+:\/\/|(?:postgres(?:ql)?|etcds?):\/|(?:host|dbname|user)=\S+ +\w+=)/i.test(
-      data,
-    )
-  );
+  const url = /^\s*["']?(?:[a-z][\w+:=]+:\/\/|(?:postgres(?:ql)?|etcds?):\/)/i;
+  const settings = /^\s*["']?(?:host|server|port|dbname|user)=\S+[ ;]+\w+=/i;
+  return typeof data === "string" && (url.test(data) || settings.test(data));
 }
 
 /** Loads the engine's code, but does not connect. Rejects with `BAD_OPTION`. */
