@@ -54,12 +54,13 @@ export function foundersIn({ agents, mechanism = "raft", ...given }: Founding): 
 /** The public keys in the file, by agent. Undefined if there are none. */
 export function keysIn({ agents }: Pick<ClusterFile, "agents">): ReadonlyMap<string, Uint8Array> | undefined {
   const keys = agents.flatMap(({ id, publicKey }): [string, Uint8Array][] =>
-    publicKey === undefined ? [] : [[id, keyFrom(publicKey)]],
+    publicKey === undefined ? [] : [[id, publicKeyFrom(publicKey)]],
   );
   return keys.length === 0 ? undefined : new Map(keys);
 }
 
-function keyFrom(text: string): Uint8Array {
+/** Decodes base64url. Throws `RangeError`. */
+export function publicKeyFrom(text: string): Uint8Array {
   const key = new Uint8Array(Buffer.from(text, "base64url"));
   if (key.length !== publicKeyBytes) throw new RangeError("a public key has 32 bytes");
   return key;
@@ -81,7 +82,7 @@ export function readClusterFile(path: string): ClusterFile {
     const cluster = clusterIdFrom(String(value["cluster"]));
     const agents = (value["agents"] as readonly AgentAddress[]).map(({ id, address, publicKey }) => {
       parseAddress(address);
-      if (publicKey !== undefined) keyFrom(publicKey);
+      if (publicKey !== undefined) publicKeyFrom(publicKey);
       return { id: agentId(id), address, ...(publicKey !== undefined && { publicKey }) };
     });
     const choice = choiceIn(value, agents.length);

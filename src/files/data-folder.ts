@@ -13,11 +13,11 @@ import {
 import { existsSync, mkdirSync, readFileSync, readdirSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { notDone, type QuorateError } from "../core/errors.ts";
-import { agentId, publicKeyBytes, type AgentId } from "../core/ids.ts";
+import { agentId, type AgentId } from "../core/ids.ts";
 import { beginJournal, hasSegment, journalMissing } from "../journal/begin.ts";
 import { allowed, isPresent, unusable } from "./access.ts";
 import { checksum } from "../platform/checksum.ts";
-import { checkFormat, corrupt, readJsonFile } from "./cluster-file.ts";
+import { checkFormat, corrupt, publicKeyFrom, readJsonFile } from "./cluster-file.ts";
 import { clusterIdFrom, clusterIdText, firstRulesOf, newClusterId } from "./cluster-id.ts";
 import { rawPublicKey } from "../platform/cryptography.ts";
 import { rejectCopyInUse } from "./copied-folder.ts";
@@ -122,15 +122,13 @@ export function readIdentity(path: string): Identity {
   const format = value["format"] === formats.first ? formats.first : formats.withRules;
   checkFormat(file, value["format"], format);
   try {
-    const publicKey = new Uint8Array(Buffer.from(String(value["publicKey"]), "base64url"));
-    if (publicKey.length !== publicKeyBytes) throw new RangeError("a public key has 32 bytes");
     return {
       format,
       agent: agentId(String(value["agent"])),
       cluster: clusterIdFrom(String(value["cluster"])),
       // Same format as a cluster id: 16 bytes in hexadecimal.
       journal: clusterIdFrom(String(value["journal"])),
-      publicKey,
+      publicKey: publicKeyFrom(String(value["publicKey"])),
     };
   } catch (cause) {
     throw corrupt(file, cause);

@@ -2,8 +2,9 @@
  * Numbers the starts of an agent, which gossip calls generations. Each number must be higher than all before, or peers would apply old information
  * to the new process. We use the time of day, and store the last number in case the clock is set back.
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { readOrEmpty } from "./cluster-file.ts";
 
 const fileName = "life.json";
 
@@ -19,10 +20,6 @@ export function nextGeneration(dataDir: string, nowMs: number): number {
 
 /** 0 if unknown. Peers then tell this agent which number it must exceed. */
 function lastGeneration(path: string): number {
-  try {
-    const { life } = JSON.parse(readFileSync(path, "utf8")) as { life?: unknown };
-    return Number.isSafeInteger(life) ? (life as number) : 0;
-  } catch {
-    return 0;
-  }
+  const life = readOrEmpty(path).get("life");
+  return Number.isSafeInteger(life) ? (life as number) : 0;
 }

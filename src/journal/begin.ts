@@ -4,7 +4,7 @@
  */
 import { assert } from "../core/assert.ts";
 import type { Checksum } from "../core/checksum.ts";
-import { QuorateError } from "../core/errors.ts";
+import { notDone, type QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import type { Disk } from "./disk.ts";
 import { encodeLabel, segmentFileName, segmentNumberOf, temporaryFileName } from "./format.ts";
@@ -53,8 +53,9 @@ export function journalUnreadable(): QuorateError {
 }
 
 function lost(code: "DATA_MISSING" | "DATA_CORRUPT", message: string): QuorateError {
-  return new QuorateError(code, message, {
-    outcome: "notDone",
-    hint: "This member has lost its memory and must not vote again. Put the journal back as it last was (no older copy), or leave this member stopped and add a new one under another name.",
-  });
+  return notDone(
+    code,
+    message,
+    "This member has lost its memory and must not vote again. Put the journal back as it last was (no older copy), or leave this member stopped and add a new one under another name.",
+  );
 }

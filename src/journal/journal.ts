@@ -2,7 +2,7 @@
 import { assert } from "../core/assert.ts";
 import type { Encoded } from "../core/boundary.ts";
 import type { Checksum } from "../core/checksum.ts";
-import { QuorateError } from "../core/errors.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
 import type { GroupName, RecordNumber } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { Steps } from "../core/steps.ts";
@@ -419,13 +419,10 @@ export class Journal {
 
   #checkOpen(): void {
     if (!this.#failed && this.#closing === undefined) return;
-    throw new QuorateError(
+    throw notDone(
       "CLOSED",
       this.#failed ? "The journal's disk has failed." : "The journal is closed.",
-      {
-        outcome: "notDone",
-        hint: "Start the agent again.",
-      },
+      "Start the agent again.",
     );
   }
 

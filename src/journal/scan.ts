@@ -1,7 +1,7 @@
 /** Reads the blocks of all segments. What invalid places mean is decided later (`order-blocks.ts`). */
 import { emptyBytes, equalBytes } from "../core/bytes.ts";
 import type { Checksum } from "../core/checksum.ts";
-import { QuorateError, unlessMalformed } from "../core/errors.ts";
+import { notDone, unlessMalformed } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { decodeBody, type BlockBody } from "./body.ts";
 import type { Disk, DiskFile } from "./disk.ts";
@@ -74,17 +74,18 @@ export function scanSegments(disk: Disk, id: Uint8Array, checksum: Checksum, fro
 
 function checkLabel(name: string, { version, id: found }: Label, id: Uint8Array): void {
   if (version !== formatVersion) {
-    throw new QuorateError(
+    throw notDone(
       "DATA_VERSION",
       `${name} has journal format ${version}, and this version reads format ${formatVersion}.`,
-      { outcome: "notDone", hint: "Start the agent with the version of Quorate that wrote its data folder." },
+      "Start the agent with the version of Quorate that wrote its data folder.",
     );
   }
   if (!equalBytes(found, id)) {
-    throw new QuorateError("DATA_FOREIGN", `${name} belongs to the journal of another agent.`, {
-      outcome: "notDone",
-      hint: "Don't copy journals between data folders: an agent with another's records would break its promises.",
-    });
+    throw notDone(
+      "DATA_FOREIGN",
+      `${name} belongs to the journal of another agent.`,
+      "Don't copy journals between data folders: an agent with another's records would break its promises.",
+    );
   }
 }
 

@@ -1,5 +1,5 @@
 /** Opens the segments of a journal: recovery, followed by a fresh segment in which the last records are durable. */
-import { QuorateError } from "../core/errors.ts";
+import { notDone } from "../core/errors.ts";
 import type { GroupName } from "../core/ids.ts";
 import { journalMissing, journalUnreadable, journalRemains } from "./begin.ts";
 import { encodeDirectory, recordsOf } from "./body.ts";
@@ -48,11 +48,12 @@ export function startJournal(options: StartOptions): StartedJournal {
     store.startFresh();
   } catch (error) {
     if (!isDiskFull(error)) throw error;
-    throw new QuorateError("DISK_FULL", "The disk has no room for a journal segment.", {
-      outcome: "notDone",
-      hint: "Make room on the disk of the data folder and start the agent again.",
-      cause: error,
-    });
+    throw notDone(
+      "DISK_FULL",
+      "The disk has no room for a journal segment.",
+      "Make room on the disk of the data folder and start the agent again.",
+      error,
+    );
   }
   const blockNumber = (newest?.header.number ?? 0) + 1;
   const header = { number: blockNumber, groups: groups.size + groupsLost };
