@@ -95,7 +95,7 @@ export type SnapshotNews =
   | { readonly kind: "taken"; readonly snapshot: Snapshot }
   /** It is tried again later. */
   | { readonly kind: "notTaken"; readonly index: LogIndex; readonly error: Error }
-  /** The base snapshot is damaged. The next one is taken at once. */
+  /** The base snapshot is damaged. The next one is taken as soon as an entry after it is applied. */
   | { readonly kind: "damaged"; readonly index: LogIndex };
 
 export type SnapshotTaken =

@@ -68,7 +68,7 @@ export class GroupSnapshots {
   #failedIndex: LogIndex | undefined;
   /** Why the last attempt failed. A new base clears it. */
   #lastFailure: string | undefined;
-  /** The base can't be read, so another snapshot is due at once. */
+  /** The base can't be read, so another snapshot is due as soon as an entry after it is applied. */
   #damaged = false;
   /** A snapshot was taken or received since we last deleted files. */
   #hasNewFile = false;

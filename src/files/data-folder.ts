@@ -226,9 +226,9 @@ export class DataFolder {
     return this.#lock.loss();
   }
 
-  /** Calls `looked` once a second, with the reason once the folder is lost. */
-  watch(looked: OnLockChecked): void {
-    this.#lock.watch(looked);
+  /** Calls `onChecked` once a second, with the reason once the folder is lost. */
+  watch(onChecked: OnLockChecked): void {
+    this.#lock.watch(onChecked);
   }
 
   /** Closes all files and releases the lock. Idempotent. */

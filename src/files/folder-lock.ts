@@ -112,9 +112,9 @@ export class FolderLock {
     }
   }
 
-  /** Calls `looked` once a second, until the lock is released or lost. */
-  watch(looked: OnLockChecked): void {
-    this.#onChecked = looked;
+  /** Calls `onChecked` once a second, until the lock is released or lost. */
+  watch(onChecked: OnLockChecked): void {
+    this.#onChecked = onChecked;
   }
 
   /** Why the lock was lost without a release; undefined while it is held. */

@@ -32,12 +32,12 @@ export async function restoreInto(
   dataFolder: string,
   { report, state, end }: ReadBackup,
   file: Founding,
-  follower: ProgressListener = noListener,
+  listener: ProgressListener = noListener,
 ): Promise<void> {
   const { snapshot, byteLength } = report;
   const anchor = { ...anchorFor(snapshot, file), time: end.time };
   await startGroup(dataFolder, { group: snapshot.group, state, anchor, used: end.index }, (pieces) =>
-    withProgress(pieces, byteLength, "writing", follower),
+    withProgress(pieces, byteLength, "writing", listener),
   );
 }
 
