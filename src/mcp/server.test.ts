@@ -13,3 +13,15 @@ test("a call that found no agent says to repeat it, once the agent runs again", 
   const answer = await caller.call({} as Tool, {}, undefined, new AbortController().signal);
   expect(answer).toEqual({ text: "Quorate had stopped, and runs again. Repeat the call.", isError: true });
 });
+
+async function answerTo(error: Error, tool = {} as Tool): Promise<string> {
+  const open = vi.fn<Open>().mockRejectedValue(error);
+  const caller = new ToolRunner({ open, kind: "agent", idleMs: 1 } as unknown as McpOptions);
+  return (await caller.call(tool, {}, undefined, new AbortController().signal)).text;
+}
+
+test("if an agent can't start, the model hears what the user can do", async () => {
+  const failure = { message: "The port is taken.", hint: "Choose another." };
+  const error = Object.assign(new Error(failure.message), { failure });
+  expect(await answerTo(error)).toBe("The port is taken. Tell the user: Choose another.");
+});

@@ -91,6 +91,9 @@ export class ToolRunner {
   }
 
   async #explain(error: unknown): Promise<string> {
+    // An agent that can't start throws the `CommandFailure` of `cli`, which this folder may not import.
+    const { failure } = Object(error) as { failure?: { message: string; hint: string } };
+    if (failure !== undefined) return `${failure.message} Tell the user: ${failure.hint}`;
     if (!(error instanceof QuorateError)) return thrownMessage(error);
     return error.code === "CANNOT_CONNECT" && (await this.#ensureAgent())
       ? "Quorate had stopped, and runs again. Repeat the call."
