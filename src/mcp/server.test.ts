@@ -1,5 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { notDone } from "../core/errors.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
+import { gateTools } from "./decision-tools.ts";
 import { ToolRunner, type McpOptions } from "./server.ts";
 import type { Open } from "./session.ts";
 import type { Tool } from "./tool.ts";
@@ -25,3 +26,14 @@ test("if an agent can't start, the model hears what the user can do", async () =
   const error = Object.assign(new Error(failure.message), { failure });
   expect(await answerTo(error)).toBe("The port is taken. Tell the user: Choose another.");
 });
+
+test.each(gateTools)(
+  "an unknown outcome of $name does not point to who, which shows no gates",
+  async (tool) => {
+    const error = new QuorateError("LEASE_LOST", "Another run was allowed.", {
+      outcome: "unknown",
+      hint: "",
+    });
+    expect(await answerTo(error, tool)).toMatch(/Ask the user .* quorate gates$/);
+  },
+);

@@ -69,7 +69,7 @@ export class ToolRunner {
       answer = await tool.run(input, { session, tree, waitMs, cancelled });
     } catch (error) {
       isError = true;
-      answer = await this.#explain(error);
+      answer = await this.#explain(error, tool);
     }
     slow?.clear();
     this.#closeIfIdle(idleMs);
@@ -90,14 +90,14 @@ export class ToolRunner {
     await session?.close();
   }
 
-  async #explain(error: unknown): Promise<string> {
+  async #explain(error: unknown, tool: Tool): Promise<string> {
     // An agent that can't start throws the `CommandFailure` of `cli`, which this folder may not import.
     const { failure } = Object(error) as { failure?: { message: string; hint: string } };
     if (failure !== undefined) return `${failure.message} Tell the user: ${failure.hint}`;
     if (!(error instanceof QuorateError)) return thrownMessage(error);
     return error.code === "CANNOT_CONNECT" && (await this.#ensureAgent())
       ? "Quorate had stopped, and runs again. Repeat the call."
-      : `${error.message} ${hintFor(error)}`;
+      : `${error.message} ${hintFor(error, tool)}`;
   }
 
   /** Opening the group restarts its agent if that was stopped or killed. False if there is still none. */
@@ -140,9 +140,11 @@ export class ToolRunner {
 }
 
 /** The library's hints name options that a model does not have. */
-function hintFor({ code, outcome, hint }: QuorateError): string {
+function hintFor({ code, outcome, hint }: QuorateError, tool: Tool): string {
   if (code === "DEADLOCK") return "Call leave_area, then take all that you need in one call.";
   if (code === "TIMEOUT" && outcome === "notDone") return "Nothing was done. Call again to wait longer.";
+  if (outcome === "unknown" && gateTools.includes(tool))
+    return "Don't run the action now. Ask the user to check what was done, and to look at: quorate gates";
   return outcome === "unknown" ? "It may have taken effect: call who to find out." : hint;
 }
 
