@@ -179,7 +179,7 @@ class Quorate:
                     self._agents = [agent, *(other for other in self._agents if other != agent)]
                     if response.status < 400:
                         return answer
-                    raise QuorateError(**answer)
+                    raise QuorateError(**{**answer, **unknown})
                 problem = answer
                 unknown = {"outcome": "unknown"} if answer["outcome"] == "unknown" else unknown
             except (OSError, HTTPException) as error:

@@ -175,3 +175,14 @@ test("a linked worktree uses the agents of the main one", async () => {
   );
   expect(await outputOf(program)).toBe("1");
 });
+
+test("a refusal after an unanswered try does not say notDone", async () => {
+  const program = python(
+    "import socket",
+    "hanging = socket.create_server(('127.0.0.1', 0))",
+    "q._agents.insert(0, f'http://127.0.0.1:{hanging.getsockname()[1]}')",
+    "try: q.ask('PUT', '/v1/map/k', 1, group='elsewhere', seconds=1)",
+    "except QuorateError as error: print(error.code, error.outcome)",
+  );
+  expect(await outputOf(program)).toBe("NOT_FOUND unknown");
+});
