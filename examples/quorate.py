@@ -182,7 +182,7 @@ class Quorate:
                     raise QuorateError(**{**answer, **unknown})
                 problem = answer
                 unknown = {"outcome": "unknown"} if answer["outcome"] == "unknown" else unknown
-            except (OSError, HTTPException) as error:
+            except (OSError, HTTPException, json.JSONDecodeError) as error:
                 problem = {**problem, "detail": f"{agent} does not answer: {error!r}."}
                 unknown = {"outcome": "unknown"} if sent else unknown
             finally:
