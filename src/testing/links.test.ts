@@ -150,3 +150,20 @@ describe("a link with a flaw fails the test for that flaw", () => {
     expect(Object.keys(flaws)).toEqual(titles);
   });
 });
+
+describe("links so slow that a message arrives together with the suite's retry of it", () => {
+  const late = (events: NetworkEvents): NetworkEvents => {
+    const held: Parameters<NetworkEvents["receive"]>[] = [];
+    return withFlaw(events, {
+      receive: (...arrival) => {
+        const isRetry = held.at(-1)?.[2] === arrival[2];
+        held.push(arrival);
+        if (isRetry) for (const each of held.splice(0)) events.receive(...each);
+      },
+    });
+  };
+  runLinkTests((title, run) => /flood|unknown/.test(title) && test(`pass: ${title}`, run), {
+    connect: async (agents) =>
+      inMemory.connect(agents.map((agent) => ({ ...agent, events: late(agent.events) }))),
+  });
+});

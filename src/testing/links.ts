@@ -1,6 +1,6 @@
 /**
- * Acceptance tests for links between agents. Links may lose, delay and repeat messages: the protocols tolerate that.
- * They must not change a message or its sender, or deliver one while an agent is inside a call that sends.
+ * Acceptance tests for links between agents. Links may lose and delay messages: the protocols tolerate that.
+ * They must not repeat a message, change it or its sender, or deliver it while an agent is inside a call that sends.
  */
 import {
   type AgentId,
@@ -141,7 +141,7 @@ class TestNetwork {
     }
   }
 
-  /** Sends the message again until it arrives. */
+  /** Sends the message again until it arrives. So it may arrive several times. */
   async arrives(
     from: TestAgent,
     to: TestAgent,
@@ -250,6 +250,8 @@ const linkTests: Readonly<Record<string, (net: TestNetwork, prng: Prng) => Promi
     for (let number = 1; number <= 5000; number++) net.send(one, other.id, "stream", { number, bytes });
     await net.arrives(one, other, { number: 10_000, bytes });
     const numbers = other.received.map(({ number }) => number);
+    // Leave out our own retries of the last message.
+    while (numbers.at(-2) === 10_000 && numbers.at(-1) === 10_000) numbers.pop();
     demand(areRising(numbers), "messages of a flood arrive out of order, or again");
   },
 
@@ -260,7 +262,10 @@ const linkTests: Readonly<Record<string, (net: TestNetwork, prng: Prng) => Promi
     one.network.send(other.id, groupName("unknown"), "stream", message);
     one.network.flush();
     await net.arrives(one, other, { number: 2, bytes: noise(prng) });
-    demand(other.received.length === 1, "a message to another group arrives in this one");
+    demand(
+      other.received.every(({ number }) => number === 2),
+      "a message to another group arrives in this one",
+    );
   },
 
   "a pulse is heard": async (net) => {
