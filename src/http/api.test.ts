@@ -272,3 +272,11 @@ test("the log tells the winner of a comparison or a lock from the loser", async 
   const contested = (commands as LoggedCommand[]).filter(({ names }) => names[0] === "contested");
   expect(contested.map(({ applied }) => applied)).toEqual([true, false, true, false]);
 });
+
+test.each([
+  ["/v1/gate-rules/a", { approvers: ["ann"] }, "approvers and needed"],
+  ["/v1/motions/a", { question: "?", voters: { ann: "1" } }, "a list of names"],
+  ["/v1/motions/a", { question: "?", rule: { atLeast: 2 } }, "atLeast: [2, 3]"],
+])("a body for %s that has none of the allowed forms is told which they are", async (path, body, forms) => {
+  expect((await agent.ask("PUT", path, body))["detail"]).toContain(forms);
+});

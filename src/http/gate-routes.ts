@@ -267,7 +267,10 @@ export const gateRoutes: readonly Route[] = [
     method: "PUT",
     path: "/v1/gate-rules/{gates}",
     does: "Sets who must approve the gates that match a pattern like `refund:*`. Callers can't override it.",
-    body: v.union([v.strictObject(approvers), v.strictObject(statements)]),
+    body: v.union(
+      [v.strictObject(approvers), v.strictObject(statements)],
+      "Give approvers and needed, or says and policy",
+    ),
     answer: rule,
     run: async (request) => {
       const wanted = { ...request.path, ...request.body };

@@ -18,7 +18,10 @@ const scale = v.strictObject({
   unit: v.optional(v.string()),
 });
 const rule = v.pipe(
-  v.union([v.string(), v.strictObject({ atLeast: v.array(v.number()) })]),
+  v.union(
+    [v.string(), v.strictObject({ atLeast: v.array(v.number()) })],
+    "Give a name, or { atLeast: [2, 3] }",
+  ),
   v.description("majority, unanimity, plurality, approval, schulze, or a share like { atLeast: [2, 3] }."),
 );
 
@@ -29,7 +32,7 @@ const asked = v.strictObject({
   number: v.optional(v.pipe(scale, v.description("Instead of choices: asks for a number."))),
   outliers: v.optional(v.number()),
   voters: v.pipe(
-    v.union([names, v.record(v.string(), v.number())]),
+    v.union([names, v.record(v.string(), v.number())], "Give a list of names, or names with their weights"),
     v.description("The names of clients (?as=), or names with their weights."),
   ),
   quorum: v.optional(v.number()),
