@@ -252,8 +252,8 @@ const machineTests: MachineTests = {
     const read: Uint8Array[] = [];
     for (let count = 0; count < commands; count++) replica.apply(replica.command(prng), prng.uint32());
     for (const piece of pieces) {
-      // Copy each piece before we request the next, as all readers do.
-      read.push(piece.slice());
+      // Readers keep pieces without a copy, so the machine must not reuse their memory.
+      read.push(piece);
       replica.apply(replica.command(prng), prng.uint32());
     }
     const copy = new TestReplica(subject);
