@@ -51,6 +51,19 @@ describe("entries from the journal", () => {
     expect(load(world, 1, 1e6)?.last).toBe(4);
   });
 
+  it("D11: a later record replaces entries, also if the core only knows an earlier record near them", () => {
+    const world = withRecords([runOf(1, 5, 1), runOf(3, 5, 2)]);
+    world.core.recordOfIndex.set(3, 1).set(4, 1).set(5, 1);
+    expect(load(world, 3, 1)?.bytes).toEqual(runOf(3, 3, 2).bytes);
+  });
+
+  it("readers of the log get only the applied part of a record in the journal", () => {
+    const world = withRecords([runOf(1, 3)]);
+    // Too large to stay in memory.
+    world.apply(2, limits.recentEntriesBytesMax);
+    expect(world.group.entries(logIndex(1), 1e9)).toMatchObject({ first: 1, last: 2 });
+  });
+
   it("readers of the log get only applied entries", () => {
     const world = withRecords([runOf(1, 3)]);
     expect(world.group.entries(logIndex(1), 1e6)).toBeUndefined();

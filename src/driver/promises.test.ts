@@ -1,7 +1,7 @@
 /** Promises are sent only once their records are durable; other messages are sent at once. */
 import { describe, expect, it } from "vitest";
 import { recordNumber } from "../core/ids.ts";
-import { hello, main, promise, World } from "./test-world.ts";
+import { hello, main, peer, promise, World } from "./test-world.ts";
 
 describe("promises", () => {
   it("D3: are sent only once every record pushed before them is durable, in order; messages are sent at once", () => {
@@ -22,6 +22,15 @@ describe("promises", () => {
     world.journal.callbacks.onDurable(main, recordNumber(2));
     world.turn();
     expect(world.sent.slice(3)).toEqual(["b: promise 2"]);
+  });
+
+  it("that answer a link change leave without waiting for another input", () => {
+    const world = new World().host();
+    world.settle();
+    world.core.onLinkChanged = (out) => out.sendsOnceDurable.push(promise("again"));
+    world.driver.linkChanged(peer, true);
+    world.turn();
+    expect(world.sent).toEqual(["b: again"]);
   });
 
   it("D3: without a record of their own still wait for those in flight", () => {

@@ -85,6 +85,7 @@ class ScriptedCore implements LogCore<TestProtocol> {
   reported: Partial<LogStatus> = {};
   onWake: (out: Out, now: Now) => void = () => {};
   onReceive: (text: string, out: Out) => void = () => {};
+  onLinkChanged: (out: Out) => void = () => {};
   onApplied: (through: LogIndex, out: Out) => void = () => {};
   onPropose: (commands: readonly Uint8Array[], out: Out) => Accepted = ({ length: count }) => ({
     kind: "accepted",
@@ -127,8 +128,9 @@ class ScriptedCore implements LogCore<TestProtocol> {
     this.onDurable(through, out);
   }
   recalled(): void {}
-  linkChanged(id: AgentId, up: boolean): void {
+  linkChanged(id: AgentId, up: boolean, _now: Now, out: Out): void {
     this.heard.push(`link ${id} ${up ? "up" : "down"}`);
+    this.onLinkChanged(out);
   }
   checkInvariants(): void {}
   propose(commands: readonly Uint8Array[], _now: Now, out: Out): Accepted {

@@ -298,6 +298,23 @@ describe("a receiver", () => {
     expect(world.state.contents).toEqual(new Uint8Array(92).fill(10));
   });
 
+  it("D31: keeps what it has received while it takes a snapshot of its own", () => {
+    // The received file gets its name some turns before the core hears of it.
+    for (let turns = 0; turns < 12; turns++) {
+      const world = receiver();
+      take(world, 2);
+      world.apply(3);
+      world.group.takeSnapshot(() => {});
+      world.hear(offered);
+      for (const piece of pieces.slice(0, -1)) world.hear(piece);
+      world.driver.receive(peer, groupName("main"), pieces.at(-1)!);
+      for (let count = 0; count < turns; count++) world.turn();
+      world.sync();
+      world.sync();
+      expect([world.failures, world.group.applied], `after ${turns} turns`).toEqual([[], 10]);
+    }
+  });
+
   it("D35: repeats a request after a timeout", () => {
     const world = receiver();
     world.hear(offered);

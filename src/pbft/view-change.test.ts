@@ -69,6 +69,17 @@ describe("a member that waits too long", () => {
     expect(viewOf(member)).toBe("in 1");
   });
 
+  test("pitfall 43: stops sending a request that it executed during a view change", () => {
+    const member = TestMember.woken();
+    const { messages } = member;
+    member.propose("x");
+    const batch = member.batch([member.sentOf("request")[0]!.request]);
+    member.receive(0, messages.viewChange(0, 2));
+    member.receive(2, { kind: "decisions", decisions: [messages.decision(1, batch, [0, 2, 3])] });
+    expect([viewOf(member), member.texts]).toEqual(["left 2", ["x"]]);
+    expect(member.clearSent().advance(10_000).sentOf("request")).toEqual([]);
+  });
+
   test("restarts its timeout after it was suspended itself", () => {
     const member = waiting();
     member.timeMs += 60_000;

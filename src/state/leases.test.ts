@@ -56,6 +56,14 @@ function tokenOf(answer: AcquireAnswer): number {
 }
 
 describe("a lease", () => {
+  it("S18: gets a higher token within the same millisecond, also after a restore", () => {
+    const leases = new Leases();
+    const first = tokenOf(leases.acquire("ann"));
+    leases.release("ann");
+    leases.restore();
+    expect(tokenOf(leases.acquire("bob"))).toBeGreaterThan(first);
+  });
+
   it("S18: has one holder at a time, each with a higher token", () => {
     const leases = new Leases();
     const first = tokenOf(leases.acquire("ann"));

@@ -14,20 +14,19 @@ import { leaseBugs } from "./bugs/leases.mjs";
 import { logBugs } from "./bugs/log.mjs";
 import { memberBugs } from "./bugs/members.mjs";
 import { electionBugs } from "./bugs/elections.mjs";
-import { paxosBugs, paxosSwarmBugs } from "./bugs/paxos.mjs";
+import { paxosBugs } from "./bugs/paxos.mjs";
 import { pbftBugs } from "./bugs/pbft.mjs";
 import { rulesBugs } from "./bugs/rules.mjs";
-import { seenByMembers } from "./bugs/pbft-tests.mjs";
+import { viewBugs } from "./bugs/pbft-views.mjs";
 import { signatureBugs } from "./bugs/signatures.mjs";
 import { snapshotBugs } from "./bugs/snapshots.mjs";
 import { stateBugs } from "./bugs/state.mjs";
 import { seenByScenarios } from "./bugs/scenarios.mjs";
-import { swarmBugs } from "./bugs/swarm.mjs";
 import { statementBugs } from "./bugs/statements.mjs";
 import { databaseBugs } from "./bugs/database.mjs";
 
 /**
- * @typedef {object} Mutant
+ * @typedef {object} PlantedBug
  * @property {number} pitfall Its number in docs/pitfalls.md.
  * @property {string} bug What the code does wrong, in a few words.
  * @property {string} file The file that is changed.
@@ -35,15 +34,9 @@ import { databaseBugs } from "./bugs/database.mjs";
  * @property {string} becomes The text with the bug.
  * @property {"raft" | "paxos" | "pbft" | "gossip"} [mechanism] The only mechanism with this bug. By default Raft and Multi-Paxos have it, and we test Raft.
  * @property {string} [unseen] Why no simulated cluster can show it.
- */
-
-/**
- * @typedef {object} Tested
  * @property {string} test The file of the test that must fail.
  * @property {string} title The test's title, without those of its groups.
  */
-
-/** @typedef {Mutant & Tested} PlantedBug */
 
 /** @type {readonly PlantedBug[]} */
 const bugs = [
@@ -56,7 +49,8 @@ const bugs = [
   ...diskBugs,
   ...stateBugs,
   ...paxosBugs,
-  ...seenByMembers,
+  ...pbftBugs,
+  ...viewBugs,
   ...gossipBugs,
   ...gossipStateBugs,
   ...signatureBugs,
@@ -66,27 +60,22 @@ const bugs = [
   ...statementBugs,
   ...databaseBugs,
   ...areaBugs,
+  ...holderBugs,
 ];
 
 /** @type {readonly PlantedBug[]} */
 export const plantedBugs = [...bugs, ...seenByScenarios(bugs)].toSorted((a, b) => a.pitfall - b.pitfall);
 
-/** All distinct bugs, without repeats for several tests. @type {readonly Mutant[]} */
+/** All distinct bugs, without repeats for several tests. @type {readonly PlantedBug[]} */
 export const mutants = [
-  ...new Map(
-    [...plantedBugs, ...swarmBugs, ...holderBugs, ...paxosSwarmBugs, ...pbftBugs].map((one) => [
-      `${one.file}\n${one.text}\n${one.becomes}`,
-      one,
-    ]),
-  ).values(),
-].toSorted((a, b) => a.pitfall - b.pitfall);
+  ...new Map(plantedBugs.map((one) => [`${one.file}\n${one.text}\n${one.becomes}`, one])).values(),
+];
 
 /**
  * Selects bugs by the number of their pitfall or by words in their name. Without words, selects all.
- * @template {Mutant} B
- * @param {readonly B[]} among
+ * @param {readonly PlantedBug[]} among
  * @param {readonly string[]} words
- * @returns {readonly B[]}
+ * @returns {readonly PlantedBug[]}
  */
 export function called(among, words) {
   if (words.length === 0) return among;

@@ -12,7 +12,7 @@ import { changedSource, root, swarmProgram } from "./planting.mjs";
 import { playSeeds } from "./swarm.mjs";
 import { median, seenBefore, trackRecord, withResults } from "./track-record.mjs";
 
-/** @typedef {import("./bugs.mjs").Mutant} Mutant */
+/** @typedef {import("./bugs.mjs").PlantedBug} PlantedBug */
 /** @typedef {import("./track-record.mjs").Result} Result */
 
 /** @param {number} least @returns {(text: string) => number} */
@@ -85,7 +85,7 @@ async function failsAnyway(seed, mechanism) {
   return true;
 }
 
-/** @param {Mutant} mutant @param {string} place @returns {Promise<Result>} */
+/** @param {PlantedBug} mutant @param {string} place @returns {Promise<Result>} */
 async function play(mutant, place) {
   const { bug, pitfall, mechanism = options.mechanism } = mutant;
   if (changedSource(mutant) === undefined)

@@ -1,43 +1,14 @@
 /**
  * Plants each bug of docs/pitfalls.md, and checks that its test fails: `npm run planted`. `npm run planted -- 24 "page cache"` selects bugs by the
- * number of their pitfall or by words in their name. Files on disk don't change. Exits with 1 if a test does not fail, or if the text of a bug no
+ * number of their pitfall or by words in their name. Files on disk don't change. Exits with 1 unless each test fails with its bug and passes without, or if the text of a bug no
  * longer occurs in the code.
  */
 import { join } from "node:path";
-import { startVitest } from "vitest/node";
+import { createVitest } from "vitest/node";
 import { called, plantedBugs } from "./bugs.mjs";
 import { changedSource, root } from "./planting.mjs";
 
 /** @typedef {import("./bugs.mjs").PlantedBug} PlantedBug */
-
-/** Plants a bug while the tests are loaded. @param {PlantedBug} bug @returns {import("vite").Plugin} */
-function planting(bug) {
-  return {
-    name: "planted-bug",
-    enforce: "pre",
-    load: (id) => (id === join(root, bug.file) ? changedSource(bug) : undefined),
-  };
-}
-
-/** The result for a bug: `caught`, or why not. @param {PlantedBug} bug */
-async function outcome(bug) {
-  if (changedSource(bug) === undefined) return `what it changes is not once in ${bug.file}`;
-  process.env["QUORATE_SEEDS"] = "all";
-  // This selects the mechanism for tests that run with each.
-  process.env["QUORATE_MECHANISM"] = bug.mechanism ?? "raft";
-  const title = bug.title.replaceAll(/[.*+?^${}()|[\]\\]/g, String.raw`\$&`);
-  const vitest = await startVitest(
-    "test",
-    [bug.test],
-    { root, watch: false, project: "!paxos", testNamePattern: title, reporters: [{}] },
-    { plugins: [planting(bug)] },
-  );
-  const tests = vitest.state.getTestModules().flatMap((module) => [...module.children.allTests()]);
-  const states = tests.filter(({ name }) => name === bug.title).map((test) => test.result().state);
-  await vitest.close();
-  if (states.length === 0) return "no test of that title ran";
-  return states.includes("failed") ? "caught" : "lives on";
-}
 
 const words = process.argv.slice(2).filter((word) => word !== "--list");
 const asked = called(plantedBugs, words);
@@ -49,6 +20,49 @@ if (asked.length === 0) {
   console.error(`planted: there is no bug called ${words.join(", ")}`);
   process.exit(2);
 }
+
+/** The bug that is in the code now. @type {PlantedBug | undefined} */
+let planted;
+/** @type {import("vite").Plugin} */
+const planting = {
+  name: "planted-bug",
+  enforce: "pre",
+  load: (id) => (planted && id === join(root, planted.file) ? changedSource(planted) : undefined),
+};
+process.env["QUORATE_SEEDS"] = "all";
+// One instance for all bugs, so that it compiles only the changed file again. Each run has a new worker.
+const vitest = await createVitest(
+  "test",
+  { root, watch: false, project: "!paxos", reporters: [{}] },
+  { plugins: [planting] },
+);
+await vitest.standalone();
+
+/** Runs a bug's test, with `change` planted. @param {PlantedBug} bug @param {PlantedBug | undefined} change */
+async function resultsOf({ file, test, title, mechanism = "raft" }, change) {
+  planted = change;
+  vitest.invalidateFile(join(root, file));
+  // This selects the mechanism for tests that run with each.
+  process.env["QUORATE_MECHANISM"] = mechanism;
+  vitest.setGlobalTestNamePattern(title.replaceAll(/[.*+?^${}()|[\]\\]/g, String.raw`\$&`));
+  const specifications = await vitest.globTestSpecifications([test]);
+  await vitest.runTestSpecifications(specifications);
+  const tests = specifications.flatMap(({ testModule }) => [...(testModule?.children.allTests() ?? [])]);
+  return tests.filter(({ name }) => name === title).map((one) => one.result());
+}
+
+/** The result for a bug: `caught`, or why not. @param {PlantedBug} bug */
+async function outcome(bug) {
+  if (changedSource(bug) === undefined) return `what it changes is not once in ${bug.file}`;
+  const errors = (await resultsOf(bug, bug)).flatMap((result) => result.errors ?? []);
+  const without = (await resultsOf(bug, undefined)).map(({ state }) => state);
+  if (without.includes("failed")) return "its test also fails without it";
+  if (!without.includes("passed")) return "no test of that title ran";
+  if (errors.some(({ name }) => name === "ReferenceError"))
+    return "it uses a name that the code does not have";
+  return errors.length > 0 ? "caught" : "lives on";
+}
+
 let unseen = 0;
 for (const bug of asked) {
   // oxlint-disable-next-line no-await-in-loop -- one bug at a time
@@ -56,5 +70,6 @@ for (const bug of asked) {
   if (became !== "caught") unseen += 1;
   console.log(`${became === "caught" ? "✔" : "✖"} ${bug.pitfall}: ${bug.bug}: ${became}`);
 }
+await vitest.close();
 console.log(unseen === 0 ? "planted: every bug was caught" : `planted: ${unseen} were not caught`);
 process.exit(unseen === 0 ? 0 : 1);

@@ -43,7 +43,7 @@ export function seenBefore(document) {
 
 /**
  * Returns the document with these results. Bugs without a new result keep their rows.
- * @param {string} document @param {readonly import("./bugs.mjs").Mutant[]} mutants @param {readonly Result[]} results
+ * @param {string} document @param {readonly import("./bugs.mjs").PlantedBug[]} mutants @param {readonly Result[]} results
  */
 export function withResults(document, mutants, results) {
   const before = plantedRows(document);

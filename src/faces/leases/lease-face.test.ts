@@ -51,6 +51,19 @@ describe("a lease", () => {
     expect(other).toMatchObject({ kind: "busy", holder: "ann" });
   });
 
+  it("S19: counts a renewal's time from when it was sent, however late the answer comes", async () => {
+    const { small, join, during } = world();
+    const ann = join("ann");
+    const sentAtMs = small.nowMs + 3000;
+    const lease = await during(100, ann.leases.acquire("deploy", { ttlMs: 9000 }));
+    await small.pass(sentAtMs - small.nowMs);
+    ann.isStopped = true;
+    await small.pass(2000);
+    ann.isStopped = false;
+    await small.pass(100);
+    expect(small.nowMs + lease.remainingMs).toBe(sentAtMs + 8100);
+  });
+
   it("is renewed ahead of its holder's backlog", async () => {
     const { join, during } = world();
     const ann = join("ann");
@@ -431,16 +444,22 @@ describe("a lease", () => {
   });
 
   it("is not returned to the caller if the answer came too late to rely on it", async () => {
-    const { small, join } = world();
+    const { small, join, during } = world();
     const ann = join("ann");
+    // Open the session first, or the request would leave only after the pause.
+    await during(100, ann.leases.acquire("other"));
     const waits = ann.leases.acquire("deploy", { ttlMs: 1000, timeoutMs: 60_000 });
-    await small.pass(0);
+    await small.pass(10);
     ann.isStopped = true;
+    const bob = join("bob");
+    expect(await during(100, bob.leases.tryAcquire("deploy"))).toMatchObject({ holder: "ann" });
     await small.pass(5000);
+    const other = await during(100, bob.leases.acquire("deploy"));
     ann.isStopped = false;
     await small.pass(100);
+    await during(100, other.release());
     const lease = await waits;
-    expect(lease.remainingMs).toBeGreaterThan(0);
+    expect(lease.token).toBeGreaterThan(other.token);
     await small.pass(5000);
     expect(lease.signal.aborted).toBe(false);
   });

@@ -26,6 +26,11 @@ describe("simulated holders", () => {
     expect(counts.fencedOff).toBeGreaterThan(0);
   });
 
+  it("don't rely on a grant that they read only after a stop", () => {
+    const stops = { everySeconds: 0.3, lastsSeconds: 0.3 };
+    expect(run(2, { wanted: ["lock"], badMoments: 0.3, stops }).failure?.detail).toBeUndefined();
+  });
+
   it("run the action of one gate after the other, even if processes end in between", () => {
     const { failure, counts } = run(2, { wanted: ["gate"] });
     expect(failure?.detail).toBeUndefined();

@@ -1,4 +1,4 @@
-/** Bugs of areas that the tests of their state catch. The simulator catches those in `holders.mjs`. */
+/** Bugs of areas. Those that give an area two holders are in `holders.mjs`. */
 const inLine = {
   pitfall: 11,
   file: "src/state/area-line.ts",

@@ -225,4 +225,14 @@ export const flowBugs = [
     test: "src/log/cluster/thrift.test.ts",
     title: "is not woken for the commit index, and knows it 10 ms after its last append",
   },
+  {
+    pitfall: 22,
+    bug: "a later read under the same ticket replaces the earlier one",
+    file: "src/driver/queries.ts",
+    text: "else pushAll(before, this.#new);",
+    becomes: "else before.splice(0, before.length, ...this.#new);",
+    test: "src/driver/queries.test.ts",
+    title:
+      "D10: one ticket covers all queries of a turn; they are answered once the core confirms it, not before",
+  },
 ];

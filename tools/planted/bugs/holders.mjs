@@ -1,9 +1,9 @@
 /**
- * Locks with two holders, actions that run twice and lost tasks, only for `npm run mutants`. Sources of bugs in other systems: Jepsen's reports
+ * Locks with two holders, actions that run twice and lost tasks. Sources of bugs in other systems: Jepsen's reports
  * on Hazelcast 3.8.3 (2017) and etcd 3.4.3 (2020); Kleppmann, "How to do distributed locking" (2016), on Redis.
  */
 
-/** @type {readonly import("../bugs.mjs").Mutant[]} */
+/** @type {readonly import("../bugs.mjs").PlantedBug[]} */
 export const holderBugs = [
   {
     pitfall: 11,
@@ -11,6 +11,8 @@ export const holderBugs = [
     file: "src/state/motions.ts",
     text: 'if (row.isClosed) return { kind: "closed" } satisfies CastAnswer;',
     becomes: "",
+    test: "src/state/motions.test.ts",
+    title: "S33: closes at its deadline with the ballots cast so far",
   },
   {
     pitfall: 11,
@@ -18,6 +20,8 @@ export const holderBugs = [
     file: "src/state/motions.ts",
     text: "row.ballots.filter((other) => other.voter !== voter)",
     becomes: "row.ballots",
+    test: "src/state/signed-ballots.test.ts",
+    title: "S48: counts the ballot with the highest number, and two different ones with it as an abstention",
   },
   {
     pitfall: 11,
@@ -25,6 +29,8 @@ export const holderBugs = [
     file: "src/state/area-names.ts",
     text: "return holds(one, other) || holds(other, one);",
     becomes: "return holds(one, other);",
+    test: "src/state/areas.test.ts",
+    title: "src/auth/ and ./src//auth/login.ts overlap: true",
   },
   {
     pitfall: 11,
@@ -32,6 +38,8 @@ export const holderBugs = [
     file: "src/state/area-line.ts",
     text: "anyOverlap(one.areas, other.areas)",
     becomes: "anyOverlap(one.areas.slice(0, 1), other.areas)",
+    test: "src/state/areas.test.ts",
+    title: "S40: get all of their areas or none, and hear who is in the way",
   },
   {
     pitfall: 11,
@@ -39,6 +47,9 @@ export const holderBugs = [
     file: "src/state/areas.ts",
     text: "isMeant(request) && request.until > context.now",
     becomes: "request.until > context.now",
+    test: "src/state/areas.test.ts",
+    title:
+      "pitfall 11: S40, S42: never rely on overlapping areas together, and all get through once each releases what it got",
   },
   // Hazelcast: after a partition, both sides kept the lock.
   {
@@ -47,6 +58,8 @@ export const holderBugs = [
     file: "src/state/leases.ts",
     text: 'return { kind: own === undefined ? "lost" : "held" } satisfies RenewAnswer;',
     becomes: 'return { kind: "held" } satisfies RenewAnswer;',
+    test: "src/state/leases.test.ts",
+    title: "S18: has one holder at a time, each with a higher token",
   },
   // Redis: a client that deletes the key without checking its value may release the next holder's lock.
   {
@@ -55,6 +68,8 @@ export const holderBugs = [
     file: "src/state/leases.ts",
     text: "const ended = found.holdings.find((holding) => isMeant(holding) && holding.until > context.now);",
     becomes: "const ended = found.holdings.find((holding) => holding.until > context.now);",
+    test: "src/state/leases.test.ts",
+    title: "can be taken from a holder by its token, but not from a later one",
   },
   // etcd #11456: a waiting client got the lock although its own lease had expired.
   {
@@ -63,6 +78,8 @@ export const holderBugs = [
     file: "src/simulator/holders/lease-use.ts",
     text: 'if (answer.kind === "held") return { ...answer, askedAt, inLineSince };',
     becomes: 'if (answer.kind === "held") return { ...answer, askedAt: process.now(), inLineSince };',
+    test: "src/simulator/holders/holders.test.ts",
+    title: "don't rely on a grant that they read only after a stop",
   },
   {
     pitfall: 11,
@@ -70,6 +87,8 @@ export const holderBugs = [
     file: "src/state/leases.ts",
     text: "const certainShare = 0.9;",
     becomes: "const certainShare = 1.1;",
+    test: "src/faces/leases/lease-face.test.ts",
+    title: "S19: is reported as lost before another client can hold it",
   },
   // Redis: Redlock has no fencing token.
   {
@@ -78,6 +97,8 @@ export const holderBugs = [
     file: "src/state/table.ts",
     text: "(token = Math.max(token + 1, time))",
     becomes: "(token = time)",
+    test: "src/state/leases.test.ts",
+    title: "S18: gets a higher token within the same millisecond, also after a restore",
   },
   {
     pitfall: 11,
@@ -85,6 +106,8 @@ export const holderBugs = [
     file: "src/state/lease-waiters.ts",
     text: "return table.rows<Waiter>(waitersKey(name), 1)[0]?.value;",
     becomes: "return table.rows<Waiter>(waitersKey(name), 1000).at(-1)?.value;",
+    test: "src/state/leases.test.ts",
+    title: "S20: goes to waiting participants in order of arrival, and notifies each",
   },
   {
     pitfall: 11,
@@ -93,6 +116,8 @@ export const holderBugs = [
     text: "holdings.push(grant(table, name, { ...lease, holdings }, next, context));",
     becomes:
       "holdings.push(grant(table, name, { ...lease, holdings }, { ...next, until: now + 1 }, context));",
+    test: "src/state/leases.test.ts",
+    title: "S20: keeps the places of several waiters with one command, and removes expired ones",
   },
   {
     pitfall: 11,
@@ -103,6 +128,8 @@ export const holderBugs = [
   if (before !== undefined) lease = withoutWaiter(table, name, lease, { claim, turn: before });
   const turn = undefined;
   const isCrowded`,
+    test: "src/state/leases.test.ts",
+    title: "S20: removes expired waiters even while it is held for long",
   },
   {
     pitfall: 11,
@@ -111,6 +138,8 @@ export const holderBugs = [
     text: "claims.filter((claim) => !renewWaiter(table, name, claim, until));",
     becomes:
       "claims.filter((claim, at) => (at > 0 ? !turnOf(table, name, claim) : !renewWaiter(table, name, claim, until)));",
+    test: "src/state/leases.test.ts",
+    title: "S20: keeps the places of several waiters with one command, and removes expired ones",
   },
   {
     pitfall: 17,
@@ -119,6 +148,8 @@ export const holderBugs = [
     text: "      this.#head = this.#table.get<Head>(headKey) ?? newHead;",
     becomes: `      this.#head = this.#table.get<Head>(headKey) ?? newHead;
       for (const { key } of this.#table.rows("waits ", 1000)) this.#table.delete(key);`,
+    test: "src/state/memtable.test.ts",
+    title: "pitfall 72: S51: give the same answers and state, whenever they are encoded",
   },
   {
     pitfall: 17,
@@ -126,6 +157,8 @@ export const holderBugs = [
     file: "src/state/table.ts",
     text: "      this.#head = this.#table.get<Head>(headKey) ?? newHead;",
     becomes: "      this.#head = { ...(this.#table.get<Head>(headKey) ?? newHead), token: 0 };",
+    test: "src/state/leases.test.ts",
+    title: "S18: gets a higher token within the same millisecond, also after a restore",
   },
   // Consul, pull request #912 (2015): each election ended all locks.
   {
@@ -134,6 +167,8 @@ export const holderBugs = [
     file: "src/state/table.ts",
     text: "    this.#head = { ...this.#head, time };",
     becomes: "",
+    test: "src/state/queues.test.ts",
+    title: "S25: a claim lasts until its last extension ends, to the millisecond, whatever happens to clocks",
   },
   {
     pitfall: 27,
@@ -141,6 +176,8 @@ export const holderBugs = [
     file: "src/state/gate-rows.ts",
     text: 'return { ...row, phase: { kind: "inDoubt", claim, token, because: "nothing was heard of it in time" } };',
     becomes: "return undefined;",
+    test: "src/state/gates.test.ts",
+    title: "S23: is in doubt for all once its holder is silent for too long, and stays so",
   },
   {
     pitfall: 27,
@@ -148,6 +185,8 @@ export const holderBugs = [
     file: "src/state/gates.ts",
     text: "if (phase.claim !== claim || (context.version >= 2 && row!.by !== context.proposer))",
     becomes: "if (phase.claim.length === 0)",
+    test: "src/state/gates.test.ts",
+    title: "S21: lets one participant through, and gives the others the result",
   },
   {
     pitfall: 27,
@@ -155,6 +194,8 @@ export const holderBugs = [
     file: "src/state/gates.ts",
     text: " || row.phase.token !== token",
     becomes: "",
+    test: "src/state/gates.test.ts",
+    title: "S23: stays in doubt if an earlier run is resolved",
   },
   // Amazon SQS, standard queues: deleted messages may be delivered again.
   {
@@ -163,6 +204,8 @@ export const holderBugs = [
     file: "src/state/queues.ts",
     text: "(queue, task) => queue.remove(task)",
     becomes: "() => {}",
+    test: "src/state/queues.test.ts",
+    title: "assigns tasks in the order in which they were enqueued, and removes acknowledged ones",
   },
   {
     pitfall: 11,
@@ -170,6 +213,8 @@ export const holderBugs = [
     file: "src/state/task-queue.ts",
     text: "task.token === token && ",
     becomes: "token > 0 && ",
+    test: "src/state/queues.test.ts",
+    title: "S24: a task has one worker at a time, each with a higher token, and old tokens change nothing",
   },
   {
     pitfall: 11,
@@ -177,6 +222,8 @@ export const holderBugs = [
     file: "src/state/task-queue.ts",
     text: "...heard, dueAt: now + ttlMs",
     becomes: "...heard, dueAt: Math.min(task.dueAt, now + ttlMs)",
+    test: "src/state/queues.test.ts",
+    title: "S25: a claim lasts until its last extension ends, to the millisecond, whatever happens to clocks",
   },
   {
     pitfall: 11,
@@ -184,6 +231,8 @@ export const holderBugs = [
     file: "src/state/task-queue.ts",
     text: "token: this.#context.nextToken(),",
     becomes: "token: task.token || this.#context.nextToken(),",
+    test: "src/state/queues.test.ts",
+    title: "S24: a task has one worker at a time, each with a higher token, and old tokens change nothing",
   },
   {
     pitfall: 27,
@@ -193,6 +242,8 @@ export const holderBugs = [
     becomes: `      this.#makeAvailable(task, { ...task, ...this.#readyIn(delayMs) });
       this.#unblockNext(task);
 `,
+    test: "src/state/queues.test.ts",
+    title: "S24 to S26: every task is acknowledged once or becomes a dead letter, with version 1",
   },
   {
     pitfall: 27,
@@ -200,6 +251,9 @@ export const holderBugs = [
     file: "src/state/task-queue.ts",
     text: 'this.#change(task, { ...task, state: "dead", reason, sinceMs: this.#context.time });',
     becomes: "this.#change(task, undefined);",
+    test: "src/state/queues.test.ts",
+    title:
+      "S25: a task becomes a dead letter after its last attempt, with the reason, until it is retried or removed",
   },
   {
     pitfall: 27,
@@ -207,6 +261,8 @@ export const holderBugs = [
     file: "src/state/task-queue.ts",
     text: "else this.giveBack(task, { delayMs: 0,",
     becomes: "else if (task.attempts === 0) this.giveBack(task, { delayMs: 0,",
+    test: "src/state/queues.test.ts",
+    title: "S25: a declined claim does not count as an attempt, and the task keeps its position",
   },
   // Quorate itself: a task became a dead letter without ever running, because its workers left before they got it.
   {
@@ -215,6 +271,8 @@ export const holderBugs = [
     file: "src/state/task-queue.ts",
     text: "attempts: task.attempts - 1,",
     becomes: "attempts: task.attempts,",
+    test: "src/state/queues.test.ts",
+    title: "S25: a declined claim does not count as an attempt, and the task keeps its position",
   },
   // Quorate itself: five deployments made a dead letter of a task that had never failed.
   {
@@ -223,6 +281,8 @@ export const holderBugs = [
     file: "src/state/task-queue.ts",
     text: "else this.decline({ ...task, returns: returns + 1 });",
     becomes: "else this.giveBack(task, { delayMs: 0, reason });",
+    test: "src/state/queues.test.ts",
+    title: "S24 to S26: every task is acknowledged once or becomes a dead letter, with version 2",
   },
   {
     pitfall: 27,
@@ -230,6 +290,8 @@ export const holderBugs = [
     file: "src/state/task-queue.ts",
     text: "waitsFor: (before.waitsFor ?? 1) - 1 };",
     becomes: "waitsFor: 0 };",
+    test: "src/state/queues.test.ts",
+    title: "S24 to S26: every task is acknowledged once or becomes a dead letter, with version 2",
   },
   {
     pitfall: 27,
@@ -237,5 +299,27 @@ export const holderBugs = [
     file: "src/state/task-queue.ts",
     text: 'else if (reason === "") this.#lineUp(',
     becomes: "else if (reason.length >= 0) this.#lineUp(",
+    test: "src/state/queues.test.ts",
+    title: "S24 to S26: every task is acknowledged once or becomes a dead letter, with version 2",
+  },
+  {
+    pitfall: 11,
+    bug: "a handle counts a grant's time from the answer",
+    file: "src/faces/claim.ts",
+    text: "return { answer, index, askedAtMs };",
+    becomes: "return { answer, index, askedAtMs: this.table.client.clock.passedMs() };",
+    unseen: "simulated clients have their own code for that",
+    test: "src/faces/leases/lease-face.test.ts",
+    title: "is not returned to the caller if the answer came too late to rely on it",
+  },
+  {
+    pitfall: 11,
+    bug: "a handle counts a renewal's time from the answer",
+    file: "src/faces/keep-alive.ts",
+    text: "if (isHeld) this.#renewed(askedAtMs);",
+    becomes: "if (isHeld) this.#renewed(this.#clock.passedMs());",
+    unseen: "simulated clients have their own code for that",
+    test: "src/faces/leases/lease-face.test.ts",
+    title: "S19: counts a renewal's time from when it was sent, however late the answer comes",
   },
 ];

@@ -112,4 +112,22 @@ export const memberBugs = [
     test: "src/log/cluster/membership.test.ts",
     title: "pitfall 15: a snapshot has the configuration as of its last entry, not the newest",
   },
+  {
+    pitfall: 14,
+    bug: "newcomers vote before they have caught up",
+    file: "src/log/membership.ts",
+    text: "peer.matched >= leading.earlierEnd",
+    becomes: "peer.matched >= 0",
+    test: "src/log/cluster/newcomers.test.ts",
+    title: "a new member that lags by more than an election timeout is not promoted",
+  },
+  {
+    pitfall: 14,
+    bug: "one new voter that is ready is enough",
+    file: "src/log/membership.ts",
+    text: "return ready >= neededOf(next.length, state.members.quorums);",
+    becomes: "return ready > 0;",
+    test: "src/log/cluster/newcomers.test.ts",
+    title: "a change waits if too few of the new voters are still heard, even without a new member",
+  },
 ];

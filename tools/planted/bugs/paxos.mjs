@@ -95,10 +95,6 @@ export const paxosBugs = [
     title: "R102: a candidate whose copied entries a snapshot commits starts again",
     unseen: "no two simulated agents have one name at a time",
   },
-];
-
-/** What no unit test is named for. @type {readonly import("../bugs.mjs").Mutant[]} */
-export const paxosSwarmBugs = [
   {
     mechanism,
     pitfall: 8,
@@ -106,6 +102,9 @@ export const paxosSwarmBugs = [
     file: "src/core/quorum.ts",
     text: "return Math.max(half, count + 1 - replication, Math.min(sizes.electionQuorum, count));",
     becomes: "return half;",
+    test: "src/core/quorum.test.ts",
+    title:
+      "P7: adapt to any later count of voters: replication and election quorums overlap, and so do two election quorums",
   },
   {
     mechanism,
@@ -115,6 +114,8 @@ export const paxosSwarmBugs = [
     text: 'phase: Phase = "replication")',
     becomes: 'phase: Phase = "election")',
     unseen: "it asks more voters than it needs, or as many as an election does",
+    test: "src/log/cluster/partitions.test.ts",
+    title: "a voter that reaches an election quorum but no write quorum does not lead",
   },
   {
     mechanism,
@@ -124,6 +125,8 @@ export const paxosSwarmBugs = [
     text: 'const heard = because === "preVote" && role.kind',
     becomes: "const heard = role.kind",
     unseen: "2,000 seeds had no `campaignNow` that was late enough; `transfer.test.ts` has one",
+    test: "src/log/cluster/transfer.test.ts",
+    title: "R41: holds only for the very next term, whatever terms the successor heard of in a pre-vote",
   },
   {
     mechanism,
@@ -132,6 +135,8 @@ export const paxosSwarmBugs = [
     file,
     text: "role.ballots?.isBehind === true && state.attempts === 1;",
     becomes: "role.ballots?.isBehind === true;",
+    test: "src/log/cluster/newest-log.test.ts",
+    title: "an agent with a newer log campaigns first, once",
   },
   {
     mechanism,
@@ -140,5 +145,7 @@ export const paxosSwarmBugs = [
     file,
     text: "const isNewest = role.newestLog === undefined || endsBefore(role.newestLog.end, end);",
     becomes: "const isNewest = role.newestLog === undefined;",
+    test: "src/log/cluster/newest-log.test.ts",
+    title: "pitfall 31: the newest log is the one whose last entry has the highest term, however short it is",
   },
 ];
