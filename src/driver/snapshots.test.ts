@@ -1,7 +1,7 @@
 /** Taking snapshots, starting from one, and restoring a later one. */
 import { describe, expect, it } from "vitest";
 import type { Snapshot } from "../core/boundary.ts";
-import { groupName, logIndex } from "../core/ids.ts";
+import { groupName, logIndex, recordNumber } from "../core/ids.ts";
 import { membersOf } from "../core/members.ts";
 import { limits } from "../core/limits.ts";
 import { DiskError, type DiskFile } from "../journal/disk.ts";
@@ -265,6 +265,23 @@ describe("the files of a group", () => {
   it("D31: are that of the base, and the previous one until the records of the new one are durable", () => {
     const world = worldWithBase(5);
     world.apply(15);
+    expect(world.files()).toEqual([file(5), file(15)]);
+    world.sync();
+    expect(world.files()).toEqual([file(15)]);
+  });
+
+  it("D31: include the one that the core offered before, until the record of that change is durable", () => {
+    const world = worldWithBase(5);
+    world.core.offered = logIndex(5);
+    world.apply(15);
+    const baseRecord = recordNumber(world.journal.records.length);
+    world.core.onReceive = (text, out) => {
+      world.core.offered = logIndex(15);
+      out.records.push({ text });
+    };
+    world.say("proof");
+    world.journal.callbacks.onDurable(groupName("main"), baseRecord);
+    world.settle();
     expect(world.files()).toEqual([file(5), file(15)]);
     world.sync();
     expect(world.files()).toEqual([file(15)]);

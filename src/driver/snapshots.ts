@@ -58,6 +58,8 @@ export class GroupSnapshots {
   #taking: Taking | undefined;
   #hashing: Hashing | undefined;
   #base: LogIndex;
+  /** What the core offered to peers when we last looked. */
+  #offered: LogIndex | undefined;
   /** Earlier bases. Each is needed until the records that were pushed when it was replaced are on disk. */
   #previousBases: { readonly index: LogIndex; readonly until: number }[] = [];
   /** Applied bytes at the time of the base snapshot. */
@@ -84,6 +86,7 @@ export class GroupSnapshots {
     this.#group = group;
     const { core, host, name } = group;
     this.#base = core.base?.index ?? (0 as LogIndex);
+    this.#offered = core.offered;
     host.snapshots.keepOnly(name, new Set([this.#base, core.offered ?? this.#base]));
     this.#countFrom(0);
     this.sending = new SnapshotSender(group, this);
@@ -387,6 +390,10 @@ export class GroupSnapshots {
    * receiving, and files that the core did not make its base. The core must have heard of all received ones before.
    */
   #deleteUnneeded(): void {
+    const { core, pushed } = this.#group;
+    if (this.#offered !== undefined && this.#offered !== core.offered)
+      this.#previousBases.push({ index: this.#offered, until: pushed });
+    this.#offered = core.offered;
     if (!this.#hasNewFile && this.#previousBases.length === 0 && this.#onlyForPeer === undefined) return;
     const durable = this.#group.durableThrough;
     const held = this.#previousBases.filter(({ until }) => until > durable);

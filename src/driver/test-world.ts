@@ -85,6 +85,7 @@ class ScriptedCore implements LogCore<TestProtocol> {
   reported: Partial<LogStatus> = {};
   onWake: (out: Out, now: Now) => void = () => {};
   onReceive: (text: string, out: Out) => void = () => {};
+  offered: LogIndex | undefined;
   onLinkChanged: (out: Out) => void = () => {};
   onApplied: (through: LogIndex, out: Out) => void = () => {};
   onPropose: (commands: readonly Uint8Array[], out: Out) => Accepted = ({ length: count }) => ({

@@ -82,7 +82,8 @@ function sendMissing(state: PbftState, to: ReplicaIndex, status: Status): void {
     if (slot.sequence > status.executed && slot.sequence > state.executed) resendVotes(state, to, slot);
   }
   // A member that has not reached our stable checkpoint is offered a snapshot instead, maybe of another checkpoint.
-  if (status.stable < state.low && status.executed >= state.low)
+  // The proof may contain our own vote, so it waits for the disk (B20).
+  if (status.stable < state.low && status.executed >= state.low && state.stableRecord <= state.durableRecord)
     state.send(to, { kind: "checkpointNews", proof: state.stable }, "urgent");
   for (const { content, digest } of state.checkpoints.values()) {
     const { sequence } = content;
@@ -195,7 +196,7 @@ function sendDecisions(state: PbftState, to: ReplicaIndex, decisions: readonly D
 /** Offers a snapshot to a member that needs decisions from before our log. */
 function offerSnapshot(state: PbftState, to: ReplicaIndex): void {
   const { content, proof } = state.provenBase ?? state.base;
-  if (proof === undefined) return;
+  if (proof === undefined || state.provenRecord > state.durableRecord) return;
   state.send(to, { kind: "snapshotNews", proof }, "urgent");
   state.out.transfers.push({ to: state.members[to]!.id, index: content.index });
 }

@@ -8,7 +8,7 @@ import { isSignedBy } from "./agreement.ts";
 import { isCheckpoint } from "./batches.ts";
 import { encodeContent } from "./fields.ts";
 import type { CheckpointProof, ReplicaIndex, StateVote } from "./messages.ts";
-import { isSnapshotDue, planRelease, persist } from "./records.ts";
+import { planRelease, persist } from "./records.ts";
 import type { OwnCheckpoint, PbftState } from "./state.ts";
 
 /** Votes on states belong to no view. */
@@ -49,7 +49,9 @@ export function checkpointReached(state: PbftState, index: LogIndex, stateDigest
 
 /** After a restart, the state is that of a snapshot. Vote for its checkpoint again, which may not be stable yet. */
 export function resumeCheckpoint(state: PbftState): void {
-  const { content, snapshot } = state.base;
+  const { content, snapshot, proof } = state.base;
+  // A crash may have kept the base of a peer's snapshot, and lost the `stable` record after it.
+  if (proof !== undefined) makeStable(state, proof.checkpoint);
   if (snapshot === undefined || !state.checkpoints.has(content.sequence)) return;
   checkpointReached(state, content.index, snapshot.digest);
 }
@@ -91,8 +93,6 @@ function makeStable(state: PbftState, proof: CheckpointProof): void {
   if (proof.sequence <= state.stable.sequence) return;
   const own = state.checkpoints.get(proof.sequence);
   if (own?.digest === undefined && !isInBase(state, proof.sequence)) return;
-  // Members that receive the snapshot of this checkpoint need its proof.
-  if (own !== undefined && isSnapshotDue(state, own.content)) state.proofs.set(proof.sequence, proof);
   persist(state, { kind: "stable", proof });
   detectDivergence(state, proof);
   forgetOldCheckpoints(state);

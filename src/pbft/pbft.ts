@@ -71,6 +71,7 @@ import {
   receiveSnapshotVote,
   snapshotArrived,
   snapshotTaken,
+  voteForBase,
 } from "./snapshots.ts";
 import { PbftState, primaryOf } from "./state.ts";
 import {
@@ -213,6 +214,7 @@ export class PbftCore implements LogCore<PbftProtocol> {
     reserveNumbers(state);
     resumeView(state);
     resumeCheckpoint(state);
+    voteForBase(state);
     broadcastStatus(state);
   }
 
@@ -415,6 +417,8 @@ function checkInvariants(state: PbftState): void {
   assert(low <= executed, "B8: the window never advances beyond the last executed batch");
   assert(delivery.applied <= delivery.delivered, "only delivered entries are applied");
   assert(position.index === log.last, "B5: the log ends with the last batch that was executed");
+  const kept = executed - (state.logCheckpoints[0]?.sequence ?? 0);
+  assert(state.executedRecords.length === kept, "we know the record of each batch in the log");
   assert(slots.size <= 4 * limits.checkpointSequences, "B7: votes are kept only for the window");
   assert(state.neededFrom <= state.durableRecord + 1, "recovery needs only durable records");
 }

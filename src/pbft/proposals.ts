@@ -89,7 +89,9 @@ export function reserveNumbers(state: PbftState): void {
   });
 }
 
-function mayBeSent(state: PbftState, { number }: Request): boolean {
+/** False for an own request whose number is not reserved on disk yet. It gets no sequence number either (B13). */
+function mayBeSent(state: PbftState, { proposer, number }: Request): boolean {
+  if (proposer !== state.place) return true;
   return number <= state.numbersDurable;
 }
 
@@ -102,7 +104,8 @@ function passToPrimary(state: PbftState, waiting: WaitingRequest): void {
 /** Resubmits waiting requests in a new view, except those that the view re-proposes. */
 export function resubmitRequests(state: PbftState): void {
   if (state.isPrimary) {
-    for (const waiting of state.requests.all()) state.requests.enqueue(waiting);
+    for (const waiting of state.requests.all())
+      if (mayBeSent(state, waiting.request)) state.requests.enqueue(waiting);
     return;
   }
   for (const waiting of state.requests.of(state.place)) {

@@ -84,7 +84,8 @@ function foldPrepared(state: PbftState, { proof }: PreparedRecord, number: Recor
 function foldExecuted(state: PbftState, record: ExecutedRecord, number: RecordNumber): void {
   const { decision, stamp, run, content } = record;
   const { sequence, batch } = decision;
-  if (sequence !== state.executed + 1) restartAfterGap(state, record);
+  // A journal that starts with batch 1 has a gap, too: it lacks the group's first base.
+  if (sequence !== state.executed + 1 || state.logCheckpoints.length === 0) restartAfterGap(state, record);
   if (run !== undefined) state.log.append(run, number, stamp.term);
   for (const [position, request] of batch.requests.entries()) {
     if (!stamp.repeated.includes(position)) state.numbers[request.proposer]!.add(request.number);
@@ -122,7 +123,7 @@ function foldCheckpoint(state: PbftState, content: CheckpointContent): void {
 function restartAfterGap(state: PbftState, { decision, stamp }: ExecutedRecord): void {
   assert(!state.woken, "B5: batches are executed in order, without a gap");
   const before = (decision.sequence - 1) as Sequence;
-  assert(before > state.executed, "B5: no batch is executed twice");
+  assert(before >= state.executed, "B5: no batch is executed twice");
   state.log.reset((stamp.first - 1) as LogIndex, 0 as Term, 0);
   state.executedRecords = [];
   state.logCheckpoints = [{ sequence: before, index: state.log.last }];
@@ -157,6 +158,9 @@ function foldStable(state: PbftState, { proof }: StableRecord, number: RecordNum
   assert(proof.sequence >= state.stable.sequence, "B8: the stable checkpoint never moves back");
   state.stable = proof;
   state.stableRecord = number;
+  // Members that receive the snapshot of this checkpoint need its proof.
+  const own = state.checkpoints.get(proof.sequence);
+  if (own !== undefined && isSnapshotDue(state, own.content)) state.proofs.set(proof.sequence, proof);
   for (const sequence of state.slots.keys()) if (sequence <= proof.sequence) state.slots.delete(sequence);
   for (const sequence of state.stateVotes.checkpoint.keys()) {
     if (sequence <= proof.sequence) state.stateVotes.checkpoint.delete(sequence);

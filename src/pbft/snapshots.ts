@@ -42,8 +42,13 @@ export function snapshotTaken(state: PbftState, snapshot: Snapshot): void {
   assert(content.index === snapshot.index, "a snapshot has the anchor of its index");
   persist(state, { kind: "base", content, snapshot: nameOf(snapshot), latest: state.content() });
   forgetOldVotes(state);
+  voteForBase(state);
+}
+
+/** Votes for a base that is not proven yet. A restart forgets all votes, so it calls this, too. */
+export function voteForBase(state: PbftState): void {
   const vote = ownSnapshotVote(state);
-  if (vote === undefined) return;
+  if (vote === undefined || state.base.proof !== undefined) return;
   addVote(state, state.place, vote);
   state.broadcastOnceDurable(vote, "urgent");
 }

@@ -36,6 +36,8 @@ export interface ByzantineOptions {
   /** Maximum time to apply entries and to take a snapshot, in microseconds. */
   readonly applyMicros: number;
   readonly snapshotMicros: number;
+  /** A journal drops this many records at a time. With 1, recovery starts at the first needed record, as the real one does. */
+  readonly segmentRecords: number;
   /** Multiplies the timeouts, for slow links. */
   readonly timeoutFactor: number;
   /** Prefix of the members' names. */
@@ -47,6 +49,7 @@ const usualOptions = {
   startsBehind: 0 as LogIndex,
   limits: {},
   delayMinMicros: 0,
+  segmentRecords: 8,
   timeoutFactor: 1,
   prefix: "m",
   delayMicros: 500,

@@ -55,7 +55,7 @@ export class Member {
   readonly #process: SimulatedProcess;
   readonly #out: Outbox<PbftProtocol> = createOutbox();
   /** Records and snapshots, which survive a crash. */
-  #journal = this.#emptyJournal();
+  #journal: SimulatedJournal;
   #snapshots = new Map<LogIndex, TakenSnapshot>();
   #core: PbftCore | undefined;
   #promises: PromiseGate<PbftPromise> | undefined;
@@ -77,6 +77,7 @@ export class Member {
     this.#group = group;
     this.#prng = group.prng.fork();
     this.#process = new SimulatedProcess(group.events);
+    this.#journal = this.#emptyJournal();
   }
 
   get core(): PbftCore | undefined {
@@ -144,7 +145,8 @@ export class Member {
   }
 
   #emptyJournal(): SimulatedJournal {
-    return new SimulatedJournal((record) => this.#group.records.durable(this.id, record));
+    const { options, records } = this.#group;
+    return new SimulatedJournal(options.segmentRecords, (record) => records.durable(this.id, record));
   }
 
   /** Suspends the process. Its inputs and timers wait. */

@@ -182,6 +182,7 @@ function drawGroup(seed: number, choices: ByzantineChoices): ByzantineGroup {
     trace: choices.trace,
     // A group that replaced an earlier one has a log that starts far beyond its number of entries.
     startsBehind: logIndex(seed % 2 === 1 ? 1_800_000_000_000_000 : 0),
+    segmentRecords: seed % 3 === 0 ? 8 : 1,
     limits: {
       checkpointSequences: prng.pick([1, 2, 4, 8, 8, 16]),
       inFlightBatchesMax: prng.pick([1, 2, 8]),

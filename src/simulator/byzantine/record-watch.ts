@@ -27,7 +27,7 @@ export class RecordWatch {
   readonly #votes = new Map<string, Uint8Array>();
   /** The messages with which members entered their views, by member and view. */
   readonly #newViews = new Map<string, NewView>();
-  /** The highest sequence number that each member has executed or restored. */
+  /** The highest sequence number that each member has executed or restored, on disk. */
   readonly #reached = new Map<AgentId, number>();
 
   constructor(state: PbftState, liars: Pick<ReadonlySet<AgentId>, "has">) {
@@ -39,6 +39,8 @@ export class RecordWatch {
     if (record.kind === "accepted")
       this.#votes.set(keyOf(id, "accepted", record), this.#state.digests.ofBatch(record.batch));
     if (record.kind === "prepared") this.#votes.set(keyOf(id, "prepared", record.proof), record.proof.digest);
+    if (record.kind === "executed") this.#reach(id, record.decision.sequence);
+    if (record.kind === "base") this.#reach(id, record.content.sequence);
   }
 
   written(id: AgentId, record: PbftRecord): void {
@@ -53,7 +55,6 @@ export class RecordWatch {
       case "executed": {
         const { view, sequence, batch, commits } = record.decision;
         const vote = { view, sequence, digest: this.#state.digests.ofBatch(batch) };
-        this.#reach(id, sequence);
         return this.#requireQuorum(id, `decision ${sequence}`, commits, (signer) =>
           this.#has(signer, "prepared", vote),
         );
@@ -61,7 +62,6 @@ export class RecordWatch {
       case "stable":
         return this.#stable(id, record.proof);
       case "base":
-        this.#reach(id, record.content.sequence);
         return record.proof && this.#stable(id, record.proof.checkpoint);
       default:
         return unreachable(record);
@@ -108,10 +108,11 @@ export class RecordWatch {
     this.#requireQuorum(id, `prepared batch ${proof.sequence}`, [{ place }, ...proof.prepares], hasVoted);
   }
 
-  /** B8. */
+  /** B8, B20. The writer's own batches come earlier in the same journal. */
   #stable(id: AgentId, { sequence, signatures }: CheckpointProof): void {
     if (sequence === 0) return;
-    const hasReached = (signer: AgentId): boolean => (this.#reached.get(signer) ?? 0) >= sequence;
+    const hasReached = (signer: AgentId): boolean =>
+      signer === id || (this.#reached.get(signer) ?? 0) >= sequence;
     this.#requireQuorum(id, `checkpoint ${sequence}`, signatures, hasReached);
   }
 

@@ -1,12 +1,10 @@
-/** A simulated journal. Records become durable with a sync, and old ones are dropped by whole segments, as in the real journal. */
+/** A simulated journal. Records become durable with a sync, and old ones are dropped by whole segments. */
 import { assert } from "../../core/assert.ts";
 import { concatBytes } from "../../core/bytes.ts";
 import type { RecordNumber } from "../../core/ids.ts";
 import { pbftCodec } from "../../pbft/codec.ts";
 import type { PbftRecord } from "../../pbft/messages.ts";
 import { Violation } from "../violation.ts";
-
-const segmentRecords = 8;
 
 export class SimulatedJournal {
   #records: PbftRecord[] = [];
@@ -15,9 +13,11 @@ export class SimulatedJournal {
   #durable = 0;
   /** Numbers of the newest durable view and base. Without them, a crash would make the member forget its promises. */
   readonly #newest = { standing: Infinity, base: Infinity };
+  readonly #segmentRecords: number;
   readonly #onDurable: (record: PbftRecord) => void;
 
-  constructor(onDurable: (record: PbftRecord) => void) {
+  constructor(segmentRecords: number, onDurable: (record: PbftRecord) => void) {
+    this.#segmentRecords = segmentRecords;
     this.#onDurable = onDurable;
   }
 
@@ -52,7 +52,7 @@ export class SimulatedJournal {
     if (neededFrom > Math.min(this.#newest.standing, this.#newest.base))
       throw new Violation("recovery", "a member releases its view or base before the next one is on disk");
     const count = neededFrom - 1 - this.#dropped;
-    const segments = Math.floor(count / segmentRecords) * segmentRecords;
+    const segments = count - (count % this.#segmentRecords);
     if (segments === 0) return;
     this.#records = this.#records.slice(segments);
     this.#dropped += segments;

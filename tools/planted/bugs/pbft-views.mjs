@@ -83,8 +83,6 @@ export const viewBugs = [
     file: "src/pbft/ordering.ts",
     text: "if (planned !== undefined) {\n    if (equal",
     becomes: "if (planned !== undefined && equalBytes(planned.digest, digest)) {\n    if (equal",
-    unseen:
-      "members that know the batch accept it as they enter the view, and the others are fewer than a quorum",
     test: "src/pbft/new-views.test.ts",
     title: "B6: accepts no other batch for a re-proposed number, even if the primary signs it",
   },
