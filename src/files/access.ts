@@ -4,7 +4,7 @@
  */
 import { existsSync, lstatSync, readFileSync, statSync } from "node:fs";
 import { userInfo } from "node:os";
-import { basename, dirname, resolve } from "node:path";
+import { basename, dirname, join, resolve, sep } from "node:path";
 import { notDone, QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
 
@@ -37,18 +37,28 @@ export function isDenial(error: unknown): boolean {
 /** A `DENIED` error that names the first inaccessible folder on the way to `path`. */
 export function denied(path: string, cause: unknown): QuorateError {
   const closed = closedOnTheWayTo(path);
-  // An agent that was started as another user owns its cluster's whole folder.
-  const whole = basename(dirname(closed)) === ".quorate" ? dirname(closed) : closed;
   const owner = ownerOf(closed);
   const self = selfName();
-  return new QuorateError("DENIED", `${closed} belongs to ${owner}, and ${self} may not use it.`, {
-    outcome: "notDone",
-    hint:
+  const message = `${closed} belongs to ${owner}, and ${self} may not use it.`;
+  const asOwner = `Do this as ${owner}: sudo -u ${shellQuoted(owner)} …`;
+  const user = self.replace(/^#/, "");
+  // Never advise changing all of a folder that only leads to ours, like /var/lib.
+  const isOurs =
+    [closed, join(closed, "identity.json")].includes(resolve(path)) || closed.split(sep).includes(".quorate");
+  if (!isOurs) {
+    const hint =
       owner === self
-        ? `Give yourself the right to: chmod -R u+rwX ${shellQuoted(whole)}`
-        : `Do this as ${owner}: sudo -u ${shellQuoted(owner)} … Or end what ${owner} runs there (quorate down, as ${owner}), and make it yours: sudo chown -R ${self.replace(/^#/, "")} ${shellQuoted(whole)}`,
-    cause,
-  });
+        ? `Give yourself the right to: chmod u+rwx ${shellQuoted(closed)}`
+        : `${asOwner} Or name a folder of your own. To make one: sudo install -d -o ${user} <folder>`;
+    return notDone("DENIED", message, hint, cause);
+  }
+  // An agent that was started as another user owns its cluster's whole folder.
+  const whole = basename(dirname(closed)) === ".quorate" ? dirname(closed) : closed;
+  const hint =
+    owner === self
+      ? `Give yourself the right to: chmod -R u+rwX ${shellQuoted(whole)}`
+      : `${asOwner} Or end what ${owner} runs there (quorate down, as ${owner}), and make it yours: sudo chown -R ${user} ${shellQuoted(whole)}`;
+  return notDone("DENIED", message, hint, cause);
 }
 
 /** Translates an error of the operating system for users. Returns other errors unchanged. */
