@@ -10,8 +10,8 @@ import {
   sign,
   type KeyObject,
 } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, readdirSync, realpathSync, renameSync, rmSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { mkdirSync, readFileSync, readdirSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { agentId, type AgentId } from "../core/ids.ts";
 import { beginJournal, hasSegment, journalMissing } from "../journal/begin.ts";
@@ -21,8 +21,9 @@ import { checkFormat, corrupt, publicKeyFrom, readJsonFile } from "./cluster-fil
 import { clusterIdFrom, clusterIdText, firstRulesOf, newClusterId } from "./cluster-id.ts";
 import { rawPublicKey } from "../platform/cryptography.ts";
 import { rejectCopyInUse } from "./copied-folder.ts";
-import { makeFolderDurably, syncFolder, writeFileDurably } from "./durable-file.ts";
+import { makeFolderDurably, writeFileDurably } from "./durable-file.ts";
 import { FolderLock, type OnLockChecked } from "./folder-lock.ts";
+import { NewFolder } from "./new-folder.ts";
 import { NodeDisk } from "./node-disk.ts";
 
 /** `withRules`: the folder uses rules that the first release does not know, so that one must not open it. */
@@ -47,33 +48,24 @@ export interface Identity {
 /** Creates the folder with a new key. Throws `DATA_EXISTS` if `path` is in use. */
 export function createDataFolder(path: string, options: { agent: string; cluster?: Uint8Array }): Identity {
   const agent = agentId(options.agent);
-  if (isPresent(join(path, files.identity))) throw exists(path);
-  const place = existsSync(path) ? realpathSync(path) : resolve(path);
-  // Fill it under a temporary name, so that it is either complete or absent.
-  const temporary = `${place}.new-${randomBytes(4).toString("hex")}`;
+  const folder = new NewFolder(path);
   try {
-    makeFolderDurably(dirname(temporary));
-    mkdirSync(temporary, { mode: 0o700 });
+    folder.begin(0o700);
     const cluster = options.cluster ?? newClusterId();
     const identity: Identity = {
       format: firstRulesOf(cluster) > 1 ? formats.withRules : formats.first,
       agent,
       cluster,
       journal: new Uint8Array(randomBytes(16)),
-      publicKey: writeNewKey(temporary),
+      publicKey: writeNewKey(folder.draft),
     };
-    beginJournalIn(join(temporary, files.journal), identity);
-    mkdirSync(join(temporary, files.snapshots), { mode: 0o700 });
-    writeIdentity(temporary, identity);
-    renameSync(temporary, place);
-    syncFolder(dirname(place));
+    beginJournalIn(join(folder.draft, files.journal), identity);
+    mkdirSync(join(folder.draft, files.snapshots), { mode: 0o700 });
+    writeIdentity(folder.draft, identity);
+    folder.finish();
     return identity;
   } catch (error) {
-    if (existsSync(temporary)) rmSync(temporary, { recursive: true, force: true });
-    const code = (error as NodeJS.ErrnoException).code ?? "";
-    // The rename fails if there is a file or a folder with contents.
-    const inTheWay = ["ENOTEMPTY", "EEXIST", "ENOTDIR"].includes(code) && existsSync(path);
-    throw inTheWay ? exists(path) : unusable(path, error);
+    throw folder.abandon(error);
   }
 }
 
@@ -270,14 +262,6 @@ export function readKey(path: string, identity: Identity): KeyObject {
     throw foreign(path, "to one key while its private key file holds another");
   }
   return key;
-}
-
-function exists(path: string): QuorateError {
-  return notDone(
-    "DATA_EXISTS",
-    `There is something at ${path} already.`,
-    "Start the agent that lives there, or name another folder. Nothing was changed.",
-  );
 }
 
 function foreign(path: string, belongs: string): QuorateError {

@@ -21,6 +21,15 @@ class Folder {
     this.#changes.push(change);
   }
 
+  /** Takes an entry from this or another folder, in one step that is durable once this folder is synced. */
+  take(source: Folder, from: string, to: string): void {
+    const entry = source.names.get(from)!;
+    this.change((names) => {
+      (names === this.#durable ? source.#durable : source.names).delete(from);
+      names.set(to, entry);
+    });
+  }
+
   startSync(): Pick<SyncUnderWay, "complete"> {
     const asked = [...this.#changes];
     return {
@@ -100,14 +109,8 @@ export class ReplayedFiles {
       case "link":
         this.#enter(call.to, this.#at(call.from)!);
         return;
-      case "rename": {
-        // A rename is atomic. All renames here stay within their folder.
-        const entry = this.#at(call.from)!;
-        this.#folderOf(call.from).change((names) => {
-          names.delete(basename(call.from));
-          names.set(basename(call.to), entry);
-        });
-      }
+      case "rename":
+        this.#folderOf(call.to).take(this.#folderOf(call.from), basename(call.from), basename(call.to));
     }
   }
 

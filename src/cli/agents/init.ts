@@ -8,7 +8,8 @@ import type { AgentAddress, ClusterFile, GroupChoice } from "../../files/cluster
 import { clusterIdFrom, clusterIdText, newClusterId } from "../../files/cluster-id.ts";
 import { checkQuorums } from "../../driver/group-options.ts";
 import { agentCredentials, type Credentials } from "../../net/tls/credentials.ts";
-import { createAgentFolder, createClusterFolder, requireNoFolder } from "../cluster/cluster-folder.ts";
+import { createAgentFolder, createClusterFolder } from "../cluster/cluster-folder.ts";
+import { requireVacant } from "../../files/new-folder.ts";
 import { fileToJoin } from "../cluster/newcomers.ts";
 import type { CommandContext } from "../context.ts";
 import { usageFailure } from "../failure.ts";
@@ -110,7 +111,7 @@ async function initCluster(
   }
   if (from !== undefined) refuseWithPbft("restore", options.mechanism);
   checkAgents(agents);
-  requireNoFolder(data);
+  requireVacant(data);
   const isBeyond = agents.some(({ address }) => !isLoopback(parseAddress(address).host));
   const keyFolder = options.keys ?? (isBeyond ? "keys" : undefined);
   const names = agents.map((agent) => agent.id);

@@ -1,14 +1,16 @@
 /** Goal: `up` and `keys` create files completely or not at all, even if the power fails. Method: as in `files/durable-file.test.ts`. */
 import { X509Certificate } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { expectWholeOrAsBefore } from "../../../test/support/power-failures.ts";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { agentId } from "../../core/ids.ts";
+import { newClusterId } from "../../files/cluster-id.ts";
 import { keysIn, makeKeys } from "../keys/key-folder.ts";
 import {
   clearClusterFolder,
+  createAgentFolder,
   createClusterFolder,
   readClusterFolder,
   wasMovedAside,
@@ -21,6 +23,39 @@ test("after a power failure, a cluster's folder is complete or absent", async ()
     work: async (folder) => createClusterFolder(path(folder), agents),
     found: (folder) => readClusterFolder(path(folder))?.map(({ id, address, lost }) => [id, address, lost]),
   });
+});
+
+const pair = ["a", "b"].map((id, at) => ({ id: agentId(id), address: `127.0.0.1:${7400 + at}` }));
+
+test("after a power failure in an empty folder, no part of a cluster is taken for all of it", async () => {
+  await expectWholeOrAsBefore({
+    work: async (folder) => createClusterFolder(folder, pair),
+    found: (folder) => {
+      try {
+        return readClusterFolder(folder)?.map(({ id, lost }) => [id, lost]);
+      } catch (error) {
+        if (String(error).includes("is half made")) return undefined;
+        throw error;
+      }
+    },
+  });
+}, 60_000);
+
+test.each([
+  ["a cluster", async (path: string) => createClusterFolder(path, pair)],
+  [
+    "an agent",
+    async (path: string) => createAgentFolder(path, "a", { cluster: newClusterId(), agents: pair }),
+  ],
+])("one of two calls creates %s in the empty folder behind a link", async (_, create) => {
+  const [real, link] = [temporaryFolder(), join(temporaryFolder(), "link")];
+  symlinkSync(real, link);
+  const { ino } = statSync(real);
+  expect(await Promise.allSettled([create(link), create(link)])).toMatchObject([
+    { status: "fulfilled" },
+    { reason: { code: "DATA_EXISTS" } },
+  ]);
+  expect(statSync(link).ino).toBe(ino);
 });
 
 test("keys and their authority survive a power failure once they were created", async () => {

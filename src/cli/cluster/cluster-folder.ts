@@ -2,19 +2,15 @@
  * The folder of `up`: one data folder per agent on this machine, `agent_1` to `agent_N`. Each has a `cluster.json` with all agents and their
  * addresses, so that it can also be started alone.
  */
-import { randomBytes } from "node:crypto";
 import {
   existsSync,
-  lstatSync,
   mkdirSync,
   readdirSync,
   readFileSync,
-  readlinkSync,
   realpathSync,
   renameSync,
   rmSync,
   statSync,
-  writeFileSync,
 } from "node:fs";
 import { basename, dirname, join, parse, resolve } from "node:path";
 
@@ -28,10 +24,11 @@ import {
   writeClusterFile,
 } from "../../files/cluster-file.ts";
 import { newClusterId } from "../../files/cluster-id.ts";
-import { allowed, isLinkToFolder, isPresent, unusable } from "../../files/access.ts";
+import { allowed, isLinkToFolder, isPresent } from "../../files/access.ts";
 import { isLoopback, parseAddress } from "../../platform/address.ts";
 import { createDataFolder, readIdentity } from "../../files/data-folder.ts";
-import { makeFolderDurably, syncFolder } from "../../files/durable-file.ts";
+import { alreadyThere, isIgnored, isVacant, NewFolder, refuseHalfMade } from "../../files/new-folder.ts";
+import { writeFileDurably } from "../../files/durable-file.ts";
 import { checkQuorums } from "../../driver/group-options.ts";
 import { membersAfterChanges } from "../../files/peer-keys.ts";
 import { recoveriesOf } from "../../files/recoveries.ts";
@@ -45,8 +42,6 @@ const logFileSuffix = ".log";
 const ignoreFile = { name: ".gitignore", text: "*\n" };
 /** Names that `up` and its agents create in the folder: data folders, logs, and the lock of `up`. */
 const ownName = /^(agent_\d+(\.log)?|owner\.\d+|lock-.*)$/;
-/** A folder that is being created, or that a killed command left. */
-const temporaryName = /\.new-[0-9a-f]{8}$/;
 
 /** One agent in the folder. */
 export interface AgentFolder {
@@ -115,7 +110,7 @@ export function agentFoldersIn(folder: string): string[] {
     .filter(
       (entry) =>
         (entry.isDirectory() || isLinkToFolder(join(folder, entry.name))) &&
-        !temporaryName.test(entry.name) &&
+        !isIgnored(entry.name) &&
         isAgentFolder(join(folder, entry.name)),
     )
     .map((entry) => join(folder, entry.name))
@@ -139,6 +134,7 @@ export function readAgents(folder: string): readonly AgentFolder[] | undefined {
  * folder if none can be read.
  */
 export function readClusterFolder(folder: string): AgentFolder[] | undefined {
+  refuseHalfMade(folder);
   const found = agentFoldersIn(folder).map(agentIn);
   const known = found.flatMap(({ dataFolder, file }) => (file === undefined ? [] : [{ dataFolder, file }]));
   const [reference] = known;
@@ -201,11 +197,6 @@ export type Fill = (dataFolder: string, file: ClusterFile, id: string) => Promis
 
 const addNothing: Fill = async () => {};
 
-/** Throws `DATA_EXISTS` if the folder is not empty. */
-export function requireNoFolder(path: string): void {
-  if (existsSync(path) && readdirSync(path).length > 0) throw alreadyThere(path);
-}
-
 /** Creates one agent's data folder, completely or not at all. Rejects with `DATA_EXISTS`, and with errors of `fill`. */
 export async function createAgentFolder(
   path: string,
@@ -213,8 +204,7 @@ export async function createAgentFolder(
   file: ClusterFile,
   fill: Fill = addNothing,
 ): Promise<void> {
-  requireNoFolder(path);
-  await createAtomically(path, async (temporary) => {
+  await createAtomically(path, 0o700, async (temporary) => {
     createDataFolder(temporary, { agent: id, cluster: file.cluster });
     writeClusterFile(clusterFileIn(temporary), file);
     await fill(temporary, file, id);
@@ -238,16 +228,14 @@ export async function createClusterFolder(
 ): Promise<AgentFolder[]> {
   checkQuorums(choice.mechanism ?? "raft", agents.length, choice);
   const cluster = newClusterId(undefined, replaces);
-  // Keep the link, or the data would be on another disk than the user has chosen.
-  const place = isLinkToFolder(resolve(folder)) ? realpathSync(folder) : folder;
-  // A folder that appears after this check belongs to another process: renaming ours to that name then fails.
-  if (existsSync(folder)) {
+  // In this order, the checks never clear what another process is creating.
+  if (!isVacant(folder)) {
+    refuseHalfMade(folder);
     if (agentFoldersIn(folder).length > 0) throw alreadyThere(folder);
-    clearClusterFolder(place);
+    clearClusterFolder(folder);
   }
-  await createAtomically(place, async (temporary) => {
-    mkdirSync(temporary);
-    writeFileSync(join(temporary, ignoreFile.name), ignoreFile.text);
+  await createAtomically(folder, undefined, async (temporary) => {
+    writeFileDurably(join(temporary, ignoreFile.name), ignoreFile.text, 0o644);
     const known = agents.map((agent): AgentAddress => {
       const { publicKey } = createDataFolder(join(temporary, agent.id), { agent: agent.id, cluster });
       return choice.mechanism === "pbft"
@@ -352,7 +340,7 @@ export function clearClusterFolder(folder: string): string | undefined {
   const isOwn = (name: string): boolean =>
     name === ignoreFile.name
       ? readFileSync(join(folder, name), "utf8") === ignoreFile.text
-      : ownName.test(name) || temporaryName.test(name) || agents.includes(basename(name, logFileSuffix));
+      : ownName.test(name) || isIgnored(name) || agents.includes(basename(name, logFileSuffix));
   const entries = readdirSync(folder, { withFileTypes: true });
   if (!entries.every(({ name }) => isOwn(name)))
     throw refusal(
@@ -415,41 +403,26 @@ export function contentsOf(folder: string): string {
   return `the data of ${names}, last written ${last} UTC`;
 }
 
-/** Fills a folder under a temporary name first, so that it is complete or absent. */
-async function createAtomically(folder: string, fill: (temporary: string) => Promise<void>): Promise<void> {
-  const place = resolve(folder);
-  const temporary = `${place}.new-${randomBytes(4).toString("hex")}`;
-  makeFolderDurably(dirname(place));
-  // Don't create the target: it may be on a disk that is not mounted.
-  if (lstatSync(place, { throwIfNoEntry: false })?.isSymbolicLink() === true && !isPresent(place))
-    throw refusal(
-      "DENIED",
-      `${folder} is a link to ${readlinkSync(place)}, which does not exist.`,
-      "Mount its disk, create that folder, or remove the link.",
-    );
+async function createAtomically(
+  path: string,
+  mode: number | undefined,
+  fill: (temporary: string) => Promise<void>,
+): Promise<void> {
+  const folder = new NewFolder(path);
   try {
-    await fill(temporary);
-    renameSync(temporary, place);
+    folder.begin(mode);
+    await fill(folder.draft).catch((error: unknown) => {
+      // Report the name that the user gave, not the temporary one.
+      throw error instanceof QuorateError ? (error.cause ?? error) : error;
+    });
+    folder.finish();
   } catch (error) {
-    rmSync(temporary, { recursive: true, force: true });
-    if (["ENOTEMPTY", "EEXIST"].includes((error as NodeJS.ErrnoException).code ?? ""))
-      throw alreadyThere(folder);
-    // Report the name that the user gave, not the temporary one.
-    throw unusable(folder, error instanceof QuorateError ? (error.cause ?? error) : error);
+    throw folder.abandon(error);
   }
-  syncFolder(dirname(place));
 }
 
 function placeOf(dataFolder: string, id: string, address: string): AgentFolder {
   return { id, address, dataFolder, logFile: `${dataFolder}${logFileSuffix}` };
-}
-
-function alreadyThere(path: string): CommandFailure {
-  return refusal(
-    "DATA_EXISTS",
-    `${path} already exists.`,
-    "Start the agent in it, or name another folder. Nothing was changed.",
-  );
 }
 
 function ofAnotherCluster(dataFolder: string, other: string): CommandFailure {

@@ -11,6 +11,7 @@ import { type ClusterFile, foundersIn, type GroupChoice } from "../../files/clus
 import { originalOf } from "../../files/copied-folder.ts";
 import { unusable } from "../../files/access.ts";
 import { FolderLock, LockHolder, lockHolder } from "../../files/folder-lock.ts";
+import { isVacant } from "../../files/new-folder.ts";
 import type { CommandContext } from "../context.ts";
 import { failureFrom, refusal, withHint } from "../failure.ts";
 import { type Tell, withProgress } from "../terminal/progress.ts";
@@ -185,7 +186,7 @@ async function lockClusterFolder(folder: string): Promise<FolderLock> {
 
 /** Moves the folder aside under its lock, so that no running agent loses it. Returns where the data is. */
 async function clear(folder: string): Promise<string | undefined> {
-  if (!existsSync(folder)) return undefined;
+  if (isVacant(folder)) return undefined;
   const lock = await lockClusterFolder(folder);
   try {
     await requireStopped(agentFoldersIn(folder));

@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import type { Command } from "commander";
 
 import { groupDefault } from "../../core/ids.ts";
@@ -8,6 +7,7 @@ import { addLaterActions } from "../../files/backup/later-state.ts";
 import { restoreInto } from "../../files/backup/restore.ts";
 import { KindsFile } from "../../files/kinds-file.ts";
 import { inspectSurvivor } from "../../files/recover.ts";
+import { requireVacant } from "../../files/new-folder.ts";
 import { stockMachines } from "../../platform/stock-machines.ts";
 import { standardKinds } from "../../state/machines.ts";
 import { described, lastEntryMs, factsOf } from "./backup.ts";
@@ -63,11 +63,7 @@ export function restoreCommand(context: CommandContext): Command {
     refuseWithPbft("restore", options.mechanism);
     if (options.database !== undefined) return intoDatabase(file, options.database, options, context);
     const folder = upFolder(options.data);
-    if (existsSync(folder)) {
-      const hint =
-        "Name another folder with --data: a backup is only restored into a new one. Nothing was changed.";
-      throw refusal("DATA_EXISTS", `${folder} already exists.`, hint);
-    }
+    requireVacant(folder);
     const { agents: count, port, gatesFrom } = options;
     const choice = groupChoice(options);
     const { report, fill, warnings } = await backupToRestore(file, gatesFrom, context);
