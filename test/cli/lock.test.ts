@@ -222,6 +222,18 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     expect(await running.exited).toBe(130);
   });
 
+  test("passes SIGHUP on to its command, and frees the lease", async () => {
+    await using place = new Workplace();
+    await place.up();
+    const script =
+      "process.on('SIGHUP', () => process.exit(7)); console.log('runs'); setInterval(() => {}, 1000)";
+    const running = place.start(["lock", "deploy", "--ttl", "10m", "--", "node", "-e", script]);
+    await running.shows(/runs/);
+    running.child.kill("SIGHUP");
+    expect(await running.exited).toBe(7);
+    expect(await place.run(["lock", "deploy", "--", "true"])).toMatchObject({ code: 0 });
+  });
+
   test("after SIGTERM, keeps the lease while a process of its dead shell cleans up", async () => {
     await using place = new Workplace();
     await place.up();

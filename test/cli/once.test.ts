@@ -104,6 +104,14 @@ describe("quorate once", { timeout: 60_000 }, () => {
     await using place = new Workplace();
     await place.up();
     const release = ["once", "release", "--approver", "ann", "--approver", "bob", "--", "echo", "v43"];
+    const told = await place.run(["once", "--ask", "--json", ...release.slice(1)]);
+    expect(told.code).toBe(75);
+    expect(JSON.parse(told.stdout)).toMatchObject({
+      gate: "release",
+      kind: "asked",
+      missing: ["ann", "bob"],
+      needed: 2,
+    });
     const waits = place.start(release);
     await waits.shows(/waits for ann, bob to approve/);
     const asked = await place.run(["gates", "approve", "release", "--as", "eve"]);

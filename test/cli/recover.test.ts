@@ -51,13 +51,14 @@ describe("quorate recover", { timeout: 120_000 }, () => {
     expect(await whole.end("SIGTERM")).toBe(0);
 
     const looked = (await place.json(["recover", "--data", folder])) as unknown as Shown;
-    expect(looked.changed).toBe(false);
+    expect(looked).toMatchObject({ agent: "agent_2", others: [], unasked: [], changed: false });
     expect(looked.groups).toEqual([
       expect.objectContaining({ group: "main", voters: ["agent_1", "agent_2", "agent_3"] }),
     ]);
     // agent_3 is lost for good; agent_1 will be started again, against the advice.
     rmSync(join(place.folder, ".quorate", "agent_3"), { recursive: true });
     const done = (await place.json(["recover", "--data", folder, "--force"])) as unknown as Shown;
+    expect(done).toMatchObject({ agent: "agent_2", unmoved: [], unasked: [], changed: true });
     expect(done.groups[0]?.last).toBe(looked.groups[0]?.last);
 
     // The folder now has agents of two clusters. The hint must not suggest starting over.
