@@ -4,6 +4,7 @@ import { join, relative, resolve } from "node:path";
 import { QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
 import { allowed, isLinkToFolder, isPresent } from "../files/access.ts";
+import { isIgnored } from "../files/new-folder.ts";
 import { agentSocketName, findSocketPath, socketExists } from "../files/socket-path.ts";
 import { Credentials, credentialsFileName } from "../net/tls/credentials.ts";
 import { projectAt, withParents } from "./project.ts";
@@ -112,7 +113,7 @@ function placesIn(folder: string): readonly string[] {
   try {
     const entries = readdirSync(folder, { withFileTypes: true });
     const inside = entries.filter((entry) => entry.isDirectory() || isLinkToFolder(join(folder, entry.name)));
-    return [folder, ...inside.map(({ name }) => join(folder, name))];
+    return [folder, ...inside.filter(({ name }) => !isIgnored(name)).map(({ name }) => join(folder, name))];
   } catch {
     return [folder];
   }

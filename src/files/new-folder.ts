@@ -4,7 +4,9 @@
  */
 import { randomBytes } from "node:crypto";
 import {
+  accessSync,
   chmodSync,
+  constants,
   existsSync,
   lstatSync,
   mkdirSync,
@@ -66,7 +68,7 @@ export class NewFolder {
     requireVacant(path);
     const place = resolve(path);
     const name = `.new-${randomBytes(4).toString("hex")}`;
-    this.draft = isPresent(place) ? join(place, name) : place + name;
+    this.draft = isPresent(place) && !isReplaced(place) ? join(place, name) : place + name;
     this.#path = path;
   }
 
@@ -118,6 +120,18 @@ export class NewFolder {
       renameSync(join(chosen, name), join(place, name));
     }
     rmdirSync(chosen);
+  }
+}
+
+/** We can't make another user's empty folder private, so we replace it if its parent lets us. */
+function isReplaced(folder: string): boolean {
+  const user = process.geteuid?.() ?? 0;
+  if (user === 0 || statSync(folder).uid === user) return false;
+  try {
+    accessSync(dirname(folder), constants.W_OK);
+    return true;
+  } catch {
+    return false;
   }
 }
 

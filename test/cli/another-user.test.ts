@@ -3,11 +3,11 @@
  * runs as root and becomes `nobody` for a while, so it is skipped elsewhere.
  */
 import { spawnSync } from "node:child_process";
-import { chmodSync, statSync } from "node:fs";
+import { chmodSync, mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 
-import { connect } from "../../src/index.ts";
+import { Agent, connect } from "../../src/index.ts";
 import { failure } from "../support/runtime.ts";
 import { root, Workplace } from "./harness.ts";
 
@@ -39,6 +39,15 @@ test.runIf(await canTry())(
     expect(stderr).toContain("There are no agents here");
   },
 );
+
+test.runIf(await canTry())("another user's empty folder is replaced by a private one", async () => {
+  await using place = new Workplace();
+  chmodSync(place.folder, 0o777);
+  const dataDir = join(place.folder, "data");
+  mkdirSync(dataDir);
+  await asNobody(async () => Agent.init({ id: "a", dataDir }));
+  expect(statSync(dataDir)).toMatchObject({ uid: nobody, mode: 0o40_700 });
+});
 
 test.runIf(await canTry())("every command says that the agents belong to another user", async () => {
   await using place = new Workplace();
