@@ -368,6 +368,7 @@ export class AgentRuntime {
       this.#peers.keys.flush();
       removeSocket(folder.path, agentSocketName);
     }
+    this.#peers.keys.close();
     folder.close();
   }
 

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { agentId, groupName, type AgentId, type LogIndex } from "../core/ids.ts";
 import { enterJoint, leaveJoint, membersOf, planMembers, type Members } from "../core/members.ts";
 import { PeerKeys } from "./peer-keys.ts";
@@ -27,6 +27,8 @@ beforeEach(() => {
   failures = [];
   unmasked = [];
   refused = [];
+  vi.useFakeTimers();
+  return () => vi.useRealTimers();
 });
 
 function open(): PeerKeys {
@@ -201,10 +203,21 @@ describe("the configurations that groups commit", () => {
     expect(waiting).toHaveLength(1);
   });
 
-  test("are not written for founders or unchanged members, and older ones are ignored", () => {
+  test("pitfall 26: keep out a founder with a new key, also while one of its groups is not open yet", () => {
+    const before = open();
+    before.admit(b, new Uint8Array(32).fill(1));
+    for (const group of [main, groupName("late")]) before.decided(group, index(0), membersOf([a, b]));
+    vi.runAllTimers();
     const keys = open();
     keys.decided(main, index(0), membersOf([a, b]));
-    expect(waiting, "the founding configuration is in the journal").toEqual([]);
+    keys.decided(main, index(7), membersOf([a]));
+    expect(keys.admit(b, new Uint8Array(32).fill(2))).toMatchObject({ code: "DENIED" });
+  });
+
+  test("are not written at once for founders or unchanged members, and older ones are ignored", () => {
+    const keys = open();
+    keys.decided(main, index(0), membersOf([a, b]));
+    expect(waiting).toEqual([]);
     keys.decided(main, index(7), membersOf([b, a]));
     expect(waiting).toEqual([]);
     keys.decided(main, index(6), membersOf([a]));

@@ -7,8 +7,7 @@
  * the old or the new peer before. Only founders are identified by the first key that they show.
  *
  * That first key is made durable before we trust its owner. Configurations of groups are written a moment later, several at
- * once. A crash in between is harmless: groups report their decisions again after a restart, and an agent with an outdated
- * key only rejects too much, never too little.
+ * once. After a crash in between, a group reports its decisions again when it is opened.
  */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -54,6 +53,7 @@ export class PeerKeys {
   /** Whether there are changes that are not on disk. */
   #isStale = false;
   #isScheduled = false;
+  #timer: NodeJS.Timeout | undefined;
 
   /** Throws `DATA_CORRUPT` and `DATA_VERSION`. */
   constructor(dataFolder: string, options: PeerKeysOptions) {
@@ -111,9 +111,8 @@ export class PeerKeys {
     if (before !== undefined && before.index >= index) return;
     const now = new Map([...allMembers(members)].map((id) => [id, members.keys.get(id)]));
     this.#groups.set(group, { index, members: now });
-    // Don't write if only the index changed, or if the group still consists of its founders: this is reported again after a
-    // restart.
-    if (before === undefined ? members.keys.size === 0 : areSame(before.members, now)) return;
+    if (before === undefined && members.keys.size === 0) return this.#founded(now.size);
+    if (before !== undefined && areSame(before.members, now)) return;
     for (const id of new Set([...(before?.members.keys() ?? []), ...now.keys()])) this.#recheck(id);
     this.#isStale = true;
     if (this.#isScheduled) return;
@@ -121,8 +120,20 @@ export class PeerKeys {
     this.#options.schedule(this.#flush);
   }
 
+  /**
+   * A group must keep its founders' keys after a restart, also before the program has opened it again. Each write covers all
+   * groups, so we wait a millisecond for each: programs create thousands in a row.
+   */
+  #founded(founders: number): void {
+    if (founders <= 1) return;
+    this.#isStale = true;
+    this.#timer ??= setTimeout(this.#flush, this.#groups.size).unref();
+  }
+
   /** Writes pending changes. */
   flush(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
     this.#isScheduled = false;
     if (!this.#isStale) return;
     try {
@@ -130,6 +141,11 @@ export class PeerKeys {
     } catch (error) {
       this.#options.failed(error);
     }
+  }
+
+  /** Drops pending changes, because the folder is no longer ours. */
+  close(): void {
+    clearTimeout(this.#timer);
   }
 
   /** Called when a group's configuration has changed for that peer. */
