@@ -223,7 +223,8 @@ export class Journal {
    */
   restart(name: GroupName): void {
     this.#checkOpen();
-    const group = this.#groups.get(name) ?? this.#newGroup(name);
+    const group = this.#groups.get(name) ?? new JournalGroup(name);
+    this.#groups.set(name, group);
     assert(group.last === group.durable, "J28: a group is restarted before records are appended to it");
     group.restartsAt = group.last + 1;
   }

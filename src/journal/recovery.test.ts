@@ -376,6 +376,20 @@ describe("damage", () => {
     expect(stage.recovered("a")).toEqual(["1", "2", "more", "more", "more"]);
   });
 
+  it("J28: of a lost name ends when that group is restarted, and stays for other names", () => {
+    const stage = new JournalStage().open();
+    story(stage, [{ a: ["1"] }, { lost: ["1"] }, { a: ["2"] }]);
+    rot(stage, blocksOf(stage)[2]!);
+    stage.kill().journal.restart(groupName("lost"));
+    stage.store("a", "3");
+    expect(stage.kill().isDamaged("lost")).toBe(true);
+    stage.journal.restart(groupName("lost"));
+    stage.store("lost", "new");
+    stage.crash();
+    expect(["a", "lost", "unknown"].map((group) => stage.isDamaged(group))).toEqual([false, false, true]);
+    expect(stage.recovered("lost")).toEqual(["new"]);
+  });
+
   it("of one group does not prevent the others from recycling segments", () => {
     const stage = new JournalStage({ segmentsKeptMax: 2 }).open();
     story(stage, [{ a: ["1"], b: ["1"] }, { a: ["2"] }, { b: ["2"] }]);
