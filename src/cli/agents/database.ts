@@ -84,7 +84,8 @@ export async function recoverDatabase(url: string, force: boolean, context: Comm
     const found = `${engine.name} is at transaction ${head.number} of epoch ${head.epoch}${head.stopped === "" ? "" : `, and is stopped: ${head.stopped}`}.`;
     const isEmpty = !(await hasFiles(engine, head));
     if (force) {
-      await asWriter(engine, head, {}, context, async (writer) => {
+      // If we are interrupted, the parts that we have stored must not count as files.
+      await asWriter(engine, head, isEmpty ? { stopped: restoring } : {}, context, async (writer) => {
         using copy = await LocalCopy.open(engine);
         if (isEmpty) copy.create(newClusterId(undefined, true));
         else {
