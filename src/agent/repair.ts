@@ -55,15 +55,17 @@ export class Repair {
   }
 
   start(): void {
-    const { out } = this.#options;
-    if (out === undefined) this.#comeBack();
-    else
-      this.#notePart(() =>
+    const { out, file, group } = this.#options;
+    if (out !== undefined)
+      this.#notePart("removed", () =>
         this.#become("removed", ({ term, last }) => {
           out({ term: term as Term, index: last as LogIndex });
           this.#comeBack();
         }),
       );
+    // Without a record, we were added again already, or the first release began the repair.
+    else if (file.partIn(group) === undefined) this.#notePart("voter", () => this.#comeBack());
+    else this.#comeBack();
   }
 
   /** Idempotent. */
@@ -76,28 +78,27 @@ export class Repair {
   }
 
   /** Asks the leader for our part, because our own log is unreadable and that of a follower may be old. */
-  #notePart(then: () => void): void {
+  #notePart(ifUnknown: Part, then: () => void): void {
     const { self, group, file } = this.#options;
     this.#cancel = this.#gateway.refreshStatus((result) => {
       if (this.#closed) return;
       if (result.kind !== "status" || result.status.role !== "leader") {
         if (result.kind === "status" && result.status.leader === undefined)
           this.#complain({ kind: "again", refusal: { kind: "notLeader" } });
-        this.#retry = setTimeout(() => this.#notePart(then), this.#backOff.next());
+        this.#retry = setTimeout(() => this.#notePart(ifUnknown, then), this.#backOff.next());
         return;
       }
       const { members, next = members, learners } = result.status;
       const part = next.includes(self) ? "voter" : learners.includes(self) ? "learner" : undefined;
       // An interrupted repair may have removed us already.
-      file.note(group, part ?? file.partIn(group) ?? "removed");
+      file.note(group, part ?? file.partIn(group) ?? ifUnknown);
       then();
     });
   }
 
   #comeBack(): void {
     const { group, file, logger, done } = this.#options;
-    // The first release recorded no part.
-    const part = file.partIn(group) ?? "voter";
+    const part = file.partIn(group)!;
     const end = (): void => {
       logger.info(`${group}: repaired; this agent ${repairedAs[part]}`);
       this.close();

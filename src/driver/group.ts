@@ -123,6 +123,7 @@ export class GroupRunner implements HostedGroup, Timed {
     this.#tracking = new Tracking(options.observer);
     this.#snapshots = new GroupSnapshots(this);
     this.#rules = this.#makeRules();
+    if (core.base !== undefined) this.#tellRestoredRules();
   }
 
   // ── for users ──
@@ -432,12 +433,18 @@ export class GroupRunner implements HostedGroup, Timed {
     }
     this.#restoring = undefined;
     this.#divergedAt = undefined;
+    this.#tellRestoredRules();
     this.applying.restart(snapshot.index);
     this.#snapshots.restored();
     this.core.applied(snapshot.index, undefined, this.host.now, this.#out);
     this.#drain();
     this.options.observer.restored(snapshot.index);
     return true;
+  }
+
+  /** A snapshot may bring newer rules, whose entry this agent never writes. */
+  #tellRestoredRules(): void {
+    if ((this.options.state.rules?.inForce.number ?? 1) > 1) this.options.observer.rulesComing?.();
   }
 
   /** The state stays unchanged. */
