@@ -1,9 +1,14 @@
 /** Hibernating groups and their driver: watching peers, limits per turn, and what wakes a group. */
 import { describe, expect, it } from "vitest";
 import type { Hibernation } from "../core/boundary.ts";
-import { agentId, groupName, term, type Micros } from "../core/ids.ts";
+import { concatBytes } from "../core/bytes.ts";
+import { agentId, groupName, logIndex, term, type Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
-import { command, peer, World } from "./test-world.ts";
+import { membersOf } from "../core/members.ts";
+import { Prng } from "../core/prng.ts";
+import { logCodec, logTimings, type LogRecord } from "../log/index.ts";
+import { RaftCore } from "../raft/index.ts";
+import { command, peer, runOf, self, World } from "./test-world.ts";
 
 const stranger = agentId("z");
 const hibernation: Hibernation = {
@@ -172,6 +177,30 @@ describe("many groups", () => {
     one!.group.campaign();
     world.advance(60_000);
     expect(woken()).toEqual([...first, 10, 12, 14, 16, 19]);
+  });
+
+  it("D53: start if they take a snapshot, since a core writes no record before its first wake", () => {
+    const world = new World({ snapshotLogBytes: 1 });
+    for (let at = 0; at < 8; at++) world.driver.host({ ...world.hosting, name: groupName(`group-${at}`) });
+    const members = membersOf([self, peer]);
+    const records: LogRecord[] = [
+      { kind: "base", index: logIndex(0), term: term(0), time: 0, members },
+      { kind: "hardState", term: term(1) },
+      { kind: "entries", run: runOf(1, 10) },
+    ];
+    for (const { head, tail } of records.map((record) => logCodec.encodeRecord(record)))
+      world.journal.records.push(concatBytes([head, ...tail]));
+    const remembers = { decided: { index: logIndex(10), term: term(1) } };
+    const options = { self, members, remembers, prng: new Prng(1), ...logTimings };
+    const group = world.driver.host({
+      ...world.hosting,
+      codec: logCodec,
+      create: (recovered) => new RaftCore(options, recovered),
+    });
+    world.driver.linkChanged(peer, true);
+    world.settle();
+    expect(world.failures).toEqual([]);
+    expect(group.status().base).toBe(10);
   });
 
   it("D53: that woke before they were told of a broken link are not told: it may work again", () => {

@@ -255,6 +255,8 @@ export class GroupSnapshots {
     // A snapshot that the core wants at this checkpoint can't wait for other groups.
     if (this.#group.core.snapshotDue === true) host.takings.takeAnyway();
     else if (!host.takings.take(this.#touch)) return;
+    // The group may still wait for its start (D53), and a core writes no record before its first wake.
+    host.activate(this.#group);
     const { applied: index, appliedBytes } = applying;
     const hash = hashSnapshot?.();
     const taking: Taking = { index, appliedBytes, hash, writer: undefined, result: undefined };

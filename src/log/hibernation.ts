@@ -270,6 +270,13 @@ export function wakeUp(state: LogState, by: WakeReason): void {
   state.send(leader, { kind: "wakeUp", term: state.term });
 }
 
+/** A caller needs the leader. A member without an election timer sends no pre-vote, so a hibernating leader would not notice it. */
+export function wakeForCaller(state: LogState): void {
+  const isLost = state.leader === undefined && state.deadline === never;
+  if (isLost && state.contradiction === undefined) sendWakeUps(state);
+  wakeUp(state, "other");
+}
+
 /** Peers had nothing to answer until now, so restart the timeouts. */
 function leaderWakes(state: LogState, leading: LeaderState): void {
   leading.awakeSince = state.now.monotonic;
@@ -386,9 +393,12 @@ export function receiveWakeUp(state: LogState, from: AgentId): void {
 
 /** After a restart: in a hibernating group, no heartbeat would tell this member who leads. */
 export function sendWakeUps(state: LogState): void {
-  if (state.quietBeats === never || state.term === 0) return;
+  // In a new group, a member with an election timer finds the leader by its pre-vote.
+  if (state.quietBeats === never || (state.term === 0 && state.deadline !== never)) return;
   const message = { kind: "wakeUp", term: state.term } as const;
-  for (const to of state.otherVoters) state.send(to, message);
+  const asked = state.otherVoters;
+  if (state.heardBeforeWake !== undefined) asked.add(state.heardBeforeWake);
+  for (const to of asked) state.send(to, message);
 }
 
 /**

@@ -40,6 +40,7 @@ import { receiveAppend, receiveCommit, receiveHeartbeat } from "./following.ts";
 import {
   sendWakeUps,
   wakeUp,
+  wakeForCaller,
   wakeForMessage,
   isHibernating,
   watchedLinkChanged,
@@ -308,7 +309,10 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
   ): void {
     const state = this.#state.begin(now, out);
     // Before the first wake nothing may be sent or written. Drop the message, as if it was lost.
-    if (!state.woken) return;
+    if (!state.woken) {
+      state.heardBeforeWake = from as AgentId;
+      return;
+    }
     if (state.contradiction !== undefined) {
       if (message.kind === "append") sendObjection(state, from as AgentId, message);
       return;
@@ -359,7 +363,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
   /** Accepts all of the commands or none. `overloaded`: more than `limits.uncommittedBytesMax` is uncommitted. */
   propose(commands: readonly Uint8Array[], now: Now, out: Outbox<LogProtocol>): ProposeResult {
     const state = this.#state.begin(now, out);
-    wakeUp(state, "other");
+    wakeForCaller(state);
     const result = propose(state, commands);
     this.#finish();
     return result;
@@ -377,7 +381,7 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
   read(now: Now, out: Outbox<LogProtocol>): { kind: "ticket"; ticket: Ticket } | Refusal {
     const state = this.#state.begin(now, out);
     if (state.contradiction !== undefined) return { kind: "closed" };
-    wakeUp(state, "other");
+    wakeForCaller(state);
     return read(state);
   }
 

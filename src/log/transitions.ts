@@ -30,10 +30,11 @@ export function becomeFollowerWithoutReads(state: LogState, leader: AgentId | un
   refuseUncommittedReads(state, leader);
 }
 
-/** Starts the election timer, if this agent may campaign. */
+/** Starts the election timer, if this agent may campaign or reads need the deadline. */
 export function startElectionTimer(state: LogState): void {
   resetElectionTimer(state);
-  if (!hasElectionTimer(state)) state.deadline = never;
+  const readsWait = state.role.kind === "follower" && hasWaitingReads(state, state.role);
+  if (!hasElectionTimer(state) && !readsWait) state.deadline = never;
 }
 
 /** The configuration changed: stops the election timer of an agent that can't vote any more, unless reads need the deadline. */

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { limits, type LogIndex, type Refusal, type Term, type Ticket } from "../../core/index.ts";
 import { is, TestCluster, type Envelope, type TestAgent } from "./test-cluster.ts";
+import { voteRequest } from "./test-mechanism.ts";
 
 function ticketOf(result: { kind: "ticket"; ticket: Ticket } | Refusal): Ticket {
   if (result.kind !== "ticket") throw new Error(`refused: ${result.kind}`);
@@ -383,4 +384,20 @@ test("R14: the answer to a heartbeat of an earlier term confirms no read, if its
   cluster.heal();
   cluster.deliver(answer!);
   expect([first.core.role, third.committed.at(-1)?.text, readable(first)]).toEqual(["leader", "new", []]);
+});
+
+test("R14: a voter that never campaigns refuses a waiting read, also after it voted in vain", () => {
+  const cluster = new TestCluster({ priorities: [50, 50, 0] }).start();
+  const reader = cluster.agent(3);
+  cluster.isolate(reader);
+  cluster.propose(cluster.agent(1), "x");
+  cluster.settle();
+  cluster.heal();
+  cluster.read(reader);
+  cluster.settle();
+  cluster.isolate(reader);
+  cluster.run(200);
+  cluster.tell(reader, "a2", voteRequest(2, [2, 1]));
+  cluster.run(2000);
+  expect(reader.eventsOf("readRefused")).toHaveLength(1);
 });

@@ -424,9 +424,14 @@ export class TestCluster {
 
   /** Adds an agent that is about to join and knows nothing of the group. */
   join(): TestAgent {
-    const agent = this.#add(agentId(`a${this.agents.length + 1}`), unknownMembers);
+    const agent = this.joinUnwoken();
     this.wake(agent);
     return agent;
+  }
+
+  /** The same, before its first wake. */
+  joinUnwoken(): TestAgent {
+    return this.#add(agentId(`a${this.agents.length + 1}`), unknownMembers);
   }
 
   /** Replaces an agent with a lost disk by a new one of the same name. */

@@ -362,6 +362,23 @@ describe("the leader is lost", () => {
     },
   );
 
+  test.each(["read", "propose"] as const)(
+    "R53: a learner that gave up on its leader asks again at the next %s",
+    (call) => {
+      const cluster = asleep({ learners: 1 });
+      const [leader, learner] = [cluster.agent(1), cluster.agent(4)];
+      cluster.isolate(learner);
+      cluster.read(learner);
+      cluster.propose(leader, "x");
+      cluster.run(heartbeatMs * 30);
+      expect([sleeps(leader), learner.core.leader]).toEqual([true, undefined]);
+      cluster.heal();
+      cluster[call](learner);
+      cluster.run(1000);
+      expect(texts(learner.committed)).toEqual(["x"]);
+    },
+  );
+
   test("R52: at a renewal, absent members get a heartbeat", () => {
     const cluster = asleep({ learners: 1 });
     const [leader, learner] = [cluster.agent(1), cluster.agent(4)];
@@ -392,6 +409,32 @@ describe("the leader is lost", () => {
     expect([leader, second].map(sleeps)).toEqual([true, true]);
     const sent = sentWithin(cluster, hibernation.renewalMs);
     expect(kinds(sent)).toContain("heartbeat to a3");
+  });
+
+  test("R53: a founder that starts late and never campaigns asks who leads", () => {
+    const cluster = new TestCluster({ hibernation, priorities: [50, 50, 0] });
+    const [leader, late] = [cluster.agent(1), cluster.agent(3)];
+    cluster.crash(late);
+    for (const number of [1, 2]) cluster.wake(cluster.agent(number));
+    cluster.elect(leader);
+    cluster.run(heartbeatMs * 30);
+    expect(sleeps(leader)).toBe(true);
+    cluster.restart(late);
+    cluster.run(1000);
+    expect(late.core.leader).toBe("a1");
+  });
+
+  test("R53: a new learner asks the leader whose probe came before its first wake", () => {
+    const cluster = asleep();
+    const leader = cluster.agent(1);
+    cluster.change(leader, "~a4");
+    cluster.run(heartbeatMs * 30);
+    expect(sleeps(leader)).toBe(true);
+    const learner = cluster.joinUnwoken();
+    cluster.tellLink(leader, learner, true);
+    cluster.settle();
+    cluster.run(1000);
+    expect(learner.core.leader).toBe("a1");
   });
 
   test("R53: a member that restarts asks who leads, and wakes only the leader", () => {
