@@ -1,0 +1,228 @@
+/** How a client finds the leader. The agents have real sockets and fake groups. */
+import { connect, createServer } from "node:net";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { FakeAgent, fakeCluster } from "../../test/support/fake-agent.ts";
+import { freePort, pause, until } from "../../test/support/runtime.ts";
+import { agentId } from "../core/ids.ts";
+import { limits } from "../core/limits.ts";
+import { command, client, listen, leads } from "./test-gateways.ts";
+
+describe("finding the leader", () => {
+  test("handles that open together share one request for the status", async () => {
+    const { agents, groups } = await fakeCluster(1);
+    const status = vi.spyOn(groups[0]!, "status");
+    const { pool } = client({ agents: [agents[0]!.address] });
+    const gateways = Array.from({ length: 100 }, () => pool.gateway("main"));
+    await until(() => gateways.every(({ agent }) => agent === "agent_1"), "all have found the agent");
+    expect(status).toHaveBeenCalledOnce();
+  });
+
+  test("it goes where the leader is, and follows it", async () => {
+    const { agents, groups } = await fakeCluster(3);
+    leads(groups, 2);
+    const { gateway, log } = client({ agents: [agents[0]!.address] });
+    await until(() => gateway.agent === "agent_3", "it finds the leader");
+    await until(() => agents[0]!.server.clientCount === 0, "it leaves the first agent");
+    expect(gateway.status()?.leader).toBe("agent_3");
+    leads(groups, 1, 2);
+    await until(() => gateway.agent === "agent_2", "it follows");
+    expect(log.filter((line) => line === "interrupted").length).toBeGreaterThanOrEqual(3);
+    gateway.propose([command(5, 1)]);
+    await until(() => groups[1]!.proposals.length === 1, "commands go to the leader");
+  });
+
+  test("it calls `others` for new addresses once its only known agent is gone", async () => {
+    // The two agents don't know each other, as if the second had joined while this client was suspended.
+    const [first, second] = (await Promise.all(
+      ["agent_1", "agent_2"].map(async (id) => new FakeAgent(id, await freePort()).start()),
+    )) as [FakeAgent, FakeAgent];
+    for (const agent of [first, second]) agent.host();
+    const there = [first.address];
+    const { gateway, log } = client({ agents: [first.address], others: () => there });
+    await until(() => log.includes("interrupted"), "the first is found");
+    there.push(second.address);
+    await first.close();
+    await until(() => gateway.agent === "agent_2", "the second is found");
+  });
+
+  test("pinned to one agent it stays there, and is told when forwarded commands may be lost", async () => {
+    const { agents, groups } = await fakeCluster(2);
+    leads(groups, 1);
+    const { gateway, log } = client({ agents: [agents[0]!.address], pin: true });
+    await until(() => log.includes("interrupted"), "an agent is found");
+    await pause(50);
+    expect(gateway.agent).toBe("agent_1");
+    log.splice(0);
+    leads(groups, 1, 2);
+    await until(() => log.includes("interrupted"), "another term");
+    expect(log).toEqual(["status agent_1 follower 2", "interrupted"]);
+    log.splice(0);
+    groups[0]!.lead("candidate", undefined, 3);
+    await until(() => log.length > 0, "a mere change of role");
+    expect(log).toEqual(["status agent_1 candidate 3"]);
+  });
+
+  test("a leader that can't be reached does not keep it from the agent that answers", async () => {
+    const { agents, groups } = await fakeCluster(2);
+    agents[0]!.agents = [
+      { id: agents[0]!.id, address: agents[0]!.address },
+      { id: agents[1]!.id, address: `127.0.0.1:${await freePort()}` },
+    ];
+    leads(groups, 1);
+    const { gateway, log } = client({ agents: [agents[0]!.address] });
+    await until(() => log.includes("interrupted"), "an agent is found");
+    gateway.propose([command(5, 1)]);
+    await until(() => groups[0]!.proposals.length === 1, "the follower takes it");
+    expect(gateway.agent).toBe("agent_1");
+    expect(gateway.problem()).toBeUndefined();
+  });
+
+  test("it leaves an agent that has known no leader for a second for one that does, even right after connecting", async () => {
+    const { agents, groups } = await fakeCluster(4);
+    leads(groups, 0);
+    const { gateway } = client({ agents: [agents[0]!.address] });
+    await until(() => gateway.agent === "agent_1", "it finds the leader");
+    // Agent 2 is down, and agent 3 is cut off like agent 1.
+    await agents[1]!.close();
+    groups[0]!.lead("candidate", undefined, 2);
+    groups[2]!.lead("candidate", undefined, 2);
+    groups[3]!.lead("leader", "agent_4", 2);
+    const begun = client({ agents: [agents[0]!.address] });
+    const held = listen(gateway);
+    await until(() => gateway.agent === "agent_4" && begun.gateway.agent === "agent_4", "both go on");
+    expect(held).toContain("interrupted");
+    expect(held.filter((line) => line.startsWith("status agent_3"))).toEqual([]);
+  });
+
+  test("if no agent knows a leader, it stays with its agent and keeps asking the others", async () => {
+    const { agents, groups } = await fakeCluster(2);
+    for (const group of groups) group.lead("follower", undefined, 2);
+    let rounds = 0;
+    const last = createServer((socket) => {
+      rounds += 1;
+      socket.on("error", () => {});
+      socket.destroy();
+    });
+    onTestFinished(() => void last.close());
+    const port = await freePort();
+    await new Promise<void>((resolve) => last.listen(port, "127.0.0.1", resolve));
+    const { gateway, log } = client({
+      agents: [...agents.map(({ address }) => address), `127.0.0.1:${port}`],
+    });
+    await until(() => rounds === 2, "it has asked the others twice");
+    expect(gateway.agent).toBe("agent_1");
+    expect(log).toEqual(["status agent_1 follower 2", "interrupted"]);
+    groups[1]!.lead("leader", "agent_2", 3);
+    await until(() => gateway.agent === "agent_2", "it goes where there is a leader at last");
+  });
+
+  test("it fails over from a lost agent, even to an address that it only learnt from a report", async () => {
+    const { agents, groups } = await fakeCluster(3);
+    leads(groups, 0);
+    const { gateway } = client({ agents: [agents[0]!.address] });
+    await until(() => gateway.agent === "agent_1", "it finds the leader");
+    await agents[0]!.close();
+    await until(() => gateway.agent !== undefined && gateway.agent !== "agent_1", "it goes elsewhere");
+    expect(["agent_2", "agent_3"]).toContain(gateway.agent);
+  });
+
+  test("it fails over from an agent that stops answering", async () => {
+    const { agents, groups } = await fakeCluster(2);
+    leads(groups, 0);
+    // A proxy between the client and agent 1, which later drops all traffic.
+    let stuck = false;
+    const middle = createServer((near) => {
+      const far = connect(agents[0]!.port, "127.0.0.1");
+      near.on("data", (bytes) => stuck || far.write(bytes));
+      far.on("data", (bytes) => stuck || near.write(bytes));
+      for (const socket of [near, far]) socket.on("error", () => {});
+      onTestFinished(() => {
+        near.destroy();
+        far.destroy();
+      });
+    });
+    onTestFinished(() => void middle.close());
+    const port = await freePort();
+    await new Promise<void>((resolve) => middle.listen(port, "127.0.0.1", resolve));
+    agents[0]!.agents = [{ id: agents[1]!.id, address: agents[1]!.address }];
+    const { gateway } = client({ agents: [`127.0.0.1:${port}`] });
+    await until(() => gateway.agent === "agent_1", "it is there");
+    stuck = true;
+    leads(groups, 1, 2);
+    await until(() => gateway.agent === "agent_2", "it is given up for the other one");
+  });
+
+  test("it skips an agent that accepts connections but never answers, like a suspended process", async () => {
+    const { agents } = await fakeCluster(1);
+    const silent = createServer(() => {});
+    onTestFinished(() => void silent.close());
+    const port = await freePort();
+    await new Promise<void>((resolve) => silent.listen(port, "127.0.0.1", resolve));
+    const { gateway } = client({ agents: [`127.0.0.1:${port}`, agents[0]!.address] });
+    // Well before the handshake times out.
+    await until(() => gateway.agent === "agent_1", "the other one is asked", limits.handshakeMsMax / 2);
+  });
+
+  test("it skips a silent leader once the agent that named it is gone", async () => {
+    const { agents, groups } = await fakeCluster(2);
+    let dialled = false;
+    const silent = createServer(() => (dialled = true));
+    onTestFinished(() => void silent.close());
+    const port = await freePort();
+    await new Promise<void>((resolve) => silent.listen(port, "127.0.0.1", resolve));
+    agents[0]!.agents = [...agents[0]!.agents, { id: agentId("agent_3"), address: `127.0.0.1:${port}` }];
+    const { gateway } = client({ agents: [agents[0]!.address] });
+    await until(() => gateway.agent === "agent_1", "it is there");
+    groups[0]!.lead("follower", "agent_3", 2);
+    await until(() => dialled, "it goes to the leader");
+    await agents[0]!.close();
+    await until(() => gateway.agent === "agent_2", "another one is asked", limits.handshakeMsMax / 2);
+  });
+
+  test("it skips an agent without the group, and reports that if no other agent has it", async () => {
+    const { agents } = await fakeCluster(1);
+    const without = await new FakeAgent("agent_9", await freePort()).start();
+    const { gateway } = client({ agents: [without.address, agents[0]!.address] });
+    await until(() => gateway.agent === "agent_1", "it finds the one that has it");
+    const alone = client({ agents: [without.address] }).gateway;
+    await until(() => alone.problem() !== undefined, "the problem is known");
+    expect(alone.problem()?.code).toBe("GROUP_MISMATCH");
+    expect(alone.problem()?.message).toContain("does not host a group main");
+  });
+
+  test("it leaves a member that has stopped, and reports that if there is no other", async () => {
+    const { agents, groups } = await fakeCluster(2);
+    leads(groups, 0);
+    const { gateway } = client({ agents: [agents[0]!.address] });
+    await until(() => gateway.agent === "agent_1", "it finds the leader");
+    groups[0]!.stop();
+    groups[1]!.lead("follower", undefined, 2);
+    await until(() => gateway.agent === "agent_2", "it goes elsewhere");
+    expect(gateway.problem()).toBeUndefined();
+    const pinned = client({ agents: [agents[0]!.address], pin: true }).gateway;
+    await until(() => pinned.problem() !== undefined, "the problem is known");
+    expect(pinned.problem()?.code).toBe("DIVERGED");
+    expect(pinned.status()?.contradiction).toMatchObject({ from: "agent_9" });
+  });
+
+  test("it fails over if its agent closes the group", async () => {
+    const { agents, groups } = await fakeCluster(2);
+    leads(groups, 0);
+    const { gateway } = client({ agents: [agents[0]!.address] });
+    await until(() => gateway.agent === "agent_1", "it finds the leader");
+    agents[0]!.hub().close();
+    await until(() => gateway.agent === "agent_2", "it goes elsewhere");
+  });
+
+  test("it keeps trying while nobody answers, and says why", async () => {
+    const port = await freePort();
+    const { gateway, log } = client({ agents: [`127.0.0.1:${port}`] });
+    await until(() => gateway.problem() !== undefined, "the problem is known");
+    expect(gateway.problem()?.code).toBe("CANNOT_CONNECT");
+    const late = new FakeAgent("agent_1", port);
+    late.host();
+    await late.start();
+    await until(() => log.includes("interrupted"), "it is found at last");
+    expect(gateway.problem()).toBeUndefined();
+  });
+});
