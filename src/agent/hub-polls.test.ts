@@ -1,6 +1,6 @@
 /** Calls that wait at a hub: for changes, for entries, and for the end of a campaign. */
 import { describe, expect, test, vi } from "vitest";
-import { FakeGroup } from "../../test/support/fake-group.ts";
+import type { FakeGroup } from "../../test/support/fake-group.ts";
 import { until } from "../../test/support/runtime.ts";
 import { microsFromMs, type Micros } from "../core/ids.ts";
 import type { Scheduler } from "../driver/world.ts";

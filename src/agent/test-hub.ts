@@ -1,8 +1,8 @@
 /** A hub over a fake group. */
 import { FakeGroup } from "../../test/support/fake-group.ts";
 import { encodeCommand } from "../core/entry.ts";
-import { QuorateError } from "../core/errors.ts";
-import { type GroupName } from "../core/ids.ts";
+import type { QuorateError } from "../core/errors.ts";
+import type { GroupName } from "../core/ids.ts";
 import type { Clock, Scheduler } from "../driver/world.ts";
 import { systemClock } from "../platform/clock.ts";
 import { GroupHub } from "./group-hub.ts";

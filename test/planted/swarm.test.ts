@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { mutants } from "../../tools/planted/bugs.mjs";
+import { mutants, plantedBugs } from "../../tools/planted/bugs.mjs";
 import { changedSource, swarmProgram } from "../../tools/planted/planting.mjs";
 import { playSeeds } from "../../tools/planted/swarm.mjs";
 import { plantedRows, trackRecord } from "../../tools/planted/track-record.mjs";
@@ -22,18 +22,18 @@ const seenSoon: readonly (readonly [bug: string, checks: readonly string[], seed
   ["a vote that is out counts as a yes", ["electionQuorum", "noCrash"], 1],
   ["a vote goes to any log", ["upToDateVote"], 2],
   ["one voter too few commits", ["commitDurability"], 1],
-  ["entries of any term are decided by counting", ["ownTerm"], 4],
+  ["entries of any term are decided by counting", ["ownTerm"], 14],
   ["a confirmed read is answered before the state is there", ["linearizable"], 24],
   ["any answer is a pledge", ["leaseIsExclusive"], 4],
   ["a voter that hears a leader votes for another one", ["leaderIsBacked"], 2],
   ["a repeat runs again", ["exactlyOnce"], 2],
   ["random numbers are not the entry's own", ["sameContext"], 1],
-  ["a snapshot has the newest configuration", ["snapshotMembers", "noCrash"], 4],
+  ["a snapshot has the newest configuration", ["snapshotMembers", "noCrash"], 5],
   ["answers to heartbeats ask about no lost append", ["convergence"], 6],
   ["a gate in doubt opens by itself", ["runsOnce"], 20],
   ["the last client in line gets the lease first", ["lineIsKept"], 4],
   ["a task that no worker has begun has used up an attempt", ["attemptsAreBegun"], 2],
-  ["promises leave before they are on disk", ["oneWord", "stateMachineSafety"], 7],
+  ["promises leave before they are on disk", ["provenSteps"], 1],
   ["a restart begins with the first request number again", ["oneWord", "noCrash"], 7],
   ["a read is answered as soon as it is ordered", ["linearizable"], 2],
   ["a restart is told apart by its incarnation alone", ["claimsOnlyRise"], 1],
@@ -62,6 +62,15 @@ describe("planted bugs", () => {
     for (const mutant of mutants)
       expect(changedSource(mutant), `${mutant.bug}, in ${mutant.file}`).toBeDefined();
     expect(new Set(mutants.map(({ bug }) => bug)).size).toBe(mutants.length);
+  });
+
+  it("name a test that its file has", () => {
+    const lost = plantedBugs.filter(({ test, title }) => {
+      const source = readFileSync(join(root, test), "utf8");
+      // Titles from a table are not in the source. `npm run planted` checks those.
+      return !source.includes(title) && !/\.each\b|(it|test)\(`/.test(source);
+    });
+    expect(lost.map(({ bug, title }) => `${bug}: ${title}`)).toEqual([]);
   });
 
   it("are all in docs/track-record.md, and no others: `npm run mutants -- --write` puts them there", () => {
