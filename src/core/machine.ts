@@ -83,7 +83,10 @@ export interface StateMachine<Command, Answer, Question, Reply> {
   clockWasSet?(time: number): void;
   /** Reads the state without changing it. The reply is encoded before the next command is applied, and then dropped. */
   query(question: Question): Reply;
-  /** A frozen view, created synchronously and read in pieces while later commands are applied. */
+  /**
+   * A frozen view, created synchronously and read in pieces while later commands are applied. With PBFT, equal states must
+   * give equal pieces: members compact their logs only once they agree on the hash.
+   */
   snapshot(): Iterable<Uint8Array>;
   /**
    * Reads a snapshot in steps of a few milliseconds while the machine stays in use. Throws `MalformedError` if it is invalid. The

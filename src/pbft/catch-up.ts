@@ -7,7 +7,14 @@ import { limits, microsFromMs, never, type Micros, type Sequence } from "../core
 import { isProven } from "./agreement.ts";
 import { voteOn } from "./checkpoints.ts";
 import { execute, executeDecided } from "./execution.ts";
-import type { BatchRequest, Decision, PbftRecord, ReplicaIndex, Status } from "./messages.ts";
+import type {
+  BatchRequest,
+  CheckpointProof,
+  Decision,
+  PbftRecord,
+  ReplicaIndex,
+  Status,
+} from "./messages.ts";
 import type { Slot } from "./slots.ts";
 import { broadcastOldestRequest } from "./proposals.ts";
 import { ownSnapshotVote } from "./snapshots.ts";
@@ -82,9 +89,11 @@ function sendMissing(state: PbftState, to: ReplicaIndex, status: Status): void {
     if (slot.sequence > status.executed && slot.sequence > state.executed) resendVotes(state, to, slot);
   }
   // A member that has not reached our stable checkpoint is offered a snapshot instead, maybe of another checkpoint.
-  // The proof may contain our own vote, so it waits for the disk (B20).
-  if (status.stable < state.low && status.executed >= state.low && state.stableRecord <= state.durableRecord)
-    state.send(to, { kind: "checkpointNews", proof: state.stable }, "urgent");
+  // Our snapshot's checkpoint comes first: a member that skips it can't prove its own snapshot, and keeps its whole log.
+  for (const proof of new Set([state.provenBase?.proof?.checkpoint ?? state.stable, state.stable])) {
+    if (status.stable < proof.sequence && status.executed >= proof.sequence)
+      sendProof(state, to, proof, "urgent");
+  }
   for (const { content, digest } of state.checkpoints.values()) {
     const { sequence } = content;
     if (digest === undefined || !state.isInWindow(sequence)) continue;
@@ -92,6 +101,17 @@ function sendMissing(state: PbftState, to: ReplicaIndex, status: Status): void {
   }
   const vote = ownSnapshotVote(state);
   if (vote !== undefined) state.sendOnceDurable(to, vote, "urgent");
+}
+
+/** A proof may contain our own vote, so we send none before the newest is on disk (B20). The receiver asks again. */
+function sendProof(
+  state: PbftState,
+  to: ReplicaIndex,
+  proof: CheckpointProof,
+  channel: "urgent" | "bulk",
+): void {
+  if (state.stableRecord > state.durableRecord) return;
+  state.send(to, { kind: "checkpointNews", proof }, channel);
 }
 
 function sendViewState(state: PbftState, to: ReplicaIndex, status: Status): void {
@@ -190,7 +210,10 @@ function sendDecisions(state: PbftState, to: ReplicaIndex, decisions: readonly D
     if (count > 0 && (bytes > limits.batchBytesMax || count === limits.decisionsPerMessageMax)) break;
     count += 1;
   }
-  state.send(to, { kind: "decisions", decisions: decisions.slice(0, count) }, "bulk");
+  const sent = decisions.slice(0, count);
+  state.send(to, { kind: "decisions", decisions: sent }, "bulk");
+  // By the receiver's next status, a busy group has a later checkpoint, so its window would never advance.
+  if (sent.some(({ sequence }) => sequence === state.low)) sendProof(state, to, state.stable, "bulk");
 }
 
 /** Offers a snapshot to a member that needs decisions from before our log. */

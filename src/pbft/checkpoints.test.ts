@@ -254,6 +254,16 @@ describe("a snapshot", () => {
     expect(member.core.stable).toBe(4);
   });
 
+  test("leaves the first entry of the log in the journal, or its readers would wait for ever", () => {
+    const member = TestMember.woken({ limits: { logKeptBytesMax: 600 } });
+    for (let sequence = 4; sequence <= 32; sequence += 4) {
+      member.decideThrough(sequence).stabilize(sequence).takeSnapshot();
+      const { core } = member.certifySnapshot();
+      expect(core.recordOf(core.status().first)).toBeGreaterThanOrEqual(core.neededFrom);
+    }
+    expect(member.core.status().first).toBeGreaterThan(1);
+  });
+
   test("releases old records only once their replacements are on disk", () => {
     const member = TestMember.woken({ limits: { logKeptBytesMax: 1, logTailBytesMax: 1 } });
     member.decideThrough(4).stabilize(4).takeSnapshot();
@@ -305,4 +315,15 @@ test("a member that does not know that its checkpoint is stable learns it in ans
   expect(member.sentOf("checkpointNews", 3), "that member has not reached the checkpoint").toEqual([]);
   member.advance(40).receive(3, status({ executed }));
   expect(member.sentOf("checkpointNews", 3)[0]?.proof.sequence).toBe(4);
+});
+
+test("a member that lags proves its snapshot, although the others have a later stable checkpoint", () => {
+  const { ahead } = aheadWithSnapshot();
+  const member = TestMember.woken({ messages: ahead.messages });
+  const decisions = ahead.recordsOf("executed").map(({ decision }) => decision);
+  const { index } = member.receive(2, { kind: "decisions", decisions }).takeSnapshot();
+  ahead.decideThrough(8).stabilize(8).clearSent();
+  ahead.receive(1, status({ executed: member.core.executed }));
+  member.receive(2, ...ahead.sentOf("checkpointNews", 1), ...ahead.sentOf("snapshot", 1));
+  expect(member.core.offered).toBe(index);
 });

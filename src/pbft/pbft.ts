@@ -84,6 +84,9 @@ import {
   resumeView,
 } from "./view-change.ts";
 
+/** Records that may wait for the disk: more than a full window writes. */
+const unsyncedRecordsMax = 1024;
+
 type Handler<M> = (state: PbftState, from: ReplicaIndex, message: M) => void;
 
 const handlers: { readonly [M in PbftMessage | PbftPromise as M["kind"]]: Handler<M> } = {
@@ -247,6 +250,8 @@ export class PbftCore implements LogCore<PbftProtocol> {
     const place = state.placeOf(from as AgentId);
     // Nothing may be sent or written before the first wake, so messages that arrive earlier are dropped.
     if (!state.woken || place < 0 || place === state.place) return;
+    // The others decide without us while our disk hangs, and all their batches would pile up in memory. We catch up later.
+    if (state.nextRecord - state.durableRecord > unsyncedRecordsMax) return;
     (handlers[message.kind] as Handler<typeof message>)(state, place, message);
     this.#finish();
   }

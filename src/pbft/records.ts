@@ -272,6 +272,8 @@ export function planRelease(state: PbftState): void {
   if (state.isReleasing || !state.woken) return;
   const { baseRecord, provenRecord, viewRecord, stableRecord, executedRecords } = state;
   const needed = [baseRecord, provenRecord, viewRecord, stableRecord, executedRecords[0] ?? 0];
+  // The log is cut only at sampled entries, so it may start before its first checkpoint.
+  needed.push(state.log.firstRecord ?? 0);
   for (const { firstRecord } of state.slots.values()) if (firstRecord !== undefined) needed.push(firstRecord);
   const from = Math.min(...needed.filter((record) => record > 0)) as RecordNumber;
   if (from <= state.neededFrom) return;

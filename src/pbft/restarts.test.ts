@@ -213,3 +213,17 @@ describe("after a restart", () => {
     expect(member.texts).toEqual(["at 1", "at 2", "at 3", "at 4", "at 5", "at 6"]);
   });
 });
+
+test("a member whose disk hangs does not gather records without end, and continues afterwards", () => {
+  const member = TestMember.woken();
+  const decideNext = (): void => {
+    const decision = member.messages.decision(member.core.executed + 1, member.batch("x"), [0, 2, 3]);
+    member.deliver(0, { kind: "decisions", decisions: [decision] });
+  };
+  for (let count = 0; count < 1200; count++) decideNext();
+  const { executed } = member.core;
+  expect(executed).toBeLessThan(1100);
+  member.sync();
+  decideNext();
+  expect(member.core.executed).toBe(executed + 1);
+});

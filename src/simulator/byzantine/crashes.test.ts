@@ -130,3 +130,23 @@ describe("a member whose disk hangs", () => {
     expect(failure).toBeUndefined();
   });
 });
+
+it("a member that was down votes again while the group stays busy", () => {
+  const group = new Group({
+    seed: 1,
+    members: 4,
+    limits: { checkpointSequences: 16 },
+    timeoutFactor: 2,
+    delayMinMicros: 200,
+    delayMicros: 0,
+  });
+  const [m1, m4] = [group.members[0]!, group.members[3]!];
+  group.start();
+  m4.crash();
+  for (let count = 0; count < 400; count++) {
+    if (count === 60) m4.start();
+    group.propose(m1);
+    group.run(1500);
+  }
+  expect(m4.core?.stable).toBe(m1.core?.stable);
+});

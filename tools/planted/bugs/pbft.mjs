@@ -413,7 +413,7 @@ export const pbftBugs = [
     pitfall: 40,
     bug: "a checkpoint's proof leaves before it is on disk",
     file: "src/pbft/catch-up.ts",
-    text: " && state.stableRecord <= state.durableRecord",
+    text: "if (state.stableRecord > state.durableRecord) return;",
     becomes: "",
     test: "src/simulator/byzantine/crashes.test.ts",
     title: "B20: shows no proof that contains its own vote",
