@@ -87,6 +87,7 @@ export interface Log<S = NoState> extends Group<Status> {
    *
    * The log also contains repeated and rejected commands. An agent remembers the newest 65,536 of these per group
    * (`skippedEntriesMax`) and leaves them out. Further back, a value may be yielded twice, or although it was rejected.
+   * After a restart, that also holds for entries from before the group was upgraded from the first release.
    */
   entries<V = Json>(options?: EntriesOptions): AsyncIterable<DecidedEntry<V>>;
   /**

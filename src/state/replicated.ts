@@ -104,6 +104,8 @@ export class ReplicatedState {
   #sessions = new Sessions();
   #requestIds = new RequestIds();
   #skipped = new SkippedEntries();
+  /** Members differ in the skipped entries that they know up to here, so snapshots leave those out. */
+  #firstRulesEnd = 0;
   /** Separate from `#skipped`: many declined commands would push the repeats out of it. */
   #declined = new SkippedEntries();
   readonly #cursor = new EnvelopeCursor();
@@ -178,7 +180,7 @@ export class ReplicatedState {
   /**
    * Whether an applied entry took effect. False for repeats, and for entries that came too late,
    * came out of order or were rejected. Only the last `limits.skippedEntriesMax` of these are remembered, and none from
-   * before a `restore`; for all others this returns true, unless a role denied them.
+   * the first rules after a `restore`; for all others this returns true, unless a role denied them.
    */
   tookEffect(index: number): boolean {
     return !this.#skipped.has(index) && !this.access.wasDenied(index);
@@ -238,6 +240,7 @@ export class ReplicatedState {
     return snapshotParts({
       applied: this.#applied,
       digest: this.digest(),
+      skipped: this.#skipped.after(this.#firstRulesEnd),
       sessions: this.#sessions.freeze(),
       requests: this.#requestIds.freeze(),
       rules: this.#machines.inForce,
@@ -279,6 +282,7 @@ export class ReplicatedState {
     this.#sessions = sessions;
     this.#requestIds = requestIds;
     this.#skipped = new SkippedEntries();
+    for (const index of head.skipped) this.#skipped.add(index);
     this.#declined = new SkippedEntries();
     this.lackedKind = undefined;
     this.access.changed();
@@ -343,6 +347,7 @@ export class ReplicatedState {
     const rules = unlessMalformed(() => readRules(new ByteReader(payload)));
     if (rules?.kinds === undefined || rules.number < Math.max(2, this.rules.inForce.number)) return;
     this.#requireRules(rules, index);
+    if (this.rules.inForce.number === 1) this.#firstRulesEnd = index;
     this.#machines.follow(rules);
   }
 

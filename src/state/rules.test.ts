@@ -106,6 +106,18 @@ describe("a command", () => {
     }
   });
 
+  it("S10: without effect leaves the same snapshot at a member that restored under the first rules", () => {
+    const [one, restored] = [log({ rules: 1 }), log({ rules: 1 })];
+    one.open(1);
+    add(one, 9);
+    restored.state.restore(one.state.snapshot());
+    for (const member of [one, restored]) {
+      follow(member, { number: 2, kinds: kinds(2) });
+      add(member, 9);
+    }
+    expect([...restored.state.snapshot()].map(hex)).toEqual([...one.state.snapshot()].map(hex));
+  });
+
   it("S30: a kind that a program gets after the first rules have ended does not change their end", () => {
     const one = log({ rules: 1 });
     one.open(1);

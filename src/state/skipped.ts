@@ -14,6 +14,10 @@ export class SkippedEntries {
     if (this.#inLogOrder.count > limits.skippedEntriesMax) this.#indices.delete(this.#inLogOrder.take());
   }
 
+  after(start: number): number[] {
+    return this.#inLogOrder.toArray().filter((index) => index > start);
+  }
+
   has(index: number): boolean {
     return this.#indices.has(index);
   }

@@ -171,13 +171,15 @@ describe("a snapshot", () => {
     expect(get(state.state, "a")).toBe('"x"');
   });
 
-  it("clears the record of entries without effect, which are before it", () => {
+  it("S10: keeps the record of entries without effect, because the log still has them after a restart", () => {
     const log = sample();
     log.command(9, 1, mapCommands.delete("a"));
     const state = new ReplicatedState({ map: mapMachine() }, rulesNumberMax);
     state.restore(log.state.snapshot());
-    expect(state.tookEffect(4)).toBe(true);
-    expect(log.state.tookEffect(4)).toBe(false);
+    expect([state.tookEffect(3), state.tookEffect(4)]).toEqual([true, false]);
+    for (let count = 0; count < limits.skippedEntriesMax; count++) log.close(9);
+    state.restore(log.state.snapshot());
+    expect([state.tookEffect(4), state.tookEffect(5)], "as many as the limit").toEqual([true, false]);
   });
 });
 

@@ -2,7 +2,8 @@
  * The format of a whole state's snapshot: a stream of frames (`pieces.ts`).
  *
  * ```
- * head            magic, form, applied index, digest, number of sessions, request ids and machines; in form 2 the rules in force
+ * head            magic, form, applied index, digest, number of sessions, request ids and machines; in form 2 the rules in force,
+ *                 then the indices of entries without effect
  * session …       from the least to the most recently used
  * request id …    from the oldest to the newest
  * machine …       [name][version][digest], then its own pieces, then an empty frame; sorted by name
@@ -48,6 +49,7 @@ export interface FrozenState {
   readonly rules: Rules;
   readonly applied: number;
   readonly digest: Uint8Array;
+  readonly skipped: readonly number[];
   readonly sessions: readonly FrozenSession[];
   readonly requests: readonly RequestRecord[];
   readonly machines: readonly FrozenMachine[];
@@ -58,6 +60,7 @@ export interface SnapshotHead {
   readonly rules: Rules;
   readonly applied: number;
   readonly digest: Uint8Array;
+  readonly skipped: readonly number[];
   readonly sessions: number;
   readonly requestIds: number;
   readonly machines: number;
@@ -74,6 +77,7 @@ export function* snapshotParts(state: FrozenState): Generator<Uint8Array, void, 
     .uint32(state.requests.length)
     .uint32(state.machines.length);
   if (!isFirst) writeRules(head, state.rules);
+  if (!isFirst) for (const index of state.skipped) head.uint53(index);
   yield* frame(head.finish());
   for (const session of state.sessions) yield* frame(encode(sessionLayout, session));
   for (const request of state.requests) yield* frame(encode(requestLayout, request));
@@ -104,8 +108,10 @@ export function readHead(reader: PieceReader): SnapshotHead {
     machines: head.uint32(),
     rules: form === forms.first ? { number: 1 } : readRules(head),
   };
+  const skipped: number[] = [];
+  if (form !== forms.first) while (head.remaining > 0) skipped.push(head.uint53());
   head.end();
-  return found;
+  return { ...found, skipped };
 }
 
 /**
@@ -127,7 +133,7 @@ export function machinePieces(reader: PieceReader): IterableIterator<Uint8Array>
 }
 
 /** What a snapshot says of its state, with the number of its sessions and request ids. */
-export interface StateReport extends Omit<SnapshotHead, "machines"> {
+export interface StateReport extends Omit<SnapshotHead, "machines" | "skipped"> {
   readonly machines: readonly MachineDigest[];
   /** The names of those that `defineMachine` made. */
   readonly custom?: readonly string[];
@@ -139,7 +145,7 @@ export interface StateReport extends Omit<SnapshotHead, "machines"> {
  */
 export function* inspectingSnapshot(pieces: Iterable<Uint8Array>): Steps<StateReport> {
   const reader = new PieceReader(pieces);
-  const head = readHead(reader);
+  const { skipped: _, ...head } = readHead(reader);
   for (let left = head.sessions + head.requestIds; left > 0; left--) {
     reader.frame();
     if (reader.shouldPause()) yield;
