@@ -181,6 +181,26 @@ describe("commands", () => {
     expect(group.log.state.access.readableFrom).toBe(first + 1);
   });
 
+  it("S36: that were denied are no decision as an early, repeated or late copy either", () => {
+    const group = new Group();
+    group.grant("ann", "read");
+    group.session(ann);
+    const { log } = group;
+    const session = log.state.applied;
+    const send = (sequence: number): number => {
+      log.command(session, sequence, state.encodeProposal(["denied"]), { machine: "" });
+      return log.state.applied;
+    };
+    const indices = [2, 1, 1].map(send);
+    log.close(session);
+    indices.push(send(1));
+    const copy = new state.ReplicatedState(machines(), rulesNumberMax);
+    copy.restore(log.state.snapshot());
+    expect(indices.filter((index) => copy.tookEffect(index))).toEqual([]);
+    // Agents ask this before they give a certificate.
+    expect(indices.filter((index) => !log.state.access.wasDenied(index))).toEqual([]);
+  });
+
   it("S36: that are refused neither use up a request id nor learn its answer", () => {
     const group = new Group();
     group.grant("ann", "read");

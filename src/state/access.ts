@@ -162,7 +162,7 @@ export class Access {
   }
 
   /** Remembers that the command of this entry is denied. */
-  addDenial({ index, time }: ApplyContext): void {
+  addDenial({ index, time }: Pick<ApplyContext, "index" | "time">): void {
     // Rules without this kind leave it out of snapshots, so it must stay unused.
     if (!this.isAvailable) return;
     // Omit the proposer's name, which may not be valid text.

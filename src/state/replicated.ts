@@ -394,23 +394,32 @@ export class ReplicatedState {
 
   #command(bytes: Uint8Array, offset: number, index: number): Uint8Array {
     const session = this.#sessions.find(entrySession(bytes, offset));
-    if (session === undefined) return this.#skip(index, encodeAnswer("sessionExpired", index));
+    if (session === undefined)
+      return this.#skipUnjudged(bytes, offset, encodeAnswer("sessionExpired", index));
     if (session.client === "" && this.access.hasGrants) {
       // We don't know whose session this is, so its client has to open a new one (S37).
       this.#sessions.close(session);
-      return this.#skip(index, encodeAnswer("sessionExpired", index));
+      return this.#skipUnjudged(bytes, offset, encodeAnswer("sessionExpired", index));
     }
     this.#sessions.touch(session, index);
     const sequence = entrySequence(bytes, offset);
     const expected = session.last + 1;
-    if (sequence > expected) return this.#skip(index, encodeNumberAnswer("outOfOrder", index, expected));
+    if (sequence > expected)
+      return this.#skipUnjudged(bytes, offset, encodeNumberAnswer("outOfOrder", index, expected));
     if (sequence < expected) {
       const first = this.#sessions.answerOf(session, sequence);
-      return this.#skip(index, first ?? encodeAnswer("forgotten", index));
+      return this.#skipUnjudged(bytes, offset, first ?? encodeAnswer("forgotten", index));
     }
     const answer = this.#execute(bytes, offset, index, session.client);
     this.#sessions.addAnswer(session, answer, entryUnsettled(bytes, offset));
     return answer;
+  }
+
+  /** No role has allowed this command, and it may be a copy of a denied one, so it counts as denied (S36). */
+  #skipUnjudged(bytes: Uint8Array, offset: number, answer: Uint8Array): Uint8Array {
+    const index = entryIndex(bytes, offset);
+    if (this.access.hasGrants) this.access.addDenial({ index, time: loggedMs(bytes, offset) });
+    return this.#skip(index, answer);
   }
 
   /** Records that the entry had no effect, and returns the answer. */
