@@ -78,7 +78,8 @@ export interface StateMachine<Command, Answer, Question, Reply> {
    * Logged time may have jumped: there is a new leader, or the leader's clock was set. It is `time` now, in the milliseconds
    * of `ApplyContext`. Between two commands without such a call, logged time runs like one machine's monotonic clock. Across
    * a call we only know that it did not fall, so timeouts must not count the time since the last command. The call is part
-   * of the replicated input: it may change the state deterministically, and must not fail.
+   * of the replicated input: it may change the state deterministically, and must not fail. Don't rely on a call before the
+   * machine's first command.
    */
   clockWasSet?(time: number): void;
   /** Reads the state without changing it. The reply is encoded before the next command is applied, and then dropped. */

@@ -126,7 +126,8 @@ export class Machines implements RulesView {
   }
 
   clockWasSet(time: number): void {
-    for (const { machine } of this.#present) machine.clockWasSet?.(time);
+    // Snapshots leave out an unused machine, so it must stay in its initial state.
+    for (const { machine } of this.included) machine.clockWasSet?.(time);
   }
 
   /** Finds a machine that exists under the group's rules. */

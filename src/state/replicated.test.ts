@@ -204,13 +204,26 @@ describe("commands", () => {
       Object.assign(new Counter(), { clockWasSet: (time: number) => told.push(time) });
     const [here, there]: [number[], number[]] = [[], []];
     const log = new StateLog({ counter: machineOf(here), other: new Counter() });
+    log.command(log.open(1), 1, Uint8Array.of(1), { machine: "counter" });
     log.append("noop", 0, 0, new Uint8Array(0));
-    log.open(1);
     log.append("members", 0, 0, encodeText("no members"));
     log.append("forcedMembers", 0, 0, encodeText("no members"));
-    expect(here).toEqual([1_700_000_000_001, 1_700_000_000_006]);
+    expect(here).toEqual([1_700_000_000_004, 1_700_000_000_007]);
     applyAll(new ReplicatedState({ counter: machineOf(there) }, rulesNumberMax), concatBytes(log.entries));
     expect(there).toEqual(here);
+  });
+
+  it("S10: leave an unused machine with `clockWasSet` the same with and without a restore", () => {
+    const member = (): StateLog => {
+      const counter: Counter = Object.assign(new Counter(), { clockWasSet: () => (counter.total += 1) });
+      return new StateLog({ counter });
+    };
+    const [log, restored] = [member(), member()];
+    log.append("noop", 0, 0, new Uint8Array(0));
+    restored.state.restore(log.state.snapshot());
+    for (const each of [log, restored])
+      each.command(each.open(1), 1, Uint8Array.of(1), { machine: "counter" });
+    expect(hex(restored.state.digest())).toBe(hex(log.state.digest()));
   });
 
   it("are applied the same way at any offset of a run", () => {
