@@ -25,8 +25,12 @@ export function resultOf(
       } catch (error) {
         return malformedAnswerError(error);
       }
-    case "rejected":
-      return rejectedError(answer.message);
+    case "rejected": {
+      const error = rejectedError(answer.message);
+      // The group checks the role before the request id, so an earlier copy may have taken effect.
+      const isOpen = error.code === "DENIED" && pending.isRepeat && pending.place !== "retrying";
+      return isOpen ? errorForCall(error, "unknown", pending.requestId) : error;
+    }
     case "unknownMachine":
       return unknownMachineError(pending.command.machine);
     case "malformed":

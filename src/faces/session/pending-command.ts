@@ -71,7 +71,7 @@ export class PendingCommand extends Waiter {
   outstanding = false;
   /** Sent again while outstanding, so that a refusal no longer proves that it was never appended. */
   mayBeAppended = false;
-  /** The caller gave a request id, under which the command may have been applied before. */
+  /** It may have been applied before under its request id: by another call, or in a lost session. */
   isRepeat = false;
   /** See `CheckedCall`. */
   overtakes = false;
@@ -135,6 +135,7 @@ export class PendingCommand extends Waiter {
     this.entry = this.entry.slice();
     this.needsHeader = true;
     this.mayBeAppended = this.mayBeAppended || this.outstanding;
+    this.isRepeat ||= this.mayBeAppended;
     this.outstanding = false;
     this.sequence = 0;
   }

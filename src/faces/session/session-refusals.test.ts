@@ -1,6 +1,9 @@
 import { describe, expect, test, vi } from "vitest";
 import { rejectionOf } from "../../../test/support/rejection-of.ts";
 import { QuorateError } from "../../core/errors.ts";
+import { entrySequence, entrySession } from "../../core/entry.ts";
+import { deniedStart } from "../../state/access.ts";
+import { encodeRejection } from "../../state/answers.ts";
 import { GroupClient } from "../group-client.ts";
 import { checkCall } from "../options.ts";
 import { writeBytes } from "./pending-command.ts";
@@ -8,6 +11,26 @@ import { world, opened, run, runAsLeader, texts } from "./test-session.ts";
 
 describe("refusals", () => {
   const overloaded = { kind: "overloaded", inFlight: 9, inFlightMax: 9 } as const;
+
+  test("a denial says nothing about an earlier copy under the same request id", async () => {
+    const it = await opened();
+    const denied = async (call: Promise<string>): Promise<unknown> => {
+      it.clock.tick();
+      const entry = it.gateway.inFlight.pop()!.commands[0]!;
+      it.session.answered(entrySession(entry, 0), entrySequence(entry, 0), encodeRejection(9, deniedStart));
+      return rejectionOf(call);
+    };
+    const first = run(it, "pay", { requestId: "r" });
+    it.clock.tick();
+    it.gateway.deliver();
+    await first;
+    expect(await denied(run(it, "pay", { requestId: "r" }))).toMatchObject({
+      code: "DENIED",
+      outcome: "unknown",
+      requestId: "r",
+    });
+    expect(await denied(run(it, "new"))).toMatchObject({ code: "DENIED", outcome: "notDone" });
+  });
 
   test("overloaded: it retries with back-off, and holds back new calls that would arrive out of order", async () => {
     const it = await opened();
