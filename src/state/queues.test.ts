@@ -252,6 +252,18 @@ describe("a queue", () => {
     expect(queues.claim("cyd")).toEqual({ kind: "empty", dueMs: 700 });
   });
 
+  it("S27: a worker is notified of a task whose delay ends while another task is claimed", () => {
+    const queues = new Queues();
+    for (const worker of ["bob", "cyd"]) queues.claim(worker);
+    queues.enqueue("later", { delayMs: 700 });
+    queues.claim("cyd");
+    queues.enqueue("now");
+    queues.timeMs += 700;
+    queues.take("cyd");
+    expect(queues.state().ready).toBe(1);
+    expect(queues.told(["bob"], 0)).toEqual(["bob"]);
+  });
+
   it("S27: of too many waiting workers, those heard from last are kept", () => {
     const queues = new Queues();
     for (let at = 0; at <= limits.queueWaitersMax; at++) queues.claim(`worker ${at}`);

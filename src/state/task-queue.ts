@@ -162,6 +162,9 @@ export class TaskQueue {
     this.#removeWaiter(worker);
     const task = firstOf(this.#table, this.#name, "ready");
     if (task === undefined) return undefined;
+    // `save` counts one new task less for this claim. But we take an old one, if this worker was notified of it.
+    const { ready } = this.#before;
+    if (this.#isSecond && ready > 0 && this.#counts.ready > ready) this.#notifyOne();
     const { proposer, time } = this.#context;
     const claimed = withFields(task, {
       state: "claimed" as const,
