@@ -260,8 +260,7 @@ describe("a queue", () => {
     queues.enqueue("now");
     queues.timeMs += 700;
     queues.take("cyd");
-    expect(queues.state().ready).toBe(1);
-    expect(queues.told(["bob"], 0)).toEqual(["bob"]);
+    expect([queues.state().ready, queues.told(["bob"], 0)]).toEqual([1, ["bob"]]);
   });
 
   it("S27: of too many waiting workers, those heard from last are kept", () => {

@@ -1,6 +1,8 @@
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { ByteReader, ByteWriter } from "../core/bytes.ts";
 import { limits } from "../core/index.ts";
-import { SkippedEntries } from "./skipped.ts";
+import { readIndices, SkippedEntries, writeIndices } from "./skipped.ts";
 
 describe("entries without effect", () => {
   it("are remembered up to a limit, and then dropped one by one, oldest first", () => {
@@ -17,3 +19,19 @@ describe("entries without effect", () => {
     expect([10, 20, newest].map((index) => skipped.has(index))).toEqual([false, true, true]);
   });
 });
+
+it.each([3, 72, 80, 2 ** 40])(
+  "indices with gaps of up to %i are read back, from at most ten bytes each",
+  (max) => {
+    fc.assert(
+      fc.property(fc.array(fc.integer({ min: 1, max }), { maxLength: 200 }), (gaps) => {
+        let index = 0;
+        const indices = gaps.map((gap) => (index += gap));
+        const writer = new ByteWriter();
+        writeIndices(writer, indices);
+        expect(writer.byteLength).toBeLessThanOrEqual(10 * indices.length);
+        expect(readIndices(new ByteReader(writer.finish()))).toEqual(indices);
+      }),
+    );
+  },
+);

@@ -23,6 +23,7 @@ import { isPlainSnapshot } from "./define-machine.ts";
 import { PieceReader, frameHead } from "./pieces.ts";
 import { requestLayout, type RequestRecord } from "./request-ids.ts";
 import { sessionLayout, type FrozenSession } from "./sessions.ts";
+import { readIndices, writeIndices } from "./skipped.ts";
 
 const magic = 0x5351_5251;
 /** `first`: for states under the first rules; members of the first release read it, too. */
@@ -77,7 +78,7 @@ export function* snapshotParts(state: FrozenState): Generator<Uint8Array, void, 
     .uint32(state.requests.length)
     .uint32(state.machines.length);
   if (!isFirst) writeRules(head, state.rules);
-  if (!isFirst) for (const index of state.skipped) head.uint53(index);
+  if (!isFirst) writeIndices(head, state.skipped);
   yield* frame(head.finish());
   for (const session of state.sessions) yield* frame(encode(sessionLayout, session));
   for (const request of state.requests) yield* frame(encode(requestLayout, request));
@@ -107,11 +108,10 @@ export function readHead(reader: PieceReader): SnapshotHead {
     requestIds: head.uint32(),
     machines: head.uint32(),
     rules: form === forms.first ? { number: 1 } : readRules(head),
+    skipped: form === forms.first ? [] : readIndices(head),
   };
-  const skipped: number[] = [];
-  if (form !== forms.first) while (head.remaining > 0) skipped.push(head.uint53());
   head.end();
-  return { ...found, skipped };
+  return found;
 }
 
 /**
