@@ -47,6 +47,15 @@ it("takes no further lease, gate or task", async () => {
   expect(await small.during(100, taken)).toMatchObject([{ kind: "held" }, { kind: "ran" }, { attempt: 1 }]);
 });
 
+it("S18: does not return a lease whose grant is on its way, because it releases that lease", async () => {
+  const { small, ann } = world();
+  await small.during(100, ann.leases.acquire("another"));
+  const late = ann.leases.acquire("deploy").catch((error: unknown) => error);
+  await small.pass(10);
+  await small.during(100, ann.client.closeGracefully());
+  expect(await late).toMatchObject({ code: "CLOSED", outcome: "notDone" });
+});
+
 it("lets the event loop run between the tries of a caller that does not pause", async () => {
   const { small, ann } = world();
   await small.during(100, ann.leases.acquire("deploy"));

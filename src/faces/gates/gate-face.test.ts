@@ -5,7 +5,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { assert } from "../../core/assert.ts";
 import { entrySequence, entrySession } from "../../core/entry.ts";
-import { QuorateError } from "../../core/errors.ts";
+import { notDone, QuorateError } from "../../core/errors.ts";
 import { gateFace, type GateFace } from "./gate-face.ts";
 import { NothingDone } from "./gate-hold.ts";
 import { gateParts, TableMachine } from "../../state/index.ts";
@@ -207,6 +207,71 @@ describe("an action behind a gate", () => {
         bob.gates.once("report", {}, () => "again"),
       ),
     ).toMatchObject({ kind: "inDoubt" });
+  });
+
+  it.each([
+    ["returns", () => "paid"],
+    ["throws", async () => Promise.reject(new Error("the line broke"))],
+    ["returns too much", () => "x".repeat(2_000_000)],
+  ])("loses its lease once it %s", async (_, end) => {
+    const { join, during } = world();
+    let signal: AbortSignal | undefined;
+    const call = join("ann").gates.once("refund:17", {}, async (_args, lease) => {
+      signal = lease.signal;
+      return end();
+    });
+    await during(100, Promise.allSettled([call]));
+    expect(signal?.aborted).toBe(true);
+  });
+
+  it("S23: tells its caller if another run was allowed while it was paused", async () => {
+    const { small, join, during, action } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    const first = ann.gates.once("refund:17", {}, action(ann, 100));
+    await small.pass(50);
+    ann.isStopped = true;
+    await during(11_000, bob.gates.once("refund:17", {}, action(bob, 1), { look: async () => "notRun" }));
+    ann.wake();
+    await expect(during(1000, first)).rejects.toMatchObject({ code: "LEASE_LOST", outcome: "unknown" });
+  });
+
+  it.each(["CLOSED", "DENIED"] as const)(
+    "reports %s if that is why its receipt is not kept",
+    async (code) => {
+      const { join, during } = world();
+      const ann = join("ann");
+      const call = ann.gates.once("refund:17", {}, () => {
+        vi.spyOn(ann.client.session, "run").mockRejectedValueOnce(notDone(code, "No.", ""));
+      });
+      await expect(during(100, call)).rejects.toMatchObject({ code, outcome: "unknown" });
+    },
+  );
+
+  it("S44: waits quietly under a rule, and does not undo a later caller's correction", async () => {
+    const { small, join, during } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    await during(100, ann.gates.setRule({ gates: "refund:*", approvers: ["eve"], needed: 1 }));
+    const first = ann.gates.once("refund:17", 420, () => "paid");
+    await small.pass(100);
+    const before = small.state.applied;
+    await small.pass(5000);
+    expect(small.state.applied).toBe(before);
+    const second = bob.gates.once("refund:17", 42, () => "paid", { whenAsked: "return" });
+    expect(await during(200, second)).toMatchObject({ kind: "asked" });
+    expect(await during(100, bob.gates.get("refund:17"))).toMatchObject({ approvals: { args: 42 } });
+    expect(await first).toMatchObject({ kind: "argumentsDiffer" });
+  });
+
+  it("says whether a caller stopped waiting for it because of its timeout or its signal", async () => {
+    const { small, join, during, action } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    void ann.gates.once("refund:17", {}, action(ann, 5000));
+    const late = bob.gates.once("refund:17", {}, action(bob, 1), { timeoutMs: 200 });
+    await expect(during(300, late)).rejects.toThrow("is being run by ann");
+    const change = new AbortController();
+    small.after(200, () => change.abort());
+    const aborted = bob.gates.once("refund:17", {}, action(bob, 1), { signal: change.signal });
+    await expect(during(300, aborted)).rejects.toMatchObject({ code: "ABORTED" });
   });
 
   it("refuses other approvers than those of the first call", async () => {

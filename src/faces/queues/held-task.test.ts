@@ -1,0 +1,52 @@
+/**
+ * Goal: a task ends as its worker said first, and the worker gets a truthful result. Method: real handles and state in
+ * simulated time, with calls that overlap and sessions that expire.
+ */
+import { expect, it, vi } from "vitest";
+import { notDone } from "../../core/errors.ts";
+import { queueParts, TableMachine } from "../../state/index.ts";
+import { SmallWorld } from "../test-world.ts";
+import { queueFace } from "./queue-face.ts";
+
+async function claimedByAnn() {
+  const small = new SmallWorld({ queues: new TableMachine(queueParts) });
+  const ann = small.join("ann");
+  const queues = queueFace<string>(ann.client, "queues");
+  await small.during(100, queues.enqueue("mail", "a letter", { key: "bob" }));
+  const task = (await small.during(100, queues.claim("mail", { ttlMs: 3000 })))!;
+  const readyCount = async (): Promise<number> => (await small.during(100, queues.get("mail"))).ready;
+  return { small, ann, queues, task, readyCount };
+}
+
+it("a task has its key, and its signal aborts once it is acknowledged", async () => {
+  const { small, task } = await claimedByAnn();
+  await small.during(100, task.acknowledge());
+  expect([task.key, task.signal.aborted]).toEqual(["bob", true]);
+});
+
+it("giveBack waits for an acknowledgement, and returns the task if that fails", async () => {
+  const { small, ann, task, readyCount } = await claimedByAnn();
+  vi.spyOn(ann.client.session, "run").mockRejectedValueOnce(notDone("OVERLOADED", "No room.", ""));
+  await small.during(100, Promise.allSettled([task.acknowledge(), task.giveBack()]));
+  expect(await readyCount()).toBe(1);
+});
+
+it("S25: a task that was given back is not acknowledged, even if the group never heard of its return", async () => {
+  const { small, ann, task, readyCount } = await claimedByAnn();
+  vi.spyOn(ann.client.session, "run").mockRejectedValueOnce(notDone("OVERLOADED", "No room.", ""));
+  await task.giveBack();
+  expect(await small.during(3000, task.acknowledge())).toBe(false);
+  expect(await readyCount()).toBe(1);
+});
+
+it("S24: a worker whose claim and session have expired is never told that its task is done", async () => {
+  const { small, ann, task } = await claimedByAnn();
+  ann.connection.cut();
+  const acknowledging = task.acknowledge();
+  await small.pass(4000);
+  small.closeSessions();
+  ann.connection.mend();
+  const unknown = { code: "SESSION_EXPIRED", outcome: "unknown" };
+  await expect(small.during(200, acknowledging)).rejects.toMatchObject(unknown);
+  expect(await small.during(200, task.acknowledge())).toBe(false);
+});
