@@ -50,3 +50,10 @@ it("S24: a worker whose claim and session have expired is never told that its ta
   await expect(small.during(200, acknowledging)).rejects.toMatchObject(unknown);
   expect(await small.during(200, task.acknowledge())).toBe(false);
 });
+
+it("S25: an acknowledgement does not overtake a giveBack that was not awaited", async () => {
+  const { small, task, readyCount } = await claimedByAnn();
+  void task.giveBack();
+  expect(await small.during(100, task.acknowledge())).toBe(false);
+  expect(await readyCount()).toBe(1);
+});

@@ -132,7 +132,7 @@ export class HeldTask<V extends Json> implements Task<V> {
 
   async #giveBack(details: Details): Promise<void> {
     // If an acknowledgement is under way, give back only if it fails.
-    await this.#ending?.catch(() => {});
+    if (this.#ending !== undefined) await this.#ending.catch(() => {});
     if (this.#ending === undefined) await this.#leave("giveBack", details);
   }
 
