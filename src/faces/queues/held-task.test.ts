@@ -57,3 +57,14 @@ it("S25: an acknowledgement does not overtake a giveBack that was not awaited", 
   expect(await small.during(100, task.acknowledge())).toBe(false);
   expect(await readyCount()).toBe(1);
 });
+
+it("S25: a task that was told to stop comes back, even if an outage has kept its claim from expiring", async () => {
+  const { small, ann, task, readyCount } = await claimedByAnn();
+  ann.connection.cut();
+  await small.pass(4000);
+  expect(task.signal.aborted).toBe(true);
+  small.changeLeader();
+  ann.connection.mend();
+  expect(await small.during(3100, task.acknowledge())).toBe(false);
+  expect(await readyCount()).toBe(1);
+});

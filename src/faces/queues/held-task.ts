@@ -27,7 +27,7 @@ export interface Task<V = Json> extends AsyncDisposable {
   /**
    * Marks the task as done. Resolves to false if it took too long and the task was, or will be, handed out again.
    * Rejects if the group does not answer: call it again, or call `giveBack`, which does nothing if the task was
-   * acknowledged after all.
+   * acknowledged after all. After `SESSION_EXPIRED`, false may also mean that the first call succeeded.
    */
   acknowledge(): Promise<boolean>;
   /**
@@ -146,6 +146,8 @@ export class HeldTask<V extends Json> implements Task<V> {
   }
 
   async #acknowledge(): Promise<boolean> {
+    // The signal may have cut the work short. The group would not refuse: claims don't expire while it is down.
+    if (this.isOver && this.#requestId === "") return false;
     // The task is still renewed while we wait, so wait at least as long as we hold it.
     const timeoutMs = Math.max(ordinaryCall.timeoutMs, this.#keepAlive.remainingMs);
     try {
