@@ -68,3 +68,13 @@ it("S25: a task that was told to stop comes back, even if an outage has kept its
   expect(await small.during(3100, task.acknowledge())).toBe(false);
   expect(await readyCount()).toBe(1);
 });
+
+it("S25: a claim that timed out and is applied after the outage uses up no attempt", async () => {
+  const { small, ann, queues } = await claimedByAnn();
+  await small.during(100, queues.enqueue("post", "a card", { attemptsMax: 1 }));
+  ann.connection.cut();
+  await expect(small.during(20_000, queues.claim("post"))).rejects.toMatchObject({ code: "TIMEOUT" });
+  ann.connection.mend();
+  await small.pass(31_000);
+  expect(await small.during(100, queues.get("post"))).toMatchObject({ ready: 1, dead: 0 });
+});
