@@ -98,7 +98,6 @@ export class Claim {
    */
   async giveUpUnlessAnswered<T>(command: GiveUp, ask: () => Promise<T>): Promise<T> {
     const { client } = this.table;
-    if (client.isClosing) return client.refuse();
     const cancelTask = client.beforeClosing(() => this.giveUp(command));
     try {
       const reply = await ask();

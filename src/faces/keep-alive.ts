@@ -118,7 +118,7 @@ export class KeepAlive {
 
   /** Does nothing unless `signal` was read. */
   #abort(): void {
-    if (this.#ending === undefined || this.#ending.signal.aborted) return;
+    if (this.#ending === undefined) return;
     const error = new QuorateError("LEASE_LOST", `${this.#options.what} ${this.#endedBecause ?? ""}.`, {
       // Callers pass this error on for the work that was done under the lease, whose outcome is unknown.
       outcome: "unknown",
