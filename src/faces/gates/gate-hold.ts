@@ -87,7 +87,6 @@ export class GateHold {
       );
     }
     await this.#finish(receipt ?? null);
-    this.#keepAlive.end("is done");
     return { kind: "ran", receipt, by: this.#claim.table.client.proposer };
   }
 
@@ -124,8 +123,8 @@ export class GateHold {
         },
       );
     }
+    this.#keepAlive.end(isKept ? "is done" : "belongs to another client");
     if (isKept) return;
-    this.#keepAlive.end("belongs to another client");
     throw new QuorateError(
       "LEASE_LOST",
       `The action of ${gate} has run, but a client had settled that it did not, and another run was allowed.`,
