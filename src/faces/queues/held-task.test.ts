@@ -78,3 +78,11 @@ it("S25: a claim that timed out and is applied after the outage uses up no attem
   await small.pass(31_000);
   expect(await small.during(100, queues.get("post"))).toMatchObject({ ready: 1, dead: 0 });
 });
+
+it("a task that was given back sends nothing more at the end of its `await using` block", async () => {
+  const { small, task } = await claimedByAnn();
+  await small.during(100, task.giveBack());
+  const before = small.state.applied;
+  await small.during(100, Promise.resolve(task[Symbol.asyncDispose]()));
+  expect(small.state.applied).toBe(before);
+});
