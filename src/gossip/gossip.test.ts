@@ -50,6 +50,19 @@ describe("an agent that joins", () => {
     expect(agent.core.health.score).toBe(0);
   });
 
+  test("without seeds asks a peer that still probes it from before its restart", () => {
+    const agent = new SteppedAgent({ generation: 2 });
+    agent.hear("a", {
+      kind: "ping",
+      sequence: 1,
+      to: agentId("me"),
+      versions: 0,
+      isOverStream: false,
+      news: [],
+    });
+    expect(agent.said("exchange")).toMatchObject([{ to: addressOf("a"), message: { wantsAnswer: true } }]);
+  });
+
   test("tries members that left only while no other member is alive", () => {
     const [a, b] = [aCard("a"), aCard("b")];
     const askedWhileThere = (others: readonly Card[]): boolean => {

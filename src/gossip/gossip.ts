@@ -80,6 +80,8 @@ export class Gossip implements Core<GossipProtocol> {
   #keys: string[] = [];
   /** When the next shared value ends by the clock. */
   #endAt: Micros = never;
+  /** Since this agent began to leave, a peer has confirmed its ledger up to this sequence. */
+  #handedOver = 0;
 
   constructor(options: GossipOptions, now: Micros) {
     this.#options = options;
@@ -131,9 +133,10 @@ export class Gossip implements Core<GossipProtocol> {
     ) as Micros;
   }
 
-  /** Enough peers have heard that this agent leaves. */
+  /** Enough peers have heard that this agent leaves, and one has all its writes. */
   get hasLeft(): boolean {
     const { isLeaving, card, roster } = this.membership;
+    if (this.#isHandingOver) return false;
     return isLeaving && (roster.thereCount === 0 || !this.#sender.isAbout(card.member));
   }
 
@@ -170,9 +173,12 @@ export class Gossip implements Core<GossipProtocol> {
   /** Tells many peers at once, since there may be no time for more. Keep waking the core until {@link hasLeft}. */
   leave(now: Now, out: Outbox<GossipProtocol>): void {
     this.#begin(now, out);
+    // Members that went earlier are forgotten earlier, so our ledger must hold their deletions.
+    this.values.tidy(now);
     this.membership.leave();
     const times = sendsMax(this.#options.timings.retransmitFactor, this.membership.thereCount);
     for (let time = 0; time < times && !this.hasLeft; time++) this.#gossipToSome(now.monotonic);
+    this.#handOver();
   }
 
   /** Replaces this agent's metadata. */
@@ -243,6 +249,7 @@ export class Gossip implements Core<GossipProtocol> {
           { kind: "ack", sequence: message.sequence, news: this.#sender.news() },
           message.isOverStream ? "stream" : "datagram",
         );
+        this.#pushPull.exchangeIfNew(from, monotonic);
         if (message.versions === this.values.ledgers.tree.hash) this.#inSyncAt = monotonic;
         else this.#antiEntropy.begin(from);
         return;
@@ -280,6 +287,7 @@ export class Gossip implements Core<GossipProtocol> {
         return;
       case "receipt":
         if (message.generation !== this.values.own?.generation) return;
+        if (this.membership.isLeaving) this.#handedOver = Math.max(this.#handedOver, message.through);
         this.#receipts.note(message.from, message.through);
         this.#settleReceipts();
         return;
@@ -330,7 +338,20 @@ export class Gossip implements Core<GossipProtocol> {
   // ── sending ──
 
   get #hasNews(): boolean {
-    return this.#sender.rumourCount > 0 || this.#receipts.isWaiting;
+    return this.#sender.rumourCount > 0 || this.#receipts.isWaiting || this.#isHandingOver;
+  }
+
+  get #isHandingOver(): boolean {
+    const { isLeaving, roster } = this.membership;
+    return isLeaving && roster.thereCount > 0 && this.#handedOver < (this.values.own?.through ?? 0);
+  }
+
+  /** Rumours carry only the last few writes, and an agent that leaves has no time for anti-entropy. */
+  #handOver(): void {
+    const { own } = this.values;
+    if (own === undefined || !this.#isHandingOver) return;
+    for (const state of this.membership.roster.pick(1, this.#options.random, isThere))
+      this.#antiEntropy.give(cardOf(state).address, [own.since(0)], "forReceipt");
   }
 
   /** Also sends a receipt if the writer wants one. */
@@ -343,6 +364,7 @@ export class Gossip implements Core<GossipProtocol> {
     const { gossipIntervalMs, probeIntervalMs } = this.#options.timings;
     this.#gossipAt = nextIntervalStart(this.#gossipAt, gossipIntervalMs, now);
     if (this.#receipts.isWaiting) this.#askForReceipts();
+    this.#handOver();
     if (!this.#hasNews || this.#gossipToSome(now) || this.#receipts.isWaiting) return;
     // No peer is alive: try again at the slower pace of probes.
     this.#gossipAt = nextIntervalStart(this.#gossipAt, probeIntervalMs, now);

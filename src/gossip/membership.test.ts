@@ -148,6 +148,17 @@ describe("claims about peers", () => {
     ]);
   });
 
+  test("report a return or a restart, even if a suspicion overtakes the member's card", () => {
+    const table = new Table([aCard("a"), aCard("b")]);
+    table.hear(accuse(aCard("a"), "dead", "c"));
+    for (const card of [aCard("a", { incarnation: 1 }), aCard("b", { generation: 2 })]) {
+      table.hear(accuse(card, "suspect", "c"));
+      table.hear(card);
+      table.hear({ ...card, incarnation: 2 });
+    }
+    expect(table.said.filter((line) => /joined|restarted/.test(line))).toEqual(["a joined", "b restarted"]);
+  });
+
   test("clear a suspect that refutes in time, and otherwise declare it dead", () => {
     const [a, b] = [aCard("a"), aCard("b")];
     const table = new Table([a, b, aCard("c")]);
@@ -259,6 +270,15 @@ describe("the state of a peer", () => {
     expect(table.membership.accusationOf(a.member)).toMatchObject({ kind: "dead", incarnation: 4 });
     expect(table.hear(aCard("a", { incarnation: 5 }))).toBe("news");
     expect(table.statusOf("a")).toBe("alive");
+  });
+
+  test("G5: brings back a forgotten member that has come and gone again, so that its values count here too", () => {
+    const [a, b, later] = [aCard("a"), aCard("b"), aCard("a", { generation: 2 })];
+    const table = new Table([a, b]);
+    table.hear(accuse(a, "left", "a"));
+    table.runTo(secondsPerDay + 1);
+    table.merge(b, { doubts: [{ doubt: { ...accuse(later, "left", "a"), card: later }, ageMs: 5000 }] });
+    expect(table.statusOf("a")).toBe("left");
   });
 
   test("does not revive a member that is dead on both sides, even with a life that was missed here", () => {

@@ -91,8 +91,11 @@ export class Membership {
       if (claim.kind !== "alive" || known.kind === "alive") return "known";
       // The accusation overtook the member's card, which may hold a new address.
       if (compareIncarnations(claim, known.card) > 0) this.roster.set({ ...known, card: claim });
+      if (isThere(known) && claim.generation > known.card.generation)
+        changes.push({ change: "restarted", card: claim });
       return "stale";
     }
+    if (claim.kind === "suspect" && !isThere(known)) changes.push({ change: "joined", card: cardOf(known) });
     if (claim.kind === "alive") this.#markAlive(claim, known, changes);
     else this.#markAccused(claim, cardOf(known), now, now, changes);
     this.#tell(claim);
@@ -313,11 +316,14 @@ export class Membership {
   /** Unknown or already gone here. The peer's age makes all agents forget the member at the same time. */
   #mergeGone(claim: AgedDoubt["doubt"], ageMs: number, now: Micros, changes: MemberChange[]): void {
     const known = this.roster.get(claim.member);
+    const tombstone = this.#tombstones.get(claim.member);
+    const isForgotten = tombstone !== undefined && compareIncarnations(claim, tombstone) <= 0;
     const isNews =
       known === undefined
-        ? !this.#tombstones.has(claim.member) && this.roster.count < limits.fleetMembersMax
+        ? !isForgotten && this.roster.count < limits.fleetMembersMax
         : outranks(claim, known);
     if (!isNews || ageMs >= this.#options.timings.forgetMs) return;
+    this.#tombstones.delete(claim.member);
     this.#markAccused(claim, claim.card, (now - ageMs * 1000) as Micros, now, changes);
   }
 

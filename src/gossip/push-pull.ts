@@ -31,7 +31,9 @@ export class PushPull {
   #joinAt: Micros;
   #joiningUntil = 0;
   /** One answer is not enough: that seed may be as new as this agent. */
-  #answersMissing = 0;
+  #answersNeeded = 0;
+  /** A seed may answer twice, and under another address than we gave it. */
+  readonly #answered = new Set<Address>();
 
   constructor(options: PushPullOptions, now: Micros) {
     const { seeds, random, timings } = options;
@@ -45,11 +47,12 @@ export class PushPull {
 
   /** A seed may be about to answer, so the members that this agent knows may be far from all. */
   isJoining(now: Micros): boolean {
-    return this.#answersMissing > 0 && now < this.#joiningUntil;
+    return this.#answered.size < this.#answersNeeded && now < this.#joiningUntil;
   }
 
   #expectAnswers(seeds: readonly Address[], now: Micros): void {
-    this.#answersMissing = seeds.filter((seed) => seed !== this.#options.membership.card.address).length;
+    this.#answersNeeded = seeds.filter((seed) => seed !== this.#options.membership.card.address).length;
+    this.#answered.clear();
     this.#joiningUntil = now + seedsAnswerMicros;
   }
 
@@ -65,6 +68,11 @@ export class PushPull {
     if (now >= this.#reconnectAt) this.#reconnect(now);
     if (this.#isAlone && now >= this.#joinAt) this.#askSeeds(this.#seeds, now);
     return isDue;
+  }
+
+  /** After a quick restart without seeds, peers go on probing this agent, and do not notice that it knows nobody. */
+  exchangeIfNew(prober: Address, now: Micros): void {
+    if (this.#options.membership.roster.count === 0) this.#exchange(prober, "wantsAnswer", now);
   }
 
   /** The member may be back. */
@@ -83,7 +91,7 @@ export class PushPull {
   answer(from: Address, wantsAnswer: boolean, now: Micros): void {
     // Answer before we merge: a sender that we take for dead must hear so to refute it.
     if (wantsAnswer) this.#exchange(from, "answer", now);
-    else this.#answersMissing -= 1;
+    else if (this.isJoining(now)) this.#answered.add(from);
     // When a whole fleet starts, the first peer may know as little as we do. Ask another one soon.
     const { roster } = this.#options.membership;
     if (roster.thereCount === 0) this.#exchangeAt = (now + joinMicros) as Micros;

@@ -87,6 +87,19 @@ describe("G12: a wait for receipts", () => {
     expect(Math.floor(alone.agent.nowMs / 1000)).toBe(2);
   });
 
+  test("of a new agent does not take two answers of one seed for those of two seeds", () => {
+    const agent = new SteppedAgent({ seeds: [aCard("b").address, aCard("c").address] });
+    agent.act((core, now, out) => core.write(keyFor("max/m"), 1, now, out));
+    agent.act((core, now, out) => core.awaitReceipts(1, "all", now, out));
+    // The agent asks again a second after the first answer.
+    for (const atMs of [10, 1020]) {
+      agent.runTo(atMs);
+      agent.hear("b", { kind: "exchange", from: aCard("b"), wantsAnswer: false, cards: [], doubts: [] });
+    }
+    agent.hear("b", { kind: "receipt", from: b, generation: agent.core.values.own!.generation, through: 1 });
+    expect(agent.events.filter(({ kind }) => kind === "seen")).toEqual([]);
+  });
+
   test("ends for 5,000 callers after one receipt, which is more than an outbox holds", () => {
     const agent = new SteppedAgent({ known: [aCard("b")] });
     agent.act((core, now, out) => core.write(keyFor("max/m"), 1, now, out));

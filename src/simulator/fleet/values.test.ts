@@ -99,6 +99,17 @@ class SharingFleet extends SimulatedFleet {
   }
 }
 
+test("an agent that leaves hands over the writes that no rumour carries", () => {
+  const fleet = new SharingFleet({ seed: 1, count: 3 });
+  const [leaver, ...others] = fleet.agents;
+  for (let key = 0; key < 10; key++) fleet.change(leaver!, `count/${key}`, { kind: "add", amount: 1 });
+  fleet.act(leaver!, (core, now, out) => core.leave(now, out));
+  expect(fleet.run(500, () => leaver!.core.hasLeft)).toBe(true);
+  fleet.crash(leaver!);
+  fleet.run(10_000);
+  expect([fleet.read("count/0", others), fleet.read("count/9", others)]).toEqual([[1], [1]]);
+});
+
 describe("G7: all agents read the last write", () => {
   test.each(seedsTo(4))("after loss, repetition, partitions and restarts (seed %i)", (seed) => {
     const fleet = new SharingFleet({
@@ -164,6 +175,21 @@ describe("G7: all agents read the last write", () => {
 
 /** Simulates a day with a few thousand messages. */
 const slow = { ...lan, probeIntervalMs: 240_000, exchangeIntervalMs: 600_000, reconnectIntervalMs: 600_000 };
+
+test("G8: a deleted key stays deleted if its writer leaves just after the agent that deleted it", () => {
+  const fleet = new SharingFleet({ seed: 1, count: 3, timings: { ...lan, forgetMs: 60_000 } });
+  const [writer, deleter, reader] = fleet.agents;
+  fleet.set(writer!, "k", "old");
+  fleet.settle(5000);
+  fleet.change(deleter!, "last/k", { kind: "delete" });
+  fleet.settle(5000);
+  for (const agent of [deleter!, writer!]) {
+    fleet.act(agent, (core, now, out) => core.leave(now, out));
+    fleet.crash(agent);
+    fleet.run(fleet.nowMs + 2000);
+  }
+  expect(fleet.run(120_000, () => fleet.read("last/k", [reader!])[0] === "old")).toBe(false);
+});
 
 describe("G8: over days with maintenance, restarts and absences of up to 20 hours", () => {
   test.each(seedsTo(2))("no value changes (seed %i)", (seed) => {

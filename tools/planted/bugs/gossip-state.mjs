@@ -105,7 +105,7 @@ export const gossipStateBugs = [
     pitfall: 65,
     bug: "a new agent that knows no members yet takes itself for all of them",
     file: "src/gossip/push-pull.ts",
-    text: "return this.#answersMissing > 0 && now < this.#joiningUntil;",
+    text: "return this.#answered.size < this.#answersNeeded && now < this.#joiningUntil;",
     becomes: "return false;",
     unseen: "an agent that is cut off does the same, and may",
     test: "src/gossip/receipts.test.ts",
