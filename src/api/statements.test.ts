@@ -255,6 +255,30 @@ describe("a gate", () => {
     await expect(ann.gates.receipt("none")).rejects.toThrow("has not run");
   });
 
+  test.each(["before", "after"])(
+    "S44: keeps a refusal through a certified run of arguments that were corrected %s the rule",
+    async (when) => {
+      const { ann, bot } = await group();
+      const release = async (to: string) =>
+        bot.gates.once(
+          "release",
+          { sha256: about.subject.sha256, to },
+          () => {
+            if (to === "testers") throw new NothingDone();
+          },
+          { whenAsked: "return" },
+        );
+      await ann.gates.setRule({ gates: "release", approvers: ["ann"], needed: 1 });
+      await release("all");
+      await ann.gates.refuse("release", "too early");
+      if (when === "before") await release("testers");
+      await ann.gates.setRule({ gates: "release", says: "clean", policy: "ann" });
+      await ann.statements.affirm(about);
+      await expect(release("testers")).rejects.toThrow(NothingDone);
+      expect(await release("all")).toMatchObject({ kind: "refused" });
+    },
+  );
+
   test("S50: that wants a certificate runs only while others affirm the hash in its arguments", async () => {
     const { ann, bob, cyd, bot, keys } = await group();
     // Anybody could have said this in her name.

@@ -10,6 +10,7 @@ import type { Json } from "../core/json.ts";
 import { clientIds } from "./access.ts";
 import type { GateState } from "./gate-rows.ts";
 import { type EnterAnswer, gateParts } from "./gates.ts";
+import { recordQuery } from "./sealed-records.ts";
 import { TestTable } from "./test-table.ts";
 
 type Details = Readonly<Record<string, Json>>;
@@ -332,6 +333,18 @@ describe("a new rule for a request that waits", () => {
   const byPolicy = { name: "refund:*", says: "clean", policy: "1 of ann, bob" };
   const both = { approvers: ["ann", "bob"], needed: 2 };
 
+  it("does not get into the receipt of an earlier run that reports late", () => {
+    const gates = new Gates().rule();
+    gates.enter("bot");
+    gates.approve("ann");
+    gates.enter("bot");
+    gates.timeMs += 1000;
+    gates.settle("ann");
+    gates.rule(name, ["cyd", "dan"], 2).send("bot", "finish");
+    const predicate = { approvers: ["ann", "bob"], needed: 1, rule: "refund:*", approvals: [{ by: "ann" }] };
+    expect(gates.ask(recordQuery, { name })).toMatchObject({ record: { predicate } });
+  });
+
   it("keeps the caller's higher number", () => {
     const gates = new Gates();
     gates.enter("bot", 42, both);
@@ -354,6 +367,20 @@ describe("a new rule for a request that waits", () => {
     gates.enter("bot", 7, { corrects: true });
     gates.call("admin", "setRule", byPolicy);
     expect(gates.enter("bot", 42, { corrects: true })).toMatchObject({ kind: "refused" });
+  });
+
+  it("S44: with a policy keeps refusals when the holder of an earlier run reports late", () => {
+    const gates = new Gates().rule();
+    gates.enter("bot", 42);
+    gates.send("ann", "refuse", { reason: "too much" });
+    gates.enter("bot", 7, { corrects: true });
+    gates.approve("ann", 7);
+    gates.enter("bot", 7);
+    gates.timeMs += 1000;
+    gates.settle("ann");
+    gates.call("admin", "setRule", byPolicy);
+    gates.send("bot", "withdraw");
+    expect(gates.rule().enter("bot", 42, { corrects: true }).kind).toBe("refused");
   });
 
   it("changes nothing if it has the same policy", () => {

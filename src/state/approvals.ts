@@ -48,28 +48,37 @@ export function isSamePolicy(approvals: Approvals, policy: Approvers): boolean {
   return isAsStrict(own, policy) && isAsStrict(policy, own);
 }
 
+type Request = { readonly hash: string; readonly approvals?: Approvals };
+
 /** A new request under a rule. `before`: the request that it corrects. Throws `MalformedError`. */
-export function askUnder(
-  rule: ApprovalRule,
-  asked: Approvals,
-  before: { readonly hash: string; readonly approvals?: Approvals } | undefined,
-): Approvals {
+export function askUnder(rule: ApprovalRule, asked: Approvals, before: Request | undefined): Approvals {
   if (JSON.stringify(asked.args).length > limits.approvalCharactersMax) {
     throw new MalformedError(
       `people must read these arguments, so they may have ${limits.approvalCharactersMax} characters as JSON`,
     );
   }
-  const { refused, corrected, runs } = before?.approvals ?? {};
-  const refusals = [
-    ...(corrected?.refusals ?? []),
-    ...(before && refused ? [{ ...refused, hash: before.hash }] : []),
-  ];
+  const runs = before?.approvals?.runs;
   return {
     ...asked,
     rule: { gates: rule.gates, index: rule.index },
-    ...(before?.approvals && { corrected: { refusals } }),
+    ...(before?.approvals && { corrected: { refusals: refusalsIn(before) } }),
     ...(runs !== undefined && { runs }),
   };
+}
+
+/** What a run on statements keeps of the request before it (S44). Undefined if nothing was refused. */
+export function onlyRefusals(before: Request | undefined, args: Json): Approvals | undefined {
+  if (before?.approvals === undefined) return undefined;
+  const { from, needed, runs = 0 } = before.approvals;
+  const refusals = refusalsIn(before);
+  return refusals.length === 0
+    ? undefined
+    : { args, from, needed, given: [], corrected: { refusals }, runs: runs + 1 };
+}
+
+function refusalsIn({ hash, approvals }: Request): readonly (ApproverRefusal & { readonly hash: string })[] {
+  const { refused, corrected } = approvals ?? {};
+  return [...(corrected?.refusals ?? []), ...(refused ? [{ ...refused, hash }] : [])];
 }
 
 /** The refusal that blocks a correction to these arguments. After `limits.refusalsMax` refusals, the last one blocks all. */

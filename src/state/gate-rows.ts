@@ -1,14 +1,7 @@
 /** How gates are stored, found and shown. */
 import { limits } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
-import {
-  type Approvals,
-  missingApprovers,
-  type Person,
-  underRule,
-  earlierRefusal,
-  type ApproverRefusal,
-} from "./approvals.ts";
+import { type Approvals, missingApprovers, type Person, underRule } from "./approvals.ts";
 import type { Fields } from "./fields.ts";
 import { ruleFor } from "./gate-rules.ts";
 import type { Table, TableClock, TableContext } from "./table.ts";
@@ -59,6 +52,8 @@ export interface GateRow {
   readonly by: string;
   readonly since: number;
   readonly approvals?: Approvals;
+  /** The request as it was for the last run, if a later rule has changed it. That run may still report. */
+  readonly ranUnder?: Approvals;
   readonly certified?: Certified;
   /** Who ran the action, if it needed approvals or statements. */
   readonly runner?: Person;
@@ -98,12 +93,6 @@ function isFinished({ phase, approvals }: GateRow): boolean {
 export function find(table: Table, name: string, clock: TableClock): GateRow | undefined {
   const row = table.get<GateRow>(gateKey(name));
   return row === undefined ? undefined : current(table, name, row, clock);
-}
-
-/** The refusal of these arguments, even if a rule with a policy hides the request. */
-export function refusalOf(table: Table, name: string, hash: string): ApproverRefusal | undefined {
-  const row = table.get<GateRow>(gateKey(name));
-  return row?.approvals && (row.approvals.refused ?? earlierRefusal(row.approvals, hash));
 }
 
 /** The row as of the present time and rules. */
@@ -156,8 +145,9 @@ export function askAnew(table: Table, context: TableContext): void {
     const stored = table.get<GateRow>(gateKey(name))!;
     const row = current(table, name, stored, context);
     if (stored.approvals === undefined || row.approvals === stored.approvals) continue;
+    const earlier = "claim" in stored.phase && { ranUnder: stored.approvals };
     // A rule with a policy only hides the request. Its approvers and refusals must outlast that rule.
-    ask(table, name, { approvals: { ...stored.approvals, given: [] }, ...row }, context);
+    ask(table, name, { approvals: { ...stored.approvals, given: [] }, ...earlier, ...row }, context);
   }
 }
 

@@ -14,6 +14,7 @@ import {
   earlierRefusal,
   isSamePolicy,
   newApprovals,
+  onlyRefusals,
   type Person,
   type ApproverRefusal,
   usedUp,
@@ -29,7 +30,6 @@ import {
   gateKey,
   type GateRow,
   type RowPhase,
-  refusalOf,
   stateOf,
   store,
   storeQuietly,
@@ -278,7 +278,12 @@ function startCertified(
   const args = fields.value("args");
   if (fields.value("approvers") !== undefined)
     throw new MalformedError("a rule decides on this gate by statements, so it can't have approvers");
-  const refused = refusalOf(table, name, hash);
+  // Not `find`: the rule hides the request, with its refusals.
+  const before = table.get<GateRow>(gateKey(name));
+  const refused =
+    before?.hash === hash
+      ? before.approvals?.refused
+      : before?.approvals && earlierRefusal(before.approvals, hash);
   if (refused !== undefined) return refusedAnswer(fields, refused);
   if (args === undefined) return showArguments(fields);
   const { verdict, certified } = certify(table, context, { args, says, policy }, nameOf(context), index);
@@ -287,12 +292,16 @@ function startCertified(
     return newAnswer(fields, { kind: "uncertified", from, needed, because }, `a rule ${because}`);
   const token = context.nextToken();
   const phase = { kind: "running", claim, token, until: context.now + ttlMs } as const;
-  store(
-    table,
-    name,
-    { hash, by: context.proposer, since: context.time, certified, runner: personOf(context), phase },
-    context,
-  );
+  const approvals = onlyRefusals(before, args);
+  const run = {
+    hash,
+    by: context.proposer,
+    since: context.time,
+    certified,
+    runner: personOf(context),
+    phase,
+  };
+  store(table, name, { ...run, ...(approvals && { approvals }) }, context);
   return { kind: "yours", token } satisfies EnterAnswer;
 }
 
@@ -369,7 +378,9 @@ function changeHeld(
 ): Json {
   const name = fields.name("name");
   const claim = fields.name("claim");
-  const row = find(table, name, context);
+  const found = find(table, name, context);
+  // A rule with a policy hides the request of an open gate, which must not get lost (S44).
+  const row = found?.phase.kind === "open" ? { ...table.get<GateRow>(gateKey(name)), ...found } : found;
   const phase = row?.phase;
   const isOwn = phase !== undefined && "claim" in phase && phase.claim === claim;
   const changed = row !== undefined && isOwn ? change(row, phase) : undefined;
