@@ -19,3 +19,17 @@ test("a command that is part of a read fails with notDone, and any other with un
     { reason: { outcome: "unknown" } },
   ]);
 });
+
+test("a command that was under way when its session ended stays unknown if its repeat fails", async () => {
+  const small = new SmallWorld({ queues: new TableMachine(queueParts) });
+  const ann = small.join("ann");
+  const table = new TableClient(ann.client, "queues", { of: "queue" });
+  const ending = new AbortController();
+  const call = { timeoutMs: 1000, signal: ending.signal, requestId: "" };
+  await small.during(100, table.command("tick", {}, call));
+  const ends = Promise.allSettled([table.commandWithClaim("tick", {}, call)]);
+  ann.clock.tick();
+  ann.client.session.clusterChanged();
+  ending.abort();
+  expect(await small.during(100, ends)).toMatchObject([{ reason: { code: "ABORTED", outcome: "unknown" } }]);
+});

@@ -15,7 +15,7 @@ import {
 } from "../state/index.ts";
 import { callCodec, type MachineCall } from "../state/calls.ts";
 import type { Cancel } from "../net/gateway.ts";
-import { asNotDone } from "./call.ts";
+import { asNotDone, asUnknownOutcome } from "./call.ts";
 import type { GroupClient } from "./group-client.ts";
 import { askingForChanges, watchMachine } from "./machine-changes.ts";
 import {
@@ -94,7 +94,9 @@ export class TableClient<Row extends object = object> {
       const isLost = error instanceof QuorateError && error.code === "SESSION_EXPIRED";
       const timeoutMs = call.timeoutMs - (clock.nowMs() - askedAtMs);
       if (!isLost || timeoutMs <= 0) throw error;
-      return this.commandWithClaim<T>(name, argument, { ...call, timeoutMs });
+      return this.commandWithClaim<T>(name, argument, { ...call, timeoutMs }).catch((later: unknown) => {
+        throw asUnknownOutcome(later, "An earlier attempt may have taken effect: look before you repeat it.");
+      });
     });
   }
 
