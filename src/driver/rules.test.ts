@@ -260,6 +260,17 @@ describe("a command", () => {
     expect(["jobs", "map"].map((kind) => world.members.get(b)!.fate(kind))).toEqual(["taken", "taken"]);
   });
 
+  it.each(["rulesKnown", "rulesNews"])("D56: for an unused kind is accepted although %s was lost", (lost) => {
+    const more = { ...today, kinds: { ...standard, jobs: 1 } };
+    const world = new World([more, more, more], 2);
+    world.lead(a);
+    expect(world.members.get(b)!.fate("jobs")).toEqual({ kind: "notReady", agents: [] });
+    world.deliver(({ message }) => message.kind === lost);
+    world.pass(10_000);
+    world.deliver();
+    expect(world.members.get(b)!.fate("jobs")).toBe("taken");
+  });
+
   it("D56: makes the leader ask the members; in an unused group no messages are sent", () => {
     const world = new World([today, today, today], 2);
     world.lead(a);

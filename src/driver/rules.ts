@@ -104,6 +104,9 @@ export class GroupRules {
     const { rules } = this.#host;
     if (this.isOpen && !commands.some((command) => rules.lacksKindOf(command))) return commands;
     if (!this.#hasExchanged) this.#ask();
+    // Our message or the leader's result may get lost.
+    if (this.#news === undefined && this.#repeatAt === never)
+      this.#repeatAt = (this.#host.now() + answerMicros) as Micros;
     return commands.flatMap((command) => {
       const admitted = this.#admit(command);
       if (admitted instanceof Uint8Array) return admitted;
