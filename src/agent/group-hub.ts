@@ -6,6 +6,7 @@
 import type { Refusal } from "../core/boundary.ts";
 import type { ProgressState } from "../core/decision.ts";
 import {
+  encodeCommand,
   entryIndex,
   entryLength,
   entryPayload,
@@ -285,6 +286,10 @@ export class GroupHub implements GroupObserver {
 
   snapshotNews(news: SnapshotNews): void {
     this.#reporter.snapshot?.(news);
+    // The next snapshot needs a later entry, and the group may be idle. This one has no effect: there is no session 0.
+    const header = { kind: "closeSession", session: 0, sequence: 1, unsettled: 1 } as const;
+    if (news.kind === "damaged" && news.index === this.appliedIndex)
+      this.#hosted?.propose([encodeCommand(header, new Uint8Array())], { onlyAsLeader: false });
     if (news.kind !== "received") return;
     const { index, anchor } = news.snapshot;
     const decided = decodeAnchor(anchor);

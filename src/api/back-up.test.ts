@@ -2,7 +2,7 @@
  * Goal: a backup of running agents holds everything acknowledged before, while the group keeps working, and a failed
  * backup leaves no file. Agents that are restored from it form a new group. Method: real disks and sockets.
  */
-import { mkdirSync, readdirSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
@@ -385,4 +385,19 @@ describe("restored", { timeout: 60_000 }, () => {
       "DATA_MISSING",
     );
   });
+});
+
+test("each member of an idle group replaces a snapshot whose file is gone", async () => {
+  const folders: string[] = [];
+  const running = await cluster(2, {
+    fill: async (dataDir) => void folders.push(join(dataDir, "snapshots")),
+  });
+  await (await clientOf(running)).state.map.put("key", "value");
+  for (const [at, snapshots] of folders.entries()) {
+    const backUpHere = async () => backedUp({ addresses: [running.addresses[at]!] }, { existing: "replace" });
+    await backUpHere();
+    for (const name of readdirSync(snapshots)) rmSync(join(snapshots, name));
+    await expect(backUpHere()).rejects.toThrow("missing");
+    await expect.poll(backUpHere, { timeout: 2000 }).toBeDefined();
+  }
 });

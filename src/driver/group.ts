@@ -197,7 +197,10 @@ export class GroupRunner implements HostedGroup, Timed {
   }
 
   readSnapshot(index: LogIndex): SnapshotFound {
-    return this.#closed ? { kind: "missing" } : this.#snapshots.read(index);
+    if (this.#closed) return { kind: "missing" };
+    const found = this.#snapshots.read(index);
+    if (found.kind !== "found") this.#snapshots.noteDamaged(index);
+    return found;
   }
 
   digest(): Uint8Array {
