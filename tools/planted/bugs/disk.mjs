@@ -373,4 +373,14 @@ export const diskBugs = [
     test: "src/journal/run-index.test.ts",
     title: "J12: of several copies of a record the latest counts",
   },
+  {
+    pitfall: 26,
+    bug: "the founders of a group are not written down",
+    file: "src/files/peer-keys.ts",
+    text: "if (founders <= 1) return;",
+    becomes: "return;",
+    unseen: "simulated agents have no file of keys",
+    test: "src/files/peer-keys.test.ts",
+    title: "pitfall 26: keep out a founder with a new key, also while one of its groups is not open yet",
+  },
 ];

@@ -322,4 +322,14 @@ export const holderBugs = [
     test: "src/faces/leases/lease-face.test.ts",
     title: "S19: counts a renewal's time from when it was sent, however late the answer comes",
   },
+  {
+    pitfall: 27,
+    bug: "a task that was told to stop is acknowledged",
+    file: "src/faces/queues/held-task.ts",
+    text: 'if (this.isOver && this.#requestId === "") return false;',
+    becomes: "",
+    unseen: "simulated clients have their own code for that",
+    test: "src/faces/queues/held-task.test.ts",
+    title: "S25: a task that was told to stop comes back, even if an outage has kept its claim from expiring",
+  },
 ];

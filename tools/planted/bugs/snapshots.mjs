@@ -133,4 +133,14 @@ export const snapshotBugs = [
     test: "src/driver/snapshots.test.ts",
     title: "D30: is reported once, has no other effect, and is tried again later",
   },
+  {
+    pitfall: 16,
+    bug: "a group takes a snapshot before its first wake",
+    file: "src/driver/snapshots.ts",
+    text: "    host.activate(this.#group);\n",
+    becomes: "",
+    unseen: "it takes more than eight groups",
+    test: "src/driver/sleeping.test.ts",
+    title: "D53: start if they take a snapshot, since a core writes no record before its first wake",
+  },
 ];

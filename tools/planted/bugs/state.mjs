@@ -278,4 +278,14 @@ export const stateBugs = [
     test: "src/state/sessions.test.ts",
     title: "S9: has a different digest after each change, and the old one after it is reversed",
   },
+  {
+    pitfall: 17,
+    bug: "a restored state takes skipped entries for decisions",
+    file: "src/state/replicated.ts",
+    text: "for (const index of head.skipped) this.#skipped.add(index);",
+    becomes: "",
+    unseen: "simulated readers compare only the entries' bytes",
+    test: "src/state/state-snapshot.test.ts",
+    title: "S10: keeps the record of entries without effect, because the log still has them after a restart",
+  },
 ];
