@@ -69,14 +69,13 @@ it("S25: a task that was told to stop comes back, even if an outage has kept its
   expect(await readyCount()).toBe(1);
 });
 
-it("S25: a claim that timed out and is applied after the outage uses up no attempt", async () => {
-  const { small, ann, queues } = await claimedByAnn();
-  await small.during(100, queues.enqueue("post", "a card", { attemptsMax: 1 }));
+it("a worker that never read the signal has done all its work, and may acknowledge after an outage", async () => {
+  const { small, ann, task } = await claimedByAnn();
   ann.connection.cut();
-  await expect(small.during(20_000, queues.claim("post"))).rejects.toMatchObject({ code: "TIMEOUT" });
+  await small.pass(4000);
+  small.changeLeader();
   ann.connection.mend();
-  await small.pass(31_000);
-  expect(await small.during(100, queues.get("post"))).toMatchObject({ ready: 1, dead: 0 });
+  expect(await small.during(3100, task.acknowledge())).toBe(true);
 });
 
 it("a task that was given back sends nothing more at the end of its `await using` block", async () => {

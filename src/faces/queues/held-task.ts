@@ -87,6 +87,7 @@ export class HeldTask<V extends Json> implements Task<V> {
   #ending: Promise<boolean> | undefined;
   /** Request id of an acknowledgement whose outcome is unknown, for the next try. */
   #requestId = "";
+  #wasSignalRead = false;
 
   constructor(table: TableClient, { queue, ttlMs, askedAtMs, answer }: TaskGrant) {
     const { id, value, key, attempt, token } = answer;
@@ -114,6 +115,7 @@ export class HeldTask<V extends Json> implements Task<V> {
   }
 
   get signal(): AbortSignal {
+    this.#wasSignalRead = true;
     return this.#keepAlive.signal;
   }
 
@@ -147,7 +149,10 @@ export class HeldTask<V extends Json> implements Task<V> {
 
   async #acknowledge(): Promise<boolean> {
     // The signal may have cut the work short. The group would not refuse: claims don't expire while it is down.
-    if (this.isOver && this.#requestId === "") return false;
+    if (this.#wasSignalRead && this.isOver && this.#requestId === "") {
+      await this.#leave("giveBack", checkGiveBack({ reason: "It could not be renewed in time." }));
+      return false;
+    }
     // The task is still renewed while we wait, so wait at least as long as we hold it.
     const timeoutMs = Math.max(ordinaryCall.timeoutMs, this.#keepAlive.remainingMs);
     try {

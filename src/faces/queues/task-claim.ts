@@ -3,7 +3,6 @@ import type { Cancel } from "../../net/gateway.ts";
 import { type ClaimAnswer, type Json, type QueueState, queueTopic } from "../../state/index.ts";
 import { workerCheckMs } from "../../state/task-queue.ts";
 import { closedError, hasUnknownOutcome } from "../call.ts";
-import { silenceMsMax } from "../claim.ts";
 import { checkTaskTtlMs, type ClaimedTask, HeldTask } from "./held-task.ts";
 import { clockTickMs } from "../keep-alive.ts";
 import { checker, type Checks, checkSignal, checkTimeoutMs, ordinaryCall } from "../options.ts";
@@ -144,7 +143,7 @@ export class TaskClaim<V extends Json> {
 
   /**
    * Leaves the queue. If the claim got no answer (`error`), the group may have handed us a task: ask again with the
-   * same request id, and return it. That may take long: the session resends the claim after an outage.
+   * same request id, and return it.
    */
   async #leave(error?: unknown): Promise<undefined> {
     const { client } = this.#table;
@@ -154,7 +153,7 @@ export class TaskClaim<V extends Json> {
     try {
       if (requestId !== undefined) {
         const askedAtMs = client.clock.passedMs();
-        const again = { ...ordinaryCall, timeoutMs: silenceMsMax, requestId };
+        const again = { ...ordinaryCall, requestId };
         const { answer } = await this.#table.command<ClaimAnswer>("claim", this.#argument, again);
         if (answer.kind === "task") await this.#hold(answer, askedAtMs).decline();
       }

@@ -326,7 +326,7 @@ export const holderBugs = [
     pitfall: 27,
     bug: "a task that was told to stop is acknowledged",
     file: "src/faces/queues/held-task.ts",
-    text: 'if (this.isOver && this.#requestId === "") return false;',
+    text: "this.#wasSignalRead = true;",
     becomes: "",
     unseen: "simulated clients have their own code for that",
     test: "src/faces/queues/held-task.test.ts",
