@@ -268,7 +268,7 @@ describe("a gate", () => {
           },
           { whenAsked: "return" },
         );
-      await ann.gates.setRule({ gates: "release", approvers: ["ann"], needed: 1 });
+      await ann.gates.setRule({ gates: "release", approvers: ["ann", "bob"], needed: 2 });
       await release("all");
       await ann.gates.refuse("release", "too early");
       if (when === "before") await release("testers");
@@ -276,6 +276,8 @@ describe("a gate", () => {
       await ann.statements.affirm(about);
       await expect(release("testers")).rejects.toThrow(NothingDone);
       expect(await release("all")).toMatchObject({ kind: "refused" });
+      await ann.gates.setRule({ gates: "release", approvers: ["ann", "bob"], needed: 1 });
+      expect(await release("testers"), "the first rule counts no more").toMatchObject({ needed: 1 });
     },
   );
 

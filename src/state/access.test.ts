@@ -201,6 +201,18 @@ describe("commands", () => {
     expect(indices.filter((index) => !log.state.access.wasDenied(index))).toEqual([]);
   });
 
+  it("that are allowed count as no denial when they are early or repeated", () => {
+    const group = new Group();
+    group.grant("ann", "write");
+    group.session(ann);
+    const { log } = group;
+    const session = log.state.applied;
+    for (const sequence of [2, 1, 1]) {
+      log.command(session, sequence, state.encodeProposal(["allowed"]), { machine: "" });
+      expect(log.state.access.wasDenied(log.state.applied)).toBe(false);
+    }
+  });
+
   it("S36: that are refused neither use up a request id nor learn its answer", () => {
     const group = new Group();
     group.grant("ann", "read");

@@ -67,13 +67,22 @@ export function askUnder(rule: ApprovalRule, asked: Approvals, before: Request |
 }
 
 /** What a run on statements keeps of the request before it (S44). Undefined if nothing was refused. */
-export function onlyRefusals(before: Request | undefined, args: Json): Approvals | undefined {
+export function onlyRefusals(before: Request | undefined, args: Json, asker: Person): Approvals | undefined {
   if (before?.approvals === undefined) return undefined;
-  const { from, needed, runs = 0 } = before.approvals;
+  const { from, needed, rule, runs = 0 } = before.approvals;
   const refusals = refusalsIn(before);
   return refusals.length === 0
     ? undefined
-    : { args, from, needed, given: [], corrected: { refusals }, runs: runs + 1 };
+    : {
+        args,
+        from,
+        needed,
+        given: [],
+        asker,
+        ...(rule && { rule }),
+        corrected: { refusals },
+        runs: runs + 1,
+      };
 }
 
 function refusalsIn({ hash, approvals }: Request): readonly (ApproverRefusal & { readonly hash: string })[] {

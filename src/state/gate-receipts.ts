@@ -34,7 +34,7 @@ export function receiptRecord(table: Table, fields: Fields, clock: TableClock): 
   const row = find(table, name, clock);
   if (row?.phase.kind !== "ran") return { none: "has not run" };
   const { hash, by, since, certified, phase } = row;
-  const approvals = row.ranUnder ?? row.approvals;
+  const approvals = certified === undefined ? (row.ranUnder ?? row.approvals) : undefined;
   const { args, ...statements } = certified ?? { args: approvals?.args };
   if (args === undefined || (certified === undefined && approvals?.used === undefined))
     return { none: "ran without approvals, or before its group kept who gave them" };

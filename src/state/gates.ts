@@ -292,7 +292,7 @@ function startCertified(
     return newAnswer(fields, { kind: "uncertified", from, needed, because }, `a rule ${because}`);
   const token = context.nextToken();
   const phase = { kind: "running", claim, token, until: context.now + ttlMs } as const;
-  const approvals = onlyRefusals(before, args);
+  const approvals = onlyRefusals(before, args, personOf(context));
   const run = {
     hash,
     by: context.proposer,

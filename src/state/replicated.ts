@@ -8,7 +8,6 @@ import {
   type AnyStateMachine,
   assert,
   ByteReader,
-  ByteWriter,
   type Changes,
   decodeText,
   emptyBytes,
@@ -36,7 +35,6 @@ import {
   thrownMessage,
   unreachable,
   unknownKinds,
-  writeRules,
 } from "../core/index.ts";
 import { decode } from "../log/layout.ts";
 import { Access, clientIn } from "./access.ts";
@@ -52,7 +50,7 @@ import {
 import { EntryContext, loggedMs } from "./entry-context.ts";
 import { decodeQuestion, EnvelopeCursor, questionStart } from "./envelope.ts";
 import { accessMachine, grantParts } from "./grants.ts";
-import { digestOf, emptyHash, hashRange, hashView } from "./hash.ts";
+import { emptyHash, hashRange, hashView } from "./hash.ts";
 import { Machines, type NamedMachine, rangeOf } from "./machines.ts";
 import { PieceReader } from "./pieces.ts";
 import { proposalsMachine } from "./proposals.ts";
@@ -66,6 +64,7 @@ import {
   readHead,
   type SnapshotHead,
   snapshotParts,
+  stateDigest,
 } from "./state-snapshot.ts";
 import { TableMachine } from "./table.ts";
 
@@ -104,7 +103,7 @@ export class ReplicatedState {
   #sessions = new Sessions();
   #requestIds = new RequestIds();
   #skipped = new SkippedEntries();
-  /** Members differ in the skipped entries that they know up to here, so snapshots leave those out. */
+  /** The entry that ended the first rules. Members remember different skipped entries before it, so snapshots omit them. */
   #firstRulesEnd = 0;
   /** Separate from `#skipped`: many declined commands would push the repeats out of it. */
   #declined = new SkippedEntries();
@@ -415,11 +414,26 @@ export class ReplicatedState {
     return answer;
   }
 
-  /** No role has allowed this command, and it may be a copy of a denied one, so it counts as denied (S36). */
+  /** It may be a copy of a denied command, so it counts as denied unless its client's role allows it (S36). */
   #skipUnjudged(bytes: Uint8Array, offset: number, answer: Uint8Array): Uint8Array {
     const index = entryIndex(bytes, offset);
-    if (this.access.hasGrants) this.access.addDenial({ index, time: loggedMs(bytes, offset) });
+    if (this.access.hasGrants && !this.#isAllowed(bytes, offset))
+      this.access.addDenial({ index, time: loggedMs(bytes, offset) });
     return this.#skip(index, answer);
+  }
+
+  #isAllowed(bytes: Uint8Array, offset: number): boolean {
+    const client = this.#sessions.find(entrySession(bytes, offset))?.client;
+    const cursor = this.#cursor;
+    const end = offset + entryLength(bytes, offset);
+    if (!cursor.read(bytes, offset + entryHeaderBytes, end)) return false;
+    const named = this.#machines.find(bytes, cursor.machine, cursor.machineEnd);
+    if (client === undefined || named === undefined) return false;
+    try {
+      return this.access.whyCommandDenied(client, named, bytes, cursor, end) === undefined;
+    } catch {
+      return false;
+    }
   }
 
   /** Records that the entry had no effect, and returns the answer. */
@@ -574,21 +588,4 @@ function unknownRules(known: KnownRules, rules: Rules, index: number): QuorateEr
     outcome: "notDone",
     hint: "Start this agent with the program that the other members run, or a later one. Its data folder is whole.",
   });
-}
-
-/** Reused, because a new array would cost more than the hash. */
-const digested = new ByteWriter(4096);
-
-function stateDigest(
-  rules: Rules,
-  applied: number,
-  sessions: Sessions,
-  requestIds: RequestIds,
-  machines: readonly MachineDigest[],
-): Uint8Array {
-  digested.drop();
-  if (rules.number > 1) writeRules(digested, rules);
-  digested.uint53(applied).raw(sessions.digest()).raw(requestIds.digest());
-  for (const { name, version, digest } of machines) digested.text(name).uint32(version).bytes(digest);
-  return digestOf(digested.cut());
 }

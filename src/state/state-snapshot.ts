@@ -20,9 +20,10 @@ import {
 } from "../core/index.ts";
 import { bytes as bytesLayout, decode, encode, struct, text, uint32, type Layout } from "../log/layout.ts";
 import { isPlainSnapshot } from "./define-machine.ts";
+import { digestOf } from "./hash.ts";
 import { PieceReader, frameHead } from "./pieces.ts";
-import { requestLayout, type RequestRecord } from "./request-ids.ts";
-import { sessionLayout, type FrozenSession } from "./sessions.ts";
+import { requestLayout, type RequestIds, type RequestRecord } from "./request-ids.ts";
+import { sessionLayout, type FrozenSession, type Sessions } from "./sessions.ts";
 import { readIndices, writeIndices } from "./skipped.ts";
 
 const magic = 0x5351_5251;
@@ -166,4 +167,22 @@ export function* inspectingSnapshot(pieces: Iterable<Uint8Array>): Steps<StateRe
   }
   reader.end();
   return { ...head, machines, custom };
+}
+
+/** Reused, because a new array would cost more than the hash. */
+const digested = new ByteWriter(4096);
+
+/** The digest of a whole state, as a snapshot's head has it. */
+export function stateDigest(
+  rules: Rules,
+  applied: number,
+  sessions: Sessions,
+  requestIds: RequestIds,
+  machines: readonly MachineDigest[],
+): Uint8Array {
+  digested.drop();
+  if (rules.number > 1) writeRules(digested, rules);
+  digested.uint53(applied).raw(sessions.digest()).raw(requestIds.digest());
+  for (const { name, version, digest } of machines) digested.text(name).uint32(version).bytes(digest);
+  return digestOf(digested.cut());
 }

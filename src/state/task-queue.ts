@@ -162,7 +162,7 @@ export class TaskQueue {
     this.#removeWaiter(worker);
     const task = firstOf(this.#table, this.#name, "ready");
     if (task === undefined) return undefined;
-    // `save` counts one new task less for this claim. But we take an old one, if this worker was notified of it.
+    // `save` notifies by how much `ready` has grown. Taking an older task hides one that has just become ready.
     const { ready } = this.#before;
     if (this.#isSecond && ready > 0 && this.#counts.ready > ready) this.#notifyOne();
     const { proposer, time } = this.#context;

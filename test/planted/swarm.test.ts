@@ -31,7 +31,7 @@ const seenSoon: readonly (readonly [bug: string, checks: readonly string[], seed
   ["a snapshot has the newest configuration", ["snapshotMembers", "noCrash"], 5],
   ["answers to heartbeats ask about no lost append", ["convergence"], 6],
   ["a gate in doubt opens by itself", ["runsOnce"], 20],
-  ["the last client in line gets the lease first", ["lineIsKept"], 4],
+  ["the last client in line gets the lease first", ["lineIsKept"], 6],
   ["a task that no worker has begun has used up an attempt", ["attemptsAreBegun"], 2],
   ["promises leave before they are on disk", ["provenSteps"], 1],
   ["a restart begins with the first request number again", ["oneWord", "noCrash"], 7],
