@@ -25,7 +25,7 @@ import { makeFolderDurably, syncFolder } from "./durable-file.ts";
 
 /** A draft's name while its creator checks that the folder is still empty. A rename to it fails while another draft has it. */
 const claimName = ".new-claim";
-/** The name of the draft that has won, while its entries move up. So it never holds anything beside real data. */
+/** The name of the draft that has won, while its entries move up. While it has entries, the folder is half made. */
 const chosenName = ".new-chosen";
 
 /** Whether an entry holds nobody's data: a draft, perhaps of a killed command, or what a new file system has. */

@@ -87,7 +87,7 @@ export class PeerKeys {
     );
   }
 
-  /** How many members the group was last known to have; may be 0 if its members have never changed. */
+  /** How many members the group was last known to have; may be 0 for a sole founder, or in a folder of the first release. */
   memberCountOf(group: GroupName): number {
     return this.#groups.get(group)?.members.size ?? 0;
   }
@@ -101,7 +101,8 @@ export class PeerKeys {
   objection(peer: AgentId, key: Uint8Array | undefined): QuorateError | undefined {
     if (this.#isConsistent(peer, key)) return undefined;
     this.#options.refused(peer);
-    return anotherKey(peer);
+    const groups = [...this.#groups].filter(([, { members }]) => members.has(peer)).map(([name]) => name);
+    return anotherKey(peer, groups);
   }
 
   /** A group has committed a configuration. After a restart the same ones are reported again, which changes nothing. */
@@ -215,7 +216,7 @@ function readPeers(path: string): Peers {
 }
 
 /**
- * A group's members after the newest change that one of these data folders has recorded. Undefined if none has; then the
+ * A group's members in the newest configuration that one of these data folders has recorded. Undefined if none has; then the
  * group may still have its founders. Throws `DATA_CORRUPT` and `DATA_VERSION`.
  */
 export function membersAfterChanges(
@@ -259,10 +260,12 @@ export function forgetPeers(dataFolder: string): void {
   rmSync(join(dataFolder, fileName), { force: true });
 }
 
-function anotherKey(peer: AgentId): QuorateError {
+function anotherKey(peer: AgentId, groups: readonly string[]): QuorateError {
+  const where =
+    groups.length === 0 ? "" : ` Its groups, open or not, include ${groups.slice(0, 5).join(", ")}.`;
   return notDone(
     "DENIED",
-    `${peer} has another key than before: its data folder was made anew, and it has forgotten what it promised.`,
+    `${peer} has another key than before: its data folder was made anew, and it has forgotten what it promised.${where}`,
     `Put the old folder back as it last was. Where it is lost: \`quorate members remove ${peer}\`, then have it join again (\`quorate init --join\`, \`quorate members add\`).`,
   );
 }

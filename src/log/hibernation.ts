@@ -391,7 +391,7 @@ export function receiveWakeUp(state: LogState, from: AgentId): void {
   if (peer !== undefined) wakeForPeer(state, state.role, peer);
 }
 
-/** After a restart: in a hibernating group, no heartbeat would tell this member who leads. */
+/** At the start, and for callers that need a leader: in a hibernating group, no heartbeat would tell this member who leads. */
 export function sendWakeUps(state: LogState): void {
   // In a new group, a member with an election timer finds the leader by its pre-vote.
   if (state.quietBeats === never || (state.term === 0 && state.deadline !== never)) return;
