@@ -100,6 +100,8 @@ describe("a member that restarts", () => {
       while (m4.core?.base === undefined) group.run(10);
       m4.crash(0.5);
       group.lose(m1);
+      m4.start();
+      expect(m4.core.stable).toBe(2);
     });
     expect(failure).toBeUndefined();
   });
