@@ -20,7 +20,7 @@ import {
 import { dirname, join, resolve } from "node:path";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
-import { allowed, isPresent, unusable } from "./access.ts";
+import { allowed, isLinkToFolder, isPresent, unusable } from "./access.ts";
 import { makeFolderDurably, syncFolder } from "./durable-file.ts";
 
 /** A draft's name while its creator checks that the folder is still empty. A rename to it fails while another draft has it. */
@@ -123,10 +123,10 @@ export class NewFolder {
   }
 }
 
-/** We can't make another user's empty folder private, so we replace it if its parent lets us. */
+/** We can't make another user's empty folder private, so we replace it if its parent lets us. A link must stay. */
 function isReplaced(folder: string): boolean {
   const user = process.geteuid?.() ?? 0;
-  if (user === 0 || statSync(folder).uid === user) return false;
+  if (user === 0 || statSync(folder).uid === user || isLinkToFolder(folder)) return false;
   try {
     accessSync(dirname(folder), constants.W_OK);
     return true;

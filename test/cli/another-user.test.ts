@@ -3,10 +3,12 @@
  * runs as root and becomes `nobody` for a while, so it is skipped elsewhere.
  */
 import { spawnSync } from "node:child_process";
-import { chmodSync, mkdirSync, statSync } from "node:fs";
+import { chmodSync, mkdirSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 
+import { createClusterFolder } from "../../src/cli/cluster/cluster-folder.ts";
+import { agentId } from "../../src/core/ids.ts";
 import { Agent, connect } from "../../src/index.ts";
 import { failure } from "../support/runtime.ts";
 import { root, Workplace } from "./harness.ts";
@@ -47,6 +49,18 @@ test.runIf(await canTry())("another user's empty folder is replaced by a private
   mkdirSync(dataDir);
   await asNobody(async () => Agent.init({ id: "a", dataDir }));
   expect(statSync(dataDir)).toMatchObject({ uid: nobody, mode: 0o40_700 });
+});
+
+test.runIf(await canTry())("a cluster is made behind a link to another user's open folder", async () => {
+  await using place = new Workplace();
+  const disk = join(place.folder, "disk");
+  mkdirSync(disk);
+  for (const folder of [place.folder, disk]) chmodSync(folder, 0o777);
+  symlinkSync(disk, join(place.folder, "link"));
+  await asNobody(async () =>
+    createClusterFolder(join(place.folder, "link"), [{ id: agentId("a"), address: "127.0.0.1:1" }]),
+  );
+  expect(statSync(join(disk, "a"))).toMatchObject({ uid: nobody, mode: 0o40_700 });
 });
 
 test.runIf(await canTry())("every command says that the agents belong to another user", async () => {
