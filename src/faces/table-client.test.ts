@@ -4,13 +4,18 @@ import { queueParts, TableMachine } from "../state/index.ts";
 import { TableClient } from "./table-client.ts";
 import { SmallWorld } from "./test-world.ts";
 
-test("a command that is part of a read fails with notDone, and any other with unknown", async () => {
+async function withSession() {
   const small = new SmallWorld({ queues: new TableMachine(queueParts) });
   const ann = small.join("ann");
   const table = new TableClient(ann.client, "queues", { of: "queue" });
   const ending = new AbortController();
   const call = { timeoutMs: 1000, signal: ending.signal, requestId: "" };
   await small.during(100, table.command("tick", {}, call));
+  return { small, ann, table, ending, call };
+}
+
+test("a command that is part of a read fails with notDone, and any other with unknown", async () => {
+  const { small, ann, table, ending, call } = await withSession();
   const ends = Promise.allSettled([table.commandToRead("tick", {}, call), table.command("tick", {}, call)]);
   ann.clock.tick();
   ending.abort();
@@ -21,12 +26,7 @@ test("a command that is part of a read fails with notDone, and any other with un
 });
 
 test("a command that was under way when its session ended stays unknown if its repeat fails", async () => {
-  const small = new SmallWorld({ queues: new TableMachine(queueParts) });
-  const ann = small.join("ann");
-  const table = new TableClient(ann.client, "queues", { of: "queue" });
-  const ending = new AbortController();
-  const call = { timeoutMs: 1000, signal: ending.signal, requestId: "" };
-  await small.during(100, table.command("tick", {}, call));
+  const { small, ann, table, ending, call } = await withSession();
   const ends = Promise.allSettled([table.commandWithClaim("tick", {}, call)]);
   ann.clock.tick();
   ann.client.session.clusterChanged();

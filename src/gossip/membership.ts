@@ -247,10 +247,15 @@ export class Membership {
     this.#options.sender.out.events.push({ kind: "nameTaken", address });
   }
 
+  /** Whether the claim is no newer than what we knew when we forgot its member. */
+  #isForgotten(claim: Claim): boolean {
+    const tombstone = this.#tombstones.get(claim.member);
+    return tombstone !== undefined && compareIncarnations(claim, tombstone) <= 0;
+  }
+
   #hearAboutUnknown(claim: Claim, changes: MemberChange[]): HearResult {
     if (claim.kind !== "alive") return "known";
-    const tombstone = this.#tombstones.get(claim.member);
-    if (tombstone !== undefined && compareIncarnations(claim, tombstone) <= 0) return "stale";
+    if (this.#isForgotten(claim)) return "stale";
     if (this.roster.count >= limits.fleetMembersMax) return "known";
     this.#tombstones.delete(claim.member);
     this.roster.set(claim);
@@ -316,11 +321,9 @@ export class Membership {
   /** Unknown or already gone here. The peer's age makes all agents forget the member at the same time. */
   #mergeGone(claim: AgedDoubt["doubt"], ageMs: number, now: Micros, changes: MemberChange[]): void {
     const known = this.roster.get(claim.member);
-    const tombstone = this.#tombstones.get(claim.member);
-    const isForgotten = tombstone !== undefined && compareIncarnations(claim, tombstone) <= 0;
     const isNews =
       known === undefined
-        ? !isForgotten && this.roster.count < limits.fleetMembersMax
+        ? !this.#isForgotten(claim) && this.roster.count < limits.fleetMembersMax
         : outranks(claim, known);
     if (!isNews || ageMs >= this.#options.timings.forgetMs) return;
     this.#tombstones.delete(claim.member);

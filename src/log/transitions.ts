@@ -33,6 +33,10 @@ export function becomeFollowerWithoutReads(state: LogState, leader: AgentId | un
 /** Starts the election timer, if this agent may campaign or reads need the deadline. */
 export function startElectionTimer(state: LogState): void {
   resetElectionTimer(state);
+  stopUnneededTimer(state);
+}
+
+function stopUnneededTimer(state: LogState): void {
   const readsWait = state.role.kind === "follower" && hasWaitingReads(state, state.role);
   if (!hasElectionTimer(state) && !readsWait) state.deadline = never;
 }
@@ -43,7 +47,7 @@ export function membersChanged(state: LogState): void {
   // A Multi-Paxos candidate appends entries of other logs, and these may change the members. In Raft it never does.
   if (state.role.kind === "leader" || state.role.kind === "candidate") return;
   assert(state.role.kind === "follower", "the log of a pre-candidate does not change");
-  if (!hasElectionTimer(state) && !hasWaitingReads(state, state.role)) state.deadline = never;
+  stopUnneededTimer(state);
 }
 
 /** The log may have made this agent eligible: by its members, or because it reached its join point (R97). */
