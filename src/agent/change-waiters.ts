@@ -180,7 +180,7 @@ function isNews(found: Changes): boolean {
 }
 
 function textOf(bytes: Uint8Array): string {
-  return Reflect.apply(String.fromCharCode, undefined, bytes) as string;
+  return Buffer.from(bytes).toString("latin1");
 }
 
 function bytesOf(text: string): Uint8Array {

@@ -113,6 +113,14 @@ describe("a client that breaks the rules is closed with one line, and nothing el
   });
 });
 
+test("a watch with a filter longer than any key does not end the agent", async () => {
+  const { agents } = await fakeCluster(1);
+  const { send, frames } = await connectRaw(agents[0]!);
+  send("changes", (writer) => writer.uint32(1).uint53(1).raw(new Uint8Array(1_000_000)));
+  send("status", (writer) => writer.uint32(2).uint8(0));
+  await until(() => frames.length === 1, "the next request is answered");
+});
+
 describe("a client that reads more slowly than it asks:", () => {
   test.each<FrameKind>(["query", "changes"])(
     "one that asks for more than the send buffer holds gets it all, a little at a time: %s",
