@@ -1,4 +1,5 @@
 /** The backups of one group that clients are reading at this agent. Each keeps its snapshot file open until it is closed. */
+import { lostFileStart } from "../client/remote-backup.ts";
 import { unreachable } from "../core/assert.ts";
 import { limits } from "../core/limits.ts";
 import type { HostedGroup, SnapshotTaken } from "../driver/hosted.ts";
@@ -66,7 +67,7 @@ export class GroupBackups {
 
   #read(group: HostedGroup, index: FiledSnapshot["index"]): BackupResult {
     const found = group.readSnapshot(index);
-    if (found.kind !== "found") return { kind: "failed", why: `its file is ${found.kind}` };
+    if (found.kind !== "found") return { kind: "failed", why: lostFileStart + found.kind };
     const { reader } = found;
     let isOpen = true;
     return {

@@ -397,7 +397,6 @@ test("each member of an idle group replaces a snapshot whose file is gone", asyn
     const backUpHere = async () => backedUp({ addresses: [running.addresses[at]!] }, { existing: "replace" });
     await backUpHere();
     for (const name of readdirSync(snapshots)) rmSync(join(snapshots, name));
-    await expect(backUpHere()).rejects.toThrow("missing");
-    await expect.poll(backUpHere, { timeout: 2000 }).toBeDefined();
+    expect((await backUpHere()).proven).toBe("state");
   }
 });

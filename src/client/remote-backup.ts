@@ -15,7 +15,7 @@ import type { Credentials } from "../net/tls/credentials.ts";
 import { deniedError } from "../net/gateway.ts";
 
 export interface RemoteBackupOptions {
-  /** Tried in turn. The round is repeated while they lack a quorum or are overloaded. */
+  /** Tried in turn. The round is repeated while they lack a quorum, are overloaded, or replace a lost snapshot. */
   readonly agents: readonly string[];
   /** The agents' cluster. Default: any. */
   readonly cluster?: Uint8Array;
@@ -33,6 +33,9 @@ export interface RemoteBackupOptions {
 /** Pieces in flight: enough to keep a disk and a connection busy. */
 const window = 8;
 const retryMs = 100;
+const retriedCodes = new Set(["NO_QUORUM", "OVERLOADED", "DATA_CORRUPT"]);
+/** How the reason begins if an agent can't open its snapshot, and takes a new one. It is on the wire: don't change it. */
+export const lostFileStart = "its file is ";
 /** Timeout for one piece. A live agent reads one in milliseconds, even under load. */
 const pieceMsMax = 30_000;
 
@@ -51,7 +54,7 @@ export class RemoteBackup {
 
   /**
    * Asks the agents in turn for a snapshot. Rejects with `CANNOT_CONNECT`, `NO_QUORUM`, `GROUP_MISMATCH`, `PROTOCOL`,
-   * `OVERLOADED`, `TIMEOUT` or `ABORTED`, or with `DATA_MISSING` if nothing is decided yet.
+   * `OVERLOADED`, `DISK_FULL`, `DATA_CORRUPT`, `TIMEOUT` or `ABORTED`, or with `DATA_MISSING` if nothing is decided yet.
    */
   static async open(options: RemoteBackupOptions): Promise<RemoteBackup> {
     const ends = endsWithin(options.signal, options.timeoutMs);
@@ -68,7 +71,7 @@ export class RemoteBackup {
           if (!ends.aborted && (why === undefined || code !== "CANNOT_CONNECT")) why = error as QuorateError;
         }
       }
-      if (why?.code !== "NO_QUORUM" && why?.code !== "OVERLOADED") break;
+      if (why === undefined || !retriedCodes.has(why.code)) break;
       // oxlint-disable-next-line no-await-in-loop -- meanwhile somebody may be elected
       await pause(retryMs, undefined, { signal: ends }).catch(() => {});
     }
@@ -96,7 +99,7 @@ export class RemoteBackup {
     try {
       const link = await linkTo(pool, agent);
       const answer = await askedOf(link, agent, name, at);
-      if (answer.kind !== "opened") throw notOpened(name, answer);
+      if (answer.kind !== "opened") throw notOpened(agent, name, answer);
       return new RemoteBackup(agent, pool, link, { ...answer.snapshot, group: name });
     } catch (error) {
       pool.close();
@@ -138,7 +141,7 @@ export class RemoteBackup {
       this.#link.ask("backupPiece", group, number, (piece, failure) => {
         clearTimeout(late);
         if (piece === undefined) reject(notAnswered(this.#agent, group, failure));
-        else if (piece === null) reject(pieceLost(this.#agent, number));
+        else if (piece === null) reject(unreadable(this.#agent, `piece ${number}`));
         // Copy: the piece waits for earlier ones, and the connection's buffer does not last that long.
         else resolve({ ...piece, bytes: piece.bytes.slice() });
       });
@@ -195,7 +198,11 @@ function notAnswered(agent: string, group: GroupName, failure: LinkFailure | und
   }
 }
 
-function notOpened(group: GroupName, answer: Exclude<BackupAnswer, { kind: "opened" }>): QuorateError {
+function notOpened(
+  agent: string,
+  group: GroupName,
+  answer: Exclude<BackupAnswer, { kind: "opened" }>,
+): QuorateError {
   switch (answer.kind) {
     case "nothing":
       return notDone(
@@ -204,6 +211,7 @@ function notOpened(group: GroupName, answer: Exclude<BackupAnswer, { kind: "open
         "Try again when there is.",
       );
     case "failed":
+      if (answer.why.startsWith(lostFileStart)) return unreadable(agent, "the file");
       return notDone(
         "DISK_FULL",
         `The agent could not write the snapshot down: ${answer.why}.`,
@@ -233,10 +241,10 @@ function stuck(agent: string, number: number): QuorateError {
   );
 }
 
-function pieceLost(agent: string, number: number): QuorateError {
+function unreadable(agent: string, part: string): QuorateError {
   return notDone(
     "DATA_CORRUPT",
-    `The agent at ${agent} can't read piece ${number} of its snapshot any more.`,
+    `The agent at ${agent} can't read ${part} of its snapshot any more.`,
     "Ask another agent with --agent, and look at that one's disk: quorate doctor.",
   );
 }
