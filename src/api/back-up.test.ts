@@ -5,7 +5,7 @@
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { failure, freePort, temporaryFolder, until } from "../../test/support/runtime.ts";
 import { concatBytes } from "../core/bytes.ts";
 import { limits } from "../core/limits.ts";
@@ -154,6 +154,13 @@ describe("a backup", { timeout: 60_000 }, () => {
     await (await clientOf(one)).state.map.put("k", "v");
     const silent = `127.0.0.1:${await freePort()}`;
     expect((await backedUp({ addresses: [silent, ...one.addresses] })).proven).toBe("state");
+  });
+
+  test("that takes too long says so, although another agent is down", async () => {
+    const one = await cluster(1);
+    vi.spyOn(one.agents[0]!.hub("main")!, "backUp").mockReturnValue(() => {});
+    const addresses = [`127.0.0.1:${await freePort()}`, ...one.addresses];
+    expect((await failure(async () => backedUp({ addresses }, { timeoutMs: 300 }))).code).toBe("TIMEOUT");
   });
 
   test.each<[string, (one: Cluster) => Partial<BackUpOptions>, string]>([

@@ -76,6 +76,8 @@ export class RemoteBackup {
       await pause(retryMs, undefined, { signal: ends }).catch(() => {});
     }
     if (options.signal.aborted) throw abortedError();
+    // The time ran out at a later agent, which may only need longer.
+    if (ends.aborted && why?.code === "CANNOT_CONNECT") why = undefined;
     throw why ?? tooLate(options.timeoutMs);
   }
 
