@@ -70,6 +70,7 @@ export class GroupBackups {
     if (found.kind !== "found") return { kind: "failed", why: lostFileStart + found.kind };
     const { reader } = found;
     let isOpen = true;
+    let isDamaged = false;
     return {
       kind: "opened",
       backup: {
@@ -77,8 +78,10 @@ export class GroupBackups {
         piece: (number) => {
           const count = pieceCount(reader.snapshot);
           if (!isOpen || number >= count) return undefined;
-          if (number === count - 1) this.#lastAtMs = Date.now();
-          return reader.piece(number);
+          const piece = reader.piece(number);
+          isDamaged ||= piece === undefined;
+          if (number === count - 1 && !isDamaged) this.#lastAtMs = Date.now();
+          return piece;
         },
         close: () => {
           if (!isOpen) return;

@@ -2,7 +2,7 @@
  * Goal: a backup of running agents holds everything acknowledged before, while the group keeps working, and a failed
  * backup leaves no file. Agents that are restored from it form a new group. Method: real disks and sockets.
  */
-import { mkdirSync, readdirSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -232,6 +232,19 @@ describe("a backup", { timeout: 60_000 }, () => {
     );
     expect(`${error.code}: ${error.message}`).toMatch(/^TIMEOUT: /);
     expect(asked).toBe(0);
+  });
+
+  test("of a damaged snapshot does not count as the last backup", async () => {
+    let snapshots = "";
+    const one = await cluster(1, { fill: async (dataDir) => void (snapshots = join(dataDir, "snapshots")) });
+    await (await clientOf(one)).state.map.put("k", "x".repeat(2 * limits.snapshotPieceBytesMax));
+    await backedUp(one);
+    const hub = one.agents[0]!.hub("main")!;
+    const before = hub.backedUpAtMs;
+    const path = join(snapshots, readdirSync(snapshots)[0]!);
+    writeFileSync(path, readFileSync(path).fill(0, 10_000, 10_001));
+    expect((await failure(async () => backedUp(one, { existing: "replace" }))).code).toBe("DATA_CORRUPT");
+    expect(hub.backedUpAtMs).toBe(before);
   });
 
   test("an agent serves a limited number at a time", async () => {
