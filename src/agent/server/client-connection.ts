@@ -125,7 +125,10 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
     if (this.#gatheredBytes === 0) this.#gatherWaiting();
     this.#closeBatch();
     const bytes = this.#writer.take();
-    return bytes === undefined ? [] : [bytes];
+    if (bytes === undefined) return [];
+    // We may have room now, and a small write that ends later, as over TLS, is followed by no `drained`.
+    if (this.#paused !== undefined) this.#sendSoon();
+    return [bytes];
   }
 
   left(): void {
