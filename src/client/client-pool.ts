@@ -59,6 +59,7 @@ export class ClientPool {
   /** The cluster of the last agent that let us in. */
   #cluster: Uint8Array;
   #closed = false;
+  #closeError: QuorateError | undefined;
 
   /** Does no I/O. Throws `BAD_OPTION` for an invalid address, and `DENIED` for another machine's address without keys. */
   constructor(options: ClientOptions) {
@@ -160,7 +161,8 @@ export class ClientPool {
   gateway(group: string): RemoteGateway {
     const gateway = new RemoteGateway(this, groupName(group), () => this.#gateways.delete(gateway));
     this.#gateways.add(gateway);
-    if (this.#closed) gateway.close();
+    // Deferred, so that the caller can listen first.
+    if (this.#closed) queueMicrotask(() => gateway.close(this.#closeError));
     return gateway;
   }
 
@@ -168,7 +170,7 @@ export class ClientPool {
   fleet(): RemoteFleet {
     const fleet = new RemoteFleet(this);
     this.#gateways.add(fleet);
-    if (this.#closed) fleet.close();
+    if (this.#closed) fleet.close(this.#closeError);
     return fleet;
   }
 
@@ -184,10 +186,11 @@ export class ClientPool {
     };
   }
 
-  /** Idempotent. Open calls fail with `error`. */
+  /** Idempotent. Calls fail with `error`, now and later. */
   close(error?: QuorateError): void {
     if (this.#closed) return;
     this.#closed = true;
+    this.#closeError = error;
     for (const gateway of this.#gateways) gateway.close(error);
     for (const { link } of this.#links.values()) link.close("the client closes");
     this.#links.clear();

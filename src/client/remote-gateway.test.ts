@@ -3,8 +3,10 @@ import { fakeCluster } from "../../test/support/fake-agent.ts";
 import type { FakeGroup } from "../../test/support/fake-group.ts";
 import { failure, freePort, pause, until } from "../../test/support/runtime.ts";
 import { entrySequence, entrySession } from "../core/entry.ts";
+import { notDone } from "../core/errors.ts";
 import { agentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
+import type { FleetDone } from "../net/fleet-gateway.ts";
 import { ClientPool } from "./client-pool.ts";
 import { answer, question, command, client, listen, leads } from "./test-gateways.ts";
 
@@ -323,6 +325,17 @@ describe("connecting and closing", () => {
     });
     expect(pool.targets()).toEqual(["127.0.0.1:7400", "127.0.0.1:7401"]);
     expect(pool.addressOf("agent_1")).toBeUndefined();
+  });
+
+  test("gateways that are opened after the pool has closed report its error", async () => {
+    const pool = new ClientPool({ agents: [`127.0.0.1:${await freePort()}`] });
+    const error = notDone("DIVERGED", "It has gone back in time.", "Recover it.");
+    pool.close(error);
+    const log = listen(pool.gateway("main"));
+    const done = vi.fn<FleetDone>();
+    pool.fleet().ask({ kind: "fleet", since: undefined }, done);
+    await until(() => log.includes("closed DIVERGED"), "the listener hears why");
+    expect(done).toHaveBeenCalledExactlyOnceWith({ kind: "closed" }, error);
   });
 
   test("closing a gateway ends its open calls as lost, and leaves other gateways alone", async () => {
