@@ -23,6 +23,13 @@ describe("connecting", () => {
     expect([error.code, error.message]).toEqual(["CANNOT_CONNECT", expect.stringContaining("within 50 ms")]);
   });
 
+  test("reports one agent's denial, even if the next agent is down", async () => {
+    const agent = await new FakeAgent("agent_1", await freePort()).start();
+    const agents = [agent.address, `127.0.0.1:${await freePort()}`];
+    const cluster = new Uint8Array(16).fill(9);
+    await expect(ClientPool.connect({ agents, cluster })).rejects.toHaveProperty("code", "DENIED");
+  });
+
   test("accepts another cluster at an address that it was given, but not at one that it has only learnt", async () => {
     const [given, learnt] = [await freePort(), await freePort()];
     const strangerAt = async (port: number): Promise<FakeAgent> =>

@@ -81,7 +81,7 @@ export class ClientPool {
     this.retryMsMax = options.retryMsMax;
   }
 
-  /** Resolves once an agent answers. Otherwise rejects with the last failure: `CANNOT_CONNECT`, `PROTOCOL`, `DENIED` … */
+  /** Resolves once an agent answers. Otherwise rejects with any agent's `DENIED`, or the last failure: `CANNOT_CONNECT`, `PROTOCOL` … */
   static async connect(options: ClientOptions): Promise<{ pool: ClientPool; report: StatusReport }> {
     const pool = new ClientPool(options);
     return { pool, report: await pool.open() };
@@ -107,7 +107,7 @@ export class ClientPool {
     const endsAt = performance.now() + timeoutMs;
     return new Promise((resolve, reject) => {
       let asked = 0;
-      let failed = 0;
+      const errors: QuorateError[] = [];
       let timer: NodeJS.Timeout | undefined;
       const askNext = (): void => {
         clearTimeout(timer);
@@ -121,9 +121,9 @@ export class ClientPool {
             resolve({ target, report });
           },
           (error: QuorateError) => {
-            failed += 1;
-            if (failed === agents.length) reject(error);
-            else askNext();
+            errors.push(error);
+            if (errors.length < agents.length) askNext();
+            else reject(errors.findLast(({ code }) => code === "DENIED") ?? error);
           },
         );
       };
