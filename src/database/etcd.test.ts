@@ -37,6 +37,13 @@ test("a call that timed out is followed by a new login, since a restored etcd ne
   ]);
 });
 
+test("the only member gets a second, longer try, since a new connection may be slow", async () => {
+  const call = vi.spyOn(GrpcClient.prototype, "call").mockResolvedValue(new ProtobufMessage(Buffer.alloc(0)));
+  call.mockRejectedValueOnce(timedOut);
+  await headAt("etcd://127.0.0.1:1");
+  expect(call.mock.calls.map((read) => read[3].timeoutMs)).toEqual([700, 1050]);
+});
+
 test("the room is unknown if only root may ask for etcd's size", async () => {
   const call = vi.spyOn(GrpcClient.prototype, "call").mockRejectedValue(new Error("refused"));
   const engine = await openEngine(`etcd://${members}`);

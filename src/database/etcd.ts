@@ -160,12 +160,12 @@ export class Etcd implements Engine {
     }
   }
 
-  /** Retries on the next member, until each was tried once. */
+  /** Retries on the next member, until each was tried once. An only member gets a second try, with a longer timeout. */
   async #read(
     path: string,
     body: Message,
     timeoutMs?: number,
-    left: number = this.#members.length,
+    left: number = Math.max(2, this.#members.length),
   ): Promise<ProtobufMessage> {
     // A login may be slow, since etcd hashes the password. Wait for it if no other member is left.
     const loginMs = left <= 1 ? answerMs.most : undefined;
