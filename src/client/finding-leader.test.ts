@@ -94,6 +94,21 @@ describe("finding the leader", () => {
     expect(held.filter((line) => line.startsWith("status agent_3"))).toEqual([]);
   });
 
+  test("it leaves an agent without a leader even for one that is far away", async () => {
+    const { agents, groups } = await fakeCluster(2);
+    groups[0]!.lead("candidate", undefined, 2);
+    groups[1]!.lead("leader", "agent_2", 2);
+    const { pool, gateway } = client({ agents: [agents[0]!.address] });
+    await until(() => gateway.agent === "agent_1", "it is at the near one");
+    const watch = pool.watch.bind(pool);
+    // TCP, TLS, hello and status take four round trips, here of 100 ms.
+    vi.spyOn(pool, "watch").mockImplementation((target, watcher) => {
+      const dialling = setTimeout(() => watch(target, watcher), 400);
+      return () => clearTimeout(dialling);
+    });
+    await until(() => gateway.agent === "agent_2", "it has waited long enough");
+  });
+
   test("if no agent knows a leader, it stays with its agent and keeps asking the others", async () => {
     const { agents, groups } = await fakeCluster(2);
     for (const group of groups) group.lead("follower", undefined, 2);

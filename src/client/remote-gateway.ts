@@ -294,12 +294,15 @@ export class RemoteGateway extends AskingGateway {
   }
 
   #pauseMs(): number {
-    if (this.#current === undefined) {
-      this.#answerTimeoutMs = Math.min(this.#answerTimeoutMs * 2, limits.handshakeMsMax);
-      return this.#backOff.next();
-    }
     const leftMs = (this.#leaderlessSinceMs ?? 0) + leaderlessMsMax - performance.now();
-    return leftMs > 0 ? leftMs : leaderRetryMs;
+    if (this.#current !== undefined && leftMs > 0) return leftMs;
+    if (this.#needsAgent) this.#answerTimeoutMs = Math.min(this.#answerTimeoutMs * 2, limits.handshakeMsMax);
+    return this.#current === undefined ? this.#backOff.next() : leaderRetryMs;
+  }
+
+  /** We have no agent, or only one that knows no leader. */
+  get #needsAgent(): boolean {
+    return this.#current === undefined || this.#leaderlessSinceMs !== undefined;
   }
 
   #try(target: string): void {
@@ -327,8 +330,7 @@ export class RemoteGateway extends AskingGateway {
   /** A suspended process accepts connections but never answers. Keep waiting only if there is no other agent, or we need none. */
   #startAnswerTimer(contact: Contact): void {
     this.#answerTimer = setTimeout(() => {
-      const isNeeded = this.#current === undefined || this.#leaderlessSinceMs !== undefined;
-      if (!isNeeded || this.#pool.targets().length < 2) this.#startAnswerTimer(contact);
+      if (!this.#needsAgent || this.#pool.targets().length < 2) this.#startAnswerTimer(contact);
       else
         this.#drop(
           contact,
@@ -377,7 +379,10 @@ export class RemoteGateway extends AskingGateway {
 
   /** Continues or stops the search for a better agent, depending on the current agent's report. */
   #follow(knowsLeader: boolean): void {
-    if (knowsLeader) this.#tried = 0;
+    if (knowsLeader) {
+      this.#tried = 0;
+      this.#answerTimeoutMs = answerTimeoutMsMin;
+    }
     this.#leaderlessSinceMs = knowsLeader ? undefined : (this.#leaderlessSinceMs ?? performance.now());
     const candidate = this.#candidate?.target;
     if (candidate !== undefined && this.#better()?.includes(candidate) !== true) this.#leaveCandidate();
