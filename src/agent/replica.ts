@@ -193,8 +193,10 @@ export class Replica {
       this.#relay.passTo(undefined);
       await this.#serve(writer, standby, ready);
     } finally {
-      await this.#agent?.close();
+      // Forget it first: `host` must not use an agent that is closing.
+      const agent = this.#agent;
       this.#agent = undefined;
+      await agent?.close();
       await writer.release();
       this.#watch.remember(writer.head);
     }

@@ -1,0 +1,34 @@
+/** Goal: a program may open groups in any role of its replica. Method: a real replica on a database in memory. */
+import { expect, onTestFinished, test, vi } from "vitest";
+import { MemoryEngine } from "../../test/support/database-place.ts";
+import { freePort, until } from "../../test/support/runtime.ts";
+import { Etcd } from "../database/etcd.ts";
+import { AgentRuntime } from "./agent.ts";
+import { Replica } from "./replica.ts";
+
+test("a group that is opened while the replica steps down is hosted at its next takeover", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const engine = new MemoryEngine();
+  Object.assign(engine.limits, { operations: Infinity });
+  for (const method of ["head", "commit", "parts", "room"] as const)
+    vi.spyOn(Etcd.prototype, method).mockImplementation(engine[method].bind(engine));
+  const start = vi.spyOn(AgentRuntime, "start");
+  const agentAt = (turn: number) => start.mock.settledResults[turn]?.value as AgentRuntime | undefined;
+  const replica = await Replica.start({
+    id: "a",
+    dataDir: "etcd://127.0.0.1:1",
+    listen: `127.0.0.1:${await freePort()}`,
+  });
+  onTestFinished(async () => replica.close());
+  const agent = agentAt(0)!;
+  const close = agent.close.bind(agent);
+  const open = vi.fn<() => void>(() => replica.host("late", () => ({ name: "late", mechanism: "raft" })));
+  agent.close = async () => close().then(open);
+
+  // Another replica has taken over, and has ended.
+  const head = engine.stored!;
+  engine.stored = { ...head, epoch: head.epoch + 1, number: head.number + 1, writer: "other", leaseMs: 0 };
+  await until(() => open.mock.calls.length > 0, "it steps down");
+  expect(open.mock.results).toEqual([{ type: "return", value: undefined }]);
+  await until(() => agentAt(1)?.hub("late") !== undefined, "it hosts the group");
+});
