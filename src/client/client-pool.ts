@@ -1,5 +1,6 @@
 /** A client's links, one per agent and shared by its groups, and the agents' addresses. */
-import { notDone, QuorateError } from "../core/errors.ts";
+import { badOption } from "../core/arguments.ts";
+import { notDone, type QuorateError } from "../core/errors.ts";
 import { groupName } from "../core/ids.ts";
 import { dialAddress, formatAddress, isReachable, requireReach, type HostPort } from "../platform/address.ts";
 import { ClientLink } from "./client-link.ts";
@@ -63,12 +64,8 @@ export class ClientPool {
 
   /** Does no I/O. Throws `BAD_OPTION` for an invalid address, and `DENIED` for another machine's address without keys. */
   constructor(options: ClientOptions) {
-    if (options.agents.length === 0) {
-      throw new QuorateError("BAD_OPTION", "There is no agent to connect to.", {
-        outcome: "notDone",
-        hint: "Give at least one address, like 127.0.0.1:7400.",
-      });
-    }
+    if (options.agents.length === 0)
+      throw badOption("There is no agent to connect to.", "Give at least one address, like 127.0.0.1:7400.");
     const agents = options.agents.map((agent) => {
       const target = targetOf(agent);
       if (typeof target === "string") return target;
@@ -264,12 +261,9 @@ function unlessForeign(error: QuorateError): QuorateError {
 }
 
 export function silentAgent(target: string, timeoutMs: number): QuorateError {
-  return new QuorateError(
+  return notDone(
     "CANNOT_CONNECT",
     `No agent answers at ${target} within ${Math.ceil(timeoutMs)} ms.`,
-    {
-      outcome: "notDone",
-      hint: "Start it, for example with `quorate up`, or check the address.",
-    },
+    "Start it, for example with `quorate up`, or check the address.",
   );
 }
