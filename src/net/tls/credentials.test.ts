@@ -10,7 +10,7 @@ import { TestKeys } from "../../../test/support/keys.ts";
 import { hasOpenssl, OpensslAuthority } from "../../../test/support/openssl-authority.ts";
 import { complaint, Notes, temporaryFolder } from "../../../test/support/runtime.ts";
 import { Authority } from "./authority.ts";
-import { agentCredentials, Credentials, stampOf } from "./credentials.ts";
+import { agentCredentials, Credentials, distrust, stampOf } from "./credentials.ts";
 
 const blocks = (text: string): string[] => text.match(/-----BEGIN[^-]+-----[^-]+-----END[^-]+-----\n/g) ?? [];
 
@@ -181,6 +181,16 @@ describe("a file of keys", () => {
     expect(notes.lines[0]).toContain("ends in 19 days: make another one with `quorate keys`");
     expect(notes.lines[1]).toContain("has ended");
   });
+});
+
+test("an expired certificate is rejected in the same words for a minute, so that logs can skip the repeats", () => {
+  onTestFinished(() => void vi.useRealTimers());
+  for (const now of ["2030-01-02T03:04:05.678Z", "2030-01-02T03:04:59.000Z"]) {
+    vi.setSystemTime(now);
+    expect(distrust("CERT_HAS_EXPIRED", "its clock")).toBe(
+      "CERT_HAS_EXPIRED, and its clock says 2030-01-02T03:04Z",
+    );
+  }
 });
 
 describe("an authority", () => {

@@ -199,7 +199,8 @@ function partyOf(certificate: X509Certificate): Party {
 /** Why a certificate is rejected. If its dates are the reason, adds the time of the verifier's clock, which may be wrong. */
 export function distrust(why: string, clock: "its clock" | "the clock here"): string {
   if (!/not yet valid|expired/i.test(why.replaceAll("_", " "))) return why;
-  return `${why}, and ${clock} says ${new Date().toISOString()}`;
+  // Only to the minute: logs skip a repeated refusal by comparing its words.
+  return `${why}, and ${clock} says ${new Date().toISOString().slice(0, 16)}Z`;
 }
 
 function whose({ name, isAgent }: Party): string {
