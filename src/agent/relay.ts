@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { listenError } from "../files/port-holder.ts";
+import { tcpKeepAliveMs } from "../net/connection.ts";
 import { formatAddress, type HostPort } from "../platform/address.ts";
 
 export class Relay {
@@ -42,6 +43,7 @@ export class Relay {
 
   #pass(near: Socket): void {
     if (this.#target === undefined) return void near.destroy();
+    near.setKeepAlive(true, tcpKeepAliveMs);
     const far = connect({ ...this.#target, noDelay: true, allowHalfOpen: true });
     for (const [one, other] of [
       [near, far],

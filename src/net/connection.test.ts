@@ -291,6 +291,13 @@ describe("a connection", () => {
     expect(other.ends).toEqual([]);
   });
 
+  test("has the kernel probe an idle socket, since a machine that vanishes closes nothing", async () => {
+    const [socket] = await socketPair();
+    const setKeepAlive = vi.spyOn(socket, "setKeepAlive");
+    expect(new End(socket).ends).toEqual([]);
+    expect(setKeepAlive).toHaveBeenCalledWith(true, 60_000);
+  });
+
   test("sends one ping when data is expected, and closes if nothing arrives in time", async () => {
     const [one] = await ends();
     one.connection.expectData(100);

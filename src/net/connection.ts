@@ -34,6 +34,8 @@ export interface ConnectionHandler {
 const assuranceMs = limits.clientSilenceMsMax / 3;
 /** How long the other side has to read our last frame before we close the socket. */
 const farewellMs = 1000;
+/** The kernel probes a socket that was idle for this long. Agents don't ping clients, and a machine that vanishes closes nothing. */
+export const tcpKeepAliveMs = 60_000;
 /** Pieces up to this are copied together; larger ones go out beside them, all in one `writev`. */
 const copiedBytesMax = 4096;
 
@@ -75,6 +77,7 @@ export class Connection {
     this.#handler = handler;
     this.#reader = new FrameReader(frameBytesMax);
     socket.setNoDelay(true);
+    socket.setKeepAlive(true, tcpKeepAliveMs);
     socket.on("data", (bytes: Buffer) => this.#data(bytes));
     socket.on("drain", () => this.#drained());
     socket.on("error", (error) => this.close(describeError(error)));
