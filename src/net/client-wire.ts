@@ -38,7 +38,7 @@ export function readProposeFlags(flags: number): Required<ProposeOptions> {
   return { onlyAsLeader: (flags & onlyAsLeaderFlag) !== 0, tracked: (flags & trackedFlag) !== 0 };
 }
 
-/** `campaign` and `cancel`. */
+/** The head of a `cancel`. */
 export function decodeRequest(head: Uint8Array): number {
   const reader = new ByteReader(head);
   const request = requestNumber(reader);

@@ -91,7 +91,7 @@ export class TcpNetwork implements Network {
     if (this.#started) link.start();
   }
 
-  /** Sets a peer's address, replacing the known one. */
+  /** Sets a peer's address, replacing the known one. A link that we dial again is reported as up, without a down before. */
   move(peer: AgentId, address: HostPort): void {
     const link = this.#links.get(peer);
     // If the peer dials us, the link stays: we only report the new address to others.
