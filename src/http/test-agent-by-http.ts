@@ -37,9 +37,9 @@ export async function agentByHttp(keys?: string): Promise<AgentByHttp> {
     http: serveHttp(),
     ...(keys !== undefined && { keys }),
   });
-  const group = { members: ["a"], machines: makeMachines({ ...standardState }) };
-  agent.host({ ...group, name: "main", mechanism: "raft" });
-  agent.host({ ...group, name: "signed", mechanism: "pbft", keys: new Map([["a", agent.publicKey]]) });
+  const group = () => ({ members: ["a"], machines: makeMachines({ ...standardState }) });
+  agent.host({ ...group(), name: "main", mechanism: "raft" });
+  agent.host({ ...group(), name: "signed", mechanism: "pbft", keys: new Map([["a", agent.publicKey]]) });
   const url = `${keys === undefined ? "http" : "https"}://${agent.address}`;
   while (agent.leaderless().length > 0) await sleep(5);
   return {
