@@ -5,10 +5,11 @@ import { badOption } from "../core/arguments.ts";
 import { unlessEnded } from "../faces/call.ts";
 import { readEntries, type EntriesPage } from "../faces/decided-entries.ts";
 import type { PbftLog } from "../faces/types.ts";
-import { callOf, eventsOf } from "./news.ts";
+import type { CallerGroup } from "./callers.ts";
+import { callOf } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, waiting, whole } from "./query.ts";
-import { route, type Request, type Route } from "./route.ts";
+import { route, type Event, type Request, type Route } from "./route.ts";
 import { index, json, next } from "./shapes.ts";
 
 const id = v.pipe(v.string(), v.description("The request id: the Idempotency-Key, or a generated one."));
@@ -36,6 +37,21 @@ async function read({
   return { entries: [], next: after ?? 1 };
 }
 
+/** The values of one `appendEntries` share an index. A client that disconnects among them gets them all again. */
+async function* events({ client }: CallerGroup, request: Request<"", typeof waiting>): AsyncIterable<Event> {
+  const forEver = { timeoutMs: Number.POSITIVE_INFINITY, signal: request.signal };
+  for (let { from } = request.query; ;) {
+    const page = await unlessEnded(readEntries(client, from, forEver));
+    if (page === undefined) return;
+    for (const [at, data] of page.entries.entries()) {
+      const hasMore = page.entries[at + 1]?.index === data.index;
+      yield { id: String(hasMore ? data.index : data.index + 1), data };
+    }
+    from = page.next;
+    request.onProgress?.(from);
+  }
+}
+
 export const decisionRoutes: readonly Route[] = [
   route({
     method: "POST",
@@ -58,8 +74,7 @@ export const decisionRoutes: readonly Route[] = [
       next,
     }),
     run: read,
-    stream: ({ query: { from }, group, signal, onProgress }) =>
-      eventsOf(group().log.entries({ from, signal, onProgress }), "one"),
+    stream: (request) => events(request.group(), request),
     event: entry,
   }),
   route({

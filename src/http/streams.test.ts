@@ -5,6 +5,8 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { GroupHub } from "../agent/group-hub.ts";
 import { agentId } from "../core/ids.ts";
 import { membersOf } from "../core/members.ts";
+import { clientIds } from "../state/access.ts";
+import { Callers } from "./callers.ts";
 import { routes } from "./routes.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 
@@ -175,4 +177,14 @@ test("an agent that is not a member is not ready, ends its streams at the next h
   expect(await stream.text()).toMatch(/^id: \d+\n\nevent: problem\ndata: .*"NOT_READY"/);
   for (const path of ["/readyz", "/v1/map"])
     expect(await agent.ask("GET", path, undefined, accept)).toMatchObject({ status: 503, code: "NOT_READY" });
+});
+
+test("a client that reconnects among the values of one entry misses none of them", async () => {
+  const { log, hub } = new Callers(agent.runtime).group("main", clientIds.local, "ann");
+  const from = String(hub.appliedIndex + 1);
+  await log.appendEntries(["a", "b"]);
+  await log.appendEntries(["c"]);
+  const [a, b, c] = await events("/v1/decisions", 3, from);
+  expect((await events("/v1/decisions", 1, a!.id))[0]).toEqual(a);
+  expect(await events("/v1/decisions", 1, b!.id)).toEqual([c]);
 });

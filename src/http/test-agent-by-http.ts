@@ -12,6 +12,7 @@ import { serveHttp } from "./entry.ts";
 
 export interface AgentByHttp {
   readonly url: string;
+  readonly runtime: AgentRuntime;
   /** Sends `body` as JSON. Resolves to the answer's fields and its status. */
   ask(
     method: string,
@@ -44,6 +45,7 @@ export async function agentByHttp(keys?: string): Promise<AgentByHttp> {
   while (agent.leaderless().length > 0) await sleep(5);
   return {
     url,
+    runtime: agent,
     async ask(method, path, body, headers) {
       const response = await fetch(url + path, {
         method,
