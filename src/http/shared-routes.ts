@@ -97,7 +97,8 @@ async function* events(
   isMeant: (key: string) => boolean,
 ): AsyncIterable<Event> {
   for await (const { isReset, changes: all, through } of changes(request, prefix, request.query.from)) {
-    if (isReset) yield { event: "reset", data: {} };
+    // The client must drop its old id too: that agent would not send the dropped values again.
+    if (isReset) yield { event: "reset", id: textOf({ ...through, revision: 0 }), data: {} };
     const meant = all.filter(({ key }) => isMeant(key));
     // A client that disconnects in the middle of a batch gets the whole batch again.
     for (const [at, data] of meant.entries())

@@ -54,7 +54,8 @@ test("a watcher of shared values that comes from another agent, or an earlier ru
   const headers = { accept: "text/event-stream", "last-event-id": "7@earlier" };
   const { body } = await fetch(`${agent.url}/v1/shared/ended`, { headers });
   const reader = body!.pipeThrough(new TextDecoderStream()).getReader();
-  expect((await reader.read()).value).toBe("event: reset\ndata: {}\n\n");
+  // With its old id, it could go back to the first agent, and would never get the dropped values again.
+  expect((await reader.read()).value).toMatch(/^event: reset\nid: 0@.+\ndata: {}\n\n$/);
   await reader.cancel();
   expect(await agent.ask("GET", "/v1/shared/ended?from=7@earlier&wait=1m")).toMatchObject({ status: 404 });
 });
