@@ -101,10 +101,14 @@ export const queueRoutes: readonly Route[] = [
     query: { ...reading, ...waiting },
     answer: v.object({ queues: v.array(queue), next }),
     run: async (request) => {
-      const { log, queues } = request.group();
+      const { log } = request.group();
       return readWithNews(
         request,
-        (from) => queues.news("", from),
+        // Queues have news only for workers that wait, so we follow the log. Reads send `look`, and must not wake us.
+        async function* ({ from, signal }) {
+          for await (const command of log.history({ from, signal, follow: true }))
+            if (command.state === "queues" && command.command !== "look") yield command;
+        },
         async (call) => ({ queues: await log.state.queues.list(call) }),
       );
     },

@@ -189,3 +189,11 @@ test("a client that reconnects among the values of one entry misses none of them
   expect((await events("/v1/decisions", 1, a!.id))[0]).toEqual(a);
   expect(await events("/v1/decisions", 1, b!.id)).toEqual([c]);
 });
+
+test("a long poll of the queues ends with a new task, although no worker waits", async () => {
+  const { next } = await agent.ask("GET", "/v1/queues");
+  const waiting = agent.ask("GET", `/v1/queues?from=${String(next)}&wait=1h`);
+  await agent.ask("PUT", "/v1/map/other", 1);
+  await agent.ask("POST", "/v1/queues/mail/tasks", { value: 1 });
+  expect(await waiting).toMatchObject({ queues: [{ name: "mail", ready: 1 }] });
+});
