@@ -3,6 +3,7 @@ import { request } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
 
 import { until } from "../../test/support/runtime.ts";
+import { notDone } from "../core/errors.ts";
 import { TableClient } from "../faces/table-client.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 
@@ -170,4 +171,20 @@ test.each([
   });
   await new Promise((resolve) => leaving.on("error", resolve).end("{}"));
   expect(await agent.ask("POST", `${path}?wait=10s`, {})).toMatchObject(granted);
+});
+
+test("a take that fails after it has claimed a task does not say that nothing was done", async () => {
+  const agent = await runningAgent();
+  await agent.ask("POST", "/v1/queues/mail/tasks", { value: 1 });
+  const commands = vi.spyOn(TableClient.prototype, "command");
+  onTestFinished(() => commands.mockRestore());
+  commands.mockImplementationOnce(async function (this: TableClient, name, argument, call) {
+    const answered = await this.command(name, argument, call);
+    commands.mockRejectedValueOnce(notDone("NO_QUORUM", "The leader is gone.", "Try again."));
+    return answered;
+  });
+  const take = async (): Promise<unknown> =>
+    agent.ask("POST", "/v1/queues/mail/take", {}, { "idempotency-key": "one" });
+  expect(await take()).toMatchObject({ code: "NO_QUORUM", outcome: "unknown" });
+  expect(await take()).toMatchObject({ task: { attempt: 1 } });
 });

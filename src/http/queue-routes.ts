@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import * as v from "valibot";
 
-import { abortedError } from "../faces/call.ts";
+import { abortedError, asUnknownOutcome } from "../faces/call.ts";
 import { type CheckedCall, ordinaryCall } from "../faces/options.ts";
 import type { Details, IndexedAnswer, TableClient } from "../faces/table-client.ts";
 import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts";
@@ -88,7 +88,11 @@ function claimInRounds(
       return { answer: index > appliedIndex ? answer : { ...answer, dueMs: 0 }, index };
     // The task of a repeated answer may have expired since, and an agent that lags can't tell a repeat. So we always renew.
     const held = { ...argument, id: answer.id, token: answer.token };
-    const renewal = await queues.command<HeldAnswer>("extend", held, { ...wait, requestId: "" });
+    const renewal = await queues
+      .command<HeldAnswer>("extend", held, { ...wait, requestId: "" })
+      .catch((error: unknown) => {
+        throw asUnknownOutcome(error, "Repeat the request with the same Idempotency-Key to get its task.");
+      });
     return { answer: renewal.answer.kind === "held" ? answer : { kind: "empty", dueMs: 0 }, index };
   };
 }
