@@ -1,6 +1,5 @@
 /** Handles one request: finds its route, validates it, runs it, and writes the response. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Duplex } from "node:stream";
 import * as v from "valibot";
 
 import type { AgentRuntime } from "../agent/agent.ts";
@@ -12,7 +11,6 @@ import { checkNoBody, parseBody, readBody } from "./body.ts";
 import { type CallerGroup, type Callers, checkMember, checkState, type SharedKindName } from "./callers.ts";
 import { ProgressSender, sendEvents } from "./event-stream.ts";
 import { HttpError, problemOf } from "./problem.ts";
-import { turnAway } from "./turn-away.ts";
 import { common } from "./query.ts";
 import type { Request, Route } from "./route.ts";
 import { routes } from "./routes.ts";
@@ -265,13 +263,6 @@ export function refuse(response: ServerResponse, error: unknown): void {
   // Most clients send their whole body before they read the response, so drain the rest.
   response.req.resume();
   send(response, problem.status, "application/problem+json", problem);
-}
-
-/** Responds to bytes that don't parse as HTTP, or that arrive too slowly. */
-export function refuseUnreadable(error: Error, socket: Duplex): void {
-  const hint = "Send HTTP/1.1, with a percent-encoded path and headers of at most 16 KiB.";
-  const isLate = (error as NodeJS.ErrnoException).code === "ERR_HTTP_REQUEST_TIMEOUT";
-  turnAway(socket, problemOf(new HttpError(isLate ? "TOO_SLOW" : "BAD_REQUEST", `${error.message}.`, hint)));
 }
 
 function send(response: ServerResponse, status: number, type: string, value: unknown): void {

@@ -220,3 +220,16 @@ test("an agent closes at once, although clients wait for answers, and leaves no 
   await until(() => clients.every(({ socket }) => socket.closed), "all connections are closed");
   await until(() => timersAndSockets().length <= before, "nothing is left");
 });
+
+test("bytes that are not HTTP don't make the request before them count as not done", async () => {
+  const agent = await runningAgent();
+  await agent.ask("PUT", "/v1/leases/taken");
+  const client = new Client(agent, health.replace("GET /healthz", "PUT /v1/leases/taken?claim=one&wait=10m"));
+  await expect
+    .poll(async () => agent.ask("GET", "/v1/leases/taken"), { timeout: 5000 })
+    .toMatchObject({ waiting: 1 });
+  // A body without Content-Length.
+  client.socket.write("{}");
+  await once(client.socket, "close");
+  expect(client.text).toMatch(/^HTTP\/1.1 400 .*"outcome":"unknown"/s);
+});

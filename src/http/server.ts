@@ -12,7 +12,7 @@ import { isLoopback } from "../platform/address.ts";
 import { LoopScheduler } from "../platform/scheduler.ts";
 import type { Visitor } from "../net/tls/entrance.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
-import { answer, refuse, refuseUnreadable } from "./api.ts";
+import { answer, refuse } from "./api.ts";
 import { Callers } from "./callers.ts";
 import { HttpError, problemOf } from "./problem.ts";
 import type { Cancel } from "../net/gateway.ts";
@@ -83,7 +83,7 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
   });
   // Answer a client that has sent its request and closed its side, as `nc -N` does.
   Object.assign(server, { httpAllowHalfOpen: true });
-  server.on("clientError", refuseUnreadable);
+  server.on("clientError", (error, socket: Socket) => refuseUnreadable(error, socket, guests.get(socket)));
   server.on("checkExpectation", (request, response) => server.emit("request", request, response));
   const leave = (socket: Socket): void => {
     const guest = guests.get(socket);
@@ -120,6 +120,16 @@ function batching(agent: AgentRuntime): (serve: () => void) => void {
     scheduler.soon(serve);
     agent.expectCalls();
   };
+}
+
+/** Responds to bytes that don't parse as HTTP, or that arrive too slowly. */
+function refuseUnreadable(error: Error, socket: Socket, guest: Guest | undefined): void {
+  const hint = "Send HTTP/1.1, with a percent-encoded path and headers of at most 16 KiB.";
+  const isLate = (error as NodeJS.ErrnoException).code === "ERR_HTTP_REQUEST_TIMEOUT";
+  const problem = problemOf(new HttpError(isLate ? "TOO_SLOW" : "BAD_REQUEST", `${error.message}.`, hint));
+  // The client takes this for the answer to its oldest request, which may be running.
+  const mayHaveRun = guest?.waiting[0]?.req.complete === true;
+  turnAway(socket, mayHaveRun ? { ...problem, outcome: "unknown" } : problem);
 }
 
 function tooManyRequests(): QuorateError {
