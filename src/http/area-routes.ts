@@ -5,7 +5,6 @@ import { checkAreas, crowdedError, deadlockError, describeBlock } from "../faces
 import { type AreaAnswer, areaTopic } from "../state/areas.ts";
 import type { ReleaseAnswer } from "../state/index.ts";
 import {
-  askedAgain,
   askUntil,
   checkedCall,
   claiming,
@@ -54,7 +53,7 @@ async function acquire(request: Request<"", typeof claiming, typeof wanted>): Pr
   const asking = askUntil(
     table,
     areaTopic(own.claim),
-    async () => table.commandWithClaim<AreaAnswer>("acquire", argument, askedAgain(request)),
+    async () => table.commandWithClaim<AreaAnswer>("acquire", argument, checkedCall(request)),
     (told) =>
       told.kind === "waiting" ? Math.min(...told.inTheWay.map((one) => one.remainingMs)) : undefined,
     query.wait ?? 0,

@@ -140,9 +140,4 @@ export class Callers {
     const space = prefixOf(kind, spaceOf(groupName(name), state));
     return { client, values: new SharedSpace(client, space), space };
   }
-
-  close(): void {
-    this.#fleet?.close();
-    for (const { log } of this.#open.values()) void log.close();
-  }
 }

@@ -13,7 +13,7 @@ import { ordinaryCall, type CheckedCall, type CheckedRead } from "../faces/optio
 import type { IndexedAnswer, Details, TableClient } from "../faces/table-client.ts";
 import type { RenewAnswer } from "../state/index.ts";
 import { optional, time, timeOrNone, withDefault, type QueryParameter } from "./query.ts";
-import type { Event } from "./route.ts";
+import type { CallRequest, Event } from "./route.ts";
 import { claim } from "./shapes.ts";
 
 export const claiming: {
@@ -60,25 +60,14 @@ export async function releaseIfUnheard<T>(
   }
 }
 
-interface ClaimRequest {
-  readonly timeoutMs: number | undefined;
-  readonly requestId: string | undefined;
-  readonly signal: AbortSignal;
-}
-
-export function checkedCall(request: ClaimRequest): CheckedCall {
+export function checkedCall(request: CallRequest): CheckedCall {
   const { timeoutMs = ordinaryCall.timeoutMs, requestId = "", signal } = request;
   return { timeoutMs, requestId, signal };
 }
 
-/** For `askUntil`: under one request id, the group would give its first answer each time. */
-export function askedAgain(request: ClaimRequest): CheckedCall {
-  return { ...checkedCall(request), requestId: "" };
-}
-
 /**
  * Asks again on news of `topic`, and often enough to notice that time has passed, for up to `waitMs`. `dueMsOf`: undefined for a final
- * answer, or else when it may change without news.
+ * answer, or else when it may change without news. `ask` must not reuse a request id: it would get its first answer again.
  */
 export async function askUntil<Answer>(
   table: TableClient,

@@ -3,7 +3,7 @@ import * as v from "valibot";
 
 import { entering, isWaiting } from "../faces/gates/gate-entry.ts";
 import { gateTopic, type EnterAnswer, type GateHoldAnswer } from "../state/index.ts";
-import { askedAgain, askUntil, checkedCall, claiming, newClaim, releaseIfUnheard } from "./claims.ts";
+import { askUntil, checkedCall, claiming, newClaim, releaseIfUnheard } from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting } from "./query.ts";
@@ -142,7 +142,7 @@ export const gateRoutes: readonly Route[] = [
           table.commandWithClaim<EnterAnswer>(
             "enter",
             { name, claim: own, ttlMs, ...details },
-            askedAgain(request),
+            checkedCall(request),
           ),
       );
       const asking = askUntil(
@@ -258,10 +258,7 @@ export const gateRoutes: readonly Route[] = [
     path: "/v1/gate-rules",
     does: "Lists who must approve which actions.",
     answer: v.object({ rules: v.array(rule) }),
-    run: async (request) => {
-      const { timeoutMs, signal } = callOf(request);
-      return { rules: await request.group().log.state.gates.rules({ timeoutMs, signal }) };
-    },
+    run: async (request) => ({ rules: await request.group().log.state.gates.rules(callOf(request)) }),
   }),
   route({
     method: "PUT",

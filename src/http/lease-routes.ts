@@ -5,7 +5,6 @@ import { notDone } from "../core/errors.ts";
 import type { CheckedCall } from "../faces/options.ts";
 import { leaseTopic, type AcquireAnswer, type LeaseHolder, type ReleaseAnswer } from "../state/index.ts";
 import {
-  askedAgain,
   askUntil,
   checkedCall,
   claiming,
@@ -83,7 +82,7 @@ async function isOwn(
 }
 
 async function renew(request: LeaseRequest, own: Renewal): Promise<LeaseBody> {
-  const call = askedAgain(request);
+  const call = checkedCall(request);
   const held = await renewed(request, own, call);
   if (held !== undefined && (await isOwn(request, own, held.places, call)))
     return { ...own, place: held.place };
@@ -103,7 +102,7 @@ async function acquire(request: LeaseRequest): Promise<LeaseBody> {
   const asking = askUntil(
     table,
     leaseTopic(name, own),
-    async () => table.commandWithClaim<AcquireAnswer>("acquire", argument, askedAgain(request)),
+    async () => table.commandWithClaim<AcquireAnswer>("acquire", argument, checkedCall(request)),
     (told) => (told.kind === "waiting" ? told.remainingMs : undefined),
     asked.wait ?? 0,
     signal,

@@ -3,22 +3,16 @@ import { QuorateError } from "../core/errors.ts";
 import type { Call, ReadAt, ReadCall, WatchOptions } from "../faces/options.ts";
 import { WatchStart } from "../faces/watch-start.ts";
 import type { CallerGroup } from "./callers.ts";
-import type { Event } from "./route.ts";
+import type { CallRequest, Event } from "./route.ts";
 
-interface NewsRequest {
-  readonly timeoutMs: number | undefined;
-  readonly requestId: string | undefined;
-  readonly signal: AbortSignal;
-}
-
-interface LongPollRequest extends NewsRequest {
+interface LongPollRequest extends CallRequest {
   readonly query: { readonly from?: number | undefined; readonly wait: number; readonly local: boolean };
   readonly group: () => CallerGroup;
   readonly within: (ms: number) => AbortSignal;
   readonly onProgress?: WatchOptions["onProgress"];
 }
 
-export function callOf({ timeoutMs, requestId, signal }: NewsRequest): Call {
+export function callOf({ timeoutMs, requestId, signal }: CallRequest): Call {
   // With the default timeout a call ends within seconds, so omit the signal: its listeners keep the garbage collector busy.
   return { timeoutMs, requestId, signal: timeoutMs === undefined ? undefined : signal };
 }

@@ -26,12 +26,6 @@ const question = v.strictObject({
   ),
 });
 
-/** Reads take no request id. */
-function readOf(request: Parameters<typeof callOf>[0]): Omit<ReturnType<typeof callOf>, "requestId"> {
-  const { timeoutMs, signal } = callOf(request);
-  return { timeoutMs, signal };
-}
-
 export const proofRoutes: readonly Route[] = [
   route({
     method: "POST",
@@ -76,7 +70,7 @@ export const proofRoutes: readonly Route[] = [
       const { policy, ...about } = request.body;
       const found = await request
         .group()
-        .log.state.statements.certify(about, policy as string, { ...readOf(request), at: atOf(request) });
+        .log.state.statements.certify(about, policy as string, { ...callOf(request), at: atOf(request) });
       if (found.kind === "certified") return decodeJson(found.certificate) as object;
       throw new HttpError(
         "CONFLICT",
@@ -93,7 +87,7 @@ export const proofRoutes: readonly Route[] = [
     does: "Returns a certificate of an action that has run: who approved which arguments, and the result.",
     answer: envelope,
     run: async (request) =>
-      decodeJson(await request.group().log.state.gates.receipt(request.path.name, readOf(request))) as object,
+      decodeJson(await request.group().log.state.gates.receipt(request.path.name, callOf(request))) as object,
   }),
   route({
     method: "GET",
@@ -103,7 +97,7 @@ export const proofRoutes: readonly Route[] = [
     answer: envelope,
     run: async (request) =>
       decodeJson(
-        await request.group().log.state.motions.record(request.path.name, readOf(request)),
+        await request.group().log.state.motions.record(request.path.name, callOf(request)),
       ) as object,
   }),
   route({
@@ -116,6 +110,6 @@ export const proofRoutes: readonly Route[] = [
       agents: v.array(v.object({ id: v.string(), publicKey: v.string() })),
     }),
     run: async (request) =>
-      decodeJson(await request.group().log.state.statements.keys(readOf(request))) as object,
+      decodeJson(await request.group().log.state.statements.keys(callOf(request))) as object,
   }),
 ];

@@ -41,6 +41,9 @@ export interface Request<Path = string, Query = unknown, Body = unknown> {
   readonly onProgress?: (from: number) => void;
 }
 
+/** The part of a request that becomes the options of a call. */
+export type CallRequest = Pick<Request, "timeoutMs" | "requestId" | "signal">;
+
 /** A server-sent event. A client that reconnects sends the `id` of the last one that it got. */
 export interface Event {
   /** `reset`: the client drops what earlier events told it. */
