@@ -47,6 +47,7 @@ Every request that an agent answers. [The guide](guides/http.md) shows how to be
   Shared values that resume at another agent, or after its restart, begin with an event \`reset\`: drop the values that you have.
 - Time alone wakes no stream and no request with \`from\`: an expiry or a deadline shows with the next command, or when \`wait\` is over.
 - Errors are \`application/problem+json\`, with a [\`code\`](errors.md), a \`hint\` and an \`outcome\`.
+- For shared values, the default of \`?group\` is \`shared\`.
 - A field with \`?\` may be absent.
 
 All requests take these in their query:
