@@ -28,17 +28,19 @@ export const agentRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/readyz",
-    does: "Readiness check: returns 200 if the agent is a member of each of its groups, and knows their leaders.",
+    does: "Readiness check: returns 200 if the agent is a member of each of its groups, answers for them, and knows their leaders.",
     answer: v.object({ agent: v.string(), groups: v.array(v.string()) }),
     run: async ({ agent }) => {
       for (const hub of agent.hubs) checkMember(agent, hub);
       const waiting = agent.groups.filter((name) => !hasLeader(agent.hub(name)?.status()));
-      if (waiting.length === 0) return { agent: agent.id, groups: [...agent.groups] };
-      throw notDone(
-        "NOT_READY",
-        `No leader is known in ${waiting.join(", ")}.`,
-        "`quorate doctor` says why.",
-      );
+      if (waiting.length > 0)
+        throw notDone(
+          "NOT_READY",
+          `No leader is known in ${waiting.join(", ")}.`,
+          "`quorate doctor` says why.",
+        );
+      for (const { problem } of agent.hubs) if (problem !== undefined) throw problem;
+      return { agent: agent.id, groups: [...agent.groups] };
     },
   }),
   route({

@@ -3,7 +3,7 @@ import * as v from "valibot";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 
 import { GroupHub } from "../agent/group-hub.ts";
-import { agentId } from "../core/ids.ts";
+import { agentId, logIndex } from "../core/ids.ts";
 import { membersOf } from "../core/members.ts";
 import { clientIds } from "../state/access.ts";
 import { Callers } from "./callers.ts";
@@ -196,4 +196,14 @@ test("a long poll of the queues ends with a new task, although no worker waits",
   await agent.ask("PUT", "/v1/map/other", 1);
   await agent.ask("POST", "/v1/queues/mail/tasks", { value: 1 });
   expect(await waiting).toMatchObject({ queues: [{ name: "mail", ready: 1 }] });
+});
+
+test("a member whose state differs from the leader's is not ready", async () => {
+  const own = await agentByHttp();
+  onTestFinished(async () => own.close());
+  const hub = own.runtime.hub("main")!;
+  vi.spyOn(hub, "status").mockReturnValue({ ...hub.status()!, role: "follower", divergedAt: 1 });
+  hub.diverged(logIndex(1));
+  for (const path of ["/v1/map", "/v1/log", "/readyz"])
+    expect(await own.ask("GET", path)).toMatchObject({ status: 503, code: "DIVERGED" });
 });
