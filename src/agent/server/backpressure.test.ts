@@ -12,7 +12,7 @@ import { ClientConnection } from "./client-connection.ts";
 test("reading resumes after a large answer, although a small one is still being written", async () => {
   const writes: (() => void)[] = [];
   const stream = new Duplex({ read: () => {}, write: (_bytes, _encoding, done) => void writes.push(done) });
-  const socket = Object.assign(stream, { setNoDelay: () => stream }) as Socket;
+  const socket = Object.assign(stream, { setNoDelay: () => stream, setKeepAlive: () => stream }) as Socket;
   const connection = new Connection(socket, { frame: () => {}, closed: () => {} }, 0);
   onTestFinished(() => connection.close("the test is over"));
   const { id, server } = new FakeAgent("agent_1", 0);
