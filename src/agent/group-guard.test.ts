@@ -10,8 +10,10 @@ import { decodeText, encodeCommand, encodeText, entryPayload, type EntryKind } f
 import type { GroupName } from "../core/ids.ts";
 import { systemClock } from "../platform/clock.ts";
 import { LoopScheduler } from "../platform/scheduler.ts";
+import { clientIds } from "../state/access.ts";
 import { accessMachine } from "../state/grants.ts";
 import { callBytes, decodeAnswer } from "../state/index.ts";
+import { whyRequestDenied } from "./group-guard.ts";
 import { GroupHub } from "./group-hub.ts";
 
 /** Session 1 is the agent's. Eve may only read, and sends what she likes. */
@@ -98,4 +100,10 @@ test("a client without a role gets no session", async () => {
   const { proposed, heard, send } = setUp("none");
   await send(["openSession", 5, 0]);
   expect([proposed, heard]).toEqual([[], ["5 rejected"]]);
+});
+
+test("S39: another group's token can't wait for the log of a group that is under repair", () => {
+  const clients = [clientIds.token("0".repeat(64), "eve"), clientIds.certificate("bob"), clientIds.local];
+  const denied = clients.map((client) => whyRequestDenied(undefined, client, "entries", 1) !== undefined);
+  expect(denied).toEqual([true, false, false]);
 });

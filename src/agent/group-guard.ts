@@ -4,7 +4,7 @@ import type { Refusal } from "../core/boundary.ts";
 import { encodeCommand, entryKind, entrySequence, entrySession } from "../core/entry.ts";
 import { encodeText } from "../core/text.ts";
 import { type Questions, requests } from "../net/requests.ts";
-import { type Access, type ClientId, clientIds, whyDenied } from "../state/access.ts";
+import { type Access, type ClientId, clientIds, firstRights, whyDenied } from "../state/access.ts";
 import { encodeAnswer } from "../state/index.ts";
 
 /** Requests about a group, except for its status, which every client may see. */
@@ -17,7 +17,9 @@ export function whyRequestDenied(
   kind: GuardedRequest,
   question: Questions[GuardedRequest],
 ): string | undefined {
-  if (access === undefined || client === clientIds.agent) return undefined;
+  if (client === clientIds.agent) return undefined;
+  // The group is not up yet. A long poll may outlast that, and `ClientGuard` ends it only if its client had a right to lose.
+  if (access === undefined) return whyDenied(firstRights(client), { role: "read", names: [] });
   if (kind === "query")
     return access.whyReadDenied(client, "question", (question as Questions["query"]).question);
   if (kind === "changes")
