@@ -67,7 +67,10 @@ export class GroupBackups {
 
   #read(group: HostedGroup, index: FiledSnapshot["index"]): BackupResult {
     const found = group.readSnapshot(index);
-    if (found.kind !== "found") return { kind: "failed", why: lostFileStart + found.kind };
+    if (found.kind !== "found") {
+      group.replaceSnapshot?.(index);
+      return { kind: "failed", why: lostFileStart + found.kind };
+    }
     const { reader } = found;
     let isOpen = true;
     let isDamaged = false;
@@ -80,7 +83,8 @@ export class GroupBackups {
           if (!isOpen || number >= count) return undefined;
           const piece = reader.piece(number);
           isDamaged ||= piece === undefined;
-          if (number === count - 1 && !isDamaged) this.#lastAtMs = Date.now();
+          if (isDamaged) group.replaceSnapshot?.(index);
+          else if (number === count - 1) this.#lastAtMs = Date.now();
           return piece;
         },
         close: () => {

@@ -234,7 +234,7 @@ describe("a backup", { timeout: 60_000 }, () => {
     expect(asked).toBe(0);
   });
 
-  test("of a damaged snapshot does not count as the last backup", async () => {
+  test("of a damaged snapshot does not count as the last backup, and has the snapshot replaced", async () => {
     let snapshots = "";
     const one = await cluster(1, { fill: async (dataDir) => void (snapshots = join(dataDir, "snapshots")) });
     await (await clientOf(one)).state.map.put("k", "x".repeat(2 * limits.snapshotPieceBytesMax));
@@ -245,6 +245,7 @@ describe("a backup", { timeout: 60_000 }, () => {
     writeFileSync(path, readFileSync(path).fill(0, 10_000, 10_001));
     expect((await failure(async () => backedUp(one, { existing: "replace" }))).code).toBe("DATA_CORRUPT");
     expect(hub.backedUpAtMs).toBe(before);
+    await expect.poll(async () => backedUp(one, { existing: "replace" })).toHaveProperty("proven", "state");
   });
 
   test("an agent serves a limited number at a time", async () => {

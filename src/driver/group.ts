@@ -197,10 +197,11 @@ export class GroupRunner implements HostedGroup, Timed {
   }
 
   readSnapshot(index: LogIndex): SnapshotFound {
-    if (this.#closed) return { kind: "missing" };
-    const found = this.#snapshots.read(index);
-    if (found.kind !== "found") this.#snapshots.noteDamaged(index);
-    return found;
+    return this.#closed ? { kind: "missing" } : this.#snapshots.read(index);
+  }
+
+  replaceSnapshot(index: LogIndex): void {
+    if (!this.#closed) this.#snapshots.noteDamaged(index);
   }
 
   digest(): Uint8Array {

@@ -244,6 +244,8 @@ export interface HostedGroup {
   takeSnapshot(done: (taken: SnapshotTaken) => void): void;
   /** A snapshot that was taken or received here, while it is still needed here. The caller must close it. */
   readSnapshot(index: LogIndex): SnapshotFound;
+  /** A reader has found that snapshot missing or damaged, so the group takes a new one. */
+  replaceSnapshot?(index: LogIndex): void;
   /** Digest of the state at `applied`. */
   digest(): Uint8Array;
   /** Stops hosting the group. Queries are refused as `closed`, and there are no callbacks afterwards. Its records stay in the journal. */
