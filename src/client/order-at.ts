@@ -16,6 +16,8 @@ export function orderAt(
 ): void {
   there.open().then(
     () => {
+      // If the leader dies now, the gateway would look for it for ever, and might deliver the order much later.
+      there.watch(there.targets()[0]!, { opened: () => {}, lost: () => there.close() });
       there.gateway(group).order(order, (result) => {
         there.close();
         done(result);
