@@ -173,6 +173,12 @@ function withoutTrust(where: string, error: NodeJS.ErrnoException): QuorateError
   );
 }
 
+const refusalHints: Readonly<Record<string, string>> = {
+  NO_QUORUM: "Try again when a majority of the agents runs.",
+  NOT_READY: "Try again in a moment.",
+  OVERLOADED: "Close connections that you no longer need, or use another agent.",
+};
+
 /** Handles the first frame. Throws unless it is a welcome from the expected agent. */
 function greeted(frame: Frame, options: DialOptions, connection: Connection, socket: Socket): void {
   const { to, hello, versionMax = wireVersionMax } = options;
@@ -182,9 +188,8 @@ function greeted(frame: Frame, options: DialOptions, connection: Connection, soc
     throw notDone(
       code,
       `The agent at ${target(to)} refuses: ${message}`,
-      code === "NO_QUORUM"
-        ? "Try again when a majority of the agents runs."
-        : "Both sides have to belong to the same cluster, have keys of the same authority that have not ended, or none, and run versions that know each other.",
+      refusalHints[code] ??
+        "Both sides have to belong to the same cluster, have keys of the same authority that have not ended, or none, and run versions that know each other.",
     );
   }
   if (frame.kind !== "welcome") throw new MalformedError("the first frame is not a welcome");
