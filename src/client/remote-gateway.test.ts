@@ -260,7 +260,7 @@ describe("questions", () => {
 
   test("that don't fit into a frame are refused", async () => {
     const { gateway } = client({ agents: [(await fakeCluster(1)).agents[0]!.address] });
-    const huge = new Uint8Array(2 * limits.batchBytesMax);
+    const huge = new Uint8Array(limits.clientFrameBytesMax);
     const result = await new Promise((resolve) => void gateway.query(huge, "local", resolve));
     expect(result).toMatchObject({ denied: { code: "TOO_LARGE", outcome: "notDone" } });
   });

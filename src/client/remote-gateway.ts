@@ -48,8 +48,8 @@ const leaderRetryMs = 1000;
 const answerTimeoutMsMin = 300;
 /** An election is usually over within this time. If not, this agent may be cut off from the others. */
 const leaderlessMsMax = 1000;
-/** A client's frame may have the size of two batches. Leaves room for its header, with the group's name. */
-const questionBytesMax = 2 * limits.batchBytesMax - 512;
+/** Leaves room for the header of a frame, with the group's name. */
+const questionBytesMax = limits.clientFrameBytesMax - 512;
 
 /** A request in flight, or waiting for an agent. */
 interface Call {

@@ -25,6 +25,7 @@ describe("limits", () => {
     ["every entry", limits.entryBytesMax, "batchBytesMax"],
     ["the commands of one turn", limits.commandsPerTurnMax, "batchEntriesMax"],
     ["every batch", limits.batchBytesMax, "uncommittedBytesMax"],
+    ["a client's batch, with its overhead", 2 * limits.batchBytesMax, "clientFrameBytesMax"],
     ["every record", 2 * limits.batchBytesMax, "blockBytesMax"],
     ["every block, beside its directory", 2 * limits.blockBytesMax, "segmentBytes"],
     ["every message", 2 * limits.entryBytesMax, "frameBytesMax"],

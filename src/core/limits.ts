@@ -272,11 +272,13 @@ const declared = {
   freeSegmentsMax: 2,
 
   // ── links and clients ──
-  /** wire: A longer frame closes the connection. A query that does not fit gets `TOO_LARGE`. A command's answer that does not fit counts as no longer kept: `SESSION_EXPIRED`. */
+  /** wire: A longer frame closes the connection. A command's answer that does not fit counts as no longer kept: `SESSION_EXPIRED`. */
   frameBytesMax: 4_194_304, // 4 MiB
+  /** wire: The same for a frame from a client. A query that does not fit gets `TOO_LARGE`. */
+  clientFrameBytesMax: 2_097_152, // 2 MiB
   /** Bytes written to one socket but not yet accepted by the kernel. */
   socketBufferBytesMax: 262_144, // 256 KiB
-  /** agent: Bytes queued for one peer that is slow or disconnected. More: the oldest `stream` messages are dropped, and the protocol sends them again. A client that sends faster than its agent reads is refused as overloaded. */
+  /** agent: Bytes queued for one slow peer. More: the oldest `stream` messages are dropped, and the protocol sends them again. A client that sends faster than its agent reads is refused as overloaded. */
   linkQueueBytesMax: 16_777_216, // 16 MiB
   /** agent: Unanswered requests of one client connection. Further commands are read once some are answered. Each open watch is a request: further ones retry until there is room, and the client warns. */
   clientRequestsMax: 16_384,

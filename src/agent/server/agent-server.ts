@@ -40,9 +40,6 @@ import { LargeCommands } from "./large-commands.ts";
 import type { ClientGuard } from "../client-guard.ts";
 import type { BrowserCertificate } from "../../net/tls/browser-certificate.ts";
 
-/** The largest frame from a client: a batch of commands, with room for overhead. */
-const clientFrameBytesMax: number = limits.batchBytesMax * 2;
-
 export interface AgentServerOptions {
   readonly agent: AgentId;
   readonly cluster: Uint8Array;
@@ -339,7 +336,7 @@ export class AgentServer {
   #welcomeClient(connection: Connection, id: ClientId, where: string, version: WireVersion): void {
     const client = new ClientConnection(connection, id, version, this.#options.clients, this);
     this.#clients.set(client, where);
-    connection.use(client, clientFrameBytesMax, client);
+    connection.use(client, limits.clientFrameBytesMax, client);
   }
 
   // ── events from client connections ──
