@@ -8,6 +8,7 @@ import {
   delaysOf,
   gossipMessages,
   gossipSpread,
+  type Latency,
   latencyOf,
   logMessages,
   logRead,
@@ -118,28 +119,15 @@ interface Shape extends Pick<Candidate, "mechanism" | "members" | "threshold" | 
   readonly faultyMax: number;
 }
 
-function costOf(
-  { write, read, faultyMax, ...shape }: Shape,
-  stakes: CheckedStakes,
-  measured: Measured,
-  work: LogOperations,
-): Candidate {
+function costOf(shape: Shape, stakes: CheckedStakes, measured: Measured, work: LogOperations): Candidate {
+  const { write: _write, read: _read, faultyMax, ...choice } = shape;
   const obstacles = shape.mechanism === "pbft" ? [] : lies(stakes);
   const fits = shape.members <= limits.votersMax;
-  // Each call has its own seed, so all candidates meet the same delays. Otherwise more members could seem faster by chance.
-  let seed = 0;
-  const timeOf = (call: Shape["write"]): number => {
-    const delays = delaysOf(measured, ++seed);
-    return delays.hop() + delays.hop() + call(delays);
-  };
-  const calls = fits
-    ? [
-        ...Array<Shape["write"]>(work.writesInTurn).fill(write),
-        ...Array<Shape["read"]>(work.reads).fill(read),
-      ]
-    : [];
-  const signingMs = work.statements * delaysOf(measured).statement;
-  const { meanMs, p50Ms, p99Ms } = latencyOf(() => calls.reduce((ms, call) => ms + timeOf(call), signingMs));
+  const { meanMs, p50Ms, p99Ms } = latencyFor(
+    shape,
+    measured,
+    fits ? work : { ...work, writesInTurn: 0, reads: 0 },
+  );
   if (!fits) {
     const why = `it needs ${shape.members} members, and a group has at most ${limits.votersMax}`;
     const smaller = logs({ ...stakes, failures: faultyMax }, measured, work).find(
@@ -153,7 +141,42 @@ function costOf(
     obstacles.push({ kind: "deadline", why, change: `Allow ${atLeast(p99Ms)} ms` });
   }
   const risks = { disagreement: 0, noQuorum: noQuorum(shape.members, shape.needed, downShare) };
-  return { ...shape, p50Ms, p99Ms, risks, cost: (stakes.delayPerSecond * meanMs) / 1000, obstacles };
+  return { ...choice, p50Ms, p99Ms, risks, cost: (stakes.delayPerSecond * meanMs) / 1000, obstacles };
+}
+
+/** Sampling takes most of a plan's time. A program may plan each decision, with other stakes and the same measurements. */
+const sampled = new Map<string, Latency>();
+const sampledMax = 1000;
+
+function latencyFor(shape: Shape, measured: Measured, work: LogOperations): Latency {
+  const key = JSON.stringify([
+    shape.mechanism,
+    shape.members,
+    shape.threshold,
+    measured,
+    work.writesInTurn,
+    work.reads,
+    work.statements,
+  ]);
+  const latency = sampled.get(key) ?? sample(shape, measured, work);
+  if (sampled.size >= sampledMax) sampled.clear();
+  sampled.set(key, latency);
+  return latency;
+}
+
+function sample({ write, read }: Shape, measured: Measured, work: LogOperations): Latency {
+  // Each call has its own seed, so all candidates meet the same delays. Otherwise more members could seem faster by chance.
+  let seed = 0;
+  const timeOf = (call: Shape["write"]): number => {
+    const delays = delaysOf(measured, ++seed);
+    return delays.hop() + delays.hop() + call(delays);
+  };
+  const calls = [
+    ...Array<Shape["write"]>(work.writesInTurn).fill(write),
+    ...Array<Shape["read"]>(work.reads).fill(read),
+  ];
+  const signingMs = work.statements * delaysOf(measured).statement;
+  return latencyOf(() => calls.reduce((ms, call) => ms + timeOf(call), signingMs));
 }
 
 function lies({ faults, failures }: CheckedStakes): Obstacle[] {
