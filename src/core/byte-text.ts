@@ -2,11 +2,10 @@
 import { MalformedError } from "./errors.ts";
 
 const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-const values = new Map([
-  ...Array.from(digits, (digit, value) => [digit, value] as const),
-  ["-", 62],
-  ["_", 63],
-]);
+/** The value of each digit, by its character code. */
+const values = Uint8Array.from({ length: 128 }, (_, code) =>
+  digits.indexOf(String.fromCharCode(code).replace("-", "+").replace("_", "/")),
+);
 
 export function toBase64(bytes: Uint8Array): string {
   let text = "";
@@ -29,7 +28,8 @@ export function fromBase64(what: string, given: unknown): Uint8Array {
   const bytes = new Uint8Array(Math.floor((text.length * 3) / 4));
   for (let at = 0; at < bytes.length; at++) {
     const first = Math.floor((at * 4) / 3);
-    bytes[at] = ((values.get(text[first]!)! << 6) | values.get(text[first + 1]!)!) >> (4 - 2 * (at % 3));
+    bytes[at] =
+      ((values[text.charCodeAt(first)]! << 6) | values[text.charCodeAt(first + 1)]!) >> (4 - 2 * (at % 3));
   }
   return bytes;
 }
