@@ -1,4 +1,5 @@
 /** Goal: the placement of `examples/serving` keeps its invariants. Method: its commands in any order, with agents that come late or never. */
+import { equal, ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -51,10 +52,10 @@ test("never two loads of one model, never more than an agent's memory, and all m
         else if (kind === 5) commands.release(state, { token, hasFailed: false });
         else vote("xyz"[which]!, 1 + (number % 3));
         const loading = state.copies.filter((copy) => copy.state === "loading").map(({ model }) => model);
-        expect(new Set(loading).size).toBe(loading.length);
-        expect(new Set(state.copies.map(({ model, agent }) => model + agent)).size).toBe(state.copies.length);
+        equal(new Set(loading).size, loading.length);
+        equal(new Set(state.copies.map(({ model, agent }) => model + agent)).size, state.copies.length);
         for (const id of "abc")
-          expect(state.copies.filter(({ agent }) => agent === id).length).toBeLessThanOrEqual(2);
+          ok(state.copies.filter(({ agent }) => agent === id).length <= 2, `${id} has too many copies`);
       }
       expect(settle("a", "b")).toMatch(/^x+y+z+$/);
     }),

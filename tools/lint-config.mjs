@@ -58,14 +58,15 @@ function folders(names, message) {
 }
 
 /**
- * The packages that a pure folder may import: none, and in tests only vitest and fast-check. The linter's regular expressions have no look-ahead, so
- * we exclude the others by their first letters. The same goes for the signature package of `browser`.
+ * The packages that a pure folder may import: none, and in tests only those for testing. The linter's regular expressions have no
+ * look-ahead, so we tell the signature package of `browser` by its first letters.
  * @param {string} folder @param {boolean} isTest
  */
 function packages(folder, isTest) {
   const message = "A pure folder has no dependency and no input or output.";
   const none = folder === "browser" ? "^([^.@]|@[^n])" : "^[^.]";
-  return [{ regex: isTest ? "^([^.vf]|(v8|vm|fs)(/|$))" : none, message }];
+  const forTests = ["**", "!./**", "!../**", "!vitest", "!fast-check", "!node:assert/strict"];
+  return isTest ? [{ group: forTests, message }] : [{ regex: none, message }];
 }
 
 /** The imports that one folder of `src` may not make. @param {number} position @param {boolean} isTest */

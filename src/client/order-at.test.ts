@@ -11,7 +11,11 @@ test("an order is lost if the leader ends right after its greeting", async () =>
   leader.host();
   const pool = new ClientPool({ agents: [leader.address] });
   const open = pool.open.bind(pool);
-  pool.open = async () => open().finally(async () => leader.close());
+  pool.open = async () => {
+    const report = await open();
+    await leader.close();
+    return report;
+  };
   const order = { kind: "transfer", to: agentId("agent_2") } as const;
   const result = await new Promise((done) => orderAt(pool, groupName("main"), order, done));
   expect(result).toEqual({ kind: "lost" });

@@ -2,6 +2,7 @@
  * Rows are hashed into digests, so the fast writer must give exactly the bytes of `JSON.stringify`, for any buffer size. Commands
  * are applied by other releases too, so the fast reader must give what `JSON.parse` gives, or nothing.
  */
+import { deepEqual, equal, ok } from "node:assert/strict";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { ByteWriter } from "./bytes.ts";
@@ -27,9 +28,9 @@ test("a value is written as JSON.stringify writes it, or not at all", () => {
       const bytes = new Uint8Array(room);
       const end = putSmallJson(given, bytes, at);
       const put = end === notWritten ? undefined : decodeText(bytes.subarray(at, end));
-      expect([undefined, JSON.stringify(given)]).toContain(put);
+      ok([undefined, JSON.stringify(given)].includes(put), `it wrote ${put}`);
       const written = new ByteWriter(room + 1).uint8(0x20).json(given).finish();
-      expect(decodeText(written)).toBe(` ${JSON.stringify(given)}`);
+      equal(decodeText(written), ` ${JSON.stringify(given)}`);
     }),
     { numRuns: 3000 },
   );
@@ -63,7 +64,7 @@ test("an object is read as JSON.parse reads it, or not at all, also after a rand
       const json = whole.slice(0, at) + sign + whole.slice(at + dropped);
       const read = flatObjectIn(json);
       const parsed = read && (JSON.parse(json) as object);
-      expect(Object.entries(read ?? {})).toEqual(Object.entries(parsed ?? {}));
+      deepEqual(Object.entries(read ?? {}), Object.entries(parsed ?? {}));
     }),
     { numRuns: 5000 },
   );

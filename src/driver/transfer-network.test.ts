@@ -3,6 +3,7 @@
  * side keeps more files than allowed. Method: two agents whose messages are randomly delivered, repeated, reordered and
  * lost, while both restart and the sender takes more snapshots.
  */
+import { deepEqual, ok } from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { agentId, type Micros } from "../core/ids.ts";
@@ -103,13 +104,16 @@ class Pair {
   }
 
   check(): void {
-    expect([...this.sender.failures, ...this.receiver.failures]).toEqual([]);
-    expect(this.receiver.told.filter((word) => word.startsWith("failed"))).toEqual([]);
+    deepEqual([...this.sender.failures, ...this.receiver.failures], []);
+    deepEqual(
+      this.receiver.told.filter((word) => word.startsWith("failed")),
+      [],
+    );
     // The sender may have its base and the file in transfer, the receiver its base and the partial file.
-    expect(this.sender.files().length).toBeLessThanOrEqual(2);
-    expect(this.receiver.files().length).toBeLessThanOrEqual(2);
+    ok(this.sender.files().length <= 2, "the sender keeps at most two files");
+    ok(this.receiver.files().length <= 2, "the receiver keeps at most two files");
     // Messages in flight are limited by the requests, which are repeated once a second.
-    expect(this.letters.length).toBeLessThan(400);
+    ok(this.letters.length < 400, "messages do not pile up");
   }
 }
 

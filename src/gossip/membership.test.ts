@@ -1,4 +1,5 @@
 /** Goal: an agent's view of its peers depends only on the claims it heard. Method: given claims, in random orders. */
+import { equal } from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { agentId, createOutbox, Prng, type Address } from "../core/index.ts";
@@ -103,7 +104,7 @@ describe("claims about peers", () => {
             const before = table.membership.roster.get(agentId("a"))!;
             table.hear(one);
             const after = table.membership.roster.get(agentId("a"))!;
-            expect(outranks(before, after)).toBe(false);
+            equal(outranks(before, after), false);
           }
           const known = table.membership.roster.get(agentId("a"))!;
           return [known.kind, known.generation, known.incarnation, cardOf(known)];

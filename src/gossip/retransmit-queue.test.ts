@@ -1,4 +1,5 @@
 /** Goal: every rumour is sent, none forever. Method: small examples, and random queues checked against the rules. */
+import { equal, ok } from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { emptyBytes } from "../core/index.ts";
@@ -63,7 +64,7 @@ describe("the retransmit queue", () => {
         const take = (room: number): number => {
           const news = rumours.take(room, sendsMax);
           for (const one of news) told.set(one, (told.get(one) ?? 0) + 1);
-          expect(news.reduce((bytes, one) => bytes + sizes.get(one)!, 0)).toBeLessThanOrEqual(room);
+          ok(news.reduce((bytes, one) => bytes + sizes.get(one)!, 0) <= room, "the news fit");
           return news.length;
         };
         for (const { subject, byteLength, takes } of steps) {
@@ -75,7 +76,7 @@ describe("the retransmit queue", () => {
         }
         for (let calls = 0; take(100) > 0; calls++) expect(calls).toBeLessThan(1000);
         expect(rumours.count).toBe(0);
-        for (const one of newest.values()) expect(told.get(one)).toBe(sendsMax);
+        for (const one of newest.values()) equal(told.get(one), sendsMax);
         expect(Math.max(0, ...told.values())).toBeLessThanOrEqual(sendsMax);
       }),
       { numRuns: 200 },

@@ -1,4 +1,5 @@
 /** Goal: the roster is correct, also with a shared name table. Method: random changes, next to plain maps. */
+import { deepEqual, equal } from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Prng } from "../core/index.ts";
@@ -39,10 +40,10 @@ describe("a roster", () => {
           }
           for (const pair of pairs) {
             const known = [...pair.plain.values()];
-            expect(new Set(pair.roster.all())).toEqual(new Set(known));
-            expect(pair.roster.count).toBe(known.length);
-            expect(pair.roster.thereCount).toBe(known.filter(isThere).length);
-            expect(pair.roster.get(member)).toBe(pair.plain.get(name));
+            deepEqual(new Set(pair.roster.all()), new Set(known));
+            equal(pair.roster.count, known.length);
+            equal(pair.roster.thereCount, known.filter(isThere).length);
+            equal(pair.roster.get(member), pair.plain.get(name));
           }
         }
       }),
@@ -58,7 +59,7 @@ describe("a roster", () => {
     const counts = new Map(fitting.map((name) => [name, 0]));
     for (let round = 0; round < 4000; round++) {
       const picked = roster.pick(3, random, isThere).map(({ member }) => member);
-      expect(new Set(picked).size).toBe(3);
+      equal(new Set(picked).size, 3);
       for (const name of picked) counts.set(name, counts.get(name)! + 1);
     }
     const mean = (3 * 4000) / fitting.length;

@@ -2,6 +2,7 @@
  * Goal: a needed snapshot that was reported as stored survives any crash or power failure, and every file with a snapshot's
  * name is a valid one. Method: one history with a fault at each of its disk operations in turn.
  */
+import { equal, notEqual } from "node:assert/strict";
 import { describe, expect, it } from "vitest";
 import { equalBytes } from "../core/bytes.ts";
 import { groupName, logIndex, type GroupName } from "../core/ids.ts";
@@ -52,11 +53,11 @@ function live(stage: SnapshotStage, needed: Needed): void {
 
 function expectKept(stage: SnapshotStage, needed: Needed): void {
   const expectWhole = (group: GroupName, index: number): void =>
-    expect(equalBytes(stage.contents(index, group), bytesOf(index))).toBe(true);
+    equal(equalBytes(stage.contents(index, group), bytesOf(index)), true);
   for (const [group, index] of needed) expectWhole(group, index);
   for (const name of stage.disk.list()) {
     const file = snapshotOfFile(name);
-    expect(file?.kind).not.toBe("temporary");
+    notEqual(file?.kind, "temporary");
     if (file?.kind === "whole") expectWhole(file.group, file.index);
   }
 }

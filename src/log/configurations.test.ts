@@ -2,6 +2,7 @@
  * Goal: the newest configuration in the log is in force, and the one as of any index is found after appends, truncations and
  * compactions. Method: examples, and random runs that are compared with a plain list.
  */
+import { equal } from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { agentId, membersOf, type LogIndex, type Members } from "../core/index.ts";
@@ -79,11 +80,11 @@ describe("the configurations of a log", () => {
             configurations.startAt(at(start), members);
             list = [{ index: start, members }, ...list.filter(({ index }) => index > start)];
           }
-          expect(configurations.newest).toBe(list.at(-1)!.members);
+          equal(configurations.newest, list.at(-1)!.members);
           expect(configurations.newestIndex).toBe(list.at(-1)!.index);
           for (let index = list[0]!.index; index < list.at(-1)!.index + 3; index++) {
             const naive = list.findLast((one) => one.index <= index)!.members;
-            expect(configurations.at(at(index))).toBe(naive);
+            equal(configurations.at(at(index)), naive);
           }
         }
       }),

@@ -1,4 +1,5 @@
 /** The index of the log: terms, entries in memory, records, durability. Random runs are compared with plain arrays. */
+import { equal } from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
@@ -318,12 +319,12 @@ class PlainLog {
     expect(log.firstRecord ?? nextRecord).toBe(records[start] ?? nextRecord);
     for (const [position, value] of terms.entries()) {
       const entry = index(position + 1);
-      expect(log.termAt(entry)).toBe(entry < start ? undefined : value);
+      equal(log.termAt(entry), entry < start ? undefined : value);
       if (entry <= start) continue;
-      expect(log.recordOf(entry)).toBe(records[position]);
+      equal(log.recordOf(entry), records[position]);
       const held = log.runAt(entry);
       const found = held === undefined ? value : termsIn(held)[entry - held.first];
-      expect(found, "entries in memory are unchanged").toBe(value);
+      equal(found, value, "entries in memory are unchanged");
     }
   }
 }

@@ -1,3 +1,4 @@
+import { equal } from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Refusal } from "../core/boundary.ts";
@@ -189,7 +190,10 @@ describe("what is malformed is refused", () => {
   test.each(decoders)("random bytes for %s give a value or a refusal, nothing else", (_name, read) => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), (head) => {
-        expect(outcomeOf(() => read(head))).toBe("fine");
+        equal(
+          outcomeOf(() => read(head)),
+          "fine",
+        );
       }),
       { numRuns: 500 },
     );

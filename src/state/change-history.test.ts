@@ -1,4 +1,5 @@
 /** Compares the ring of changes with a plain list. */
+import { deepEqual, equal, ok } from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { encodeText, Prng } from "../core/index.ts";
@@ -58,18 +59,19 @@ describe("a history of changes", () => {
           const gone = read(history, "", 1);
           const earliest = typeof gone === "number" ? gone : 1;
           const kept = all.filter((known) => known.version >= earliest);
-          expect(kept.length).toBeLessThanOrEqual(changesMax);
+          ok(kept.length <= changesMax, `it keeps ${kept.length} changes`);
           const newest = all.filter((known) => known.version === version);
-          expect(earliest <= version || isLarge(newest, changesMax, bytesMax)).toBe(true);
+          equal(earliest <= version || isLarge(newest, changesMax, bytesMax), true);
           for (const prefix of ["", "a", "ä"]) {
             const expected = kept.filter((known) => known.key.startsWith(prefix));
-            expect(read(history, prefix, earliest)).toEqual(expected);
-            expect(read(history, prefix, version)).toEqual(
+            deepEqual(read(history, prefix, earliest), expected);
+            deepEqual(
+              read(history, prefix, version),
               earliest > version ? earliest : expected.filter((known) => known.version === version),
             );
           }
           const before = earliest > 1 ? read(history, "", earliest - 1) : earliest;
-          expect(before).toBe(earliest);
+          equal(before, earliest);
         }
       }),
       { numRuns: 40 },
@@ -115,7 +117,8 @@ describe("a history that many watchers read", () => {
       for (let count = 0; count < 100 && version % 400 === 0; count++) {
         const wanted = all.slice(-prng.between(1000, 1700));
         const prefix = text();
-        expect(read(history, prefix, wanted[0]!.version)).toEqual(
+        deepEqual(
+          read(history, prefix, wanted[0]!.version),
           wanted.filter(({ key }) => key.startsWith(prefix)),
         );
       }

@@ -1,3 +1,4 @@
+import { deepEqual, equal } from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { rulesNumberMax } from "../core/rules.ts";
@@ -130,8 +131,8 @@ class Play {
     });
     const { kind } = decodeAnswer(answer);
     const expected = this.#expected(session, sequence, due, requestId, key);
-    expect(expected.bytes ?? answer).toEqual(answer);
-    expect(kind).toBe(expected.kind);
+    deepEqual(expected.bytes ?? answer, answer);
+    equal(kind, expected.kind);
     if (session === undefined || sequence !== due) return;
     session.last = sequence;
     session.answers.set(sequence, answer);

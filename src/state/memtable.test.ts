@@ -2,6 +2,7 @@
  * Goal: nobody can tell which rows of leases, queues and areas are encoded yet. Method: two machines get the same random commands.
  * One is digested or restored after each, so it reads all rows from their bytes; the other never.
  */
+import { equal } from "node:assert/strict";
 import { describe, expect, it } from "vitest";
 import { seedsTo } from "../../test/support/seeds.ts";
 import { hex } from "../../test/support/state-log.ts";
@@ -65,7 +66,7 @@ function compare(
         return String(error);
       }
     });
-    expect(JSON.stringify(answer), `seed ${seed}, step ${step}`).toBe(JSON.stringify(expected));
+    equal(JSON.stringify(answer), JSON.stringify(expected), `seed ${seed}, step ${step}`);
     if (typeof answer === "object" && (answer?.id ?? answer?.token) !== undefined) earlier.push(answer!);
     if (step % 50 === 0) encoded.restore();
     else encoded.digest();
@@ -107,7 +108,7 @@ it("S51: areas get the answers and bytes that earlier programs gave them, whatev
       table.timeMs += step % 40;
       return JSON.stringify(table.call(`holder ${Number(request.claim) % 7}`, command, request));
     });
-    expect(answer, `step ${step}`).toBe(expected);
+    equal(answer, expected, `step ${step}`);
     restored.restore();
     all += `${answer} ${restored.digest()}`;
   }

@@ -5,7 +5,7 @@
  * acknowledgement, a rejection), at that very step. The model leaves open what a leader sends and when: a core may send,
  * and may receive, any piece of the leader's log.
  */
-import { expect } from "vitest";
+import { deepEqual } from "node:assert/strict";
 import type { Message, Piece, Step, Variant, View } from "../../tools/spec/traces.mjs";
 
 /** Real cores, in the model's terms. */
@@ -33,9 +33,12 @@ function compare({ id, step, after, said }: Step, cores: Cores): void {
   const heard = cores.said();
   const pieces = heard.flatMap(({ word }) => (word.tag === "Append" ? [word.value as Piece] : []));
   const promises = heard.filter(({ word }) => word.tag !== "Append");
-  expect(cores.view(id)).toEqual(after);
-  expect(inOrder(promises)).toEqual(inOrder(said));
-  expect(pieces).toEqual(pieces.map((piece) => cut(after, piece)));
+  deepEqual(cores.view(id), after);
+  deepEqual(inOrder(promises), inOrder(said));
+  deepEqual(
+    pieces,
+    pieces.map((piece) => cut(after, piece)),
+  );
 }
 
 /** The same range, taken from the member's log. */

@@ -35,7 +35,12 @@ export async function connectRaw(agent: FakeAgent): Promise<RawClient> {
   let closed = false;
   socket.on("close", () => (closed = true));
   socket.on("error", () => {});
-  socket.on("data", (bytes) => reader.push(new Uint8Array(bytes), (frame) => frames.push(frame) > 0));
+  socket.on("data", (bytes) =>
+    reader.push(
+      new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length),
+      (frame) => frames.push(frame) > 0,
+    ),
+  );
   const hello = {
     versionMin: 1,
     versionMax: 1,

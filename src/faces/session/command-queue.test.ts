@@ -1,3 +1,4 @@
+import { equal } from "node:assert/strict";
 import { describe, expect, test } from "vitest";
 import { PendingCommand } from "./pending-command.ts";
 import { CommandQueue } from "./command-queue.ts";
@@ -46,6 +47,6 @@ describe("the command queue", () => {
     const line = new CommandQueue();
     const all = Array.from({ length: 10_000 }, () => pending());
     for (const one of all) line.push(one);
-    for (const one of all) expect(line.shift()).toBe(one);
+    for (const one of all) equal(line.shift(), one);
   });
 });

@@ -1,3 +1,4 @@
+import { equal, notEqual } from "node:assert/strict";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { QuorateError } from "../../core/errors.ts";
@@ -148,7 +149,7 @@ class Run {
       machine: "m",
       write: writeBytes,
       decode: (answer: Uint8Array) => {
-        expect(new TextDecoder().decode(answer)).toBe(text);
+        equal(new TextDecoder().decode(answer), text);
         return true;
       },
       ...(one.asLeader && { unlessLeader: { value: false } }),
@@ -205,8 +206,8 @@ test("every command is applied exactly once and in order, whatever is lost, repe
         expect(applied, "in the order of the calls").toEqual(applied.toSorted((a, b) => a - b));
         for (const { text, fate } of run.calls) {
           const isApplied = applied.includes(Number(text));
-          expect(fate.kind, "every call ends").not.toBe("open");
-          expect(isApplied, `a call that ended as ${JSON.stringify(fate)}`).toBe(expected(fate, isApplied));
+          notEqual(fate.kind, "open", "every call ends");
+          equal(isApplied, expected(fate, isApplied), `a call that ended as ${JSON.stringify(fate)}`);
         }
         expect(run.clock.keepsAlive, "no call waits any more").toBe(false);
       },

@@ -1,3 +1,4 @@
+import { deepEqual, equal } from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { SessionWindow } from "./session-window.ts";
@@ -30,11 +31,12 @@ describe("the window of a session", () => {
             model.delete(next);
           }
           const lowest = Math.min(next, ...model.keys());
-          expect([window.lowest, window.next, window.isEmpty]).toEqual([lowest, next, model.size === 0]);
-          expect([...window.from(0)]).toEqual(
+          deepEqual([window.lowest, window.next, window.isEmpty], [lowest, next, model.size === 0]);
+          deepEqual(
+            [...window.from(0)],
             [...model.keys()].toSorted((a, b) => a - b).map((key) => key * 10),
           );
-          expect(window.unsettledAt(next)).toBe(next - lowest + 1);
+          equal(window.unsettledAt(next), next - lowest + 1);
         }
       }),
       { numRuns: 60 },

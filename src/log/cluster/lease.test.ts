@@ -1,4 +1,5 @@
 /** How long a leader has a lease, and what ends it (R44). All clocks agree; the simulator tests clocks that drift. */
+import { equal } from "node:assert/strict";
 import { describe, expect, test } from "vitest";
 import { limits, present, type Members, type Micros, type Term } from "../../core/index.ts";
 import type { Heartbeat } from "../messages.ts";
@@ -305,7 +306,7 @@ test("R44: a leader never has a lease while another agent leads, whatever links 
       if (isReplaced) replaced += 1;
       if (old.core.role !== "leader" || !readsByLease(cluster, old)) continue;
       held += 1;
-      expect(isReplaced, `seed ${seed}`).toBe(false);
+      equal(isReplaced, false, `seed ${seed}`);
     }
   }
   expect(held).toBeGreaterThan(1000);

@@ -5,6 +5,7 @@
  * checks the agents' own invariants, and those across agents. In the end the faults stop, and the group must commit again and
  * have everything that was acknowledged.
  */
+import { ok } from "node:assert/strict";
 import { describe, expect, test } from "vitest";
 import { allMembers, isJoint, Prng } from "../../core/index.ts";
 import { configurations, TestCluster, texts, type ClusterOptions, type TestAgent } from "./test-cluster.ts";
@@ -211,7 +212,7 @@ class Chaos {
       if (isConfirmed && core.status().peers.length > 0) this.readsByLease += 1;
       return answer;
     });
-    expect(["ticket", "notLeader", "overloaded"]).toContain(result.kind);
+    ok(["ticket", "notLeader", "overloaded"].includes(result.kind), result.kind);
   }
 
   /** Every agent that believes it leads may have a lease. */
@@ -228,7 +229,7 @@ class Chaos {
       return `${prng.pick(["+", "+", "~", "-"])}${prng.pick(cluster.agents).id}`;
     });
     const result = cluster.change(agent, steps.join(" "));
-    expect(["accepted", "busy", "notLeader", "notReady", "badChange"]).toContain(result.kind);
+    ok(["accepted", "busy", "notLeader", "notReady", "badChange"].includes(result.kind), result.kind);
   }
 
   /** Asks a leader to transfer leadership, to any member or to the best. */

@@ -2,6 +2,7 @@
  * Goal: a group has a leader whenever one of its voters can lead, even if few of the others reach each other (P5). Method:
  * different logs, then links that are cut at random for good.
  */
+import { ok } from "node:assert/strict";
 import { describe, expect, test } from "vitest";
 import { Prng, type AgentId } from "../../core/index.ts";
 import { electionTimeoutMs, TestCluster, type Envelope } from "./test-cluster.ts";
@@ -56,7 +57,7 @@ describe("with partial connectivity", () => {
         for (let passedMs = 0; passedMs < 10 * longestMs; passedMs += 10) {
           cluster.run(10);
           aloneMs = isLed() ? 0 : aloneMs + 10;
-          expect(aloneMs, `seed ${seed}`).toBeLessThanOrEqual(4 * longestMs);
+          ok(aloneMs <= 4 * longestMs, `seed ${seed}`);
         }
         if (cluster.agents.some(({ core }) => core.term > term)) elections += 1;
       }

@@ -502,5 +502,7 @@ export function texts(log: readonly Entry[]): string[] {
 
 /** The configurations in a log. */
 export function configurations(log: readonly Entry[]): string[] {
-  return log.flatMap(({ text }) => (text.startsWith("members ") ? [text.slice("members ".length)] : []));
+  return log
+    .filter(({ text }) => text.startsWith("members "))
+    .map(({ text }) => text.slice("members ".length));
 }

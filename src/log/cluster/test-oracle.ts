@@ -117,6 +117,7 @@ export class Oracle {
 
   #decides(agent: TestAgent): void {
     const { commitIndex, term } = agent.core;
+    if (commitIndex <= this.decided.length) return;
     const news = agent.log.slice(this.decided.length, commitIndex);
     this.decided.push(...news);
     this.#decidedIn.push(...news.map(() => term));
