@@ -17,7 +17,7 @@ import { reachOf } from "../places.ts";
 import { withProgress, backupFollower } from "../terminal/progress.ts";
 import { queryFirst } from "../../client/diagnosis/query-agents.ts";
 import { byteSize, count } from "../../platform/numbers.ts";
-import { accessMachine } from "../../state/grants.ts";
+import { standardKinds } from "../../state/machines.ts";
 import { tokenOfEnvironment } from "../../net/token.ts";
 
 interface BackupOptions extends ConnectionOptions {
@@ -115,6 +115,6 @@ export function factsOf({ snapshot, byteLength, machines, proven }: BackupReport
 export function described({ snapshot, byteLength, machines, proven }: BackupReport): string {
   const what = `the group ${snapshot.group} up to entry ${count(snapshot.index)}, ${byteSize(byteLength)}`;
   if (proven === "state") return `${what}; loaded, and its state has the right digest`;
-  const own = machines.filter((name) => !["", accessMachine, "map"].includes(name)).join(", ");
+  const own = machines.filter((name) => !standardKinds.has(name)).join(", ") || "its machines";
   return `${what}; its checksum is right (only the program that defines ${own} can check that state)`;
 }
