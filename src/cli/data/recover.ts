@@ -71,7 +71,7 @@ also the other survivors: quorate init --join, quorate members add.`,
       throw refusal(
         "NOT_LOST",
         `No recovery is needed: ${there} and ${survivor.agent} are enough to decide.`,
-        `${startInstead(options.data)} For a separate cluster with the same data: quorate backup, quorate restore.`,
+        `${startInstead(options.data)} If a group still can't, stop them all and repeat this. For a separate cluster with the same data: quorate backup, quorate restore.`,
       );
     }
     const done = await recoverByForce(options.data, Date.now());
@@ -132,7 +132,7 @@ async function answeringMembers(
   return { others, unasked: [...voters].filter((id) => id !== agent && !addresses.has(id)) };
 }
 
-/** Whether a group has a quorum once this agent runs, too. */
+/** Whether a group may have a quorum once this agent runs, too. We ignore outgoing voters: the others may have finished that change. */
 function hasQuorum({ agent, groups }: Survivor, others: readonly AgentLocation[]): boolean {
   const there = new Set<string>([agent, ...others.map(({ id }) => id)]);
   return groups.some(({ before }) => {

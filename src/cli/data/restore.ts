@@ -38,7 +38,7 @@ interface RestoreOptions extends GroupChoice {
 
 export const gatesFromOption = [
   "--gates-from <folder>",
-  "also take later gates, tasks, statements and request ids, from the data folder of the old group's agents",
+  "also take later gates, tasks, statements, roles and request ids, from the data folder of the old group's agents",
 ] as const;
 
 export function restoreCommand(context: CommandContext): Command {
