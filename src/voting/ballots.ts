@@ -1,14 +1,11 @@
 /** Questions, electorates and ballots. Weights and shares are integers, so every agent gets the same count. */
+import { isList, isRecord } from "../core/arguments.ts";
 import { measurementError, stepsOf, type Measurement } from "./scale.ts";
 
+const namedRules = ["majority", "unanimity", "plurality", "approval", "schulze"] as const;
+
 /** `atLeast: [2, 3]`: two thirds of the weight that was cast, abstentions not counted. */
-export type Rule =
-  | "majority"
-  | "unanimity"
-  | { readonly atLeast: readonly [number, number] }
-  | "plurality"
-  | "approval"
-  | "schulze";
+export type Rule = (typeof namedRules)[number] | { readonly atLeast: readonly [number, number] };
 
 /** One choice, several approved ones, a ranking that may have ties, a number, or an abstention. */
 export type Ballot =
@@ -64,7 +61,9 @@ export function questionError(question: Question): string | undefined {
   const { choices, rule } = question;
   if (choices.length < 2) return "a vote needs at least two choices";
   if (new Set(choices).size < choices.length) return "a choice is named twice";
-  if (typeof rule === "string") return undefined;
+  if (namedRules.some((name) => name === rule)) return undefined;
+  if (!isRecord(rule) || !isList(rule.atLeast))
+    return `the rule is none of ${namedRules.join(", ")}, or a share like { atLeast: [2, 3] }`;
   const [part, whole] = rule.atLeast;
   const isWhole = Number.isSafeInteger(part) && Number.isSafeInteger(whole);
   const isShare = isWhole && part >= 1 && part <= whole && whole <= shareMax;

@@ -193,6 +193,9 @@ describe("a panel", () => {
     [{ voters: { a: "merge" } }, 'The voter a is "merge"'],
     [{ weights: { b: 3 } }, 'There is a weight for "b", which is not a voter'],
     [{ voterTimeoutMs: -1 }, "voterTimeoutMs is -1"],
+    [{ rule: "unanimous" }, "the rule is none of"],
+    [{ rule: "2/3" }, "{ atLeast: [2, 3] }"],
+    [{ rule: 0.66 }, "the rule is none of"],
     [{ chioces: [] }, "There is no option"],
   ])("is refused with %j", (changes, message) => {
     const options = { choices, voters: { a: says("merge") }, ...changes } as unknown as PanelOptions;
