@@ -1,5 +1,5 @@
 /** Goal: a panel comes to what its voters say, whatever they do wrong, and asks no more of them than it needs. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { collectGarbage } from "../../../test/support/collect-garbage.ts";
 import { createPanel, type PanelOptions, type Voter } from "./panel.ts";
 
@@ -178,6 +178,13 @@ describe("a panel", () => {
     const voters = { a: says("reject"), b: says("merge"), c: says("merge") };
     const outcome = await createPanel({ choices, voters, weights: { a: 3 } }).ask("?");
     expect(outcome).toMatchObject({ choice: "reject", asked: ["a"] });
+  });
+
+  it("asks nobody if the call is aborted already", async () => {
+    const a = vi.fn<Voter>();
+    const asking = createPanel({ choices, voters: { a } }).ask("?", { signal: AbortSignal.abort() });
+    await expect(asking).rejects.toMatchObject({ code: "ABORTED" });
+    expect(a).not.toHaveBeenCalled();
   });
 
   it("ends when the call is aborted", async () => {

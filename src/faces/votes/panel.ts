@@ -199,8 +199,8 @@ class Poll {
     });
     const listener = { aborted: (): void => ending.abort(signal?.reason) };
     listenToAbort(signal, listener);
-    if (signal?.aborted === true) listener.aborted();
     try {
+      signal?.throwIfAborted();
       const asked = { question: text, choices: orderedFor(name, text, question.choices), signal: over };
       const ballot = ballotFrom(
         await Promise.race([Promise.resolve(asked).then(voter), late]),
