@@ -37,6 +37,12 @@ export class ChangeWatch {
     this.#notes.set(session, this.#notes.get(session) ?? []);
   }
 
+  /** Drops its notes, because the next session may get the same name. */
+  leave(session: string): void {
+    this.endCallsOf(session);
+    this.#notes.delete(session);
+  }
+
   begin(id: string, session: string, areas: ToolCall["areas"], sinceMs: number = Date.now()): void {
     if (!this.#calls.has(id)) this.#calls.set(id, { session, sinceMs, areas });
   }

@@ -164,7 +164,7 @@ class HookSession {
 
   /** `token`: that of the lease on the session's name. */
   async end(token: number): Promise<object> {
-    this.#watch.endCallsOf(this.#name);
+    for (const watch of this.#watches.values()) watch.leave(this.#name);
     await this.#evict(editsOf(this.#name, await this.#holders()));
     await this.#face.evict(token);
     return {};

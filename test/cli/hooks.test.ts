@@ -148,6 +148,11 @@ test(
     });
     expect(both).toContain("b.ts");
     expect((await place.runProcess(["who"])).stdout).toMatch(/^claude-1 has a.ts [^\n]*\n$/);
+
+    // The next session gets ann's name, but not her notes.
+    await bob.shell(() => bob.write("a.ts"));
+    await ann.send("SessionEnd");
+    expect(await session("cyd").send("SessionStart")).toBe("");
   },
 );
 
