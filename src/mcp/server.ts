@@ -6,14 +6,13 @@ import * as v from "valibot";
 import type { Worktree } from "../coding/worktree.ts";
 import { thrownMessage } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
+import { processExists } from "../platform/process-exists.ts";
 import { programVersion } from "../platform/program-version.ts";
-import { Timer } from "../platform/timer.ts";
 import { gateTools, voteTools } from "./decision-tools.ts";
 import { McpServer, serveStdio } from "./sdk.ts";
 import { type Open, ToolSession } from "./session.ts";
 import type { Tool } from "./tool.ts";
 import { workTools } from "./work-tools.ts";
-import { processExists } from "../platform/process-exists.ts";
 
 export interface McpOptions {
   readonly open: Open;
@@ -30,17 +29,17 @@ export interface McpOptions {
 const instructions =
   "Other agents work on this project at the same time. Call who before you plan, and take_area before you edit. If an area is taken, tell the user by whom, and choose other work.";
 
-/** A host may exit without closing our stdin, so we also poll for the parent process. */
-const parentCheckMs = 1000;
-/** If a call takes this long, its agent may have died. */
-const restartAfterMs = 1000;
+/** How often we check that the host, the model and the agent are still there. */
+const checkMs = 1000;
 
 /** Runs the calls of one model. Connects only at the first call, so that listing the tools is fast. */
 export class ToolRunner {
   readonly #options: McpOptions;
   #session: Promise<ToolSession> | undefined;
   #id: string | undefined;
-  #idle: Timer | undefined;
+  #runningCount = 0;
+  /** When the last call ended, or the last hook that we know of ran. */
+  #activeAtMs = 0;
   /** What the model has lost and has not been told about yet. */
   #lost: string[] = [];
 
@@ -54,32 +53,39 @@ export class ToolRunner {
     sessionId: unknown,
     cancelled: AbortSignal,
   ): Promise<{ readonly text: string; readonly isError: boolean }> {
-    const { tree, waitMs, idleMs } = this.#options;
+    const { tree, waitMs } = this.#options;
     if (typeof sessionId === "string") this.#id ??= sessionId;
-    this.#idle?.clear();
-    this.#idle = undefined;
-    let answer: string;
+    this.#runningCount += 1;
+    let text: string;
     let isError = false;
-    let slow: Timer | undefined;
     try {
       const session = await this.#open();
-      // Don't wait for the call to fail: by then a receipt is lost, and leases have expired.
-      slow = new Timer(restartAfterMs, () => void this.#ensureAgent());
       this.#lost.push(...session.takeLost());
-      answer = await tool.run(input, { session, tree, waitMs, cancelled });
+      text = await tool.run(input, { session, tree, waitMs, cancelled });
     } catch (error) {
       isError = true;
-      answer = await this.#explain(error, tool);
+      text = await this.#explain(error, tool);
+    } finally {
+      this.#runningCount -= 1;
+      this.#activeAtMs = performance.now();
     }
-    slow?.clear();
-    this.#closeIfIdle(idleMs);
     // The answer to a cancelled call is dropped, so the next one has to warn.
-    const lost = cancelled.aborted ? "" : this.#lost.splice(0).join(", ");
-    const warning =
-      lost === ""
-        ? ""
-        : `You no longer hold ${lost}: others may have it now. Take areas and locks again before you go on. Never repeat an action.\n`;
-    return { text: warning + answer, isError };
+    if (cancelled.aborted || this.#lost.length === 0) return { text, isError };
+    const lost = this.#lost.splice(0).join(", ");
+    const advice = "Take areas and locks again before you go on. Never repeat an action.";
+    return { text: `You no longer hold ${lost}: others may have it now. ${advice}\n${text}`, isError };
+  }
+
+  /** Restarts a dead agent while a call runs, and closes an idle session. */
+  async check(): Promise<void> {
+    const session = await this.#session?.catch(() => undefined);
+    if (session === undefined) return;
+    // Don't wait for the call to fail: by then a receipt is lost, and leases have expired.
+    if (this.#runningCount > 0) await this.#ensureAgent();
+    if (!this.#isIdle()) return;
+    const silenceMs = await session.hookSilenceMs().catch(() => Infinity);
+    this.#activeAtMs = Math.max(this.#activeAtMs, performance.now() - silenceMs);
+    if (this.#isIdle()) await this.close();
   }
 
   async close(): Promise<void> {
@@ -108,18 +114,8 @@ export class ToolRunner {
     return opened !== undefined;
   }
 
-  #closeIfIdle(afterMs: number): void {
-    const look = async (timer: Timer): Promise<void> => {
-      const silenceMs = await this.#session
-        ?.then(async (session) => session.hookSilenceMs())
-        .catch(() => undefined);
-      if (this.#idle !== timer) return;
-      const leftMs = this.#options.idleMs - (silenceMs ?? Infinity);
-      if (leftMs > 0) this.#closeIfIdle(leftMs);
-      else await this.close();
-    };
-    this.#idle?.clear();
-    const timer: Timer = (this.#idle = new Timer(afterMs, () => void look(timer)));
+  #isIdle(): boolean {
+    return this.#runningCount === 0 && performance.now() - this.#activeAtMs >= this.#options.idleMs;
   }
 
   async #open(): Promise<ToolSession> {
@@ -188,7 +184,9 @@ export async function serveMcp(options: McpOptions): Promise<void> {
     }
     return server;
   });
+  const checks = setTimeout(() => void caller.check().then(() => checks.refresh()), checkMs).unref();
   await hostGone(options.signal);
+  clearTimeout(checks);
   await handle.close();
   await caller.close();
 }
@@ -203,7 +201,7 @@ function hostGone(signal: AbortSignal): Promise<void> {
     const looking = setInterval(
       // On Windows a process keeps the id of a parent that has ended.
       () => (processExists(parent) && process.ppid === parent ? undefined : end()),
-      parentCheckMs,
+      checkMs,
     );
     process.stdin.once("end", end).once("close", end);
     // Without this listener the process would exit at once, and its leases would stay until they expire.

@@ -269,3 +269,19 @@ test("a receipt is stored although the agent was killed during the action", slow
   await ann.call("once_finish", { name: "pay", outcome: "done", receipt: "paid 17" });
   expect(await ann.call("once_begin", { name: "pay" })).toContain("paid 17");
 });
+
+test("an agent that is killed late in a wait is started again during that wait", slow, async () => {
+  await using place = new Workplace();
+  const { agents } = (await place.json(["up", "--detach"])) as { agents: { pid: number }[] };
+  await using ann = await host(place.folder);
+  await using bob = await host(place.folder, ["--wait", "50s"]);
+  await ann.call("take_area", auth);
+  const waiting = bob.call("take_area", { ...auth, wait: true });
+  // Unlike a tool, this command starts no agent.
+  const who = async () => (await place.runProcess(["who"])).stdout;
+  await expect.poll(who, soon).toMatch(/waits for src\/auth for (?![012] s)/);
+  process.kill(agents[0]!.pid, "SIGKILL");
+  await expect.poll(who, soon).toContain("claude-2");
+  await ann.call("leave_area");
+  expect(await waiting).toContain("You have src/auth");
+});
