@@ -151,18 +151,15 @@ function schemaOf({ input }: Tool) {
     const { success, output, issues } = v.safeParse(schema, given, { abortEarly: true });
     if (success) return { value: output };
     const [issue] = issues;
-    return {
-      issues: [
-        { message: `${(v.getDotPath(issue) ?? "input").slice(0, 50)}: ${issue.message.slice(0, 200)}` },
-      ],
-    };
+    const path = v.getDotPath(issue) ?? "input";
+    return { issues: [{ message: `${path.slice(0, 50)}: ${issue.message.slice(0, 200)}` }] };
   };
   return { "~standard": { ...toStandardJsonSchema(schema)["~standard"], validate } };
 }
 
 /** Resolves once the host is gone or `signal` aborts, and everything is released. */
 export async function serveMcp(options: McpOptions): Promise<void> {
-  const caller = new ToolRunner(options);
+  const runner = new ToolRunner(options);
   const tools = [...workTools, ...gateTools, ...(options.hasVotes ? voteTools : [])];
   const handle = serveStdio(() => {
     const server = new McpServer({ name: "quorate", version: programVersion }, { instructions });
@@ -173,36 +170,27 @@ export async function serveMcp(options: McpOptions): Promise<void> {
         annotations: tool.changesNothing ? { readOnlyHint: true } : { destructiveHint: false },
       };
       server.registerTool(tool.name, config, async (input, { mcpReq }) => {
-        const { text, isError } = await caller.call(
-          tool,
-          input,
-          mcpReq["_meta"]?.["sessionId"],
-          mcpReq.signal,
-        );
+        const sessionId = mcpReq["_meta"]?.["sessionId"];
+        const { text, isError } = await runner.call(tool, input, sessionId, mcpReq.signal);
         return { content: [{ type: "text", text }], isError };
       });
     }
     return server;
   });
-  const checks = setTimeout(() => void caller.check().then(() => checks.refresh()), checkMs).unref();
+  const checks = setTimeout(() => void runner.check().then(() => checks.refresh()), checkMs).unref();
   await hostGone(options.signal);
   clearTimeout(checks);
   await handle.close();
-  await caller.close();
+  await runner.close();
 }
 
-function hostGone(signal: AbortSignal): Promise<void> {
+function hostGone(signal: AbortSignal): Promise<unknown> {
   const parent = process.ppid;
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearInterval(looking);
-      resolve();
-    };
-    const looking = setInterval(
-      // On Windows a process keeps the id of a parent that has ended.
-      () => (processExists(parent) && process.ppid === parent ? undefined : end()),
-      checkMs,
-    );
+  return new Promise((end) => {
+    // A host may exit without closing our stdin. On Windows, `ppid` then stays the same.
+    setInterval(() => {
+      if (process.ppid !== parent || !processExists(parent)) end(undefined);
+    }, checkMs).unref();
     process.stdin.once("end", end).once("close", end);
     // Without this listener the process would exit at once, and its leases would stay until they expire.
     process.stdout.on("error", end);
