@@ -74,7 +74,7 @@ export const workTools: readonly Tool[] = [
       const wanted = areasIn(tree, input.areas);
       const options = { intent, shared, ttlMs };
       const { areas: face } = session.state;
-      const key = JSON.stringify([shared === true, ...wanted]);
+      const key = JSON.stringify([shared === true, ...wanted.toSorted()]);
       const inTheWay = async () =>
         (await face.list()).filter(
           (other) => other.holder !== session.name && anyOverlap(other.areas, wanted),

@@ -285,3 +285,12 @@ test("an agent that is killed late in a wait is started again during that wait",
   await ann.call("leave_area");
   expect(await waiting).toContain("You have src/auth");
 });
+
+test("the same areas in another order keep their place in line", slow, async () => {
+  await using place = new Workplace();
+  await using ann = await host(place.folder);
+  await using bob = await host(place.folder, ["--wait", "10ms"]);
+  await ann.call("take_area", auth);
+  await bob.call("take_area", { areas: ["src", "docs"], intent: "x", wait: true });
+  expect(await bob.call("take_area", { areas: ["docs", "src"], intent: "x" })).toContain("You are in line");
+});
