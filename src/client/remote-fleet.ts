@@ -10,8 +10,6 @@ import { deniedStart } from "../state/access.ts";
 
 interface FleetCall {
   readonly request: FleetRequest;
-  /** Whether the request may be retried at another agent if this one is lost before it answers. */
-  readonly repeats: boolean;
   readonly done: FleetDone;
   /** Cancels the request at the agent. Undefined while it is not in flight. */
   cancel: Cancel | undefined;
@@ -36,7 +34,7 @@ export class RemoteFleet implements FleetGateway {
       const immediate = setImmediate(() => done({ kind: closed ? "closed" : "full" }, closed?.error));
       return () => clearImmediate(immediate);
     }
-    const asked: FleetCall = { request, repeats: isHarmlessTwice(request), done, cancel: undefined };
+    const asked: FleetCall = { request, done, cancel: undefined };
     this.#waiting.add(asked);
     if (this.#link !== undefined) this.#send(this.#link, asked);
     else if (this.#leave === undefined) this.#seek();
@@ -54,6 +52,10 @@ export class RemoteFleet implements FleetGateway {
 
   #end(answer: FleetAnswer): void {
     this.#giveUp();
+    this.#answerAll(answer);
+  }
+
+  #answerAll(answer: FleetAnswer): void {
     const waiting = [...this.#waiting];
     this.#waiting.clear();
     for (const { done } of waiting) done(answer, this.#closed?.error);
@@ -63,9 +65,9 @@ export class RemoteFleet implements FleetGateway {
     asked.cancel = link.ask("fleet", "", asked.request, (told, failure) => {
       asked.cancel = undefined;
       const answer = told ?? answerFor(failure);
-      // Keep the request, and retry it at the next agent.
-      if (isGone(answer) && asked.repeats) return;
-      if (this.#waiting.delete(asked)) asked.done(isGone(answer) ? { kind: "lost" } : answer);
+      // An agent that closes says so first. Answer once its link is gone, so that no retry goes there.
+      if (answer.kind === "lost" || answer.kind === "closed") return;
+      if (this.#waiting.delete(asked)) asked.done(answer);
     });
   }
 
@@ -92,8 +94,10 @@ export class RemoteFleet implements FleetGateway {
         for (const asked of this.#waiting) this.#send(link, asked);
       },
       lost: () => {
+        const wereSent = this.#link !== undefined;
         this.#giveUp();
         if (this.#waiting.size > 0) this.#seekLater();
+        if (wereSent) this.#answerAll({ kind: "lost" });
       },
     });
   }
@@ -103,16 +107,6 @@ export class RemoteFleet implements FleetGateway {
     this.#leave = undefined;
     this.#link = undefined;
   }
-}
-
-/** Every request is idempotent except `add`. */
-function isHarmlessTwice(request: FleetRequest): boolean {
-  return request.kind !== "change" || request.change.kind !== "add";
-}
-
-/** An agent that closes says so, and is gone a moment later. */
-function isGone({ kind }: FleetAnswer): boolean {
-  return kind === "lost" || kind === "closed";
 }
 
 /** Undefined: the connection broke. */

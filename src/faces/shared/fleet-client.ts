@@ -43,15 +43,16 @@ export class FleetClient {
     wait: CheckedWait,
   ): Promise<AnswerOf<Kind>> {
     // A change may have been made although no answer came.
-    let mayBeMade = request.kind === "change";
+    let unansweredCount = 0;
     return this.#attempts.attempt((attempt: Attempt<AnswerOf<Kind>>) => {
-      attempt.hasBegun = () => mayBeMade;
+      unansweredCount += 1;
+      attempt.hasBegun = () => request.kind === "change" && unansweredCount > 0;
       return this.#gateway.ask(request, (answer, error) => {
+        if (answer.kind !== "lost" && answer.kind !== "closed") unansweredCount -= 1;
         if (answer.kind === kind) attempt.succeed(answer as AnswerOf<Kind>);
-        else {
-          if (answer.kind !== "lost" && answer.kind !== "closed") mayBeMade = false;
-          attempt.fail(error ?? errorFor(answer));
-        }
+        // Retry at once, so that changes keep their order. The gateway backs off.
+        else if (answer.kind === "lost" && isHarmlessTwice(request)) attempt.start();
+        else attempt.fail(error ?? errorFor(answer));
       });
     }, wait);
   }
@@ -80,6 +81,11 @@ export class FleetClient {
   close(): void {
     this.#attempts.close(closedError());
   }
+}
+
+/** Every request is idempotent except `add`. */
+function isHarmlessTwice(request: FleetRequest): boolean {
+  return request.kind !== "change" || request.change.kind !== "add";
 }
 
 function errorFor(answer: FleetAnswer): QuorateError {
