@@ -21,11 +21,12 @@ export class RemoteFleet implements FleetGateway {
   #link: ClientLink | undefined;
   /** Releases the current agent, or stops the search for one. Undefined if there is neither. */
   #leave: Cancel | undefined;
-  readonly #backOff = new BackOff();
+  readonly #backOff: BackOff;
   #closed: { readonly error: QuorateError | undefined } | undefined;
 
   constructor(pool: ClientPool) {
     this.#pool = pool;
+    this.#backOff = new BackOff(undefined, pool.retryMsMax);
   }
 
   ask(request: FleetRequest, done: FleetDone): Cancel {

@@ -66,3 +66,10 @@ test("lost changes are sent again in their order, except additions", async () =>
   await Promise.all(deleted);
   expect(requests).toMatchObject(["sum", "a", "b", "a", "b"].map((key) => ({ key })));
 });
+
+test("the search for an agent pauses for at most retryMsMax", async () => {
+  const { space, find } = answering();
+  find.mockRejectedValue(new Error("nobody is there"));
+  await errorOf(space.read("key", { timeoutMs: 1000 }));
+  expect(find.mock.calls.length).toBeGreaterThanOrEqual(1000 / 20);
+});
