@@ -73,3 +73,21 @@ test("the search for an agent pauses for at most retryMsMax", async () => {
   await errorOf(space.read("key", { timeoutMs: 1000 }));
   expect(find.mock.calls.length).toBeGreaterThanOrEqual(1000 / 20);
 });
+
+test("timeoutMs covers both steps of a read after a version", async () => {
+  const { space } = answering({ kind: "there" }, { kind: "value" });
+  expect(await errorOf(space.read("key", { after: "a:1:1", timeoutMs: 150 }))).toMatchObject({
+    code: "TIMEOUT",
+  });
+});
+
+test("timeoutMs covers all steps of a list, even if it starts again at another agent", async () => {
+  const pages = ["a", "b", "b", "b"].map((of): FleetAnswer => ({
+    kind: "changes",
+    changes: [],
+    through: { of, revision: 1 },
+  }));
+  expect(await errorOf(answering(...pages).space.list({ timeoutMs: 350 }))).toMatchObject({
+    code: "TIMEOUT",
+  });
+});

@@ -5,7 +5,9 @@ import { limits } from "../../core/limits.ts";
 import { isWellFormed } from "../../core/text.ts";
 import type { ValueChange } from "../../gossip/index.ts";
 import type { Mark, SharedChange } from "../../net/fleet-wire.ts";
+import { nodeFaceClock } from "../../platform/face-clock.ts";
 import { unlessEnded } from "../call.ts";
+import type { CheckedWait } from "../options.ts";
 import { abortable, type OrLeft } from "../stream.ts";
 import type { FleetClient } from "./fleet-client.ts";
 import {
@@ -41,22 +43,24 @@ export class SharedSpace {
 
   async read(key: string, read: SharedRead | undefined): Promise<Json | undefined> {
     const { after, ...wait } = checkSharedRead(read);
+    const rest = countdown(wait);
     const whole = this.#whole(key);
     if (after !== undefined) await this.#client.ask("there", { kind: "await", version: after }, wait);
-    return (await this.#client.ask("value", { kind: "read", key: whole }, wait)).value;
+    return (await this.#client.ask("value", { kind: "read", key: whole }, rest())).value;
   }
 
   async list(options: SharedList | undefined): Promise<readonly Required<SharedChange>[]> {
     const { prefix: within, ...wait } = checkSharedList(options);
+    const rest = countdown(wait);
     const prefix = this.#prefix + within;
     const values = new Map<string, Json>();
     // A long list comes in several answers. The last one reaches the revision that the agent has now.
     const { through: end } = await this.#client.ask("changes", { kind: "watch", prefix: noKeys }, wait);
     for (let since: Mark | undefined; since === undefined || since.revision < end.revision;) {
-      const answer = await this.#client.ask("changes", { kind: "watch", prefix, since }, wait);
+      const answer = await this.#client.ask("changes", { kind: "watch", prefix, since }, rest());
       since = answer.through;
       // Another agent answers now, and its revisions are not comparable: start again.
-      if (since.of !== end.of) return this.list(options);
+      if (since.of !== end.of) return this.list({ prefix: within, ...rest() });
       for (const { key, value } of answer.changes) {
         if (value === undefined) values.delete(key);
         else values.set(key, value);
@@ -114,6 +118,12 @@ export class SharedSpace {
     if (typeof key === "string" && isWellFormed(key)) return this.#prefix + key;
     throw badOption(`The key is ${shown(key)}.`, "Give a well-formed text.");
   }
+}
+
+/** For a call of several requests: each may wait only for the time that is left. */
+function countdown({ timeoutMs, signal }: CheckedWait): () => CheckedWait {
+  const startMs = nodeFaceClock.nowMs();
+  return () => ({ timeoutMs: Math.max(1, timeoutMs - (nodeFaceClock.nowMs() - startMs)), signal });
 }
 
 function checkChange(change: ValueChange): ValueChange {
