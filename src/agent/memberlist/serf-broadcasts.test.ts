@@ -100,6 +100,13 @@ describe("one agent", () => {
     expect(me.hear(other.event("next", payload)!.bytes).message).toMatchObject({ time: 3 });
   });
 
+  test("keeps past events intact if the program reuses their bytes", () => {
+    const [me, other, bytes] = [talk(), talk(), Buffer.from("v42")];
+    other.hear(me.event("deploy", bytes)!.bytes);
+    bytes.fill(0);
+    expect(other.merge(me.state())).toEqual([]);
+  });
+
   test("refuses an event that is too long to spread", () => {
     const [me, other] = [talk(), talk()];
     expect(me.event("deploy", new Uint8Array(1300))).toBeUndefined();

@@ -172,7 +172,9 @@ export class SerfBroadcasts {
 
   #hearEvent(event: UserEvent): boolean {
     if (!this.#events.isNew(event.time, `${event.name} ${event.payload.join()}`)) return false;
-    this.#lastEvents = [...this.#lastEvents, event].slice(-timesMax);
+    // A copy, because the program may reuse its bytes.
+    const kept = { ...event, payload: Uint8Array.from(event.payload) };
+    this.#lastEvents = [...this.#lastEvents, kept].slice(-timesMax);
     return true;
   }
 
