@@ -7,6 +7,7 @@ import { connect } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../../test/support/ports.ts";
 import { failure, Notes, until } from "../../../test/support/runtime.ts";
+import { bodyOf, kinds } from "./memberlist.ts";
 import { Unpacker } from "./msgpack.ts";
 import { SerfAgent, type SerfAnswer, type SerfOptions } from "./serf-agent.ts";
 
@@ -83,6 +84,25 @@ describe("two agents", () => {
     // Closing ends the query, long before its timeout.
     second.close();
     expect(await asked).toEqual([]);
+  });
+
+  test("report a crash as dead, even if the member once left in good order", async () => {
+    const first = await start("first");
+    const options = { join: [first.address] };
+    const second = await start("second", options);
+    await second.joined();
+    await second.leave();
+    await until(() => statusOf(first, "second") === "left", "it has left");
+    const again = await start("second", options);
+    await until(() => statusOf(first, "second") === "alive", "it is back");
+    again.close();
+    // Another member's verdict saves the wait for our own probes.
+    const socket = createSocket("udp4");
+    onTestFinished(() => void socket.close());
+    const verdict = bodyOf(kinds.dead, { From: "third", Incarnation: 100, Node: "second" });
+    socket.send(verdict, Number(first.address.split(":")[1]), "127.0.0.1");
+    await until(() => statusOf(first, "second") !== "alive", "the verdict arrives");
+    expect(statusOf(first, "second")).toBe("dead");
   });
 
   test("don't wait for their own answer to a query", async () => {

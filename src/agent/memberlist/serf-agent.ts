@@ -2,7 +2,7 @@
 import { notDone, type QuorateError } from "../../core/errors.ts";
 import { decodeText, encodeText } from "../../core/text.ts";
 import type { Address, AgentId } from "../../core/ids.ts";
-import type { Status } from "../../gossip/index.ts";
+import type { MemberChange, Status } from "../../gossip/index.ts";
 import type { Note } from "../../gossip/messages.ts";
 import { noteBytesMax, tagsBytesMax } from "./memberlist.ts";
 import { SerfBroadcasts } from "./serf-broadcasts.ts";
@@ -88,7 +88,7 @@ export class SerfAgent {
       versions: serfVersions,
       tags: encodedTags(tags),
       heard: (message) => serf.#receive(message),
-      membersChanged: (changes) => serf.#reportMembers(changes.map(({ card }) => card.member)),
+      membersChanged: (changes) => serf.#handleMembers(changes),
       state: () => broadcasts.state(),
       merge: (state) => {
         for (const event of broadcasts.merge(state)) serf.#handleUserEvent(event);
@@ -204,7 +204,9 @@ export class SerfAgent {
       this.#openQueries.get(keyOf(message))?.hear(message);
   }
 
-  #reportMembers(names: readonly string[]): void {
+  #handleMembers(changes: readonly MemberChange[]): void {
+    for (const { change, card } of changes) if (change === "joined") this.#broadcasts.joined(card.member);
+    const names = changes.map(({ card }) => card.member);
     void this.#callUser("a change of members", () => this.#options.onMembers?.(names));
   }
 

@@ -122,6 +122,12 @@ export class SerfBroadcasts {
     return this.#intents.get(member)?.kind === "leave";
   }
 
+  /** Voids the member's earlier leave. Its own join message may not, because a restart resets its clock. */
+  joined(member: AgentId): void {
+    const intent = this.#intents.get(member);
+    if (intent !== undefined) this.#intents.set(member, { kind: "join", time: intent.time });
+  }
+
   /** Undefined, without any effect, if the event is too long to spread. */
   event(name: string, payload: Uint8Array): Note | undefined {
     const event: UserEvent = { kind: "event", time: this.#events.clock.next, name, payload };
