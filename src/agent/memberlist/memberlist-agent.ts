@@ -180,7 +180,10 @@ export class MemberlistAgent {
   /** Sends a datagram to a known member only: otherwise a stranger could aim this agent at others. */
   send(to: Address, bytes: Uint8Array): void {
     if (!this.#host.core.membership.roster.all().some((state) => cardOf(state).address === to)) return;
-    this.#wire.send(to, { kind: "news", news: [noteOf(bytes)] }, "datagram");
+    if (bytes.length < this.#wire.bodyBytesMax)
+      this.#wire.send(to, { kind: "news", news: [noteOf(bytes)] }, "datagram");
+    else
+      this.#logger.error(`a message to ${to} is dropped: ${bytes.length} bytes are too long for a datagram`);
   }
 
   /** Replaces this agent's metadata, of at most `tagsBytesMax` bytes. */

@@ -53,6 +53,11 @@ export class MemberlistWire implements GossipWire {
     this.#server = createServer((socket) => this.#accept(socket)).on("error", () => {});
   }
 
+  /** The room in a datagram, beside label and encryption. */
+  get bodyBytesMax(): number {
+    return limits.datagramBytesMax - this.#options.envelope.byteLength;
+  }
+
   /** Returns where it listens. Throws `ADDRESS_IN_USE`. */
   async listen({ host, port }: HostPort): Promise<HostPort> {
     for (let tries = 1; ; tries++) {
@@ -116,7 +121,7 @@ export class MemberlistWire implements GossipWire {
     const { host, port } = parseAddress(to);
     // A datagram may come from port 0, and Node throws if we send there.
     if (port === 0) return;
-    for (const body of packetsOf(message, limits.datagramBytesMax - envelope.byteLength, cardOf)) {
+    for (const body of packetsOf(message, this.bodyBytesMax, cardOf)) {
       this.counts.sent += 1;
       if (isLost?.() !== true) this.#packets?.send(envelope.packet(body), port, host, () => {});
     }

@@ -105,6 +105,16 @@ describe("two agents", () => {
     expect(statusOf(first, "second")).toBe("dead");
   });
 
+  test("log an answer that is too long to send", async () => {
+    const logger = new Notes();
+    const first = await start("first", { logger, onQuery: () => "x".repeat(1500) });
+    const second = await start("second", { join: [first.address] });
+    await second.joined();
+    void second.ask("how");
+    await until(() => logger.count("too long for a datagram") > 0, "it is logged");
+    expect(logger.count(second.address)).toBe(1);
+  });
+
   test("don't wait for their own answer to a query", async () => {
     const first = await start("first", { onQuery: () => "well" });
     const second = await start("second", { join: [first.address] });
