@@ -119,7 +119,7 @@ describe("two agents", () => {
     const first = await start("first", { onQuery: () => "well" });
     const second = await start("second", { join: [first.address] });
     await Promise.all([first.joined(), second.joined()]);
-    const options = { names: ["first", "second"], timeoutMs: 600_000 };
+    const options = { names: ["first", "second"], timeoutMs: Number.POSITIVE_INFINITY };
     expect(await second.ask("how", "", options)).toMatchObject([{ from: "first" }]);
   });
 

@@ -129,7 +129,7 @@ function encodeQuery(query: Query): Uint8Array {
     Name: query.name,
     Payload: query.payload,
     Port: port,
-    Timeout: Math.round(query.timeoutMs * nanosPerMs),
+    Timeout: Math.round(Math.min(limits.callTimeoutMsMax, query.timeoutMs) * nanosPerMs),
   });
 }
 
