@@ -49,6 +49,11 @@ export function refusal(code: string, message: string, hint: string): CommandFai
   return new CommandFailure({ code, message, hint, outcome: "notDone", exitCode: exitCodes.failed });
 }
 
+/** A lease or a task was lost while its program ran. `signal` has aborted with the reason. */
+export function lostFailure(signal: AbortSignal, hint: string): CommandFailure {
+  return new CommandFailure({ ...failureFrom(signal.reason), hint, exitCode: exitCodes.failed });
+}
+
 /** The same failure with another hint. */
 export function withHint(error: unknown, change: (hint: string) => string): CommandFailure {
   const failure = failureFrom(error);

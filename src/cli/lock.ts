@@ -1,13 +1,12 @@
 import type { Command } from "commander";
 
-import type { QuorateError } from "../core/errors.ts";
 import type { LeaseState } from "../state/index.ts";
 import { marginMsOf, regain, type Lease } from "../faces/leases/held-lease.ts";
 import type { LeaseFace, LeaseOptions } from "../faces/leases/lease-face.ts";
 import { Suspender, runChild, tokensAbove, within } from "./child.ts";
 import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
-import { CommandFailure, refusal, exitCodes } from "./failure.ts";
+import { lostFailure, refusal, exitCodes } from "./failure.ts";
 import {
   type NamedOptions,
   newCommand,
@@ -78,16 +77,11 @@ without the lease.`,
         output: context.json ? process.stderr : process.stdout,
       });
       await held.settle(exitCode);
-      if (held.signal.aborted) {
-        const { message } = held.signal.reason as QuorateError;
-        throw new CommandFailure({
-          code: "LEASE_LOST",
-          message,
-          hint: "The command may be half done, or may have run beside another holder.",
-          outcome: "unknown",
-          exitCode: exitCodes.failed,
-        });
-      }
+      if (held.signal.aborted)
+        throw lostFailure(
+          held.signal,
+          "The command may be half done, or may have run beside another holder.",
+        );
       await held.release();
       const heldMs = Math.round(performance.now() - startedAtMs);
       context.result({ lease: name, token, place, heldMs, exitCode }, []);

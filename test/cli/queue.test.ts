@@ -57,6 +57,18 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     expect(await place.json(["queue"])).toMatchObject({ queues: [{ ready: 1 }] });
   });
 
+  test("--once fails if its task was lost, although the command ends with 0", async () => {
+    await using place = new Workplace();
+    await place.up();
+    await place.json(["queue", "enqueue", "mail", "a letter"]);
+    const pauses = ["sh", "-c", "kill -STOP $PPID; echo paused"];
+    const worker = place.start(["queue", "work", "mail", "--once", "--ttl", "2s", "--", ...pauses]);
+    await worker.shows(/paused/);
+    expect(await place.json(["queue", "take", "mail", "--wait", "30s"])).toMatchObject({ attempt: 2 });
+    expect(await worker.end("SIGCONT")).toBe(1);
+    expect(worker.stderr).toContain("LEASE_LOST");
+  });
+
   test("S25: workers that are restarted use up no attempt", async () => {
     await using place = new Workplace();
     await place.up();

@@ -4,7 +4,7 @@ import type { Task } from "../../faces/queues/held-task.ts";
 import { runChild } from "../child.ts";
 import { useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
-import { type CommandFailure, refusal, exitCodes } from "../failure.ts";
+import { type CommandFailure, lostFailure, refusal, exitCodes } from "../failure.ts";
 import { type NamedOptions, newCommand, timeOption, withName } from "../options.ts";
 import { shownText, textFromValue } from "../input/values.ts";
 
@@ -88,9 +88,11 @@ export function queueWorkCommand(context: CommandContext): Command {
       const task = await queues.claim(queue, claim);
       if (task === undefined) throw noTask(queue);
       const exitCode = await run(task);
-      if (exitCode === exitCodes.ok) await task.acknowledge();
+      if (exitCode === exitCodes.ok && !(await task.acknowledge()))
+        throw lostFailure(task.signal, "It does not count as done. See: quorate queue");
       // After an interruption, closing the connection returns the task without using up an attempt.
-      else if (!context.interrupts.aborted) await task.giveBack({ reason: endedWith(exitCode) });
+      if (exitCode !== exitCodes.ok && !context.interrupts.aborted)
+        await task.giveBack({ reason: endedWith(exitCode) });
       return exitCode;
     },
   );
