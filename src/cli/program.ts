@@ -26,14 +26,16 @@ Guide: docs/cli.md`;
 
 /** Loads only the command that `argv` names, if any. An alias and `completion` need all. */
 export async function createProgram(context: CommandContext, argv: readonly string[]): Promise<Command> {
+  const named = argv.find((word) => !word.startsWith("-")) ?? "";
+  // With -v, `quorate backup -v file` would print the version, do nothing, and report success.
+  const versionFlags = named === "" || named === "help" ? "-v, --version" : "--version";
   const program = new Command("quorate")
     .description("Consensus for agents: run a few for locks, one-time actions, queues and shared data.")
-    .version(programVersion, "-v, --version")
+    .version(programVersion, versionFlags)
     .option("--json", "print JSON instead of text")
     .addHelpText("after", footer)
     .helpCommand("help [command]", "show help for a command");
   configure(program, context);
-  const named = argv.find((word) => !word.startsWith("-")) ?? "";
   const isKnown =
     named !== "completion" && Object.values(allCommands).some((commands) => Object.hasOwn(commands, named));
   for (const [title, commands] of Object.entries(allCommands)) {
@@ -65,7 +67,7 @@ export async function run(argv: readonly string[], io: CommandIo, interrupts: Ab
   }
 }
 
-/** `quorate lock x cp -v a b` would print our version, run nothing, and report success. */
+/** `quorate lock x df -h` would print our help, run nothing, and report success. */
 function refuseFlagOfOtherProgram(program: Command, argv: readonly string[]): void {
   let command = program;
   const operands: string[] = [];
@@ -76,7 +78,7 @@ function refuseFlagOfOtherProgram(program: Command, argv: readonly string[]): vo
     if (inner !== undefined) command = inner;
     else if (!word.startsWith("-")) operands.push(word);
     else if (command.options.some(({ long, required }) => long === word && required)) at += 1;
-    else if (other !== undefined && /^(?:-v|-h$|--version$|--help$)/.test(word))
+    else if (other !== undefined && ["-h", "--help", "--version"].includes(word))
       throw usageFailure(`${word} could be meant for quorate or for ${other}.`, `Put -- before ${other}.`);
   }
 }

@@ -37,6 +37,11 @@ test.runIf(process.platform === "linux")(
 
 test.each([
   ["lock x cp -v a b", 2],
+  ["lock -v x -- true", 2],
+  ["backup -v monday.snapshot", 2],
+  ["set flags -verbose", 2],
+  ["put k v --request-id -vX3 --data missing", 1],
+  ["-v", 0],
   ["queue work q df -h", 2],
   ["once --ttl 5s x --help", 0],
 ])("quorate %s ends with %i", async (line, code) => {
