@@ -106,6 +106,13 @@ describe("up", { timeout: 60_000 }, () => {
     expect(await before.up.end()).toBe(0);
   });
 
+  test("--fresh with a wrong quorum leaves the data where it is", async () => {
+    await using place = new Workplace();
+    await (await place.up()).up.end();
+    expect(await place.run(["up", "--fresh", "--yes", "--election-quorum", "5"])).toMatchObject({ code: 2 });
+    expect(await place.run(["journal", "check"])).toMatchObject({ code: 0 });
+  });
+
   test("--fresh reuses no versions with PBFT either, nor after a failed attempt", async () => {
     await using place = new Workplace();
     const choice = ["--agents", "1", "--mechanism", "pbft"];

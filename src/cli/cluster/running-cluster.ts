@@ -6,6 +6,7 @@ import { QuorateError } from "../../core/errors.ts";
 import { groupDefault, groupName } from "../../core/ids.ts";
 import { neededOf, quorumOf } from "../../core/quorum.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
+import { checkQuorums } from "../../driver/group-options.ts";
 import { createEmptyGroup } from "../../files/backup/restore.ts";
 import { type ClusterFile, foundersIn, type GroupChoice } from "../../files/cluster-file.ts";
 import { originalOf } from "../../files/copied-folder.ts";
@@ -65,7 +66,9 @@ export interface RunningCluster extends AsyncDisposable {
 
 /** Resolves once enough agents listen. Rejects with the reason if they can't, also after Ctrl-C; then nothing keeps running. */
 export async function runCluster(context: CommandContext, options: ClusterOptions): Promise<RunningCluster> {
-  const { folder, fresh = false } = options;
+  const { folder, fresh = false, agents = agentsDefault, choice = {} } = options;
+  // A wrong command line must not move the old data aside.
+  if (fresh) checkQuorums(choice.mechanism ?? "raft", agents, choice);
   const notice = fresh ? undefined : await copyNotice(folder);
   if (notice !== undefined) context.printers.err.line(notice);
   return withProgress(context, async (tell) => {
