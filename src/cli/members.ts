@@ -11,7 +11,7 @@ import { refusal, usageFailure } from "./failure.ts";
 import { showFleet } from "./gossip.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
 import { withCommands, type ConnectionOptions, namedAddress, newCommand, withConnection } from "./options.ts";
-import { clusterFolder, reachOf } from "./places.ts";
+import { clusterFolder, dataHint, reachOf } from "./places.ts";
 import { withProgress } from "./terminal/progress.ts";
 import { count } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
@@ -139,11 +139,13 @@ function roleCommand(
     "its name; several names are one change",
   );
   const becomes = { voter: "a voter", learner: "a learner", removed: "removed" }[role];
-  return changing(context, command, (ids: readonly string[]) => ({
+  return changing(context, command, (ids: readonly string[], { data }: ConnectionOptions) => ({
     members: Object.fromEntries(ids.map((id) => [agentId(id), role])),
     addresses: {},
     done: `${ids.join(", ")}: ${becomes}`,
-    ...(role === "removed" && { next: `If it still runs, you can stop it: quorate down ${ids.join(" ")}` }),
+    ...(role === "removed" && {
+      next: `If it still runs, you can stop it: quorate down ${ids.join(" ")}${data === undefined ? "" : dataHint(data)}`,
+    }),
   }));
 }
 

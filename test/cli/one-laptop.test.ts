@@ -215,6 +215,20 @@ describe("from one agent to three", { timeout: 120_000 }, () => {
     expect(await place.json(["down"])).toMatchObject({ stopped: [{ id: "agent_2" }] });
   });
 
+  test("the advice to stop a removed agent names its folder", async () => {
+    await using place = new Workplace();
+    await place.up("--agents", "2");
+    process.chdir("..");
+    const removed = await place.run([
+      "members",
+      "remove",
+      "agent_2",
+      "--data",
+      join(place.folder, ".quorate"),
+    ]);
+    expect(removed.stdout).toContain("quorate down agent_2 --data ");
+  });
+
   test("a removed agent can be stopped by name, and added again", async () => {
     await using place = new Workplace();
     await detach(place);
