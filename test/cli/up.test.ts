@@ -113,6 +113,12 @@ describe("up", { timeout: 60_000 }, () => {
     expect(await place.run(["journal", "check"])).toMatchObject({ code: 0 });
   });
 
+  test("--detach gives no advice to add members to a pbft group", async () => {
+    await using place = new Workplace();
+    await place.up("--mechanism", "pbft");
+    expect(await place.run(["up", "--detach"])).toMatchObject({ code: 0, stdout: /Try:.*\n *Stop:/ });
+  });
+
   test("--fresh reuses no versions with PBFT either, nor after a failed attempt", async () => {
     await using place = new Workplace();
     const choice = ["--agents", "1", "--mechanism", "pbft"];

@@ -87,7 +87,8 @@ async function tellServed(
       : `${runs} already, as long as process ${foreground} does`;
   const at = dataHint(folder);
   const ids = new Set(all.flatMap(({ id, file }) => [id, ...(file?.agents ?? []).map((agent) => agent.id)]));
-  const more = ids.size < 3 ? threeAgents.filter((id) => !ids.has(id)).slice(0, 3 - ids.size) : [];
+  const mayGrow = ids.size < 3 && places[0]?.file?.mechanism !== "pbft";
+  const more = mayGrow ? threeAgents.filter((id) => !ids.has(id)).slice(0, 3 - ids.size) : [];
   const result = { folder, leader, started, agents: running, movedTo };
   context.result(result, [
     `${context.printers.out.paint("green", "✔")} ${names} ${how}, data in ${folder}${movedAside(movedTo)}`,
