@@ -66,6 +66,7 @@ const signalExitCode = 128;
 export async function runChild(options: ChildOptions): Promise<number> {
   const { command, until, suspender, input, output = process.stdout, onOutput } = options;
   const [program = ""] = command;
+  if (program === "") throw refusal("NO_SUCH_PROGRAM", "The program's name is empty.", "Name it after --.");
   // It gets its own process group, unless it may read from the terminal: then it must stay in ours.
   const isGroup = process.platform !== "win32" && (input !== undefined || !process.stdin.isTTY);
   const tree = new ProcessTree(isGroup);

@@ -96,6 +96,7 @@ describe("quorate once", { timeout: 60_000 }, () => {
     });
     const missing = await place.run(["once", "refund:17", "--", "no-such-program"]);
     expect(missing).toMatchObject({ code: 1, stderr: /NO_SUCH_PROGRAM/ });
+    expect(await place.run(["once", "refund:17", "--", ""])).toMatchObject({ code: 1, stderr: /is empty/ });
     expect(await place.run(["gates"])).toMatchObject({ code: 0, stdout: "There are no gates.\n" });
     expect(await place.run(["once", "refund:17", "--", "true"])).toMatchObject({ code: 0 });
   });
