@@ -40,7 +40,7 @@ export class CommandContext {
       this.json = options.json === true;
       await findInDatabase(command, options, this.interrupts);
       const notice = !this.json && usesNearest(command) ? strangersNotice() : undefined;
-      if (notice !== undefined) this.printers.err.line(this.printers.err.paint("dim", notice));
+      if (notice !== undefined) this.remark(notice);
       const values = [...given.slice(0, -2), options];
       this.exitCode = (await run(...(values as unknown as Values))) ?? exitCodes.ok;
     });
@@ -58,6 +58,11 @@ export class CommandContext {
     const { value, note } = valueFromText(text);
     if (note !== undefined) this.note(note);
     return value;
+  }
+
+  /** Prints a dim line on stderr, for people only. */
+  remark(text: string): void {
+    if (!this.json) this.printers.err.line(this.printers.err.paint("dim", text));
   }
 
   /** Adds a note to the next result: on stderr, or as `note` in JSON. */

@@ -120,8 +120,7 @@ async function acquire(
       `It expires in ${duration(remainingMs)} unless it is renewed. Without --no-wait, this command waits for it.`,
     );
   }
-  const { err } = context.printers;
-  if (!context.json) err.line(err.paint("dim", `waits for ${shownText(name)}, held by ${holder} …`));
+  context.remark(`waits for ${shownText(name)}, held by ${holder} …`);
   return leases.acquire(name, { ...options, timeoutMs: wait });
 }
 
@@ -186,9 +185,8 @@ class HeldLease {
     this.#lease = again;
     this.#watch();
     this.suspender.resume();
-    const { err } = this.#context.printers;
     const what = `the machine slept; ${shownText(again.name)} had no other holder meanwhile, so the command goes on`;
-    if (!this.#context.json) err.line(err.paint("dim", what));
+    this.#context.remark(what);
   }
 }
 

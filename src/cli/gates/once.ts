@@ -139,16 +139,15 @@ async function showWaitReason(
   gates: GateFace,
   name: string,
   run: Run,
-  { printers, json }: CommandContext,
+  context: CommandContext,
 ): Promise<void> {
-  if (json) return;
   const gate = await gates.get(name).catch(() => undefined);
   if (run.token > 0 || (gate?.kind !== "open" && gate?.kind !== "running")) return;
   const why =
     gate.kind === "open"
       ? `waits for ${missingAt(gate).join(", ")} to approve`
       : `waits while ${gate.by} runs it`;
-  printers.err.line(printers.err.paint("dim", `${why} …`));
+  context.remark(`${why} …`);
 }
 
 /** The state of our own run. */
@@ -213,7 +212,7 @@ function show(name: string, outcome: GateOutcome<Receipt> | AskedOutcome, contex
           byteLength === undefined
             ? ""
             : `; of its ${byteLength} bytes, only the first ${outputBytesMax} were kept`;
-        err.line(err.paint("dim", `${shownText(name)} has run before, by ${outcome.by}${rest}`));
+        context.remark(`${shownText(name)} has run before, by ${outcome.by}${rest}`);
       }
       return exitCodes.ok;
     case "inDoubt":
