@@ -4,7 +4,6 @@ import type { Command } from "commander";
 import { groupDefault } from "../../core/ids.ts";
 import type { Call } from "../../faces/options.ts";
 import { refuseExisting } from "../../files/backup/backup-writer.ts";
-import { writeFileDurably } from "../../files/durable-file.ts";
 import { findDataFolder } from "../../client/find-socket.ts";
 import { signersInCertificate, verifyCertificate } from "../../agent/proofs/certificate.ts";
 import { type CertificateVerdict } from "../../proofs/decisions.ts";
@@ -13,7 +12,7 @@ import type { CommandContext } from "../context.ts";
 import { connectThrough, openLog } from "../connection.ts";
 import { usageFailure } from "../failure.ts";
 import { noValue } from "../map.ts";
-import { type ConnectionOptions, newCommand, wholeNumber, withConnection } from "../options.ts";
+import { newCommand, wholeNumber, withConnection } from "../options.ts";
 import { reachOf } from "../places.ts";
 import { type Reach } from "../../client/diagnosis/agent-place.ts";
 import { count } from "../../platform/numbers.ts";
@@ -36,15 +35,13 @@ import {
   type MapCommand,
 } from "../../state/index.ts";
 import { shownText } from "../input/values.ts";
-import { proofLines } from "./save-certificate.ts";
+import { type OutOptions, proofLines, saveFile, withOut } from "./save-certificate.ts";
 import { subjectOf } from "./subject.ts";
 import { checkPolicy } from "../../faces/statement-face.ts";
 
-interface GetOptions extends ConnectionOptions {
+interface GetOptions extends OutOptions {
   readonly requestId?: string;
   readonly index?: number;
-  readonly out?: string;
-  readonly force?: boolean;
 }
 
 type Valid = Extract<CertificateVerdict, { kind: "valid" }>;
@@ -66,9 +63,8 @@ function getCommand(context: CommandContext): Command {
   ])
     .argument("[key]", "the key whose last change is to be proven")
     .option("--request-id <id>", "prove what was decided under this id instead")
-    .option("--index <number>", "prove what was decided at this log index instead", wholeNumber(1))
-    .option("--out <file>", "write it to a file, and show what it proves (default: print it)")
-    .option("--force", "replace an existing file");
+    .option("--index <number>", "prove what was decided at this log index instead", wholeNumber(1));
+  withOut(command);
   return context.act(withConnection(command), async (key: string | undefined, options: GetOptions) => {
     const { requestId, index, out } = options;
     if ([key, requestId, index].filter((given) => given !== undefined).length !== 1) {
@@ -79,11 +75,7 @@ function getCommand(context: CommandContext): Command {
     const call = { timeoutMs: options.timeout, signal: context.interrupts };
     const bytes = await certificateFrom(reachOf(options), decision, call);
     const verdict = verifiedCertificate(bytes, options);
-    if (out === undefined) {
-      context.printers.out.raw(decodeText(bytes));
-      return;
-    }
-    writeFileDurably(out, decodeText(bytes), 0o644);
+    if (!saveFile(bytes, options, context)) return;
     context.result({ file: out, text: commandText(verdict.value), ...verdict }, [
       `${out}:`,
       ...verdictLines(verdict),
