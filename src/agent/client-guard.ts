@@ -45,7 +45,7 @@ const otherGroupsMax = 16;
 export class ClientGuard {
   readonly #options: ClientGuardOptions;
   readonly #guests = new Set<Guest>();
-  readonly #withGrants = new Set<GroupHub>();
+  readonly #withGrants = new Map<string, GroupHub>();
 
   constructor(options: ClientGuardOptions) {
     this.#options = options;
@@ -77,15 +77,17 @@ export class ClientGuard {
 
   /**
    * Why the client may not use what belongs to no group: shared values and metrics. A token needs the role in its own group, other
-   * clients in every group.
+   * clients in every group, even a failed one.
    */
   whyAgentUseDenied(client: ClientId, role: ClientRole): string | undefined {
-    const all = this.#groups.map((hub) => rightsIn(hub, client));
+    const lacksToken = proofOf(client)?.tokenHash === undefined;
+    const all = Array.from(lacksToken ? this.#withGrants.values() : this.#groups, (hub) =>
+      rightsIn(hub, client),
+    );
     const isEnough = (rights: Rights): boolean => allows(rights, { role });
-    const deciding =
-      proofOf(client)?.tokenHash === undefined
-        ? all.find((rights) => !isEnough(rights))
-        : (all.find(isEnough) ?? all.find((rights) => rights.role !== "none") ?? firstRights(client));
+    const deciding = lacksToken
+      ? all.find((rights) => !isEnough(rights))
+      : (all.find(isEnough) ?? all.find((rights) => rights.role !== "none") ?? firstRights(client));
     return deciding && whyDenied(deciding, { role });
   }
 
@@ -99,7 +101,7 @@ export class ClientGuard {
   /** The roles of this group may have changed. */
   review(hub: GroupHub): void {
     if (hub.access?.hasGrants !== true) return;
-    this.#withGrants.add(hub);
+    this.#withGrants.set(hub.name, hub);
     for (const guest of this.#guests) {
       const { role, prefixes } = guest.had.get(hub) ?? firstRights(guest.client);
       const now = rightsIn(hub, guest.client);
@@ -110,10 +112,9 @@ export class ClientGuard {
     }
   }
 
-  /** The groups that have decided on roles. */
+  /** The running groups that have decided on roles. */
   get #groups(): readonly GroupHub[] {
-    for (const hub of this.#withGrants) if (hub.isClosed) this.#withGrants.delete(hub);
-    return [...this.#withGrants];
+    return [...this.#withGrants.values()].filter((hub) => !hub.isClosed);
   }
 
   #ownerOf(hash: string, hubs: readonly GroupHub[]): ClientId | undefined {
