@@ -3,6 +3,7 @@ import * as v from "valibot";
 
 import { unlessEnded } from "../faces/call.ts";
 import { History, type LoggedCommand } from "../faces/history.ts";
+import { checkMember } from "./callers.ts";
 import { callOf, eventsOf } from "./news.ts";
 import { waiting } from "./query.ts";
 import { route, type Route } from "./route.ts";
@@ -102,11 +103,9 @@ export const accessRoutes: readonly Route[] = [
     does: "Reads or streams the audit log: who changed what, and when.",
     query: waiting,
     answer: v.object({ commands: v.array(logged), more: v.boolean(), next }),
-    run: async ({ query: { from, wait }, group, signal, within }) => {
-      const {
-        client,
-        hub: { appliedIndex },
-      } = group();
+    run: async ({ query: { from, wait }, agent, group, signal, within }) => {
+      const { client, hub } = group();
+      const { appliedIndex } = hub;
       const [history, until] = [new History(client), within(wait)];
       const commands: LoggedCommand[] = [];
       let at = from;
@@ -118,6 +117,7 @@ export const accessRoutes: readonly Route[] = [
         for (const command of page.commands) commands.push(command);
         at = page.next;
       }
+      if (from !== undefined && commands.length === 0) checkMember(agent, hub);
       return { commands, more: hasMore(), next: at ?? 1 };
     },
     stream: ({ query: { from }, group, signal }) =>

@@ -5,7 +5,7 @@ import { badOption } from "../core/arguments.ts";
 import { unlessEnded } from "../faces/call.ts";
 import { readEntries, type EntriesPage } from "../faces/decided-entries.ts";
 import type { PbftLog } from "../faces/types.ts";
-import type { CallerGroup } from "./callers.ts";
+import { type CallerGroup, checkMember } from "./callers.ts";
 import { callOf } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, waiting, whole } from "./query.ts";
@@ -18,6 +18,7 @@ const entry = v.object({ index, value: json, proposer: v.string() });
 /** The next values, starting at `from`. Without `from`: the oldest values still in the log, without waiting. */
 async function read({
   query: { from, wait },
+  agent,
   group,
   signal,
   within,
@@ -34,6 +35,7 @@ async function read({
     if (page.entries.length > 0) return page;
     after = page.next;
   }
+  if (from !== undefined) checkMember(agent, hub);
   return { entries: [], next: after ?? 1 };
 }
 

@@ -207,3 +207,12 @@ test("a member whose state differs from the leader's is not ready", async () => 
   for (const path of ["/v1/map", "/v1/log", "/readyz"])
     expect(await own.ask("GET", path)).toMatchObject({ status: 503, code: "DIVERGED" });
 });
+
+test.each(["/v1/log", "/v1/decisions"])("a removed agent does not say that %s has no news", async (path) => {
+  const members = vi.spyOn(GroupHub.prototype, "members", "get").mockReturnValue(membersOf([agentId("b")]));
+  onTestFinished(() => members.mockRestore());
+  const { status, next } = await agent.ask("GET", path);
+  expect(status).toBe(200);
+  const from = Number(next) + 1000;
+  expect(await agent.ask("GET", `${path}?from=${from}&wait=1ms`)).toMatchObject({ code: "NOT_READY" });
+});
