@@ -5,6 +5,7 @@ import { checkCall, checkRead } from "../faces/options.ts";
 import { TableClient } from "../faces/table-client.ts";
 import { checkToken, hashOfToken, newToken } from "../net/token.ts";
 import { accessMachine } from "../state/grants.ts";
+import { callOf } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { route, type Route } from "./route.ts";
 import type { TokenOwner } from "../state/logins.ts";
@@ -17,14 +18,15 @@ export const loginRoutes: readonly Route[] = [
     ignoresKey: true,
     body: v.strictObject({ name: v.string(), code: v.string() }),
     answer: v.object({ token: v.string() }),
-    run: async ({ body, groupOfAgent }) => {
+    run: async ({ body, groupOfAgent, ...request }) => {
+      const call = callOf(request);
       const table = new TableClient(groupOfAgent().client, accessMachine, { of: "grant" });
       const link = { name: table.named(body.name), codeHash: hashOfToken(Buffer.from(body.code)) };
       const token = newToken();
       const tokenHash = hashOfToken(checkToken(token, "The token"));
       const isIn =
-        (await table.ask<boolean>("isInvited", link, checkRead(undefined))) &&
-        (await table.change<boolean>("signIn", link.name, { ...link, tokenHash }, checkCall(undefined)));
+        (await table.ask<boolean>("isInvited", link, checkRead(call))) &&
+        (await table.change<boolean>("signIn", link.name, { ...link, tokenHash }, checkCall(call)));
       if (isIn) return { token };
       throw new HttpError(
         "BAD_TOKEN",
@@ -40,13 +42,14 @@ export const loginRoutes: readonly Route[] = [
     ignoresKey: true,
     body: v.strictObject({ token: v.string() }),
     answer: v.object({ signedOut: v.boolean() }),
-    run: async ({ body, groupOfAgent }) => {
+    run: async ({ body, groupOfAgent, ...request }) => {
+      const call = callOf(request);
       const table = new TableClient(groupOfAgent().client, accessMachine, { of: "grant" });
       const tokenHash = hashOfToken(checkToken(body.token, "token"));
-      const owner = await table.ask<TokenOwner | null>("owner", { tokenHash }, checkRead(undefined));
+      const owner = await table.ask<TokenOwner | null>("owner", { tokenHash }, checkRead(call));
       const signedOut =
         owner?.isBrowser === true &&
-        (await table.change<boolean>("signOut", owner.name, { tokenHash }, checkCall(undefined)));
+        (await table.change<boolean>("signOut", owner.name, { tokenHash }, checkCall(call)));
       return { signedOut };
     },
   }),
