@@ -129,11 +129,12 @@ export function readJsonFile(path: string, what: string): Record<string, unknown
   throw corrupt(path, undefined);
 }
 
-/** The entries of a JSON file that an agent can do without. Empty if it is missing or damaged. */
+/** The entries of a JSON file that an agent can do without. Empty if it is missing or damaged. Throws `DENIED` if it can't be read. */
 export function readOrEmpty<T>(path: string): Map<string, T> {
   try {
-    return new Map(Object.entries(JSON.parse(readFileSync(path, "utf8")) as Record<string, T>));
-  } catch {
+    return new Map(Object.entries(readJsonFile(path, "file") as Record<string, T>));
+  } catch (error) {
+    if ((error as QuorateError).code === "DENIED") throw error;
     return new Map();
   }
 }

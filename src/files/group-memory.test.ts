@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { temporaryFolder } from "../../test/support/runtime.ts";
@@ -42,6 +42,16 @@ describe("the stored facts about groups", () => {
     writeFileSync(path, readFileSync(path, "utf8").slice(1));
     expect(() => new GroupMemory(folder)).toThrow(expect.objectContaining({ code: "DATA_CORRUPT" }));
   });
+
+  test.each(["kinds.json", "repairs.json", "decided.json"])(
+    "don't take an unreadable %s for empty",
+    (name) => {
+      const folder = temporaryFolder();
+      // Unlike permissions, this also stops root.
+      mkdirSync(join(folder, name));
+      expect(() => new GroupMemory(folder)).toThrow(expect.objectContaining({ code: "DENIED" }));
+    },
+  );
 
   test("no longer list a group as stopped once an operator has chosen its history", () => {
     const folder = temporaryFolder();
