@@ -1,7 +1,14 @@
 /** Reads and validates the motion or ballot in a command. Every agent must reject the same commands. */
 import { isWellFormed, limits, MalformedError, utf8Length } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
-import { electorateError, questionError, type Ballot, type Question, type Rule } from "../voting/index.ts";
+import {
+  electorateError,
+  namedRules,
+  questionError,
+  type Ballot,
+  type Question,
+  type Rule,
+} from "../voting/index.ts";
 import { Fields } from "./fields.ts";
 
 /** What is wrong with the argument of `open`; undefined if it is valid. */
@@ -52,8 +59,6 @@ function readQuestion(fields: Fields): Question {
     fields.value("outliers") === undefined ? {} : { outliers: numberIn(fields.value("outliers")) };
   return { number: { min: min!, max: max!, step: step!, ...unit }, ...outliers };
 }
-
-const namedRules: readonly (Rule & string)[] = ["majority", "unanimity", "plurality", "approval", "schulze"];
 
 function readRule(fields: Fields): Rule {
   const rule = fields.value("rule");

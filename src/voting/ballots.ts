@@ -2,7 +2,7 @@
 import { isList, isRecord } from "../core/arguments.ts";
 import { measurementError, stepsOf, type Measurement } from "./scale.ts";
 
-const namedRules = ["majority", "unanimity", "plurality", "approval", "schulze"] as const;
+export const namedRules = ["majority", "unanimity", "plurality", "approval", "schulze"] as const;
 
 /** `atLeast: [2, 3]`: two thirds of the weight that was cast, abstentions not counted. */
 export type Rule = (typeof namedRules)[number] | { readonly atLeast: readonly [number, number] };

@@ -2,6 +2,7 @@
 export {
   ballotError,
   electorateError,
+  namedRules,
   questionError,
   usualQuorum,
   type Ballot,
