@@ -9,6 +9,8 @@ import { makeMachines } from "../faces/make-machines.ts";
 import { standardState } from "../faces/state-kinds.ts";
 import { createDataFolder } from "../files/data-folder.ts";
 import { serveHttp } from "./entry.ts";
+// Compile it now. At the first request, a busy machine may need longer for that than the agent waits for a silent client.
+import "./server.ts";
 
 export interface AgentByHttp {
   readonly url: string;
