@@ -27,8 +27,8 @@ Guide: docs/cli.md`;
 /** Loads only the command that `argv` names, if any. An alias and `completion` need all. */
 export async function createProgram(context: CommandContext, argv: readonly string[]): Promise<Command> {
   const named = argv.find((word) => !word.startsWith("-")) ?? "";
-  // With -v, `quorate backup -v file` would print the version, do nothing, and report success.
-  const versionFlags = named === "" || named === "help" ? "-v, --version" : "--version";
+  // `quorate backup -v` prints the version. `quorate backup -v file` must not: it would do nothing, and report success.
+  const versionFlags = named === "" || named === "help" || argv.length <= 2 ? "-v, --version" : "--version";
   const program = new Command("quorate")
     .description("Consensus for agents: run a few for locks, one-time actions, queues and shared data.")
     .version(programVersion, versionFlags)
