@@ -64,7 +64,8 @@ export function corrected(error: unknown, program: Command, argv: readonly strin
   );
 }
 
-function namesOf(command: Command): readonly string[] {
+/** Its name and its aliases. */
+export function namesOf(command: Command): readonly string[] {
   return [command.name(), ...command.aliases()];
 }
 

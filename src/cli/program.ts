@@ -1,10 +1,10 @@
 /** Runs one command line. `all-commands.ts` lists the commands. */
-import { Command, CommanderError } from "commander";
+import { Command, CommanderError, type Option } from "commander";
 
 import { programVersion } from "../platform/program-version.ts";
 import { allCommands } from "./all-commands.ts";
 import { CommandContext } from "./context.ts";
-import { corrected } from "./corrections.ts";
+import { corrected, namesOf } from "./corrections.ts";
 import { type Failure, failureFrom, showFailure, showStack, exitCodes, usageFailure } from "./failure.ts";
 import { wantsJson } from "./options.ts";
 import type { CommandIo } from "./terminal/printer.ts";
@@ -53,7 +53,7 @@ export async function run(argv: readonly string[], io: CommandIo, interrupts: Ab
   const context = new CommandContext(io, interrupts);
   const program = await createProgram(context, argv);
   try {
-    refuseFlagOfOtherProgram(program, argv);
+    refuseMisplacedOption(program, argv);
     await program.parseAsync(argv, { from: "user" });
     return context.exitCode;
   } catch (error) {
@@ -67,20 +67,33 @@ export async function run(argv: readonly string[], io: CommandIo, interrupts: Ab
   }
 }
 
-/** `quorate lock x df -h` would print our help, run nothing, and report success. */
-function refuseFlagOfOtherProgram(program: Command, argv: readonly string[]): void {
+/**
+ * `quorate lock x df -h` would print our help, run nothing, and report success. `quorate gates --timeout 3s approve g` would run
+ * the default, `gates list`.
+ */
+function refuseMisplacedOption(program: Command, argv: readonly string[]): void {
   let command = program;
+  let tooEarly: Option | undefined;
   const operands: string[] = [];
   for (let at = 0; at < argv.length && argv[at] !== "--"; at++) {
     const word = argv[at]!;
-    const inner = command.commands.find((each) => each.name() === word);
+    const inner = command.commands.find((each) => namesOf(each).includes(word));
+    if (inner !== undefined && tooEarly !== undefined && operands.length === 0)
+      throw usageFailure(`${tooEarly.long} comes before its command.`, `Put it after ${word}.`);
+    const option = optionsWithin(command).find(({ long }) => long === word.split("=")[0]);
+    if (option !== undefined && !command.options.includes(option)) tooEarly ??= option;
     const other = operands[command.registeredArguments.findIndex((each) => each.name() === "command")];
     if (inner !== undefined) command = inner;
     else if (!word.startsWith("-")) operands.push(word);
-    else if (command.options.some(({ long, required }) => long === word && required)) at += 1;
+    else if (option?.long === word && option.required) at += 1;
     else if (other !== undefined && ["-h", "--help", "--version"].includes(word))
       throw usageFailure(`${word} could be meant for quorate or for ${other}.`, `Put -- before ${other}.`);
   }
+}
+
+/** Its own options, then those of its subcommands. */
+function optionsWithin(command: Command): readonly Option[] {
+  return [...command.options, ...command.commands.flatMap(optionsWithin)];
 }
 
 /** After Ctrl-C the exit code says so, unless something may have been done: that matters more. */
