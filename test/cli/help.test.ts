@@ -172,6 +172,12 @@ describe("a wrong command line", () => {
     ["an option before its command", ["--data=d", "ls"], "--data comes before", "after ls"],
     ["the same for a subcommand", ["gates", "--timeout", "3s", "approve", "g"], "--timeout", "after approve"],
     ["a value that is also a subcommand", ["members", "--timeout", "list"], "like 500ms", "--help"],
+    [
+      "a journal in a database",
+      ["journal", "check", "--data", "postgres://u:pw@127.0.0.1:26790/d"],
+      "not for a data folder in a database",
+      "on a disk",
+    ],
     ["an option of other programs", ["get", "k", "--host", "h"], "'--host'", "Did you mean --agent?"],
     ["the same with its value", ["up", "--nodes=3"], "'--nodes'", "Did you mean --agents?"],
     ["a command without a similar one", ["resolve"], "'resolve'", "--help lists the commands"],

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import { type Command, InvalidArgumentError, Option } from "commander";
+import type { Command } from "commander";
 
 import {
   type GroupReport,
@@ -17,7 +17,7 @@ import { NodeDisk } from "../../files/node-disk.ts";
 import { inTurns } from "../../platform/turns.ts";
 import { type AgentFolder, agentFoldersIn, isAgentFolder, readAgents } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
-import { type Failure, failureFrom, refusal, exitCodes } from "../failure.ts";
+import { type Failure, failureFrom, refusal, exitCodes, usageFailure } from "../failure.ts";
 import { unlessInterrupted } from "../interrupts.ts";
 import { newCommand, dataOption } from "../options.ts";
 import { upFolder } from "../places.ts";
@@ -54,13 +54,10 @@ function checkCommand(context: CommandContext): Command {
   const command = newCommand("check", "read every block of the journals and report damage; changes nothing", [
     "quorate journal check",
     "quorate journal check --data .quorate/agent_1",
-  ]).addOption(
-    new Option(...dataOption).argParser((text: string) => {
-      if (existsSync(text)) return text;
-      throw new InvalidArgumentError("There is no such folder.");
-    }),
-  );
+  ]).option(...dataOption);
   return context.act(command, async ({ data }: { readonly data?: string }) => {
+    if (data !== undefined && !existsSync(data))
+      throw usageFailure(`There is no such folder: ${data}`, "Check the path.");
     const checked = await withProgress(context, async (tell) =>
       unlessInterrupted(context.interrupts, checkAll(upFolder(data), tell)),
     );
