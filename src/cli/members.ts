@@ -173,11 +173,12 @@ function changing<Given extends readonly unknown[]>(
       addresses = { ...addresses, ...started };
     }
     const ids = Object.keys(change.members);
-    // Probably misspelt.
     const strangers = ids.filter((id) => !known.includes(id) && !Object.hasOwn(addresses, id));
     if (strangers.length > 0) {
       const what = `Not a member of the group: ${strangers.join(", ")}.`;
-      throw refusal("BAD_OPTION", what, `Its members are: ${known.join(", ")}.`);
+      const mayBeDone = ids.every((id) => known.includes(id) === (change.members[id] !== "removed"));
+      const ifRepeated = mayBeDone ? " If an earlier removal timed out, it has finished." : "";
+      throw refusal("BAD_OPTION", what, `Its members are: ${known.join(", ")}.${ifRepeated}`);
     }
     await withProgress(context, async (tell) => {
       tell(() => progressOf(group.log.status(), ids));

@@ -90,6 +90,7 @@ describe("quorate members", { timeout: 120_000 }, () => {
     };
     await fails(2, /no voter left/, "remove", "a", "--agent", first);
     await fails(1, /Not a member of the group: z/, "promote", "z", "--agent", first);
+    await fails(1, /earlier removal timed out, it has finished/, "remove", "z", "--agent", first);
     await fails(2, /not id=host:port/, "add", "b", "--agent", first);
     await fails(2, /is on another machine/, "add", "b=192.0.2.1:7400", "--agent", first);
     // No agent listens there, so the identity of the new member is unknown.
