@@ -35,7 +35,8 @@ export class Printer {
   }
 
   get columns(): number {
-    return this.#stream.columns ?? 80;
+    // A terminal whose size was never set reports 0.
+    return this.#stream.columns || 80;
   }
 
   line(text: string): void {

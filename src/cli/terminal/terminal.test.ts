@@ -195,3 +195,9 @@ describe("the live region", () => {
     expect(written).toEqual(["line\n"]);
   });
 });
+
+test("a terminal that reports no width still shows live lines", () => {
+  const screen = new Screen(0);
+  new LiveRegion(new Printer(screen, {})).draw(["agent_1  leader"]);
+  expect(screen.rows).toEqual(["agent_1  leader", ""]);
+});
