@@ -65,3 +65,8 @@ test("a second setup renews the command, and keeps the user's options and settin
     mcpServers: { quorate: { ...quorate, command: "node", args: quorate.args.with(0, "/new/q.js") } },
   });
 });
+
+test("removing leaves a file without our entries as it is, also its empty lists", () => {
+  const theirs = '{"permissions":{"allow":[]},"hooks":{"Stop":[]}}';
+  expect(editsOf("claude-code")[1]!.remove(theirs)).toBe(theirs);
+});

@@ -51,8 +51,10 @@ export function listEdit(keys: readonly string[], value: unknown, mark: RegExp):
       isRecord(item) && Array.isArray(item["hooks"]) ? item["hooks"].filter((hook) => !isOurs(hook)) : [];
     return hooks.length === 0 ? [] : [{ ...(item as object), hooks }];
   };
-  const change = (old: unknown = [], isAdding: boolean): unknown => {
+  const change = (old: unknown, isAdding: boolean): unknown => {
+    if (old === undefined) return isAdding ? [value] : undefined;
     if (!Array.isArray(old)) throw new Error(`${keys.join(".")} is not a list`);
+    if (!isAdding && !old.some(isOurs)) return old;
     if (isAdding && old.some((item) => JSON.stringify(item) === JSON.stringify(value))) return old;
     const items = [...old.flatMap(withoutOurs), ...(isAdding ? [value] : [])];
     return items.length === 0 ? undefined : items;
