@@ -1,5 +1,5 @@
 /** Goal: setup respects a file's owner, permissions and links. Method: real files in a temporary folder. */
-import { chownSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
@@ -24,4 +24,11 @@ test.runIf(process.getuid?.() === 0)("root leaves a user's files to that user", 
   chownSync(folder, 1235, 1235);
   for (const name of ["old", "new/file"]) write(path(name), "{}");
   expect(["old", "new", "new/file"].map((name) => statSync(path(name)).uid)).toEqual([1234, 1235, 1235]);
+});
+
+test.skipIf(process.platform === "win32")("a file keeps permissions that the umask would take", () => {
+  writeFileSync(path("shared"), "");
+  chmodSync(path("shared"), 0o666);
+  write(path("shared"), "{}");
+  expect(statSync(path("shared")).mode & 0o777).toBe(0o666);
 });

@@ -1,5 +1,6 @@
 /** `quorate setup`: gives coding agents the tools and hooks. */
 import {
+  chmodSync,
   existsSync,
   lchownSync,
   lstatSync,
@@ -109,7 +110,8 @@ export function write(path: string, text: string | undefined): void {
   const isNew = !existsSync(path);
   const file = isNew ? resolve(path) : realpathSync(path);
   const { uid, gid, mode } = statSync(isNew ? dirname(made ?? path) : file);
-  writeFileDurably(file, text, isNew ? 0o600 : mode, `${file}.quorate-new`);
+  writeFileDurably(file, text, 0o600, `${file}.quorate-new`);
+  if (!isNew) chmodSync(file, mode);
   if (process.getuid?.() !== 0 || uid === 0) return;
   for (let own = file; own !== dirname(made ?? file); own = dirname(own)) lchownSync(own, uid, gid);
 }
