@@ -317,3 +317,8 @@ describe("on disk", () => {
     await expect(readDecisions(join(folder, "none.jsonl"))).rejects.toMatchObject({ code: "ENOENT" });
   });
 });
+
+test.each([";", "\t"])("a comma in a column's name does not win over %j", async (delimiter) => {
+  const [row] = await decisionsOf("name;price, net\nx;1,5\n".replaceAll(";", delimiter));
+  expect(row?.value).toEqual({ name: "x", "price, net": "1,5" });
+});

@@ -175,6 +175,8 @@ function newlinesIn(text: string): number {
 }
 
 const quoteHint = 'Put the whole cell in quotes, and double those inside: """Big"" sale"';
+/** The first wins a tie: a comma is more often part of a name than a tab or a semicolon. */
+const delimitersToGuess = ["\t", ";", ",", "|"];
 const batchCharacters = 64 * 1024;
 
 /** Parses a batch of lines at a time. Its last row may continue in a quoted cell, so we parse that again with the next batch. */
@@ -202,7 +204,8 @@ function* cellsIn(
     }
     // Papa drops a byte order mark at the start, so give it one that is not part of a cell.
     const text = `\uFEFF${held.join("\n")}`;
-    delimiter ??= Papa.parse(text, { preview: 1, skipEmptyLines: "greedy" }).meta.delimiter;
+    delimiter ??= Papa.parse(text, { preview: 1, skipEmptyLines: "greedy", delimitersToGuess }).meta
+      .delimiter;
     // Keep blank lines, so that line numbers stay right.
     const { data: rows, errors } = Papa.parse<string[]>(text, { delimiter, newline: "\n" });
     // After a stray quote, Papa reads later rows as a part of this one.
