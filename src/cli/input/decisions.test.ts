@@ -322,3 +322,10 @@ test.each([";", "\t"])("a comma in a column's name does not win over %j", async 
   const [row] = await decisionsOf("name;price, net\nx;1,5\n".replaceAll(";", delimiter));
   expect(row?.value).toEqual({ name: "x", "price, net": "1,5" });
 });
+
+test("the rule and the padding of a Markdown table are not decided", async () => {
+  expect(await decisionsOf("| id | value |\n|:---| --- |\n| a  | x     |\n| - | - |\n")).toEqual([
+    { line: 3, id: "a", value: "x" },
+    { line: 4, id: "-", value: "-" },
+  ]);
+});

@@ -131,7 +131,11 @@ function* rowsOf(
   /** If the header has a space after each delimiter, leading spaces in the rows are trimmed, too. */
   let isSpaced = false;
   let note: string | undefined;
-  for (const { line, cells } of cellsIn(top, rest, topLine, options)) {
+  // Markdown pads its cells, and has a row of dashes below the header.
+  const isMarkdown = /^\s*\|/.test(top);
+  for (const { line, cells: padded } of cellsIn(top, rest, topLine, options)) {
+    const cells = isMarkdown ? padded.map((cell) => cell.trim()) : padded;
+    if (isMarkdown && line === topLine + 1 && /^[-:]+$/.test(cells.join(""))) continue;
     if (cells.every((cell) => cell.trim() === "")) continue;
     if (header !== undefined) {
       const bare = isSpaced ? cells.map((cell) => cell.trimStart()) : cells;
