@@ -48,7 +48,6 @@ export async function runReplica(options: Omit<AgentOptions, "id">, context: Com
     `${context.printers.out.paint("green", "✔")} ${isActive ? "active" : "standing by"} at ${address}. Ctrl-C stops it.`,
     "Try: npx quorate put --data URL k v · the same command again for a standby",
   ]);
-  process.once("SIGTERM", () => ending.abort());
   await untilInterrupted(AbortSignal.any([ending.signal, context.interrupts]));
   await replica.close();
   if (fatal !== undefined) throw fatal;
