@@ -194,6 +194,28 @@ describe("lost and repeated messages", () => {
       expect(texts(it.gateway.applied)).toEqual([large, large]);
     });
 
+    test("whose answer was lost is sent again once per round trip, while later ones are answered", async () => {
+      const it = await opened();
+      const send = (text: string): Promise<string> => {
+        const answer = run(it, text);
+        it.clock.tick();
+        return answer;
+      };
+      const answers = [send(large)];
+      for (const later of ["ab", "cd"]) {
+        it.gateway.losesAnswers = true;
+        it.gateway.deliver();
+        it.gateway.losesAnswers = false;
+        answers.push(...Array.from(later, send));
+        it.gateway.deliver();
+        it.gateway.deliver();
+        expect(copies(it)).toBe(1);
+      }
+      it.gateway.deliver();
+      expect(await Promise.all(answers)).toEqual([large, "a", "b", "c", "d"]);
+      expect(texts(it.gateway.applied)).toEqual([large, "a", "b", "c", "d"]);
+    });
+
     test.each(["command", "answer"])(
       "is sent again once a probe shows that the %s was lost",
       async (lost) => {

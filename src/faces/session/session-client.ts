@@ -339,6 +339,9 @@ export class SessionClient implements CommandOwner {
     if (this.#retransmitter.answered() || this.#queue.count > 0) this.#flushSoon();
     this.#wasInterrupted = false;
     if (this.#window.isEmpty) this.#offer();
+    // The retransmitter waits for silence, which a busy client never has.
+    const lost = this.#window.lostBefore(pending.sequence);
+    if (lost !== undefined) proposeBatch(this.#gateway, this.#session, this.#window, lost);
   }
 
   #deliver(pending: PendingCommand, answer: AnswerRead): void {

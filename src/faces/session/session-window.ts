@@ -13,6 +13,8 @@ export class SessionWindow<T> {
   #lowest = 1;
   #next = 1;
   #byteLength = 0;
+  /** The first sequence that is sent after the copies that `lostBefore` last asked for. */
+  #afterCopies = 0;
 
   /** `sizeOf`: an item's size, which must not change. The window is full once the sizes add up to `bytesMax` or more. */
   constructor(capacity: number, bytesMax = 1, sizeOf: (item: T) => number = () => 0) {
@@ -70,6 +72,16 @@ export class SessionWindow<T> {
     this.#clear(sequence);
   }
 
+  /**
+   * Answers come in order, so one to `sequence` shows that those to earlier commands were lost. Returns the commands to send again.
+   * Undefined if there are none, or if their last copies may still be on their way.
+   */
+  lostBefore(sequence: number): readonly T[] | undefined {
+    if (sequence <= this.#lowest || sequence < this.#afterCopies) return undefined;
+    this.#afterCopies = this.#next;
+    return [...this.from(0, sequence)];
+  }
+
   /** Takes back the last sequence, so that the next command gets it. */
   retract(): void {
     assert(!this.isEmpty, "there is a sequence to take back");
@@ -77,9 +89,9 @@ export class SessionWindow<T> {
     this.#clear(this.#next);
   }
 
-  /** The unanswered commands from sequence `from` on, in order. */
-  *from(from: number): Generator<T, void, undefined> {
-    for (let sequence = Math.max(from, this.#lowest); sequence < this.#next; sequence++) {
+  /** The unanswered commands from sequence `from` up to before `end`, in order. */
+  *from(from: number, end: number = this.#next): Generator<T, void, undefined> {
+    for (let sequence = Math.max(from, this.#lowest); sequence < end; sequence++) {
       const item = this.get(sequence);
       if (item !== undefined) yield item;
     }
