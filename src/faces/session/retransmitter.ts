@@ -18,6 +18,8 @@ export class Retransmitter {
   readonly #retransmit: (from: number, isGuess: boolean) => void;
   /** Whether any command is unanswered. */
   readonly #isWaiting: () => boolean;
+  /** Called by the slow timer if answers did come. */
+  readonly #whileBusy: (() => void) | undefined;
   #silenceTimer: FaceTimer | undefined;
   #silenceMs: number = retryDelayMs.silenceMin;
   #heardSince = false;
@@ -31,10 +33,12 @@ export class Retransmitter {
     clock: FaceClock,
     retransmit: (from: number, isGuess: boolean) => void,
     isWaiting: () => boolean,
+    whileBusy?: () => void,
   ) {
     this.#clock = clock;
     this.#retransmit = retransmit;
     this.#isWaiting = isWaiting;
+    this.#whileBusy = whileBusy;
   }
 
   /** While true, do not send new commands: they would arrive out of order. */
@@ -103,7 +107,8 @@ export class Retransmitter {
   #silence(): void {
     this.#silenceTimer = undefined;
     if (!this.#isWaiting()) return;
-    if (!this.#heardSince && this.#rewindFrom === undefined) {
+    if (this.#heardSince) this.#whileBusy?.();
+    else if (this.#rewindFrom === undefined) {
       this.#silenceMs = Math.min(this.#silenceMs * 2, retryDelayMs.silenceMax);
       this.#retransmit(0, true);
     }

@@ -8,12 +8,15 @@ import { writeCommandHeader } from "../../core/entry.ts";
 import { limits } from "../../core/limits.ts";
 import { requestIdOf } from "../call.ts";
 import type { PendingCommand } from "./pending-command.ts";
+import type { SessionWindow } from "./session-window.ts";
 
 const uint32Max = 0xffff_ffff;
 
 interface RetriedCommand {
   readonly entry: Uint8Array;
   waiting: PendingCommand[];
+  /** The first sequence of our own session that was sent after it. */
+  sentBefore: number;
 }
 
 export class RetriedCommands {
@@ -50,7 +53,7 @@ export class RetriedCommands {
   }
 
   /** Waits for the answer to that sequence. Returns the entry to propose. */
-  retry(pending: PendingCommand, session: number, sequence: number): Uint8Array {
+  retry(pending: PendingCommand, session: number, sequence: number, sentBefore: number): Uint8Array {
     const asked = this.#asked.get(pending.requestId);
     if (asked !== undefined) {
       asked.waiting = asked.waiting.filter((one) => !one.settled);
@@ -62,7 +65,7 @@ export class RetriedCommands {
     const unsettled = Math.min(sequence, uint32Max);
     const { entry } = pending;
     writeCommandHeader(entry, { kind: "command", session, sequence, unsettled });
-    this.#asked.set(pending.requestId, { entry, waiting: [pending] });
+    this.#asked.set(pending.requestId, { entry, waiting: [pending], sentBefore });
     return entry;
   }
 
@@ -84,6 +87,16 @@ export class RetriedCommands {
   callerLeft(pending: PendingCommand): void {
     const asked = this.#asked.get(pending.requestId);
     if (asked?.waiting.every((one) => one.settled) === true) this.#asked.delete(pending.requestId);
+  }
+
+  /** The entries to send again, because a later command was answered first. */
+  overtaken({ lowest, next }: SessionWindow<PendingCommand>): Uint8Array[] {
+    // A sequence above `next` is of a session that we have lost.
+    const lost = [...this.#asked.values()].filter(
+      ({ sentBefore }) => sentBefore < lowest || sentBefore > next,
+    );
+    for (const one of lost) one.sentBefore = next;
+    return lost.map((one) => one.entry);
   }
 
   entries(): Uint8Array[] {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { rejectionOf } from "../../../test/support/rejection-of.ts";
 import { QuorateError } from "../../core/errors.ts";
+import { requestIdOf } from "../call.ts";
 import { writeBytes } from "./pending-command.ts";
 import { settle } from "../test-clock.ts";
 import { type World, world, opened, run, runTracked, texts } from "./test-session.ts";
@@ -157,6 +158,23 @@ describe("lost and repeated messages", () => {
     it.gateway.deliverAll();
     expect(await answer).toBe("x");
     expect(texts(it.gateway.applied)).toEqual(["x"]);
+  });
+
+  test("a lost retry by request id is sent again while other calls are answered", async () => {
+    const it = await opened();
+    void run(it, "x");
+    it.clock.tick();
+    it.gateway.deliver();
+    // Go on in a new session, as another client would.
+    it.session.clusterChanged();
+    const retry = run(it, "x", { requestId: requestIdOf(it.gateway.applied[0]!.session, 2), timeoutMs: 900 });
+    it.gateway.lose();
+    for (let call = 0; call < 20; call++) {
+      void run(it, "other");
+      it.clock.advance(50);
+      it.gateway.deliverAll();
+    }
+    expect(await retry).toBe("x");
   });
 
   test("the slow timer slows down while no answer comes", async () => {

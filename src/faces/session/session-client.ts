@@ -125,6 +125,7 @@ export class SessionClient implements CommandOwner {
           ? this.#probe()
           : this.#retransmit(from, lastAnswerMs),
       () => this.#isWaiting,
+      () => this.#proposeRetried(this.#retried.overtaken(this.#window)),
     );
   }
 
@@ -413,7 +414,7 @@ export class SessionClient implements CommandOwner {
     const first = session === this.#session ? this.#window.get(sequence) : undefined;
     // A refusal of one copy says nothing about the other.
     if (first !== undefined) first.mayBeAppended = true;
-    const entry = this.#retried.retry(pending, session, sequence);
+    const entry = this.#retried.retry(pending, session, sequence, this.#window.next);
     this.#gateway.propose([entry], pending.isTracked ? tracked : toAnyMember);
     this.#retransmitter.watch();
   }
@@ -492,12 +493,14 @@ export class SessionClient implements CommandOwner {
     this.#propose(again.slice(0, last + 1));
     for (const one of this.#retried.takeWhere((id) => isOfAnotherCluster(this.#gateway, id)))
       this.#deliver(one, ofFormerCluster);
-    const asked = this.#retried.entries();
-    if (asked.length > 0) {
-      this.#gateway.propose(asked, this.#retried.isTracked ? tracked : toAnyMember);
-      this.#retransmitter.watch();
-    }
+    this.#proposeRetried(this.#retried.entries());
     this.#flushSoon();
+  }
+
+  #proposeRetried(entries: readonly Uint8Array[]): void {
+    if (entries.length === 0) return;
+    this.#gateway.propose(entries, this.#retried.isTracked ? tracked : toAnyMember);
+    this.#retransmitter.watch();
   }
 
   // ── the session ──
