@@ -68,13 +68,9 @@ import {
 import { encodeRejection } from "../state/answers.ts";
 import type { StockKind } from "../platform/stock-machines.ts";
 import { isForRecord } from "./proofs/seals.ts";
-import { clientOf, type Subscriber, Subscribers } from "./subscribers.ts";
+import { clientOf, type LocalEntries, type Subscriber, Subscribers } from "./subscribers.ts";
 import { timeSlice } from "./time-slice.ts";
 import { WatcherBacklog } from "./watcher-backlog.ts";
-
-export type LocalEntries =
-  | { readonly kind: "entries"; readonly bytes: Uint8Array; readonly withoutEffect: readonly LogIndex[] }
-  | { readonly kind: "compacted"; readonly earliest: number };
 
 interface LongPoll {
   /** True once it is answered. `isOver`: whether costly work must wait for the next turn. */
@@ -245,8 +241,7 @@ export class GroupHub implements GroupObserver {
 
   refused(session: number, sequence: number, refusal: Refusal): void {
     const routes = this.#subscribers.on(routeOf(session, sequence));
-    if (routes === undefined) return;
-    for (const subscriber of routes) subscriber.refused(session, sequence, refusal);
+    for (const subscriber of routes ?? []) subscriber.refused(session, sequence, refusal);
   }
 
   progressed(session: number, sequence: number, state: ProgressState): void {
@@ -268,7 +263,7 @@ export class GroupHub implements GroupObserver {
     if (interrupted && status.leader !== undefined) this.#reporter.led?.(status.leader, status.term);
     this.#subscribers.statusChanged();
     if (this.#subscribers.tellSome()) this.#schedulePolls();
-    if (interrupted) for (const subscriber of this.#subscribers.all()) subscriber.interrupted();
+    if (interrupted) this.interrupt();
   }
 
   membersChanged(members: Members): void {
@@ -281,6 +276,11 @@ export class GroupHub implements GroupObserver {
     this.#accessChanged();
     this.#updateProblem();
     if (this.#polls.size > 0 || this.#watchers.count > 0) this.#schedulePolls();
+    this.interrupt();
+  }
+
+  /** Tells all users that their unanswered commands may be lost. */
+  interrupt(): void {
     for (const subscriber of this.#subscribers.all()) subscriber.interrupted();
   }
 

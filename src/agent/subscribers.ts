@@ -2,6 +2,7 @@
 import type { Refusal } from "../core/boundary.ts";
 import type { ProgressState } from "../core/decision.ts";
 import type { QuorateError } from "../core/errors.ts";
+import type { LogIndex } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { type ClientId, clientIds } from "../state/access.ts";
 
@@ -13,13 +14,18 @@ export interface Subscriber {
   refused(session: number, sequence: number, refusal: Refusal): void;
   /** The progress of a tracked command. Also called if another proposer in this session tracks it. */
   progressed(session: number, sequence: number, state: ProgressState): void;
-  /** The leader changed: commands forwarded to the previous one may be lost. */
+  /** The leader changed, or the link to it broke: forwarded commands may be lost. */
   interrupted(): void;
   /** Role, term, leader or members changed. */
   statusChanged(): void;
   /** The last call: the group is no longer hosted here. */
   closed(error?: QuorateError): void;
 }
+
+/** What a user gets that asks for entries of the log. */
+export type LocalEntries =
+  | { readonly kind: "entries"; readonly bytes: Uint8Array; readonly withoutEffect: readonly LogIndex[] }
+  | { readonly kind: "compacted"; readonly earliest: number };
 
 export function clientOf(subscriber: Subscriber): ClientId {
   return subscriber.client ?? clientIds.agent;

@@ -51,7 +51,7 @@ export class GroupUse implements Subscriber {
     if (this.tracks) this.#connection.progress(this.hub.name, session, sequence, state);
   }
 
-  /** Sends nothing: the client learns of it from the status change. */
+  /** Sends nothing: the client learns of it from a status change, or from missing answers. */
   interrupted(): void {
     this.#large.forget(this.#resume);
     this.#connection.interrupted();
