@@ -22,7 +22,8 @@ const sources = {
 
 /**
  * Each file makes other code hot for a moment. By default, V8 spends much time on compiling it, collecting it, and compiling it
- * again. These flags are for Node 20 only: later versions refuse some of them.
+ * again. These flags are for Node 20 only: later versions refuse some of them. Large pages, other settings of `malloc`, and
+ * more inlining each change the CPU time by 3 % at most.
  */
 const engineFlags = process.versions.node.startsWith("20.")
   ? [
