@@ -1,5 +1,6 @@
 /** Tools for sharing work: who does what, areas, locks and tasks. */
 import { isAbsolute } from "node:path";
+import { fileURLToPath } from "node:url";
 import * as v from "valibot";
 
 import { activityInWorktrees, edited, endCleanEdits, inOtherWorktrees } from "../coding/edits.ts";
@@ -30,7 +31,8 @@ const queue = v.optional(text("The list of tasks"), "tasks");
 
 function areasIn(tree: Worktree, given: readonly string[]): readonly string[] {
   return checkAreas(
-    given.map((area) => {
+    given.map((typed) => {
+      const area = typed.startsWith("file:///") ? fileURLToPath(typed) : typed;
       // Leave patterns to `checkAreas`, which explains why it refuses them. `C:\…` is a path, not a name.
       const isName = area.includes("*") || (!isPath(area) && !isAbsolute(area));
       const path = isName ? area : /^(?:~[/\\]|$)/.test(area.trim()) ? undefined : tree.areaOf(area.trim());

@@ -69,7 +69,8 @@ test(
     expect(JSON.stringify(tools).length).toBeLessThan(3 * 3000);
 
     await ann.call("take_area", auth);
-    for (const area of ["link/login.ts", "docs/../src/auth", join(place.folder, "src"), "src\\auth\\a.ts"])
+    const src = join(place.folder, "src");
+    for (const area of ["link/login.ts", "docs/../src/auth", src, `file://${src}`, "src\\auth\\a.ts"])
       expect(await bob.call("take_area", { areas: [area], intent: "x" })).toContain("claude-1 has src/auth");
     for (const [input, reason] of [
       [{ areas: ["../other"], intent: "x" }, "outside the project"],
