@@ -233,3 +233,8 @@ describe("an agent does not start", () => {
     expect(await failure(async () => start("other", { listen }))).toMatchObject({ code: "ADDRESS_IN_USE" });
   });
 });
+
+test("a tag that is a number is sent as a text, beside the others", async () => {
+  const agent = await start("agent", { tags: { role: "web", port: 8080 as unknown as string } });
+  expect(agent.members[0]?.tags).toEqual({ role: "web", port: "8080" });
+});

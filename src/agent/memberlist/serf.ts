@@ -226,7 +226,12 @@ export type Tags = Readonly<Record<string, string>>;
 
 /** Undefined if they are too long for a member's metadata. */
 export function encodeTags(tags: Tags): Uint8Array | undefined {
-  const bytes = bodyOf(tagsMark, tags);
+  // Members drop all our tags if one is not a text, such as `port: 8080` from JavaScript.
+  const texts = Object.entries<string | number | boolean>(tags).map(
+    ([name, value]) =>
+      [name, typeof value === "number" || typeof value === "boolean" ? String(value) : value] as const,
+  );
+  const bytes = bodyOf(tagsMark, Object.fromEntries(texts));
   return bytes.length <= tagsBytesMax ? bytes : undefined;
 }
 
