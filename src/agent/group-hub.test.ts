@@ -141,6 +141,17 @@ describe("progress", () => {
 });
 
 describe("a change of leader", () => {
+  test("interruptions without a leader reach users once, when it is back", () => {
+    const { group, hub, listener } = withListener();
+    group.lead("follower", "agent_2", 1);
+    group.lead("candidate", undefined, 1);
+    listener.log.length = 0;
+    hub.interrupt();
+    hub.interrupt();
+    group.lead("follower", "agent_2", 1);
+    expect(listener.log).toEqual(["status", "interrupted"]);
+  });
+
   test("interrupts users on a new leader or term, but not on a mere change of role", () => {
     const { group, listener } = withListener();
     group.lead("follower", "agent_2", 1);

@@ -115,6 +115,7 @@ export class GroupHub implements GroupObserver {
   #cancelCheck: Cancel | undefined;
   #cancelRecordCheck: Cancel | undefined;
   #led = "";
+  #owesInterrupt = false;
   #leaderChanges = 0;
   #closed = false;
 
@@ -263,7 +264,7 @@ export class GroupHub implements GroupObserver {
     if (interrupted && status.leader !== undefined) this.#reporter.led?.(status.leader, status.term);
     this.#subscribers.statusChanged();
     if (this.#subscribers.tellSome()) this.#schedulePolls();
-    if (interrupted) this.interrupt();
+    if (interrupted || this.#owesInterrupt) this.interrupt();
   }
 
   membersChanged(members: Members): void {
@@ -276,12 +277,13 @@ export class GroupHub implements GroupObserver {
     this.#accessChanged();
     this.#updateProblem();
     if (this.#polls.size > 0 || this.#watchers.count > 0) this.#schedulePolls();
-    this.interrupt();
+    for (const subscriber of this.#subscribers.all()) subscriber.interrupted();
   }
 
-  /** Tells all users that their unanswered commands may be lost. */
+  /** Tells all users that their unanswered commands may be lost. Waits for a leader: until then, copies only turn "not done" into "unknown". */
   interrupt(): void {
-    for (const subscriber of this.#subscribers.all()) subscriber.interrupted();
+    this.#owesInterrupt = this.leader === undefined;
+    if (!this.#owesInterrupt) for (const subscriber of this.#subscribers.all()) subscriber.interrupted();
   }
 
   snapshotNews(news: SnapshotNews): void {
@@ -306,8 +308,7 @@ export class GroupHub implements GroupObserver {
   }
 
   lied(accused: AgentId, evidence: Uint8Array): void {
-    const { proofs } = this.#services;
-    if (proofs !== undefined) this.#reporter.lied?.(proofs.lied(accused, evidence));
+    if (this.proofs !== undefined) this.#reporter.lied?.(this.proofs.lied(accused, evidence));
     this.#tellStatus();
   }
 
@@ -542,8 +543,7 @@ export class GroupHub implements GroupObserver {
   }
 
   status(): GroupStatus | undefined {
-    const hosted = this.#hosted;
-    return hosted === undefined || this.#closed ? undefined : statusOf(hosted);
+    return this.#hosted === undefined || this.#closed ? undefined : statusOf(this.#hosted);
   }
 
   /** Stops hosting the group. Idempotent. */
