@@ -73,12 +73,13 @@ export async function run(argv: readonly string[], io: CommandIo, interrupts: Ab
  */
 function refuseMisplacedOption(program: Command, argv: readonly string[]): void {
   let command = program;
+  const wantsHelp = !argv.includes("--") && (argv.includes("--help") || argv.includes("-h"));
   let tooEarly: Option | undefined;
   const operands: string[] = [];
   for (let at = 0; at < argv.length && argv[at] !== "--"; at++) {
     const word = argv[at]!;
     const inner = command.commands.find((each) => namesOf(each).includes(word));
-    if (inner !== undefined && tooEarly !== undefined && operands.length === 0)
+    if (inner !== undefined && tooEarly !== undefined && operands.length === 0 && !wantsHelp)
       throw usageFailure(`${tooEarly.long} comes before its command.`, `Put it after ${word}.`);
     const option = optionsWithin(command).find(({ long }) => long === word.split("=")[0]);
     if (option !== undefined && !command.options.includes(option)) tooEarly ??= option;

@@ -42,6 +42,7 @@ test.each([
   ["set flags -verbose", 2],
   ["put k v --request-id -vX3 --data missing", 1],
   ["-v", 0],
+  ["--timeout 3s put --help", 0],
   ["status -v", 0],
   ["queue work q df -h", 2],
   ["once --ttl 5s x --help", 0],
