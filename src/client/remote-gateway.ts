@@ -12,7 +12,7 @@ import { NumberTable } from "../core/number-table.ts";
 import type { Order } from "../driver/orders.ts";
 import { clusterIdText } from "../files/cluster-id.ts";
 import { answerIndex } from "../state/index.ts";
-import { BackOff } from "../platform/back-off.ts";
+import { ReconnectDelays } from "../net/reconnect-delays.ts";
 import type { ClientLink, LinkFailure, LinkUser } from "./client-link.ts";
 import type { ClientPool } from "./client-pool.ts";
 import { AskingGateway, type Results } from "../net/asking-gateway.ts";
@@ -80,7 +80,7 @@ export class RemoteGateway extends AskingGateway {
   /** Connections to the leader, one for each order. */
   readonly #elsewhere = new Set<ClientPool>();
   #lastCall = 0;
-  readonly #backOff: BackOff;
+  readonly #backOff: ReconnectDelays;
   /** The agent in use. It has answered. */
   #current: Contact | undefined;
   /** Being tried: the first agent, the next one after a loss, or the leader. */
@@ -101,7 +101,7 @@ export class RemoteGateway extends AskingGateway {
     super();
     this.group = group;
     this.#pool = pool;
-    this.#backOff = new BackOff(undefined, pool.retryMsMax);
+    this.#backOff = new ReconnectDelays(pool.retryMsMax);
     this.#onClose = onClose;
     setImmediate(() => this.#seek());
   }

@@ -1,4 +1,4 @@
-/** Goal: agents that were removed cost the others little. Method: we count the dials of a link while no peer answers. */
+/** Goal: a restarted agent is found soon, and removed ones cost the others little. Method: we count the dials of a link while no peer answers. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { testCluster } from "../../test/support/fake-agent.ts";
 import { temporaryFolder } from "../../test/support/runtime.ts";
@@ -54,4 +54,26 @@ test("a removed member is dialled rarely, until a group needs it again", () => {
   expect(dialsIn(30)).toBeOneOf([1, 2]);
   keys.decided(groupName("main"), logIndex(3), membersOf([self, peer]));
   expect(dialsIn(30)).toBeGreaterThanOrEqual(30);
+});
+
+test("a peer is dialled often while it may be restarting, and less often later", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const network = new TcpNetwork({
+    self: agentId("a"),
+    cluster: testCluster,
+    peers: new Map(),
+    logger: silentLogger,
+  });
+  const times: number[] = [];
+  new Link(network, agentId("b"), parseAddress("127.0.0.1:7400"), ({ hello, failed }) => {
+    if (hello.role === "control") times.push(Date.now());
+    failed(notDone("CANNOT_CONNECT", "Nothing listens.", ""));
+    return {} as Connection;
+  }).start();
+  const delaysMs = (): number[] => times.slice(1).map((time, index) => time - times[index]!);
+  vi.advanceTimersByTime(1300);
+  expect(Math.max(...delaysMs())).toBeLessThanOrEqual(100);
+  vi.advanceTimersByTime(10_000);
+  expect(delaysMs().at(-1)).toBeGreaterThanOrEqual(500);
 });

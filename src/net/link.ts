@@ -9,7 +9,7 @@ import { rulesNumberMax } from "../core/rules.ts";
 import type { AgentId, GroupName } from "../core/ids.ts";
 import type { WireVersion } from "../core/wire-version.ts";
 import type { HostPort } from "../platform/address.ts";
-import { BackOff } from "../platform/back-off.ts";
+import { ReconnectDelays } from "./reconnect-delays.ts";
 import type { Connection, ConnectionHandler, FrameSource } from "./connection.ts";
 import { dial } from "./dial.ts";
 import type { OutgoingFrame } from "./frame.ts";
@@ -49,7 +49,7 @@ class Lane {
   retry: NodeJS.Timeout | undefined;
   /** Since the last connection, or the last message for the peer. */
   retryCount = 0;
-  readonly backOff = new BackOff();
+  readonly backOff = new ReconnectDelays();
 }
 
 export class Link {
