@@ -30,6 +30,7 @@ export interface ChangesWanted {
 const fewStarts = 8;
 
 interface Waiter extends ChangesWanted {
+  dueAt: number;
   readonly machine: Machine;
   /** The filter as a string of one character per byte, for use as a map key. */
   readonly start: string;
@@ -86,6 +87,10 @@ export class ChangeWaiters {
       this.#delete(waiter);
       if (next > from) cancelled?.(next - 1);
     };
+  }
+
+  makeAllDue(): void {
+    for (const waiter of this.#waiters) waiter.dueAt = 0;
   }
 
   clear(): void {

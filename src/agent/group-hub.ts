@@ -37,6 +37,7 @@ import type {
 import type { Order, OrderResult } from "../driver/orders.ts";
 import type { Clock, Scheduler } from "../driver/world.ts";
 import type { ReadAt } from "../net/requests.ts";
+import { campaignCheckMs, startCampaign } from "./campaign.ts";
 import { ChangeWaiters } from "./change-waiters.ts";
 import { CommitTimes } from "./commit-times.ts";
 import { GroupBackups, type BackupResult } from "./group-backups.ts";
@@ -81,8 +82,6 @@ interface LongPoll {
 /** After this long, a watcher without changes gets an empty answer that advances its index. */
 const changesToldMs = 1000;
 const entriesBytesPerAnswerMax: number = limits.appendBytesMax;
-/** A campaign that does not change this agent's role, because it still hears a leader, ends after this long. */
-const campaignCheckMs = 1000;
 /** Polling interval for an applied entry that is not on disk yet. */
 const recordCheckMs = 5;
 
@@ -260,8 +259,11 @@ export class GroupHub implements GroupObserver {
     const led = status.leader === undefined ? "" : `${status.term} ${status.leader}`;
     const interrupted = led !== "" && led !== this.#led;
     if (led !== "") this.#led = led;
-    if (interrupted) this.#leaderChanges += 1;
-    if (interrupted && status.leader !== undefined) this.#reporter.led?.(status.leader, status.term);
+    if (interrupted && status.leader !== undefined) {
+      this.#leaderChanges += 1;
+      this.#reporter.led?.(status.leader, status.term);
+      this.advanceWatchers();
+    }
     this.#subscribers.statusChanged();
     if (this.#subscribers.tellSome()) this.#schedulePolls();
     if (interrupted || this.#owesInterrupt) this.interrupt();
@@ -436,6 +438,12 @@ export class GroupHub implements GroupObserver {
     return cancel;
   }
 
+  /** Call it before watchers leave: their next agent, or this one after a restart, may lack the last second's history. */
+  advanceWatchers(): void {
+    this.#watchers.makeAllDue();
+    this.#checkPolls();
+  }
+
   /** Answers once an entry at `from` is applied; never synchronously. */
   entries(from: number, done: (entries: LocalEntries) => void): Cancel {
     const first = Math.max(from, 1);
@@ -503,21 +511,8 @@ export class GroupHub implements GroupObserver {
   campaign(done: (result: CampaignResult) => void): Cancel {
     const hosted = this.#hosted;
     if (hosted === undefined || this.#closed) return this.#refuse(done);
-    const before = hosted.status().term;
-    const waitsUntil = this.#clock.monotonic() + microsFromMs(campaignCheckMs);
-    let hasCampaigned = false;
-    if (hosted.role !== "leader") hosted.campaign();
+    const check = startCampaign(hosted, this.#clock, done);
     this.#after(campaignCheckMs, () => this.#schedulePolls());
-    const check = (): boolean => {
-      const { role, leader, term } = hosted.status();
-      // A candidate follows no leader.
-      const isFollowing = role !== "candidate" && leader !== undefined;
-      hasCampaigned ||= !isFollowing;
-      const isOver = hasCampaigned || term > before || this.#clock.monotonic() >= waitsUntil;
-      if (role !== "leader" && !(isFollowing && isOver)) return false;
-      done({ kind: "over", leading: role === "leader" });
-      return true;
-    };
     return this.#poll(check, () => done({ kind: "lost" }));
   }
 

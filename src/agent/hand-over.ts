@@ -13,6 +13,7 @@ const checkIntervalMs = 10;
  * over, or on timeout.
  */
 export function handOver(hub: GroupHub, clock: Clock, scheduler: Scheduler, done: () => void): void {
+  hub.advanceWatchers();
   if (hub.status()?.role !== "leader") {
     scheduler.soon(done);
     return;

@@ -1,11 +1,13 @@
 /** Calls that wait at a hub: for changes, for entries, and for the end of a campaign. */
 import { describe, expect, test, vi } from "vitest";
 import type { FakeGroup } from "../../test/support/fake-group.ts";
+import { ManualTime } from "../../test/support/manual-time.ts";
 import { until } from "../../test/support/runtime.ts";
 import { microsFromMs, type Micros } from "../core/ids.ts";
 import type { Scheduler } from "../driver/world.ts";
 import { systemClock } from "../platform/clock.ts";
 import type { CampaignResult, ChangesResult, EntriesResult } from "../net/gateway.ts";
+import { handOver } from "./hand-over.ts";
 import { turn, answer, question, hosted } from "./test-hub.ts";
 
 describe("long polls for changes and entries", () => {
@@ -223,3 +225,20 @@ describe("a campaign", () => {
     expect(got).toEqual([]);
   });
 });
+
+test.each(["another agent leads", "its agent stops"])(
+  "a quiet watch gets the applied index when %s",
+  (event) => {
+    const time = new ManualTime();
+    const { group, hub } = hosted(time, time);
+    group.lead("leader", "agent_1", 1);
+    const got: ChangesResult[] = [];
+    hub.changes(question, 1, (changes) => got.push(changes));
+    group.apply(1, 1, answer);
+    time.pass(0);
+    expect(got).toEqual([]);
+    if (event === "its agent stops") handOver(hub, time, time, () => {});
+    else group.lead("follower", "agent_2", 2);
+    expect(got).toEqual([{ kind: "changes", changes: [], through: 1 }]);
+  },
+);
