@@ -1,6 +1,6 @@
 /** A client's gateway to the fleet. Uses any agent that answers, and fails over to another. */
 import type { QuorateError } from "../core/errors.ts";
-import { BackOff } from "../platform/back-off.ts";
+import { ReconnectDelays } from "../net/reconnect-delays.ts";
 import type { ClientLink, LinkFailure } from "./client-link.ts";
 import type { ClientPool } from "./client-pool.ts";
 import type { Cancel } from "../net/gateway.ts";
@@ -21,12 +21,12 @@ export class RemoteFleet implements FleetGateway {
   #link: ClientLink | undefined;
   /** Releases the current agent, or stops the search for one. Undefined if there is neither. */
   #leave: Cancel | undefined;
-  readonly #backOff: BackOff;
+  readonly #backOff: ReconnectDelays;
   #closed: { readonly error: QuorateError | undefined } | undefined;
 
   constructor(pool: ClientPool) {
     this.#pool = pool;
-    this.#backOff = new BackOff(undefined, pool.retryMsMax);
+    this.#backOff = new ReconnectDelays(pool.retryMsMax);
   }
 
   ask(request: FleetRequest, done: FleetDone): Cancel {
