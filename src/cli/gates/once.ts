@@ -141,6 +141,7 @@ async function showWaitReason(
   run: Run,
   context: CommandContext,
 ): Promise<void> {
+  if (context.json) return;
   const gate = await gates.get(name).catch(() => undefined);
   if (run.token > 0 || (gate?.kind !== "open" && gate?.kind !== "running")) return;
   const why =
