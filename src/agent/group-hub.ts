@@ -69,9 +69,13 @@ import {
 import { encodeRejection } from "../state/answers.ts";
 import type { StockKind } from "../platform/stock-machines.ts";
 import { isForRecord } from "./proofs/seals.ts";
-import { clientOf, type LocalEntries, type Subscriber, Subscribers } from "./subscribers.ts";
+import { clientOf, type Subscriber, Subscribers } from "./subscribers.ts";
 import { timeSlice } from "./time-slice.ts";
 import { WatcherBacklog } from "./watcher-backlog.ts";
+
+export type LocalEntries =
+  | { readonly kind: "entries"; readonly bytes: Uint8Array; readonly withoutEffect: readonly LogIndex[] }
+  | { readonly kind: "compacted"; readonly earliest: number };
 
 interface LongPoll {
   /** True once it is answered. `isOver`: whether costly work must wait for the next turn. */

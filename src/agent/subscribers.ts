@@ -2,7 +2,6 @@
 import type { Refusal } from "../core/boundary.ts";
 import type { ProgressState } from "../core/decision.ts";
 import type { QuorateError } from "../core/errors.ts";
-import type { LogIndex } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { type ClientId, clientIds } from "../state/access.ts";
 
@@ -21,11 +20,6 @@ export interface Subscriber {
   /** The last call: the group is no longer hosted here. */
   closed(error?: QuorateError): void;
 }
-
-/** What a user gets that asks for entries of the log. */
-export type LocalEntries =
-  | { readonly kind: "entries"; readonly bytes: Uint8Array; readonly withoutEffect: readonly LogIndex[] }
-  | { readonly kind: "compacted"; readonly earliest: number };
 
 export function clientOf(subscriber: Subscriber): ClientId {
   return subscriber.client ?? clientIds.agent;
