@@ -1,7 +1,7 @@
 /**
  * One hosted group and its users in this process: client connections and this program's handles. It routes each applied entry's
- * answer to its proposer, wakes users that wait for changes, and announces leader changes. It uses only callbacks, so that an
- * answer needs no allocation.
+ * answer to its proposer, announces leader changes, and passes each other call to the part that serves it. It uses only callbacks, so
+ * that an answer needs no allocation.
  */
 import type { Refusal } from "../core/boundary.ts";
 import type { ProgressState } from "../core/decision.ts";
@@ -24,7 +24,6 @@ import {
   type LogIndex,
   type Micros,
 } from "../core/ids.ts";
-import { limits } from "../core/limits.ts";
 import type { Changes } from "../core/machine.ts";
 import { allMembers, type Members } from "../core/members.ts";
 import type {
@@ -38,7 +37,6 @@ import type { Order, OrderResult } from "../driver/orders.ts";
 import type { Clock, Scheduler } from "../driver/world.ts";
 import type { ReadAt } from "../net/requests.ts";
 import { campaignCheckMs, startCampaign } from "./campaign.ts";
-import { ChangeWaiters } from "./change-waiters.ts";
 import { CommitTimes } from "./commit-times.ts";
 import { GroupBackups, type BackupResult } from "./group-backups.ts";
 import { decodeAnchor, decodeMembers } from "../log/fields.ts";
@@ -55,6 +53,8 @@ import {
   type ProposeOptions,
 } from "../net/gateway.ts";
 import type { HubServices, Reporter } from "./hub-services.ts";
+import { type LocalEntries, LogReads } from "./log-reads.ts";
+import { LongPolls } from "./long-polls.ts";
 import { statusOf } from "./group-status.ts";
 import type { GroupProofs } from "./proofs/group-proofs.ts";
 import type { Access } from "../state/access.ts";
@@ -70,24 +70,6 @@ import { encodeRejection } from "../state/answers.ts";
 import type { StockKind } from "../platform/stock-machines.ts";
 import { isForRecord } from "./proofs/seals.ts";
 import { clientOf, type Subscriber, Subscribers } from "./subscribers.ts";
-import { timeSlice } from "./time-slice.ts";
-import { WatcherBacklog } from "./watcher-backlog.ts";
-
-export type LocalEntries =
-  | { readonly kind: "entries"; readonly bytes: Uint8Array; readonly withoutEffect: readonly LogIndex[] }
-  | { readonly kind: "compacted"; readonly earliest: number };
-
-interface LongPoll {
-  /** True once it is answered. `isOver`: whether costly work must wait for the next turn. */
-  readonly check: (isOver: () => boolean) => boolean;
-  readonly closed: (() => void) | undefined;
-}
-
-/** After this long, a watcher without changes gets an empty answer that advances its index. */
-const changesToldMs = 1000;
-const entriesBytesPerAnswerMax: number = limits.appendBytesMax;
-/** Polling interval for an applied entry that is not on disk yet. */
-const recordCheckMs = 5;
 
 export class GroupHub implements GroupObserver {
   readonly name: GroupName;
@@ -98,25 +80,16 @@ export class GroupHub implements GroupObserver {
   readonly #scheduler: Scheduler;
   readonly #services: HubServices;
   readonly #reporter: Reporter;
-  readonly #subscribers = new Subscribers((route) => this.#hosted?.untrack(route));
-  readonly #polls = new Set<LongPoll>();
-  readonly #watchers = new ChangeWaiters();
-  readonly #backlog: WatcherBacklog;
+  readonly #subscribers: Subscribers;
+  readonly #polls: LongPolls;
+  readonly #log: LogReads;
   readonly #backups = new GroupBackups();
   readonly #orders: GroupOrders;
-  readonly #wakePolls = (): void => {
-    this.#pollsScheduled = false;
-    if (this.#subscribers.tellSome()) this.#schedulePolls();
-    this.#checkPolls();
-  };
   #hosted: HostedGroup | undefined;
   #access: Access | undefined;
   #accessRevision = 0;
   #problem: QuorateError | undefined;
   #lastBefore = Number.POSITIVE_INFINITY;
-  #pollsScheduled = false;
-  #cancelCheck: Cancel | undefined;
-  #cancelRecordCheck: Cancel | undefined;
   #led = "";
   #owesInterrupt = false;
   #leaderChanges = 0;
@@ -136,7 +109,9 @@ export class GroupHub implements GroupObserver {
     this.#scheduler = scheduler;
     this.#services = services;
     this.#reporter = reporter;
-    this.#backlog = new WatcherBacklog(clock);
+    this.#subscribers = new Subscribers(scheduler, (route) => this.#hosted?.untrack(route));
+    this.#polls = new LongPolls(clock, scheduler, () => this.#readable);
+    this.#log = new LogReads(this, () => this.#hosted, this.#polls);
     const current = (): HostedGroup | undefined => (this.#closed ? undefined : this.#hosted);
     this.#orders = new GroupOrders(current, scheduler, services);
   }
@@ -216,16 +191,13 @@ export class GroupHub implements GroupObserver {
   // ── events from the driver ──
 
   get pausesApplying(): boolean {
-    return this.#backlog.pausesApplying;
+    return this.#polls.pausesApplying;
   }
 
   applied(bytes: Uint8Array, offset: number, answer: Uint8Array): void {
     if (isMembersEntry(bytes, offset))
       this.#reporter.decided?.(entryIndex(bytes, offset), decodeMembers(entryPayload(bytes, offset)));
-    if (this.#polls.size > 0 || this.#watchers.count > 0) {
-      this.#backlog.applied(entryLength(bytes, offset));
-      this.#schedulePolls();
-    }
+    this.#polls.applied(entryLength(bytes, offset));
     if (answer.length === 0) return;
     if (this.#access !== undefined && this.#access.revision !== this.#accessRevision) this.#accessChanged();
     const session = entrySession(bytes, offset);
@@ -259,7 +231,7 @@ export class GroupHub implements GroupObserver {
     // A state that differs from the leader's matters only while another agent leads.
     if (status.divergedAt !== undefined) this.#updateProblem();
     // Synchronously: a campaign must see every role that this agent takes.
-    this.#checkPolls();
+    this.#polls.check();
     const led = status.leader === undefined ? "" : `${status.term} ${status.leader}`;
     const interrupted = led !== "" && led !== this.#led;
     if (led !== "") this.#led = led;
@@ -269,7 +241,6 @@ export class GroupHub implements GroupObserver {
       this.advanceWatchers();
     }
     this.#subscribers.statusChanged();
-    if (this.#subscribers.tellSome()) this.#schedulePolls();
     if (interrupted || this.#owesInterrupt) this.interrupt();
   }
 
@@ -282,7 +253,7 @@ export class GroupHub implements GroupObserver {
   restored(): void {
     this.#accessChanged();
     this.#updateProblem();
-    if (this.#polls.size > 0 || this.#watchers.count > 0) this.#schedulePolls();
+    this.#polls.checkSoon();
     for (const subscriber of this.#subscribers.all()) subscriber.interrupted();
   }
 
@@ -436,67 +407,22 @@ export class GroupHub implements GroupObserver {
     passed?: (through: number) => void,
     cancelled?: (through: number) => void,
   ): Cancel {
-    const dueAt = this.#clock.monotonic() + microsFromMs(changesToldMs);
-    const cancel = this.#watchers.add({ filter, from, dueAt, done, passed, cancelled });
-    this.#schedulePolls();
-    return cancel;
+    return this.#polls.watch({ filter, from, done, passed, cancelled });
   }
 
   /** Call it before watchers leave: their next agent, or this one after a restart, may lack the last second's history. */
   advanceWatchers(): void {
-    this.#watchers.makeAllDue();
-    this.#checkPolls();
+    this.#polls.advanceWatchers();
   }
 
   /** Answers once an entry at `from` is applied; never synchronously. */
   entries(from: number, done: (entries: LocalEntries) => void): Cancel {
-    const first = Math.max(from, 1);
-    return this.#poll((isOver) => {
-      const isDue = first <= this.appliedIndex && this.#readable !== undefined;
-      if (isDue && isOver()) return false;
-      const earliest = this.#access?.readableFrom ?? 1;
-      const found =
-        earliest > first
-          ? { kind: "compacted", earliest }
-          : this.#readable?.entries(logIndex(first), entriesBytesPerAnswerMax);
-      if (found === undefined) {
-        if (isDue) this.#awaitRecord();
-        return false;
-      }
-      if ("kind" in found) done({ kind: "compacted", earliest: found.earliest });
-      else done({ kind: "entries", bytes: found.bytes, withoutEffect: found.withoutEffect });
-      return true;
-    });
+    return this.#log.entries(from, done);
   }
 
   /** Answers once the entry at `index` is applied, and its record on disk; never synchronously. */
   certificate(index: number, done: (answer: CertificateAnswer) => void): Cancel {
-    const { proofs } = this.#services;
-    return this.#poll(() => {
-      const earliest = this.#access?.readableFrom ?? 0;
-      const held = proofs && this.#hosted?.recordAt(logIndex(Math.max(index, 1)));
-      if (proofs === undefined) done({ kind: "unsigned" });
-      else if (held === undefined) {
-        if (index <= this.appliedIndex) this.#awaitRecord();
-        return false;
-      } else if (held.kind === "compacted") done(held);
-      // The members signed the entry, but it was denied, so it is not a decision.
-      else if (this.#access?.wasDenied(index) === true) done({ kind: "noCommand" });
-      else if (Math.max(index, 1) < earliest) done({ kind: "compacted", earliest });
-      else {
-        const bytes = proofs.certificateOf(held.record, logIndex(index));
-        done(bytes === undefined ? { kind: "noCommand" } : { kind: "certificate", bytes });
-      }
-      return true;
-    });
-  }
-
-  /** All polls share one timer. Each timer checks every poll, so timers of their own would multiply. */
-  #awaitRecord(): void {
-    this.#cancelRecordCheck ??= this.#after(recordCheckMs, () => {
-      this.#cancelRecordCheck = undefined;
-      this.#schedulePolls();
-    });
+    return this.#log.certificate(index, done);
   }
 
   #after(ms: number, task: () => void): Cancel {
@@ -516,8 +442,8 @@ export class GroupHub implements GroupObserver {
     const hosted = this.#hosted;
     if (hosted === undefined || this.#closed) return this.#refuse(done);
     const check = startCampaign(hosted, this.#clock, done);
-    this.#after(campaignCheckMs, () => this.#schedulePolls());
-    return this.#poll(check, () => done({ kind: "lost" }));
+    this.#after(campaignCheckMs, () => this.#polls.checkSoon());
+    return this.#polls.add(check, () => done({ kind: "lost" }));
   }
 
   /** Gives an order to the group; `notLeader` if this agent does not lead it. `done` is called later. */
@@ -551,49 +477,7 @@ export class GroupHub implements GroupObserver {
     this.#closed = true;
     this.#hosted?.close();
     this.#services.closed?.(error);
-    for (const poll of this.#polls) poll.closed?.();
-    this.#polls.clear();
-    this.#watchers.clear();
-    this.#cancelCheck?.();
-    this.#cancelRecordCheck?.();
+    this.#polls.close();
     this.#subscribers.close(error);
-  }
-
-  // ── inside ──
-
-  #poll(check: LongPoll["check"], closed?: () => void): Cancel {
-    const poll: LongPoll = { check, closed };
-    this.#polls.add(poll);
-    this.#schedulePolls();
-    return () => this.#polls.delete(poll);
-  }
-
-  #schedulePolls(): void {
-    if (this.#pollsScheduled) return;
-    this.#pollsScheduled = true;
-    this.#scheduler.soon(this.#wakePolls);
-  }
-
-  #checkPolls(): void {
-    if (this.#closed) return;
-    const state = this.#watchers.count === 0 ? undefined : this.#readable;
-    let isLeft =
-      state !== undefined && this.#watchers.look(state, this.#clock.monotonic(), timeSlice(this.#clock));
-    // The group may be quiet by the time that a watcher is due.
-    if (state !== undefined && this.#watchers.hasEarly)
-      this.#cancelCheck ??= this.#after(changesToldMs, () => {
-        this.#cancelCheck = undefined;
-        this.#schedulePolls();
-      });
-    const slice = timeSlice(this.#clock);
-    const isOver = (): boolean => {
-      const result = slice();
-      isLeft ||= result;
-      return result;
-    };
-    for (const poll of this.#polls) if (poll.check(isOver)) this.#polls.delete(poll);
-    if (!isLeft) return this.#backlog.cleared();
-    this.#backlog.remains();
-    this.#schedulePolls();
   }
 }

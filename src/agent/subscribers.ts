@@ -3,6 +3,7 @@ import type { Refusal } from "../core/boundary.ts";
 import type { ProgressState } from "../core/decision.ts";
 import type { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
+import type { Scheduler } from "../driver/world.ts";
 import { type ClientId, clientIds } from "../state/access.ts";
 
 /** A user of the group in this process. */
@@ -34,10 +35,13 @@ export class Subscribers {
   readonly #onRoute = new Map<number, Subscriber[]>();
   /** Those that have not heard of the last change of status. */
   readonly #untold = new Set<Subscriber>();
+  readonly #scheduler: Scheduler;
   readonly #unused: (route: number) => void;
+  #isTellingSoon = false;
 
   /** `unused` is called when a route has lost its last subscriber. */
-  constructor(unused: (route: number) => void) {
+  constructor(scheduler: Scheduler, unused: (route: number) => void) {
+    this.#scheduler = scheduler;
     this.#unused = unused;
   }
 
@@ -53,19 +57,28 @@ export class Subscribers {
     return this.#routesOf.keys();
   }
 
+  /** Tells some now, and the others in later turns. Those hear only once of several changes. */
   statusChanged(): void {
     for (const subscriber of this.all()) this.#untold.add(subscriber);
+    this.#tellSome();
   }
 
-  /** Tells some of a changed status. True: others are left, who hear only once of several changes. */
-  tellSome(): boolean {
+  #tellSome(): void {
     let count = 0;
     for (const subscriber of this.#untold) {
-      if (++count > toldPerTurnMax) return true;
+      if (++count > toldPerTurnMax) return this.#tellMoreSoon();
       this.#untold.delete(subscriber);
       if (this.has(subscriber)) subscriber.statusChanged();
     }
-    return false;
+  }
+
+  #tellMoreSoon(): void {
+    if (this.#isTellingSoon) return;
+    this.#isTellingSoon = true;
+    this.#scheduler.soon(() => {
+      this.#isTellingSoon = false;
+      this.#tellSome();
+    });
   }
 
   on(route: number): readonly Subscriber[] | undefined {
