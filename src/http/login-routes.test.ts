@@ -1,7 +1,7 @@
 /** Goal: signing in and out waits no longer than the client wants. Method: a running agent whose group answers no read. */
 import { expect, onTestFinished, test, vi } from "vitest";
 
-import { ordinaryCall } from "../faces/options.ts";
+import { TableClient } from "../faces/table-client.ts";
 import { newToken } from "../net/token.ts";
 import { agentByHttp } from "./test-agent-by-http.ts";
 
@@ -12,7 +12,8 @@ test.each([
   const agent = await agentByHttp();
   onTestFinished(async () => agent.close());
   vi.spyOn(agent.runtime.hub("main")!, "query").mockImplementation(() => {});
-  const startMs = performance.now();
+  const ask = vi.spyOn(TableClient.prototype, "ask");
+  onTestFinished(() => ask.mockRestore());
   expect(await agent.ask("POST", `${path}?timeout=20ms`, body)).toMatchObject({ code: "TIMEOUT" });
-  expect(performance.now() - startMs).toBeLessThan(ordinaryCall.timeoutMs - 1000);
+  expect(ask.mock.calls.map(([, , call]) => call.timeoutMs)).toEqual([20]);
 });
