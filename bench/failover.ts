@@ -1,13 +1,14 @@
-/**
- * `kill -9` of the leader, then how long until the next write is acknowledged. A prober asks every agent in turn all the
- * time, as a client that knows all of them would; its pauses are short against what is measured.
- */
+/** The leader is killed or frozen. We measure how long a client that knows all agents waits for its next write. */
 import { connect, map } from "../dist/index.js";
 import { startQuorate } from "./quorate.ts";
+
+/** A frozen process closes no socket, like a machine that hangs or has lost its power. */
+export const leaderFaults = { "kill -9": "SIGKILL", frozen: "SIGSTOP" } as const;
 
 /** Milliseconds without an acknowledged write, one number per kill. */
 export async function benchFailover(
   parentFolder: string,
+  signal: NodeJS.Signals,
   kills: number,
   progress: (done: number, ms: number) => void,
 ): Promise<number[]> {
@@ -21,13 +22,14 @@ export async function benchFailover(
       const leader = await cluster.whole();
       // The client is where the leader is, as one that is in use.
       await group.state.map.put("probe", kill, { timeoutMs: 20_000 });
-      cluster.kill(leader);
+      process.kill(cluster.pids[leader]!, signal);
       const killedAt = performance.now();
       await group.state.map.put("probe", kill, { timeoutMs: 20_000 });
       const gap = performance.now() - killedAt;
       gaps.push(gap);
       progress(kill + 1, gap);
-      cluster.restart(leader);
+      if (signal === "SIGSTOP") process.kill(cluster.pids[leader]!, "SIGCONT");
+      else cluster.restart(leader);
     }
     return gaps;
   } finally {

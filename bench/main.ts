@@ -10,7 +10,7 @@ import { contender, type Measured } from "./contender.ts";
 import { benchCore } from "./core.ts";
 import { benchCrowds } from "./crowds.ts";
 import { etcdVersion } from "./etcd.ts";
-import { benchFailover } from "./failover.ts";
+import { benchFailover, leaderFaults } from "./failover.ts";
 import { benchGossip } from "./gossip.ts";
 import { benchHttp, hasWrk, httpWorkloads } from "./http.ts";
 import { benchIdle } from "./idle.ts";
@@ -57,7 +57,8 @@ const partsToMeasure = {
   http: "writes and reads by HTTP, beside etcd's JSON gateway; needs etcd and wrk",
   coding: "an MCP tool call, the start of `quorate mcp`, and hooks, each beside the least that it could take",
   restart: "the start of `quorate get` beside Node's own, and of an agent with a million keys",
-  failover: "kill -9 of the leader, --kills times: median and worst time to the next acknowledged write",
+  failover:
+    "the leader is killed or frozen, --kills times each: median and worst time to the next acknowledged write",
   rolling: "agents restarted in turn under load, --rounds times: the longest wait of a client for each",
   idle: "what --groups groups cost that nobody uses, on four agents",
   laggard:
@@ -419,15 +420,17 @@ function flagsOf({ leaseReads }: Options): string[] {
 }
 
 async function failover(folder: string, options: Options): Promise<string> {
-  const gaps = await benchFailover(folder, options.kills, (done, ms) =>
-    progress(`failover: kill ${done}/${options.kills}, ${Math.round(ms)} ms`),
-  );
+  const rows = [];
+  for (const [fault, signal] of Object.entries(leaderFaults)) {
+    const gaps = await benchFailover(folder, signal, options.kills, (done, ms) =>
+      progress(`failover: ${fault} ${done}/${options.kills}, ${Math.round(ms)} ms`),
+    );
+    const [medianMs, worstMs] = [median(gaps), Math.max(...gaps)].map(Math.round);
+    rows.push({ leader: fault, kills: gaps.length, "median ms": medianMs!, "worst ms": worstMs! });
+  }
   progress("");
-  const rows = [
-    { kills: gaps.length, "median ms": Math.round(median(gaps)), "worst ms": Math.round(Math.max(...gaps)) },
-  ];
   results["failover"] = rows;
-  return table("From kill -9 of the leader to the next acknowledged write", rows);
+  return table("From the leader's fault to the next acknowledged write", rows);
 }
 
 async function rolling(folder: string, options: Options): Promise<string> {

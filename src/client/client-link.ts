@@ -41,6 +41,8 @@ export interface LinkUser {
   reported(report: StatusReport): void;
   /** The agent does not host the group, or no longer. */
   groupFailed(failure: LinkFailure): void;
+  /** Called again and again while the link `isOverdue`. */
+  overdue(): void;
 }
 
 /** `notInVersion`: not sent, because the agent's wire version lacks this request. `unreadable`: the answer was malformed. */
@@ -114,6 +116,11 @@ export class ClientLink implements ConnectionHandler, FrameSource {
 
   get isOpen(): boolean {
     return this.#isOpen;
+  }
+
+  /** The agent has not answered a ping, so it may hang. The link stays open for a while yet. */
+  get isOverdue(): boolean {
+    return this.#connection.isOverdue;
   }
 
   get version(): WireVersion {
@@ -258,6 +265,10 @@ export class ClientLink implements ConnectionHandler, FrameSource {
         for (const user of this.#users.get(group) ?? []) user.progressed(session, sequence, state);
       });
     } else this.#answer(frame);
+  }
+
+  overdue(): void {
+    for (const users of this.#users.values()) for (const user of users) user.overdue();
   }
 
   closed(reason: string): void {

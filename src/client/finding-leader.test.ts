@@ -1,11 +1,47 @@
 /** How a client finds the leader. The agents have real sockets and fake groups. */
 import { connect, createServer } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { FakeAgent, fakeCluster } from "../../test/support/fake-agent.ts";
+import { FakeAgent, fakeCluster, testCluster } from "../../test/support/fake-agent.ts";
 import { freePort, pause, until } from "../../test/support/runtime.ts";
 import { agentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
+import { Connection } from "../net/connection.ts";
+import { ClientLink } from "./client-link.ts";
 import { command, client, listen, leads } from "./test-gateways.ts";
+
+/** A client at the leader, agent 1, through a proxy that can drop all traffic. It knows the address of agent 2. */
+async function behindProxy() {
+  const { agents, groups } = await fakeCluster(2);
+  leads(groups, 0);
+  const proxy = { isStuck: false };
+  const middle = createServer((near) => {
+    const far = connect(agents[0]!.port, "127.0.0.1");
+    near.on("data", (bytes) => proxy.isStuck || far.write(bytes));
+    far.on("data", (bytes) => proxy.isStuck || near.write(bytes));
+    for (const socket of [near, far]) socket.on("error", () => {});
+    onTestFinished(() => {
+      near.destroy();
+      far.destroy();
+    });
+  });
+  onTestFinished(() => void middle.close());
+  const port = await freePort();
+  await new Promise<void>((resolve) => middle.listen(port, "127.0.0.1", resolve));
+  for (const agent of agents) agent.agents = [{ id: agents[1]!.id, address: agents[1]!.address }];
+  const { gateway, log } = client({ agents: [`127.0.0.1:${port}`] });
+  await until(() => log.includes("interrupted"), "it is there");
+  log.splice(0);
+  return { groups, gateway, log, proxy };
+}
+
+/** Links ping often, and no silence closes them. */
+function neverGiveUpLinks(): void {
+  const keepAlive: Connection["keepAlive"] = Reflect.get(Connection.prototype, "keepAlive");
+  const spy = vi.spyOn(Connection.prototype, "keepAlive").mockImplementation(function (this: Connection) {
+    keepAlive.call(this, 20, Number.POSITIVE_INFINITY);
+  });
+  onTestFinished(() => spy.mockRestore());
+}
 
 describe("finding the leader", () => {
   test("handles that open together share one request for the status", async () => {
@@ -142,29 +178,44 @@ describe("finding the leader", () => {
   });
 
   test("it fails over from an agent that stops answering", async () => {
-    const { agents, groups } = await fakeCluster(2);
-    leads(groups, 0);
-    // A proxy between the client and agent 1, which later drops all traffic.
-    let stuck = false;
-    const middle = createServer((near) => {
-      const far = connect(agents[0]!.port, "127.0.0.1");
-      near.on("data", (bytes) => stuck || far.write(bytes));
-      far.on("data", (bytes) => stuck || near.write(bytes));
-      for (const socket of [near, far]) socket.on("error", () => {});
-      onTestFinished(() => {
-        near.destroy();
-        far.destroy();
-      });
-    });
-    onTestFinished(() => void middle.close());
-    const port = await freePort();
-    await new Promise<void>((resolve) => middle.listen(port, "127.0.0.1", resolve));
-    agents[0]!.agents = [{ id: agents[1]!.id, address: agents[1]!.address }];
-    const { gateway } = client({ agents: [`127.0.0.1:${port}`] });
-    await until(() => gateway.agent === "agent_1", "it is there");
-    stuck = true;
-    leads(groups, 1, 2);
+    const { groups, gateway, proxy } = await behindProxy();
+    proxy.isStuck = true;
+    groups[1]!.lead("follower", undefined, 2);
     await until(() => gateway.agent === "agent_2", "it is given up for the other one");
+  });
+
+  test("it leaves a leader that hangs once the others have replaced it, without waiting for the link's timeout", async () => {
+    neverGiveUpLinks();
+    const { groups, gateway, log, proxy } = await behindProxy();
+    const asked = vi.spyOn(groups[1]!, "status");
+    proxy.isStuck = true;
+    await until(() => asked.mock.calls.length >= 3, "it has asked the other one again and again");
+    expect([gateway.agent, log]).toEqual(["agent_1", []]);
+    leads(groups, 1, 2);
+    await until(() => gateway.agent === "agent_2", "it goes to the new leader");
+  });
+
+  test.each([
+    ["its own answers again meanwhile", testCluster, false],
+    ["that one is of another cluster", new Uint8Array(16).fill(9), true],
+  ])("it does not move to an agent that claims to lead if %s", async (_, cluster, staysOverdue) => {
+    const { agents, groups } = await fakeCluster(1);
+    leads(groups, 0);
+    const other = await new FakeAgent("agent_2", await freePort(), undefined, cluster).start();
+    const rival = other.host();
+    rival.lead("leader", "agent_2", 1);
+    const asked = vi.spyOn(rival, "status");
+    const use = vi.spyOn(ClientLink.prototype, "use");
+    onTestFinished(() => use.mockRestore());
+    const { gateway, log } = client({ agents: [agents[0]!.address, other.address] });
+    await until(() => log.includes("interrupted"), "it is there");
+    log.splice(0);
+    const link = use.mock.contexts[0] as ClientLink;
+    const isOverdue = vi.spyOn(link, "isOverdue", "get").mockReturnValue(true);
+    link.overdue();
+    isOverdue.mockReturnValue(staysOverdue);
+    await until(() => asked.mock.calls.length > 0 && other.server.clientCount === 0, "it has asked and left");
+    expect([gateway.agent, log]).toEqual(["agent_1", []]);
   });
 
   test("it skips an agent that accepts connections but never answers, like a suspended process", async () => {

@@ -284,13 +284,23 @@ export class RemoteGateway extends AskingGateway {
     const current = this.#current;
     if (current === undefined) return targets;
     if (this.#pool.pin) return undefined;
-    if (this.#leaderlessSinceMs !== undefined) {
-      const mayBeElecting = this.#leaderlessSinceMs + leaderlessMsMax > performance.now();
-      return mayBeElecting ? [] : targets.filter((target) => target !== current.target);
-    }
+    const others = targets.filter((target) => target !== current.target);
+    // The others replace a leader that hangs long before we give up its link.
+    if (this.#mayHang) return others;
+    if (this.#leaderlessSinceMs !== undefined)
+      return this.#leaderlessSinceMs + leaderlessMsMax > performance.now() ? [] : others;
     const { leader, self } = current.report?.status ?? {};
     const target = leader === undefined || leader === self ? undefined : this.#pool.addressOf(leader);
     return target === undefined || target === current.target ? undefined : [target];
+  }
+
+  /** Whether to leave the agent in use for a candidate that names this leader. A move has its price: commands are sent again. */
+  #isBetter({ target, link }: Contact, leader: string | undefined): boolean {
+    if (this.#current === undefined) return true;
+    if (this.#mayHang)
+      return leader !== undefined && leader !== this.agent && clusterIdText(link!.cluster) === this.cluster;
+    if (this.#leaderlessSinceMs !== undefined) return leader !== undefined;
+    return this.#better()?.includes(target) === true;
   }
 
   #pauseMs(): number {
@@ -300,9 +310,13 @@ export class RemoteGateway extends AskingGateway {
     return this.#current === undefined ? this.#backOff.next() : leaderRetryMs;
   }
 
-  /** We have no agent, or only one that knows no leader. */
+  /** We have no agent, or only one that knows no leader or may hang. */
   get #needsAgent(): boolean {
-    return this.#current === undefined || this.#leaderlessSinceMs !== undefined;
+    return this.#current === undefined || this.#leaderlessSinceMs !== undefined || this.#mayHang;
+  }
+
+  get #mayHang(): boolean {
+    return this.#current?.link?.isOverdue === true;
   }
 
   #try(target: string): void {
@@ -313,6 +327,7 @@ export class RemoteGateway extends AskingGateway {
       progressed: (session, sequence, state) => this.progressed(session, sequence, state),
       reported: (report) => this.#reported(contact, report),
       groupFailed: (failure) => this.#groupFailed(contact, failure),
+      overdue: () => this.#seek(),
     };
     const contact: Contact = { target, user, link: undefined, report: undefined, leave: [] };
     this.#candidate = contact;
@@ -359,8 +374,7 @@ export class RemoteGateway extends AskingGateway {
       this.#drop(contact, stopped ?? noMember(this.group, report.agent));
       return;
     }
-    const knowsNoMore = status?.leader === undefined && this.#leaderlessSinceMs !== undefined;
-    if (contact === this.#candidate && this.#current !== undefined && knowsNoMore) {
+    if (contact === this.#candidate && !this.#isBetter(contact, status?.leader)) {
       this.#pool.learn(report);
       this.#drop(contact);
       return;

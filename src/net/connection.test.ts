@@ -291,6 +291,17 @@ describe("a connection", () => {
     expect(other.ends).toEqual([]);
   });
 
+  test("is overdue from an unanswered ping until something arrives", async () => {
+    const [a, b] = await socketPair();
+    const { connection } = new End(a);
+    connection.keepAlive(20, Number.POSITIVE_INFINITY);
+    await until(() => connection.isOverdue, "the pong is missed");
+    b.write(encodeFrame("pong", "", new Uint8Array(0)).parts[0]!);
+    await once(a, "data");
+    expect(connection.isOverdue).toBe(false);
+    connection.close("the test is over");
+  });
+
   test("has the kernel probe an idle socket, since a machine that vanishes closes nothing", async () => {
     const [socket] = await socketPair();
     const setKeepAlive = vi.spyOn(socket, "setKeepAlive");

@@ -28,6 +28,8 @@ export interface ConnectionHandler {
   closed(reason: string, malformed: boolean): void;
   /** The socket's send buffer is empty. */
   drained?(): void;
+  /** Called at each interval of `keepAlive` while `isOverdue`. */
+  overdue?(): void;
 }
 
 /** We can't see pings while reading is paused, or while they wait behind much data. Then we send a pong at this interval. */
@@ -56,6 +58,7 @@ export class Connection {
   #urgent: Uint8Array[] = [];
   #heardAtMs = performance.now();
   #wroteAtMs = this.#heardAtMs;
+  #isOverdue = false;
   #keepAlive: NodeJS.Timeout | undefined;
   #assurance: NodeJS.Timeout | undefined;
   /** The timeout of `expectData`. */
@@ -87,6 +90,11 @@ export class Connection {
 
   get isClosed(): boolean {
     return this.#closed;
+  }
+
+  /** Nothing has arrived since a ping of `keepAlive` that is a whole interval old. */
+  get isOverdue(): boolean {
+    return this.#isOverdue;
   }
 
   /** Bytes handed to the socket and not yet taken by the kernel. */
@@ -149,6 +157,7 @@ export class Connection {
     clearTimeout(this.#keepAlive);
     this.#heardAtMs = performance.now();
     let askedAtMs = this.#heardAtMs;
+    let pingedAtMs = 0;
     const ask = (): void => {
       const nowMs = performance.now();
       // A late timer means that this process itself stood still: the other side then gets another chance.
@@ -159,8 +168,13 @@ export class Connection {
         this.close(`it was silent for ${silentMsMax} ms`);
         return;
       }
+      // If this process was busy, the pong may be waiting in the socket: `setImmediate` lets us read it first.
+      if (pingedAtMs > this.#heardAtMs) setImmediate(() => this.#checkOverdue(nowMs));
       // 0.9 allows for inexact timers. With much less, both sides would ping.
-      if (nowMs - this.#heardAtMs > everyMs * 0.9) this.sendAtOnce([pingFrame]);
+      if (nowMs - this.#heardAtMs > everyMs * 0.9) {
+        pingedAtMs = nowMs;
+        this.sendAtOnce([pingFrame]);
+      }
       askLater();
     };
     const askLater = (): void => {
@@ -211,9 +225,16 @@ export class Connection {
     setImmediate(() => handler.closed(reason, malformed));
   }
 
+  #checkOverdue(sinceMs: number): void {
+    if (this.#closed || this.#heardAtMs >= sinceMs) return;
+    this.#isOverdue = true;
+    this.#handler.overdue?.();
+  }
+
   #data(bytes: Buffer): void {
     if (this.#closed) return;
     this.#heardAtMs = performance.now();
+    this.#isOverdue = false;
     try {
       // Use a plain array: views of a Buffer are Buffers, which are slower and whose `slice` does not copy.
       const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
