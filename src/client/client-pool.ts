@@ -52,6 +52,8 @@ const silenceMs = 200;
 export class ClientPool {
   readonly pin: boolean;
   readonly retryMsMax: number | undefined;
+  /** The address at which `open` got an answer. Gateways try it first, so that they don't wait again for an agent that hangs. */
+  found: string | undefined;
   readonly #options: ClientOptions;
   readonly #links = new Map<string, SharedLink>();
   readonly #gateways = new Set<RemoteGateway | RemoteFleet>();
@@ -87,7 +89,9 @@ export class ClientPool {
   /** Like `connect`, for an existing pool. May never settle if the pool is closed meanwhile. */
   async open(): Promise<StatusReport> {
     try {
-      return (await this.find()).report;
+      const { target, report } = await this.find();
+      this.found = target;
+      return report;
     } catch (error) {
       this.close();
       throw error;

@@ -7,6 +7,7 @@ import { agentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { Connection } from "../net/connection.ts";
 import { ClientLink } from "./client-link.ts";
+import { ClientPool } from "./client-pool.ts";
 import { command, client, listen, leads } from "./test-gateways.ts";
 
 /** A client at the leader, agent 1, through a proxy that can drop all traffic. It knows the address of agent 2. */
@@ -227,6 +228,20 @@ describe("finding the leader", () => {
     const { gateway } = client({ agents: [`127.0.0.1:${port}`, agents[0]!.address] });
     // Well before the handshake times out.
     await until(() => gateway.agent === "agent_1", "the other one is asked", limits.handshakeMsMax / 2);
+  });
+
+  test("it does not wait again for an agent that was silent when it connected", async () => {
+    const { agents } = await fakeCluster(1);
+    const silent = createServer(() => {});
+    onTestFinished(() => void silent.close());
+    const port = await freePort();
+    await new Promise<void>((resolve) => silent.listen(port, "127.0.0.1", resolve));
+    const { pool } = await ClientPool.connect({ agents: [`127.0.0.1:${port}`, agents[0]!.address] });
+    onTestFinished(() => pool.close());
+    const watch = vi.spyOn(pool, "watch");
+    const gateway = pool.gateway("main");
+    await until(() => gateway.agent === "agent_1", "it is there");
+    expect(watch.mock.calls[0]![0]).toBe(agents[0]!.address);
   });
 
   test("it skips a silent leader once the agent that named it is gone", async () => {

@@ -282,7 +282,10 @@ export class RemoteGateway extends AskingGateway {
   #better(): readonly string[] | undefined {
     const targets = this.#pool.targets();
     const current = this.#current;
-    if (current === undefined) return targets;
+    if (current === undefined) {
+      const first = this.cluster === undefined ? this.#pool.found : undefined;
+      return targets.toSorted((a, b) => Number(b === first) - Number(a === first));
+    }
     if (this.#pool.pin) return undefined;
     const others = targets.filter((target) => target !== current.target);
     // The others replace a leader that hangs long before we give up its link.
