@@ -180,5 +180,12 @@ export function canonicalJson(value: Json): string {
 /** Whether the value is nested at most this deep. */
 export function isNestedWithin(depth: number, value: Json): boolean {
   if (typeof value !== "object" || value === null) return true;
-  return depth > 0 && Object.values<Json>(value).every((inner) => isNestedWithin(depth - 1, inner));
+  if (depth === 0) return false;
+  if (Array.isArray(value)) return value.every((inner: Json) => isNestedWithin(depth - 1, inner));
+  // Not `Object.values`: it calls into the engine's runtime, and every command of a table comes here.
+  for (const key in value) {
+    const inner: Json = value[key as keyof object];
+    if (typeof inner === "object" && Object.hasOwn(value, key) && !isNestedWithin(depth - 1, inner)) return false;
+  }
+  return true;
 }
