@@ -14,8 +14,9 @@ import { command, client, listen, leads } from "./test-gateways.ts";
 async function behindProxy() {
   const { agents, groups } = await fakeCluster(2);
   leads(groups, 0);
-  const proxy = { isStuck: false };
+  const proxy = { isStuck: false, dialled: 0 };
   const middle = createServer((near) => {
+    proxy.dialled += 1;
     const far = connect(agents[0]!.port, "127.0.0.1");
     near.on("data", (bytes) => proxy.isStuck || far.write(bytes));
     far.on("data", (bytes) => proxy.isStuck || near.write(bytes));
@@ -183,6 +184,7 @@ describe("finding the leader", () => {
     proxy.isStuck = true;
     groups[1]!.lead("follower", undefined, 2);
     await until(() => gateway.agent === "agent_2", "it is given up for the other one");
+    expect(proxy.dialled, "it asks the others first").toBe(1);
   });
 
   test("it leaves a leader that hangs once the others have replaced it, without waiting for the link's timeout", async () => {

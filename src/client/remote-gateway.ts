@@ -86,6 +86,8 @@ export class RemoteGateway extends AskingGateway {
   /** Being tried: the first agent, the next one after a loss, or the leader. */
   #candidate: Contact | undefined;
   #tried = 0;
+  /** The address of the agent that we lost last, if it had stopped answering. */
+  #silent: string | undefined;
   #retry: NodeJS.Timeout | undefined;
   #answerTimer: NodeJS.Timeout | undefined;
   #answerTimeoutMs = answerTimeoutMsMin;
@@ -282,10 +284,7 @@ export class RemoteGateway extends AskingGateway {
   #better(): readonly string[] | undefined {
     const targets = this.#pool.targets();
     const current = this.#current;
-    if (current === undefined) {
-      const first = this.cluster === undefined ? this.#pool.found : undefined;
-      return targets.toSorted((a, b) => Number(b === first) - Number(a === first));
-    }
+    if (current === undefined) return targets.toSorted((a, b) => this.#rankOf(a) - this.#rankOf(b));
     if (this.#pool.pin) return undefined;
     const others = targets.filter((target) => target !== current.target);
     // The others replace a leader that hangs long before we give up its link.
@@ -295,6 +294,12 @@ export class RemoteGateway extends AskingGateway {
     const { leader, self } = current.report?.status ?? {};
     const target = leader === undefined || leader === self ? undefined : this.#pool.addressOf(leader);
     return target === undefined || target === current.target ? undefined : [target];
+  }
+
+  /** Each agent that hangs costs us a timeout. So we begin with one that has just answered, and end with one that fell silent. */
+  #rankOf(target: string): number {
+    if (target === this.#silent) return 1;
+    return this.cluster === undefined && target === this.#pool.found ? -1 : 0;
   }
 
   /** Whether to leave the agent in use for a candidate that names this leader. A move has its price: commands are sent again. */
@@ -309,7 +314,7 @@ export class RemoteGateway extends AskingGateway {
   #pauseMs(): number {
     const leftMs = (this.#leaderlessSinceMs ?? 0) + leaderlessMsMax - performance.now();
     if (this.#current !== undefined && leftMs > 0) return leftMs;
-    if (this.#needsAgent) this.#answerTimeoutMs = Math.min(this.#answerTimeoutMs * 2, limits.handshakeMsMax);
+    if (this.#needsAgent && !this.#mayHang) this.#answerTimeoutMs = Math.min(this.#answerTimeoutMs * 2, limits.handshakeMsMax);
     return this.#current === undefined ? this.#backOff.next() : leaderRetryMs;
   }
 
@@ -449,6 +454,7 @@ export class RemoteGateway extends AskingGateway {
   #drop(contact: Contact, because: QuorateError | undefined = this.#problem): void {
     if (this.#closed) return;
     this.#problem = because;
+    if (contact === this.#current) this.#silent = this.#mayHang ? contact.target : undefined;
     leave(contact);
     if (contact === this.#candidate) this.#leaveCandidate();
     if (contact === this.#current) {
