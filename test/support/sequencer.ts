@@ -2,7 +2,8 @@
  * The order of test files. Vitest starts the longest first. But many of those are long because they wait for real timers, so all
  * workers would wait at once. We mix them evenly with the files that only compute.
  *
- * A pool that keeps each folder in one worker, so that V8 optimizes its code only once, saves just 2 % of the CPU.
+ * A pool that keeps each folder in one worker, so that V8 optimizes its code only once, saves just 2 % of the CPU. To run the files
+ * that compute first, with one worker a core, saves up to a tenth of the CPU but no time: the cores then idle while the others wait.
  */
 import { statSync } from "node:fs";
 import { relative } from "node:path";
