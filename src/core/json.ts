@@ -183,9 +183,11 @@ export function isNestedWithin(depth: number, value: Json): boolean {
   if (depth === 0) return false;
   if (Array.isArray(value)) return value.every((inner: Json) => isNestedWithin(depth - 1, inner));
   // Not `Object.values`: it calls into the engine's runtime, and every command of a table comes here.
-  for (const key in value) {
-    const inner: Json = value[key as keyof object];
-    if (typeof inner === "object" && Object.hasOwn(value, key) && !isNestedWithin(depth - 1, inner)) return false;
+  const fields = value as Readonly<Record<string, Json>>;
+  for (const key in fields) {
+    const inner = fields[key];
+    if (typeof inner === "object" && Object.hasOwn(fields, key) && !isNestedWithin(depth - 1, inner))
+      return false;
   }
   return true;
 }
