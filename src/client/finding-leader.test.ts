@@ -190,12 +190,44 @@ describe("finding the leader", () => {
   test("it leaves a leader that hangs once the others have replaced it, without waiting for the link's timeout", async () => {
     neverGiveUpLinks();
     const { groups, gateway, log, proxy } = await behindProxy();
+    groups[1]!.lead("candidate", undefined, 2);
     const asked = vi.spyOn(groups[1]!, "status");
     proxy.isStuck = true;
     await until(() => asked.mock.calls.length >= 3, "it has asked the other one again and again");
     expect([gateway.agent, log]).toEqual(["agent_1", []]);
     leads(groups, 1, 2);
     await until(() => gateway.agent === "agent_2", "it goes to the new leader");
+  });
+
+  test("it goes to a follower if only its own link to the leader is silent", async () => {
+    neverGiveUpLinks();
+    const { gateway, proxy } = await behindProxy();
+    proxy.isStuck = true;
+    await until(() => gateway.agent === "agent_2", "it goes to the follower");
+    expect(gateway.status()?.leader).toBe("agent_1");
+  });
+
+  test.each([
+    ["a leader that has stepped down", 0, 300],
+    ["a follower", 1, 1000],
+  ])("it gives %s without a leader time for an election, and then asks the others", async (_, leader, ms) => {
+    const { agents, groups } = await fakeCluster(2);
+    const keepAlive = vi.spyOn(Connection.prototype, "keepAlive").mockReturnValue();
+    onTestFinished(() => keepAlive.mockRestore());
+    // The client can't follow agent 2.
+    agents[0]!.agents = [];
+    leads(groups, leader);
+    const { pool, gateway, log } = client({ agents: agents.map(({ address }) => address) });
+    await until(() => log.includes("interrupted"), "it is there");
+    const watch = vi.spyOn(pool, "watch");
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+    onTestFinished(() => void vi.useRealTimers());
+    groups[0]!.lead("follower", undefined, 2);
+    while (gateway.status()?.term !== 2) await new Promise(setImmediate);
+    vi.advanceTimersByTime(ms - 1);
+    expect(watch).not.toHaveBeenCalled();
+    vi.advanceTimersByTime(1);
+    expect(watch).toHaveBeenCalledOnce();
   });
 
   test.each([

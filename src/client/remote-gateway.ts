@@ -48,6 +48,8 @@ const leaderRetryMs = 1000;
 const answerTimeoutMsMin = 300;
 /** An election is usually over within this time. If not, this agent may be cut off from the others. */
 const leaderlessMsMax = 1000;
+/** The same for a leader that has stepped down. It may have lost its quorum, and then the others have elected already. */
+const steppedDownMsMax = 300;
 /** Leaves room for the header of a frame, with the group's name. */
 const questionBytesMax = limits.clientFrameBytesMax - 512;
 
@@ -91,8 +93,8 @@ export class RemoteGateway extends AskingGateway {
   #retry: NodeJS.Timeout | undefined;
   #answerTimer: NodeJS.Timeout | undefined;
   #answerTimeoutMs = answerTimeoutMsMin;
-  /** Since when the agent in use has known of no leader, on `performance.now()`. */
-  #leaderlessSinceMs: number | undefined;
+  /** Set while the agent in use knows no leader: until when we wait for its election, on `performance.now()`. */
+  #electionEndMs: number | undefined;
   #status: GroupStatus | undefined;
   #problem: QuorateError | undefined;
   #closed = false;
@@ -287,10 +289,9 @@ export class RemoteGateway extends AskingGateway {
     if (current === undefined) return targets.toSorted((a, b) => this.#rankOf(a) - this.#rankOf(b));
     if (this.#pool.pin) return undefined;
     const others = targets.filter((target) => target !== current.target);
-    // The others replace a leader that hangs long before we give up its link.
+    // Don't wait for the link's timeout: the others replace a leader that hangs much sooner.
     if (this.#mayHang) return others;
-    if (this.#leaderlessSinceMs !== undefined)
-      return this.#leaderlessSinceMs + leaderlessMsMax > performance.now() ? [] : others;
+    if (this.#electionEndMs !== undefined) return this.#electionEndMs > performance.now() ? [] : others;
     const { leader, self } = current.report?.status ?? {};
     const target = leader === undefined || leader === self ? undefined : this.#pool.addressOf(leader);
     return target === undefined || target === current.target ? undefined : [target];
@@ -305,22 +306,22 @@ export class RemoteGateway extends AskingGateway {
   /** Whether to leave the agent in use for a candidate that names this leader. A move has its price: commands are sent again. */
   #isBetter({ target, link }: Contact, leader: string | undefined): boolean {
     if (this.#current === undefined) return true;
-    if (this.#mayHang)
-      return leader !== undefined && leader !== this.agent && clusterIdText(link!.cluster) === this.cluster;
-    if (this.#leaderlessSinceMs !== undefined) return leader !== undefined;
+    if (this.#mayHang && clusterIdText(link!.cluster) !== this.cluster) return false;
+    if (this.#needsAgent) return leader !== undefined;
     return this.#better()?.includes(target) === true;
   }
 
   #pauseMs(): number {
-    const leftMs = (this.#leaderlessSinceMs ?? 0) + leaderlessMsMax - performance.now();
+    const leftMs = (this.#electionEndMs ?? 0) - performance.now();
     if (this.#current !== undefined && leftMs > 0) return leftMs;
-    if (this.#needsAgent && !this.#mayHang) this.#answerTimeoutMs = Math.min(this.#answerTimeoutMs * 2, limits.handshakeMsMax);
+    if (this.#needsAgent && !this.#mayHang)
+      this.#answerTimeoutMs = Math.min(this.#answerTimeoutMs * 2, limits.handshakeMsMax);
     return this.#current === undefined ? this.#backOff.next() : leaderRetryMs;
   }
 
   /** We have no agent, or only one that knows no leader or may hang. */
   get #needsAgent(): boolean {
-    return this.#current === undefined || this.#leaderlessSinceMs !== undefined || this.#mayHang;
+    return this.#current === undefined || this.#electionEndMs !== undefined || this.#mayHang;
   }
 
   get #mayHang(): boolean {
@@ -388,24 +389,24 @@ export class RemoteGateway extends AskingGateway {
       return;
     }
     const first = contact.report === undefined;
-    const before = leadership(contact.report?.status);
+    const before = contact.report?.status;
     contact.report = report;
     if (contact === this.#candidate && first) this.#settle(contact);
     if (contact !== this.#current) return;
     this.#learn(report);
     const now = leadership(report.status);
     // Commands that this agent forwarded to the last leader may be lost.
-    if (!first && now !== "" && now !== before) this.interrupted();
-    this.#follow(now !== "");
+    if (!first && now !== "" && now !== leadership(before)) this.interrupted();
+    this.#follow(now !== "", before?.role === "leader" ? steppedDownMsMax : leaderlessMsMax);
   }
 
   /** Continues or stops the search for a better agent, depending on the current agent's report. */
-  #follow(knowsLeader: boolean): void {
+  #follow(knowsLeader: boolean, electionMs: number): void {
     if (knowsLeader) {
       this.#tried = 0;
       this.#answerTimeoutMs = answerTimeoutMsMin;
     }
-    this.#leaderlessSinceMs = knowsLeader ? undefined : (this.#leaderlessSinceMs ?? performance.now());
+    this.#electionEndMs = knowsLeader ? undefined : (this.#electionEndMs ?? performance.now() + electionMs);
     const candidate = this.#candidate?.target;
     if (candidate !== undefined && this.#better()?.includes(candidate) !== true) this.#leaveCandidate();
     this.#seek();

@@ -213,7 +213,10 @@ function listenerFor(
     answered: (number, sequence, answer) => session.answered(number, sequence, answer),
     refused: (number, sequence, refusal) => session.refused(number, sequence, refusal),
     progressed: (number, sequence, state) => session.progressed(number, sequence, state),
-    interrupted: () => session.interrupted(),
+    interrupted: () => {
+      session.interrupted();
+      client.deref()?.questions.interrupted();
+    },
     clusterChanged: () => session.clusterChanged(),
     statusChanged: () => {
       for (const listener of listeners) listener();

@@ -63,6 +63,14 @@ export class Attempt<T> extends Waiter {
     this.#timer = clock.after(delayMs, () => this.start());
   }
 
+  /** Ends the back-off, if it is in one. */
+  retryNow(): void {
+    if (this.#timer === undefined) return;
+    this.#timer.clear();
+    this.#backOffMs = retryDelayMs.backOffMin;
+    this.start();
+  }
+
   /** No answer came: retries, unless the request was denied. */
   lost({ denied }: Lost): void {
     if (denied === undefined) this.again(undefined);
@@ -130,6 +138,11 @@ export class Attempts {
       this.waiters.add(attempt, nowMs);
       attempt.start();
     });
+  }
+
+  /** There is a new leader or agent, so the reason for a back-off may be gone. */
+  interrupted(): void {
+    for (const waiter of this.waiters.toArray()) if (waiter instanceof Attempt) waiter.retryNow();
   }
 
   /** Rejects all attempts, and all later ones, with `error` as the reason. */
