@@ -263,6 +263,11 @@ export class GroupHub implements GroupObserver {
     if (!this.#owesInterrupt) for (const subscriber of this.#subscribers.all()) subscriber.interrupted();
   }
 
+  /** A PBFT member notices that it is cut off only if it waits for a decision, and its watchers ask for none. So we ask for one. */
+  linkLost(): void {
+    if (!this.#polls.isEmpty && this.#hosted?.status().mechanism === "pbft") this.catchUp(() => {});
+  }
+
   snapshotNews(news: SnapshotNews): void {
     this.#reporter.snapshot?.(news);
     // The next snapshot needs a later entry, and the group may be idle. This one has no effect: there is no session 0.

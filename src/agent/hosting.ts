@@ -66,10 +66,11 @@ export class Hosting {
       receive: (from, group, message) => this.#driver.receive(from, group, message),
       linkChanged: (peer, up) => {
         this.#driver.linkChanged(peer, up);
-        if (!up) return;
-        // Lost forwarded commands would fill their clients' windows. A group may have given up on its leader meanwhile.
-        for (const hub of this.#hubs.values())
-          if (hub.leader === peer || hub.leader === undefined) hub.interrupt();
+        for (const hub of this.#hubs.values()) {
+          if (!up) hub.linkLost();
+          // Lost forwarded commands would fill their clients' windows. A group may have given up on its leader meanwhile.
+          else if (hub.leader === peer || hub.leader === undefined) hub.interrupt();
+        }
       },
       heard: (peer) => this.#driver.heard(peer),
       revoked: (peer) => this.#driver.dropInputsOf(peer),

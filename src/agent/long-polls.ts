@@ -42,6 +42,10 @@ export class LongPolls {
     this.#backlog = new WatcherBacklog(clock);
   }
 
+  get isEmpty(): boolean {
+    return this.#polls.size === 0 && this.#watchers.count === 0;
+  }
+
   get pausesApplying(): boolean {
     return this.#backlog.pausesApplying;
   }
@@ -69,13 +73,13 @@ export class LongPolls {
 
   /** An entry of this size was applied. */
   applied(byteLength: number): void {
-    if (this.#isEmpty) return;
+    if (this.isEmpty) return;
     this.#backlog.applied(byteLength);
     this.checkSoon();
   }
 
   checkSoon(): void {
-    if (this.#isScheduled || this.#isEmpty) return;
+    if (this.#isScheduled || this.isEmpty) return;
     this.#isScheduled = true;
     this.#scheduler.soon(this.#wake);
   }
@@ -116,9 +120,5 @@ export class LongPolls {
     this.#polls.clear();
     this.#watchers.clear();
     for (const cancel of this.#timers.values()) cancel();
-  }
-
-  get #isEmpty(): boolean {
-    return this.#polls.size === 0 && this.#watchers.count === 0;
   }
 }

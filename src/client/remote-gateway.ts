@@ -23,6 +23,7 @@ import { unreachableAgent } from "../net/dial.ts";
 import {
   anyQuestion,
   deniedError,
+  hasWorkingLeader,
   takesPart,
   type Cancel,
   type GroupStatus,
@@ -303,12 +304,12 @@ export class RemoteGateway extends AskingGateway {
     return this.cluster === undefined && target === this.#pool.found ? -1 : 0;
   }
 
-  /** Whether to leave the agent in use for a candidate that names this leader. A move has its price: commands are sent again. */
-  #isBetter({ target, link }: Contact, leader: string | undefined): boolean {
+  /** Whether to leave the agent in use for a candidate with this status. A move has its price: commands are sent again. */
+  #isBetter({ target, link }: Contact, status: GroupStatus | undefined): boolean {
     if (this.#current === undefined) return true;
-    if (this.#mayHang && clusterIdText(link!.cluster) !== this.cluster) return false;
-    if (this.#needsAgent) return leader !== undefined;
-    return this.#better()?.includes(target) === true;
+    if (!hasWorkingLeader(status)) return false;
+    if (this.#mayHang) return clusterIdText(link!.cluster) === this.cluster;
+    return this.#needsAgent || this.#better()?.includes(target) === true;
   }
 
   #pauseMs(): number {
@@ -383,7 +384,7 @@ export class RemoteGateway extends AskingGateway {
       this.#drop(contact, stopped ?? noMember(this.group, report.agent));
       return;
     }
-    if (contact === this.#candidate && !this.#isBetter(contact, status?.leader)) {
+    if (contact === this.#candidate && !this.#isBetter(contact, status)) {
       this.#pool.learn(report);
       this.#drop(contact);
       return;
@@ -397,7 +398,7 @@ export class RemoteGateway extends AskingGateway {
     const now = leadership(report.status);
     // Commands that this agent forwarded to the last leader may be lost.
     if (!first && now !== "" && now !== leadership(before)) this.interrupted();
-    this.#follow(now !== "", before?.role === "leader" ? steppedDownMsMax : leaderlessMsMax);
+    this.#follow(hasWorkingLeader(status), before?.role === "leader" ? steppedDownMsMax : leaderlessMsMax);
   }
 
   /** Continues or stops the search for a better agent, depending on the current agent's report. */

@@ -252,6 +252,8 @@ export interface LogCore<P extends Protocol> extends JournaledCore<P> {
    * Undefined: the host decides, by how much was applied.
    */
   readonly snapshotDue: boolean | undefined;
+  /** PBFT: this member has waited too long for a decision, but stays in its view. See {@link ReplicaStatus}. */
+  readonly complains?: boolean;
   /** Whether to accept a snapshot that a peer offers. In Byzantine groups, only one that enough other members confirm. */
   wantsSnapshot(snapshot: Snapshot): boolean;
   /**

@@ -95,6 +95,7 @@ export class GroupRunner implements HostedGroup, Timed {
   /** The hibernation state last reported to the driver. */
   #hibernated: Hibernation | undefined;
   #campaigns = false;
+  #complained = false;
   #closed = false;
 
   constructor(
@@ -483,6 +484,9 @@ export class GroupRunner implements HostedGroup, Timed {
     }
     for (let at = 0; at < out.events.count; at++) this.#handleEvent(out.events.at(at));
     clearOutbox(out);
+    if (this.#complained === (this.core.complains === true)) return;
+    this.#complained = !this.#complained;
+    this.options.observer.statusChanged();
   }
 
   #push(record: object): void {

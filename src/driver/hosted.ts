@@ -119,7 +119,7 @@ export interface GroupObserver {
    * decided and about to be applied here (`commit`). Each is reported at most once, in this order; some may be skipped.
    */
   progressed(session: number, sequence: number, state: ProgressState): void;
-  /** Role, term or leader changed. */
+  /** Role, term or leader changed, or a PBFT member began or ceased to complain. */
   statusChanged(): void;
   /** The configuration in force has changed. It may not be committed yet, and may still be rolled back. */
   membersChanged(members: Members): void;

@@ -74,3 +74,12 @@ test("docs/monitoring.md covers each alert", () => {
   expect(told.map((name) => name.replaceAll("`", ""))).toEqual(expect.arrayContaining(alerts));
   expect(told).toHaveLength(alerts.length);
 });
+
+test("a PBFT member that complains has no leader, even if it names itself", () => {
+  const primary = { mechanism: "pbft", self: "a", leader: "a" };
+  const having = (...complaining: readonly string[]): boolean => {
+    const standings = ["a", "b"].map((id) => ({ id, complains: complaining.includes(id) }));
+    return hasLeader({ ...primary, standings } as unknown as GroupStatus);
+  };
+  expect([having(), having("b"), having("a")]).toEqual([true, true, false]);
+});

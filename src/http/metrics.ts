@@ -1,7 +1,7 @@
 /** Collects the metrics of an agent and its groups. All reads are local: a scrape contacts no other agent. */
 import type { AgentRuntime } from "../agent/agent.ts";
 import type { GroupHub } from "../agent/group-hub.ts";
-import { takesPart, type GroupStatus } from "../net/gateway.ts";
+import { hasWorkingLeader, takesPart, type GroupStatus } from "../net/gateway.ts";
 import { programVersion } from "../platform/program-version.ts";
 import type { Backlog } from "../state/index.ts";
 import { Exposition } from "./exposition.ts";
@@ -15,7 +15,7 @@ const leaderSilenceMsMax = 5000;
 
 /** A learner, or a voter that never campaigns, has no election timeout. It would name a dead leader for ever. */
 export function hasLeader(status: GroupStatus | undefined): boolean {
-  if (status?.leader === undefined) return false;
+  if (status === undefined || !hasWorkingLeader(status)) return false;
   const hasTimeout =
     status.mechanism === "pbft" || (status.members.includes(status.self) && status.electionPriority !== 0);
   return hasTimeout || status.lagMs <= leaderSilenceMsMax;

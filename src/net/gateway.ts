@@ -99,6 +99,11 @@ export function ownReplicaStatus({ self, standings = [] }: GroupStatus): Replica
   return standings.find(({ id }) => id === self);
 }
 
+/** A PBFT member that is cut off never leaves its view, and still names the primary, even if that is itself. But it complains. */
+export function hasWorkingLeader(status: GroupStatus | undefined): boolean {
+  return status?.leader !== undefined && ownReplicaStatus(status)?.complains !== true;
+}
+
 /** No answer came. With `denied`, nothing was done, and a retry is useless: the client's role or the request's size forbids it. */
 export interface Lost {
   readonly kind: "lost";

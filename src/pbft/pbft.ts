@@ -154,6 +154,10 @@ export class PbftCore implements LogCore<PbftProtocol> {
     return isActive && woken ? members[primaryOf(this.#state)]!.id : undefined;
   }
 
+  get complains(): boolean {
+    return this.#state.complains;
+  }
+
   get executed(): Sequence {
     return this.#state.executed;
   }
