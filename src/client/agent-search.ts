@@ -1,0 +1,304 @@
+/**
+ * Chooses the agent through which a client uses one group. It follows the leader, unless it is pinned, and moves on if its agent is
+ * lost, may hang, or knows no leader. It leaves an agent that is still there only for one that has answered.
+ */
+import { equalBytes } from "../core/bytes.ts";
+import { QuorateError } from "../core/errors.ts";
+import type { GroupName } from "../core/ids.ts";
+import { limits } from "../core/limits.ts";
+import type { StatusReport } from "../net/client-wire.ts";
+import { problemOf } from "../net/contradiction.ts";
+import { unreachableAgent } from "../net/dial.ts";
+import { hasWorkingLeader, takesPart, type Cancel, type GroupStatus } from "../net/gateway.ts";
+import { ReconnectDelays } from "../net/reconnect-delays.ts";
+import { deniedStart } from "../state/access.ts";
+import type { ClientLink, LinkFailure, LinkUser } from "./client-link.ts";
+import type { ClientPool } from "./client-pool.ts";
+
+/** Retry delay if the leader can't be reached. */
+const leaderRetryMs = 1000;
+/** If an agent is silent for this long, we try the next one. The timeout doubles with each round. */
+const answerTimeoutMsMin = 300;
+/** An election is usually over within this time. If not, this agent may be cut off from the others. */
+const leaderlessMsMax = 1000;
+/** The same for a leader that has stepped down. It may have lost its quorum, and then the others have elected already. */
+const steppedDownMsMax = 300;
+
+export interface SearchUser extends Pick<LinkUser, "answered" | "refused" | "progressed"> {
+  /** This link is used from now on. The one before is still open. */
+  moved(link: ClientLink, report: StatusReport): void;
+  /** A report of the agent in use. `before`: its last one, if there was any. */
+  reported(report: StatusReport, before: StatusReport | undefined): void;
+  /** No agent is in use any more. The search goes on. */
+  lost(): void;
+  /** The group denies this client, so no other agent would do. */
+  denied(error: QuorateError): void;
+}
+
+/** An agent that we use or try. */
+interface Contact {
+  readonly target: string;
+  link: ClientLink | undefined;
+  /** The search, as the link knows it. */
+  readonly user: LinkUser;
+  report: StatusReport | undefined;
+  readonly leave: Cancel[];
+}
+
+export class AgentSearch {
+  readonly #pool: ClientPool;
+  readonly #group: GroupName;
+  readonly #user: SearchUser;
+  readonly #backOff: ReconnectDelays;
+  /** The agent in use. It has answered. */
+  #current: Contact | undefined;
+  /** Being tried: the first agent, the next one after a loss, or the leader. */
+  #candidate: Contact | undefined;
+  #tried = 0;
+  /** The address of the agent that we lost last, if it had stopped answering. */
+  #silent: string | undefined;
+  #retry: NodeJS.Timeout | undefined;
+  #answerTimer: NodeJS.Timeout | undefined;
+  #answerTimeoutMs = answerTimeoutMsMin;
+  /** Set while the agent in use knows no leader: until when we wait for its election, on `performance.now()`. */
+  #electionEndMs: number | undefined;
+  #problem: QuorateError | undefined;
+  #hasMoved = false;
+  #closed = false;
+
+  /** Begins in the next turn. */
+  constructor(pool: ClientPool, group: GroupName, user: SearchUser) {
+    this.#pool = pool;
+    this.#group = group;
+    this.#user = user;
+    this.#backOff = new ReconnectDelays(pool.retryMsMax);
+    setImmediate(() => this.#seek());
+  }
+
+  /** The link to the agent in use. */
+  get link(): ClientLink | undefined {
+    return this.#current?.link;
+  }
+
+  /** The last report that it has pushed. */
+  get report(): StatusReport | undefined {
+    return this.#current?.report;
+  }
+
+  /** Why there is no agent, or why the one in use does not answer. */
+  get problem(): QuorateError | undefined {
+    const current = this.#current;
+    if (current === undefined) return this.#problem;
+    return current.report?.status && problemOf(current.report.status);
+  }
+
+  /** The agent in use can't serve the group. */
+  giveUp(failure: LinkFailure): void {
+    const contact = this.#current;
+    if (contact !== undefined) this.#drop(contact, withoutGroup(this.#group, contact.target, failure));
+  }
+
+  close(): void {
+    this.#closed = true;
+    clearTimeout(this.#retry);
+    this.#leaveCandidate();
+    if (this.#current !== undefined) leave(this.#current);
+    this.#current = undefined;
+  }
+
+  /** Tries the next agent that may be better, unless an attempt is in progress. Pauses after a round without success. */
+  #seek(): void {
+    clearTimeout(this.#retry);
+    const targets = this.#closed || this.#candidate !== undefined ? undefined : this.#better();
+    if (targets === undefined) return;
+    const target = targets[this.#tried];
+    this.#tried = target === undefined ? 0 : this.#tried + 1;
+    if (target === undefined) this.#retry = setTimeout(() => this.#seek(), this.#pauseMs());
+    else this.#try(target);
+  }
+
+  /** Addresses that may be better than the agent in use. Undefined if there is no reason to search. */
+  #better(): readonly string[] | undefined {
+    const targets = this.#pool.targets();
+    const current = this.#current;
+    if (current === undefined) return targets.toSorted((a, b) => this.#rankOf(a) - this.#rankOf(b));
+    if (this.#pool.pin) return undefined;
+    const others = targets.filter((target) => target !== current.target);
+    // Don't wait for the link's timeout: the others replace a leader that hangs much sooner.
+    if (this.#mayHang) return others;
+    if (this.#electionEndMs !== undefined) return this.#electionEndMs > performance.now() ? [] : others;
+    const { leader, self } = current.report?.status ?? {};
+    const target = leader === undefined || leader === self ? undefined : this.#pool.addressOf(leader);
+    return target === undefined || target === current.target ? undefined : [target];
+  }
+
+  /** Each agent that hangs costs us a timeout. So we begin with one that has just answered, and end with one that fell silent. */
+  #rankOf(target: string): number {
+    if (target === this.#silent) return 1;
+    return !this.#hasMoved && target === this.#pool.found ? -1 : 0;
+  }
+
+  /** Whether to leave the agent in use for a candidate with this status. A move has its price: commands are sent again. */
+  #isBetter({ target, link }: Contact, status: GroupStatus | undefined): boolean {
+    if (this.#current === undefined) return true;
+    if (!hasWorkingLeader(status)) return false;
+    if (this.#mayHang) return equalBytes(link!.cluster, this.link!.cluster);
+    return this.#needsAgent || this.#better()?.includes(target) === true;
+  }
+
+  #pauseMs(): number {
+    const leftMs = (this.#electionEndMs ?? 0) - performance.now();
+    if (this.#current !== undefined && leftMs > 0) return leftMs;
+    if (this.#needsAgent && !this.#mayHang)
+      this.#answerTimeoutMs = Math.min(this.#answerTimeoutMs * 2, limits.handshakeMsMax);
+    return this.#current === undefined ? this.#backOff.next() : leaderRetryMs;
+  }
+
+  /** We have no agent, or only one that knows no leader or may hang. */
+  get #needsAgent(): boolean {
+    return this.#current === undefined || this.#electionEndMs !== undefined || this.#mayHang;
+  }
+
+  get #mayHang(): boolean {
+    return this.#current?.link?.isOverdue === true;
+  }
+
+  #try(target: string): void {
+    const user: LinkUser = {
+      group: this.#group,
+      answered: (session, sequence, answer) => this.#user.answered(session, sequence, answer),
+      refused: (session, sequence, refusal) => this.#user.refused(session, sequence, refusal),
+      progressed: (session, sequence, state) => this.#user.progressed(session, sequence, state),
+      reported: (report) => this.#reported(contact, report),
+      groupFailed: (failure) => this.#drop(contact, withoutGroup(this.#group, target, failure)),
+      overdue: () => this.#seek(),
+    };
+    const contact: Contact = { target, user, link: undefined, report: undefined, leave: [] };
+    this.#candidate = contact;
+    this.#startAnswerTimer(contact);
+    contact.leave.push(
+      this.#pool.watch(target, {
+        opened: (link) => this.#opened(contact, link),
+        lost: (error) =>
+          error.message.startsWith(deniedStart) ? this.#user.denied(error) : this.#drop(contact, error),
+      }),
+    );
+  }
+
+  /** A suspended process accepts connections but never answers. Keep waiting only if there is no other agent, or we need none. */
+  #startAnswerTimer(contact: Contact): void {
+    this.#answerTimer = setTimeout(() => {
+      if (!this.#needsAgent || this.#pool.targets().length < 2) this.#startAnswerTimer(contact);
+      else
+        this.#drop(
+          contact,
+          unreachableAgent(contact.target, `nothing came back within ${this.#answerTimeoutMs} ms`),
+        );
+    }, this.#answerTimeoutMs);
+  }
+
+  #leaveCandidate(): void {
+    clearTimeout(this.#answerTimer);
+    if (this.#candidate !== undefined) leave(this.#candidate);
+    this.#candidate = undefined;
+  }
+
+  #opened(contact: Contact, link: ClientLink): void {
+    contact.link = link;
+    contact.leave.push(link.use(contact.user), link.subscribe(contact.user));
+  }
+
+  #reported(contact: Contact, report: StatusReport): void {
+    if (this.#closed) return;
+    const { status } = report;
+    const stopped = status && problemOf(status);
+    if (!this.#pool.pin && (status === undefined || !takesPart(status) || stopped !== undefined)) {
+      this.#pool.learn(report);
+      this.#drop(contact, stopped ?? noMember(this.#group, report.agent));
+      return;
+    }
+    if (contact === this.#candidate && !this.#isBetter(contact, status)) {
+      this.#pool.learn(report);
+      this.#drop(contact);
+      return;
+    }
+    const before = contact.report;
+    contact.report = report;
+    if (contact === this.#candidate && before === undefined) this.#settle(contact, report);
+    if (contact !== this.#current) return;
+    this.#user.reported(report, before);
+    const hasLed = before?.status?.role === "leader";
+    this.#follow(hasWorkingLeader(status), hasLed ? steppedDownMsMax : leaderlessMsMax);
+  }
+
+  /** Continues or stops the search for a better agent, depending on the current agent's report. */
+  #follow(knowsLeader: boolean, electionMs: number): void {
+    if (knowsLeader) {
+      this.#tried = 0;
+      this.#answerTimeoutMs = answerTimeoutMsMin;
+    }
+    this.#electionEndMs = knowsLeader ? undefined : (this.#electionEndMs ?? performance.now() + electionMs);
+    const candidate = this.#candidate?.target;
+    if (candidate !== undefined && this.#better()?.includes(candidate) !== true) this.#leaveCandidate();
+    this.#seek();
+  }
+
+  /** The candidate has answered: it is used from now on. */
+  #settle(contact: Contact, report: StatusReport): void {
+    const link = contact.link;
+    if (link === undefined) return;
+    const before = this.#current;
+    this.#candidate = undefined;
+    this.#current = contact;
+    this.#tried = 0;
+    clearTimeout(this.#answerTimer);
+    this.#answerTimeoutMs = answerTimeoutMsMin;
+    this.#problem = undefined;
+    this.#backOff.reset();
+    this.#hasMoved = true;
+    this.#user.moved(link, report);
+    if (before !== undefined) leave(before);
+  }
+
+  /** Stops using or trying this agent. `because` is the error that callers get while there is no other. */
+  #drop(contact: Contact, because: QuorateError | undefined = this.#problem): void {
+    if (this.#closed) return;
+    this.#problem = because;
+    if (contact === this.#current) this.#silent = this.#mayHang ? contact.target : undefined;
+    leave(contact);
+    if (contact === this.#candidate) this.#leaveCandidate();
+    if (contact === this.#current) {
+      this.#current = undefined;
+      // We start again with the first address, not with the lost agent: the others know sooner who leads now.
+      this.#tried = 0;
+      this.#user.lost();
+    }
+    setImmediate(() => this.#seek());
+  }
+}
+
+function noMember(group: GroupName, agent: string): QuorateError {
+  return new QuorateError("GROUP_MISMATCH", `Agent ${agent} is not a member of the group ${group}.`, {
+    outcome: "notDone",
+    hint: "It was removed, or waits to be taken in (`quorate members add`): connect to one of the members.",
+  });
+}
+
+function withoutGroup(group: GroupName, target: string, failure: LinkFailure): QuorateError {
+  if (failure === "notInVersion") {
+    return new QuorateError("PROTOCOL", `The agent at ${target} is too old to be asked that.`, {
+      outcome: "notDone",
+      hint: "Upgrade it; docs/operations.md says how, one agent at a time.",
+    });
+  }
+  const what = failure === "closed" ? "no longer hosts" : "does not host";
+  return new QuorateError("GROUP_MISMATCH", `The agent at ${target} ${what} a group ${group}.`, {
+    outcome: "notDone",
+    hint: "Check the group's name, and with which groups the agents were started.",
+  });
+}
+
+function leave(contact: Contact): void {
+  for (const step of contact.leave.splice(0).reverse()) step();
+  contact.link = undefined;
+}
