@@ -278,6 +278,20 @@ describe("finding the leader", () => {
     expect(watch.mock.calls[0]![0]).toBe(agents[0]!.address);
   });
 
+  test("connecting finds an agent that comes back while another one hangs", async () => {
+    const [silentPort, port] = [await freePort(), await freePort()];
+    let isDialled = false;
+    const silent = createServer(() => (isDialled = true));
+    onTestFinished(() => void silent.close());
+    await new Promise<void>((resolve) => silent.listen(silentPort, "127.0.0.1", resolve));
+    const pool = new ClientPool({ agents: [`127.0.0.1:${port}`, `127.0.0.1:${silentPort}`] });
+    onTestFinished(() => pool.close());
+    const found = pool.find();
+    await until(() => isDialled, "the first has failed");
+    await new FakeAgent("agent_1", port).start();
+    expect((await found).target).toBe(`127.0.0.1:${port}`);
+  });
+
   test("it skips a silent leader once the agent that named it is gone", async () => {
     const { agents, groups } = await fakeCluster(2);
     let dialled = false;

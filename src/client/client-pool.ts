@@ -100,7 +100,7 @@ export class ClientPool {
 
   /**
    * Tries the agents in turn until one answers. Moves on after a failure or a short silence, because a suspended process
-   * accepts connections but never answers. Rejects like `connect`.
+   * accepts connections but never answers. While it waits for such an agent, it retries those that failed. Rejects like `connect`.
    */
   async find(): Promise<{ readonly target: string; readonly report: StatusReport }> {
     const { connectTimeoutMs: timeoutMs = defaultConnectTimeoutMs } = this.#options;
@@ -108,25 +108,35 @@ export class ClientPool {
     const endsAt = performance.now() + timeoutMs;
     return new Promise((resolve, reject) => {
       let asked = 0;
-      const errors: QuorateError[] = [];
+      let isOver = false;
+      /** By position in `agents`. */
+      const errors = new Map<number, QuorateError>();
       let timer: NodeJS.Timeout | undefined;
-      const askNext = (): void => {
+      const end = (settle: () => void): void => {
+        isOver = true;
         clearTimeout(timer);
-        const target = this.#closed ? undefined : agents[asked];
-        if (target === undefined) return;
-        asked += 1;
-        if (asked < agents.length) timer = setTimeout(askNext, silenceMs);
+        settle();
+      };
+      const ask = (at: number): void => {
+        const target = agents[at]!;
+        if (isOver || this.#closed) return;
         this.#reportFrom(target, Math.max(1, endsAt - performance.now())).then(
-          (report) => {
-            clearTimeout(timer);
-            resolve({ target, report });
-          },
+          (report) => end(() => resolve({ target, report })),
           (error: QuorateError) => {
-            errors.push(error);
-            if (errors.length < agents.length) askNext();
-            else reject(errors.findLast(({ code }) => code === "DENIED") ?? error);
+            errors.set(at, error);
+            const denial = [...errors.values()].findLast(({ code }) => code === "DENIED");
+            if (errors.size === agents.length) return end(() => reject(denial ?? error));
+            if (error.code === "CANNOT_CONNECT") setTimeout(() => ask(at), silenceMs).unref();
+            return askNext();
           },
         );
+      };
+      const askNext = (): void => {
+        clearTimeout(timer);
+        if (isOver || this.#closed || asked === agents.length) return;
+        asked += 1;
+        if (asked < agents.length) timer = setTimeout(askNext, silenceMs);
+        ask(asked - 1);
       };
       askNext();
     });
