@@ -6,7 +6,7 @@ import { freePort, pause, until } from "../../test/support/runtime.ts";
 import { agentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { Connection } from "../net/connection.ts";
-import { ClientLink } from "./client-link.ts";
+import { ClientLink, overdueLinksMax } from "./client-link.ts";
 import { ClientPool } from "./client-pool.ts";
 import { command, client, listen, leads } from "./test-gateways.ts";
 
@@ -184,27 +184,19 @@ describe("finding the leader", () => {
     proxy.isStuck = true;
     groups[1]!.lead("follower", undefined, 2);
     await until(() => gateway.agent === "agent_2", "it is given up for the other one");
-    expect(proxy.dialled, "it asks the others first").toBe(1);
+    expect(proxy.dialled, "it goes to the one that it has watched").toBe(1);
   });
 
   test("it leaves a leader that hangs once the others have replaced it, without waiting for the link's timeout", async () => {
     neverGiveUpLinks();
     const { groups, gateway, log, proxy } = await behindProxy();
-    groups[1]!.lead("candidate", undefined, 2);
     const asked = vi.spyOn(groups[1]!, "status");
     proxy.isStuck = true;
-    await until(() => asked.mock.calls.length >= 3, "it has asked the other one again and again");
-    expect([gateway.agent, log]).toEqual(["agent_1", []]);
+    await until(() => asked.mock.calls.length > 0, "it watches the other one");
     leads(groups, 1, 2);
     await until(() => gateway.agent === "agent_2", "it goes to the new leader");
-  });
-
-  test("it goes to a follower if only its own link to the leader is silent", async () => {
-    neverGiveUpLinks();
-    const { gateway, proxy } = await behindProxy();
-    proxy.isStuck = true;
-    await until(() => gateway.agent === "agent_2", "it goes to the follower");
-    expect(gateway.status()?.leader).toBe("agent_1");
+    // It did not move while the other one still named the old leader.
+    expect(log[0]).toBe("status agent_2 leader 2");
   });
 
   test.each([
@@ -231,26 +223,47 @@ describe("finding the leader", () => {
   });
 
   test.each([
-    ["its own answers again meanwhile", testCluster, false],
-    ["that one is of another cluster", new Uint8Array(16).fill(9), true],
-  ])("it does not move to an agent that claims to lead if %s", async (_, cluster, staysOverdue) => {
-    const { agents, groups } = await fakeCluster(1);
-    leads(groups, 0);
-    const other = await new FakeAgent("agent_2", await freePort(), undefined, cluster).start();
-    const rival = other.host();
-    rival.lead("leader", "agent_2", 1);
-    const asked = vi.spyOn(rival, "status");
+    ["names the same leader", testCluster, "agent_1", 1],
+    ["claims to lead in the same term", testCluster, "agent_2", 1],
+    ["is of another cluster", new Uint8Array(16).fill(9), "agent_2", 2],
+  ])(
+    "while a pong is overdue, it asks another agent once, and stays if that %s",
+    async (_, cluster, leader, term) => {
+      const keepAlive = vi.spyOn(Connection.prototype, "keepAlive").mockReturnValue();
+      const use = vi.spyOn(ClientLink.prototype, "use");
+      onTestFinished(() => [keepAlive, use].forEach((spy) => spy.mockRestore()));
+      const { agents, groups } = await fakeCluster(1);
+      leads(groups, 0);
+      const other = await new FakeAgent("agent_2", await freePort(), undefined, cluster).start();
+      other.host().lead(leader === "agent_2" ? "leader" : "follower", leader, term);
+      const { pool, gateway, log } = client({ agents: [agents[0]!.address, other.address] });
+      await until(() => log.includes("interrupted"), "it is there");
+      log.splice(0);
+      const [watch, learn] = [vi.spyOn(pool, "watch"), vi.spyOn(pool, "learn")];
+      const link = use.mock.contexts[0] as ClientLink;
+      link.overdueChanged(true);
+      await until(() => learn.mock.calls.length > 0, "the other one has answered");
+      link.overdueChanged(false);
+      await until(() => other.server.clientCount === 0, "it has left the other one");
+      expect([gateway.agent, log, watch.mock.calls.length]).toEqual(["agent_1", [], 1]);
+    },
+  );
+
+  test("only some links of a process count as overdue at a time, and one that closes makes room", async () => {
+    const keepAlive = vi.spyOn(Connection.prototype, "keepAlive").mockReturnValue();
     const use = vi.spyOn(ClientLink.prototype, "use");
-    onTestFinished(() => use.mockRestore());
-    const { gateway, log } = client({ agents: [agents[0]!.address, other.address] });
-    await until(() => log.includes("interrupted"), "it is there");
-    log.splice(0);
-    const link = use.mock.contexts[0] as ClientLink;
-    const isOverdue = vi.spyOn(link, "isOverdue", "get").mockReturnValue(true);
-    link.overdue();
-    isOverdue.mockReturnValue(staysOverdue);
-    await until(() => asked.mock.calls.length > 0 && other.server.clientCount === 0, "it has asked and left");
-    expect([gateway.agent, log]).toEqual(["agent_1", []]);
+    onTestFinished(() => [keepAlive, use].forEach((spy) => spy.mockRestore()));
+    const { agents } = await fakeCluster(1);
+    for (let count = 0; count <= overdueLinksMax; count++) client({ agents: [agents[0]!.address] });
+    await until(() => use.mock.contexts.length > overdueLinksMax, "all are there");
+    const links = use.mock.contexts as ClientLink[];
+    const [first, last] = [links[0]!, links.at(-1)!];
+    for (const link of links) link.overdueChanged(true);
+    expect([first.isOverdue, last.isOverdue]).toEqual([true, false]);
+    first.close("the test says so");
+    await until(() => !first.isOverdue, "it is closed");
+    last.overdueChanged(true);
+    expect(last.isOverdue).toBe(true);
   });
 
   test("it skips an agent that accepts connections but never answers, like a suspended process", async () => {

@@ -1,6 +1,9 @@
 /**
  * Chooses the agent through which a client uses one group. It follows the leader, unless it is pinned, and moves on if its agent is
  * lost, may hang, or knows no leader. It leaves an agent that is still there only for one that has answered.
+ *
+ * An agent whose pong is overdue may hang, but its link may also just be slow, and a move would begin each upload anew. So we only
+ * watch the status of another agent meanwhile, and move once that has a later term, or the link has timed out.
  */
 import { equalBytes } from "../core/bytes.ts";
 import { QuorateError } from "../core/errors.ts";
@@ -9,7 +12,7 @@ import { limits } from "../core/limits.ts";
 import type { StatusReport } from "../net/client-wire.ts";
 import { problemOf } from "../net/contradiction.ts";
 import { unreachableAgent } from "../net/dial.ts";
-import { hasWorkingLeader, takesPart, type Cancel, type GroupStatus } from "../net/gateway.ts";
+import { hasWorkingLeader, takesPart, type Cancel } from "../net/gateway.ts";
 import { ReconnectDelays } from "../net/reconnect-delays.ts";
 import { deniedStart } from "../state/access.ts";
 import type { ClientLink, LinkFailure, LinkUser } from "./client-link.ts";
@@ -55,8 +58,6 @@ export class AgentSearch {
   /** Being tried: the first agent, the next one after a loss, or the leader. */
   #candidate: Contact | undefined;
   #tried = 0;
-  /** The address of the agent that we lost last, if it had stopped answering. */
-  #silent: string | undefined;
   #retry: NodeJS.Timeout | undefined;
   #answerTimer: NodeJS.Timeout | undefined;
   #answerTimeoutMs = answerTimeoutMsMin;
@@ -121,42 +122,45 @@ export class AgentSearch {
   #better(): readonly string[] | undefined {
     const targets = this.#pool.targets();
     const current = this.#current;
-    if (current === undefined) return targets.toSorted((a, b) => this.#rankOf(a) - this.#rankOf(b));
+    const first = this.#hasMoved ? undefined : this.#pool.found;
+    if (current === undefined) return targets.toSorted((a, b) => Number(b === first) - Number(a === first));
     if (this.#pool.pin) return undefined;
     const others = targets.filter((target) => target !== current.target);
-    // Don't wait for the link's timeout: the others replace a leader that hangs much sooner.
     if (this.#mayHang) return others;
     if (this.#electionEndMs !== undefined) return this.#electionEndMs > performance.now() ? [] : others;
-    const { leader, self } = current.report?.status ?? {};
-    const target = leader === undefined || leader === self ? undefined : this.#pool.addressOf(leader);
+    const target = this.#leaderTarget;
     return target === undefined || target === current.target ? undefined : [target];
   }
 
-  /** Each agent that hangs costs us a timeout. So we begin with one that has just answered, and end with one that fell silent. */
-  #rankOf(target: string): number {
-    if (target === this.#silent) return 1;
-    return !this.#hasMoved && target === this.#pool.found ? -1 : 0;
+  /** The address of the leader, if the agent in use follows one. */
+  get #leaderTarget(): string | undefined {
+    const { leader, self } = this.report?.status ?? {};
+    return leader === undefined || leader === self ? undefined : this.#pool.addressOf(leader);
   }
 
-  /** Whether to leave the agent in use for a candidate with this status. A move has its price: commands are sent again. */
-  #isBetter({ target, link }: Contact, status: GroupStatus | undefined): boolean {
+  /** Whether to leave the agent in use for this candidate. */
+  #isBetter(candidate: Contact): boolean {
+    const status = candidate.report?.status;
     if (this.#current === undefined) return true;
     if (!hasWorkingLeader(status)) return false;
-    if (this.#mayHang) return equalBytes(link!.cluster, this.link!.cluster);
-    return this.#needsAgent || this.#better()?.includes(target) === true;
+    if (this.#electionEndMs !== undefined || candidate.target === this.#leaderTarget) return true;
+    return this.#isWorthWatching(candidate) && status!.term > this.report!.status!.term;
+  }
+
+  #isWorthWatching({ link }: Contact): boolean {
+    return this.#mayHang && equalBytes(link!.cluster, this.link!.cluster);
   }
 
   #pauseMs(): number {
     const leftMs = (this.#electionEndMs ?? 0) - performance.now();
     if (this.#current !== undefined && leftMs > 0) return leftMs;
-    if (this.#needsAgent && !this.#mayHang)
-      this.#answerTimeoutMs = Math.min(this.#answerTimeoutMs * 2, limits.handshakeMsMax);
+    if (this.#needsAgent) this.#answerTimeoutMs = Math.min(this.#answerTimeoutMs * 2, limits.handshakeMsMax);
     return this.#current === undefined ? this.#backOff.next() : leaderRetryMs;
   }
 
-  /** We have no agent, or only one that knows no leader or may hang. */
+  /** We have no agent, or only one that knows no leader. */
   get #needsAgent(): boolean {
-    return this.#current === undefined || this.#electionEndMs !== undefined || this.#mayHang;
+    return this.#current === undefined || this.#electionEndMs !== undefined;
   }
 
   get #mayHang(): boolean {
@@ -171,7 +175,7 @@ export class AgentSearch {
       progressed: (session, sequence, state) => this.#user.progressed(session, sequence, state),
       reported: (report) => this.#reported(contact, report),
       groupFailed: (failure) => this.#drop(contact, withoutGroup(this.#group, target, failure)),
-      overdue: () => this.#seek(),
+      overdueChanged: () => contact === this.#current && this.#overdueChanged(),
     };
     const contact: Contact = { target, user, link: undefined, report: undefined, leave: [] };
     this.#candidate = contact;
@@ -217,14 +221,13 @@ export class AgentSearch {
       this.#drop(contact, stopped ?? noMember(this.#group, report.agent));
       return;
     }
-    if (contact === this.#candidate && !this.#isBetter(contact, status)) {
-      this.#pool.learn(report);
-      this.#drop(contact);
-      return;
-    }
-    const before = contact.report;
+    const before = contact === this.#candidate ? undefined : contact.report;
     contact.report = report;
-    if (contact === this.#candidate && before === undefined) this.#settle(contact, report);
+    if (contact === this.#candidate) {
+      this.#pool.learn(report);
+      if (this.#isBetter(contact)) this.#settle(contact, report);
+      else if (!this.#isWorthWatching(contact)) this.#drop(contact);
+    }
     if (contact !== this.#current) return;
     this.#user.reported(report, before);
     const hasLed = before?.status?.role === "leader";
@@ -238,9 +241,19 @@ export class AgentSearch {
       this.#answerTimeoutMs = answerTimeoutMsMin;
     }
     this.#electionEndMs = knowsLeader ? undefined : (this.#electionEndMs ?? performance.now() + electionMs);
+    this.#reconsider();
+  }
+
+  /** Leaves a candidate that is no longer of use, and goes on. */
+  #reconsider(): void {
     const candidate = this.#candidate?.target;
     if (candidate !== undefined && this.#better()?.includes(candidate) !== true) this.#leaveCandidate();
     this.#seek();
+  }
+
+  #overdueChanged(): void {
+    this.#tried = 0;
+    this.#reconsider();
   }
 
   /** The candidate has answered: it is used from now on. */
@@ -264,7 +277,6 @@ export class AgentSearch {
   #drop(contact: Contact, because: QuorateError | undefined = this.#problem): void {
     if (this.#closed) return;
     this.#problem = because;
-    if (contact === this.#current) this.#silent = this.#mayHang ? contact.target : undefined;
     leave(contact);
     if (contact === this.#candidate) this.#leaveCandidate();
     if (contact === this.#current) {
@@ -272,6 +284,8 @@ export class AgentSearch {
       // We start again with the first address, not with the lost agent: the others know sooner who leads now.
       this.#tried = 0;
       this.#user.lost();
+      const watched = this.#candidate;
+      if (watched?.report !== undefined) this.#reported(watched, watched.report);
     }
     setImmediate(() => this.#seek());
   }

@@ -30,6 +30,12 @@ import type { Welcome } from "../net/handshake.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
 
 const pingMs = 300;
+/**
+ * Each overdue link makes its client dial another agent, and hundreds of TLS handshakes would starve this process. So only this many
+ * links count as overdue at a time. The others wait for their timeout.
+ */
+export const overdueLinksMax = 16;
+const overdueLinks = new Set<ClientLink>();
 
 /** A user of the link, for one group. */
 export interface LinkUser {
@@ -41,8 +47,8 @@ export interface LinkUser {
   reported(report: StatusReport): void;
   /** The agent does not host the group, or no longer. */
   groupFailed(failure: LinkFailure): void;
-  /** Called again and again while the link `isOverdue`. */
-  overdue(): void;
+  /** The link's `isOverdue` has changed. */
+  overdueChanged(): void;
 }
 
 /** `notInVersion`: not sent, because the agent's wire version lacks this request. `unreadable`: the answer was malformed. */
@@ -120,7 +126,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
 
   /** The agent has not answered a ping, so it may hang. The link stays open for a while yet. */
   get isOverdue(): boolean {
-    return this.#connection.isOverdue;
+    return overdueLinks.has(this);
   }
 
   get version(): WireVersion {
@@ -267,12 +273,15 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     } else this.#answer(frame);
   }
 
-  overdue(): void {
-    for (const users of this.#users.values()) for (const user of users) user.overdue();
+  overdueChanged(isOverdue: boolean): void {
+    if (isOverdue && overdueLinks.size < overdueLinksMax) overdueLinks.add(this);
+    else if (!overdueLinks.delete(this)) return;
+    for (const users of this.#users.values()) for (const user of users) user.overdueChanged();
   }
 
   closed(reason: string): void {
     this.#isOpen = false;
+    overdueLinks.delete(this);
     this.#writer.take();
     const waiting = this.#requests.toArray();
     this.#requests.clear();

@@ -22,6 +22,7 @@ class End implements ConnectionHandler {
   readonly connection: Connection;
   malformed = false;
   drains = 0;
+  isOverdue = false;
 
   constructor(socket: Socket, frameBytesMax = limits.frameBytesMax) {
     this.connection = new Connection(socket, this, limits.handshakeBytesMax);
@@ -36,6 +37,10 @@ class End implements ConnectionHandler {
   closed(reason: string, malformed: boolean): void {
     this.ends.push(reason);
     this.malformed = malformed;
+  }
+
+  overdueChanged(isOverdue: boolean): void {
+    this.isOverdue = isOverdue;
   }
 
   drained(): void {
@@ -291,14 +296,25 @@ describe("a connection", () => {
     expect(other.ends).toEqual([]);
   });
 
-  test("is overdue from an unanswered ping until something arrives", async () => {
+  test("is overdue from an unanswered ping until something arrives, and then allows for so slow a link", async () => {
     const [a, b] = await socketPair();
-    const { connection } = new End(a);
-    connection.keepAlive(20, Number.POSITIVE_INFINITY);
-    await until(() => connection.isOverdue, "the pong is missed");
+    const end = new End(a);
+    const { connection } = end;
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const isOverdueAfter = async (ms: number): Promise<boolean> => {
+      vi.advanceTimersByTime(ms);
+      await new Promise(setImmediate);
+      return end.isOverdue;
+    };
+    connection.keepAlive(100, Number.POSITIVE_INFINITY);
+    expect([await isOverdueAfter(100), await isOverdueAfter(100)]).toEqual([false, true]);
+    vi.advanceTimersByTime(100);
     b.write(encodeFrame("pong", "", new Uint8Array(0)).parts[0]!);
     await once(a, "data");
-    expect(connection.isOverdue).toBe(false);
+    // That pong took 200 ms. The next ping leaves in 100 ms, and gets twice as long.
+    const later = [await isOverdueAfter(0), await isOverdueAfter(400), await isOverdueAfter(100)];
+    expect(later).toEqual([false, false, true]);
     connection.close("the test is over");
   });
 

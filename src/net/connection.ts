@@ -28,8 +28,11 @@ export interface ConnectionHandler {
   closed(reason: string, malformed: boolean): void;
   /** The socket's send buffer is empty. */
   drained?(): void;
-  /** Called at each interval of `keepAlive` while `isOverdue`. */
-  overdue?(): void;
+  /**
+   * True: a ping of `keepAlive` is unanswered after an interval, and after twice the time that this link has needed of late. False:
+   * something has arrived after that.
+   */
+  overdueChanged?(isOverdue: boolean): void;
 }
 
 /** We can't see pings while reading is paused, or while they wait behind much data. Then we send a pong at this interval. */
@@ -40,6 +43,9 @@ const farewellMs = 1000;
 export const tcpKeepAliveMs = 60_000;
 /** Pieces up to this are copied together; larger ones go out beside them, all in one `writev`. */
 const copiedBytesMax = 4096;
+
+/** A slow pong counts this much less after each interval of `keepAlive`: at 300 ms, half after 20 s. */
+const pongDecay = 0.99;
 
 /** Sends only the connection's own frames. */
 export const noSource: FrameSource = { take: () => [] };
@@ -58,6 +64,10 @@ export class Connection {
   #urgent: Uint8Array[] = [];
   #heardAtMs = performance.now();
   #wroteAtMs = this.#heardAtMs;
+  /** When we sent the first ping since we last heard anything. */
+  #pingedAtMs: number | undefined;
+  /** The longest wait after a ping, of late. */
+  #pongMs = 0;
   #isOverdue = false;
   #keepAlive: NodeJS.Timeout | undefined;
   #assurance: NodeJS.Timeout | undefined;
@@ -90,11 +100,6 @@ export class Connection {
 
   get isClosed(): boolean {
     return this.#closed;
-  }
-
-  /** Nothing has arrived since a ping of `keepAlive` that is a whole interval old. */
-  get isOverdue(): boolean {
-    return this.#isOverdue;
   }
 
   /** Bytes handed to the socket and not yet taken by the kernel. */
@@ -157,7 +162,6 @@ export class Connection {
     clearTimeout(this.#keepAlive);
     this.#heardAtMs = performance.now();
     let askedAtMs = this.#heardAtMs;
-    let pingedAtMs = 0;
     const ask = (): void => {
       const nowMs = performance.now();
       // A late timer means that this process itself stood still: the other side then gets another chance.
@@ -168,11 +172,12 @@ export class Connection {
         this.close(`it was silent for ${silentMsMax} ms`);
         return;
       }
+      this.#pongMs *= pongDecay;
       // If this process was busy, the pong may be waiting in the socket: `setImmediate` lets us read it first.
-      if (pingedAtMs > this.#heardAtMs) setImmediate(() => this.#checkOverdue(nowMs));
+      if (this.#pingedAtMs !== undefined) setImmediate(() => this.#checkOverdue(nowMs));
       // 0.9 allows for inexact timers. With much less, both sides would ping.
       if (nowMs - this.#heardAtMs > everyMs * 0.9) {
-        pingedAtMs = nowMs;
+        this.#pingedAtMs ??= nowMs;
         this.sendAtOnce([pingFrame]);
       }
       askLater();
@@ -225,16 +230,25 @@ export class Connection {
     setImmediate(() => handler.closed(reason, malformed));
   }
 
-  #checkOverdue(sinceMs: number): void {
-    if (this.#closed || this.#heardAtMs >= sinceMs) return;
+  #checkOverdue(nowMs: number): void {
+    if (this.#closed || this.#isOverdue || nowMs - (this.#pingedAtMs ?? nowMs) <= 2 * this.#pongMs) return;
     this.#isOverdue = true;
-    this.#handler.overdue?.();
+    this.#handler.overdueChanged?.(true);
+  }
+
+  /** Any data counts as the answer. */
+  #pingAnswered(pingedAtMs: number): void {
+    this.#pongMs = Math.max(this.#pongMs, this.#heardAtMs - pingedAtMs);
+    this.#pingedAtMs = undefined;
+    if (!this.#isOverdue) return;
+    this.#isOverdue = false;
+    this.#handler.overdueChanged?.(false);
   }
 
   #data(bytes: Buffer): void {
     if (this.#closed) return;
     this.#heardAtMs = performance.now();
-    this.#isOverdue = false;
+    if (this.#pingedAtMs !== undefined) this.#pingAnswered(this.#pingedAtMs);
     try {
       // Use a plain array: views of a Buffer are Buffers, which are slower and whose `slice` does not copy.
       const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
