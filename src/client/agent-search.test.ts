@@ -45,6 +45,22 @@ function neverGiveUpLinks(): void {
   onTestFinished(() => spy.mockRestore());
 }
 
+/** Links send no pings, so only the test makes them overdue. */
+function neverPing(): void {
+  const spy = vi.spyOn(Connection.prototype, "keepAlive").mockReturnValue();
+  onTestFinished(() => spy.mockRestore());
+}
+
+/** Accepts connections and never answers, like a suspended process. */
+async function silentServer(): Promise<{ readonly address: string; isDialled: boolean }> {
+  const port = await freePort();
+  const silent = { address: `127.0.0.1:${port}`, isDialled: false };
+  const server = createServer(() => (silent.isDialled = true));
+  onTestFinished(() => void server.close());
+  await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
+  return silent;
+}
+
 describe("finding the leader", () => {
   test("handles that open together share one request for the status", async () => {
     const { agents, groups } = await fakeCluster(1);
@@ -204,8 +220,7 @@ describe("finding the leader", () => {
     ["a follower", 1, 1000],
   ])("it gives %s without a leader time for an election, and then asks the others", async (_, leader, ms) => {
     const { agents, groups } = await fakeCluster(2);
-    const keepAlive = vi.spyOn(Connection.prototype, "keepAlive").mockReturnValue();
-    onTestFinished(() => keepAlive.mockRestore());
+    neverPing();
     // The client can't follow agent 2.
     agents[0]!.agents = [];
     leads(groups, leader);
@@ -229,9 +244,9 @@ describe("finding the leader", () => {
   ])(
     "while a pong is overdue, it asks another agent once, and stays if that %s",
     async (_, cluster, leader, term) => {
-      const keepAlive = vi.spyOn(Connection.prototype, "keepAlive").mockReturnValue();
+      neverPing();
       const use = vi.spyOn(ClientLink.prototype, "use");
-      onTestFinished(() => [keepAlive, use].forEach((spy) => spy.mockRestore()));
+      onTestFinished(() => use.mockRestore());
       const { agents, groups } = await fakeCluster(1);
       leads(groups, 0);
       const other = await new FakeAgent("agent_2", await freePort(), undefined, cluster).start();
@@ -250,9 +265,9 @@ describe("finding the leader", () => {
   );
 
   test("only some links of a process count as overdue at a time, and one that closes makes room", async () => {
-    const keepAlive = vi.spyOn(Connection.prototype, "keepAlive").mockReturnValue();
+    neverPing();
     const use = vi.spyOn(ClientLink.prototype, "use");
-    onTestFinished(() => [keepAlive, use].forEach((spy) => spy.mockRestore()));
+    onTestFinished(() => use.mockRestore());
     const { agents } = await fakeCluster(1);
     for (let count = 0; count <= overdueLinksMax; count++) client({ agents: [agents[0]!.address] });
     await until(() => use.mock.contexts.length > overdueLinksMax, "all are there");
@@ -268,22 +283,16 @@ describe("finding the leader", () => {
 
   test("it skips an agent that accepts connections but never answers, like a suspended process", async () => {
     const { agents } = await fakeCluster(1);
-    const silent = createServer(() => {});
-    onTestFinished(() => void silent.close());
-    const port = await freePort();
-    await new Promise<void>((resolve) => silent.listen(port, "127.0.0.1", resolve));
-    const { gateway } = client({ agents: [`127.0.0.1:${port}`, agents[0]!.address] });
+    const silent = await silentServer();
+    const { gateway } = client({ agents: [silent.address, agents[0]!.address] });
     // Well before the handshake times out.
     await until(() => gateway.agent === "agent_1", "the other one is asked", limits.handshakeMsMax / 2);
   });
 
   test("it does not wait again for an agent that was silent when it connected", async () => {
     const { agents } = await fakeCluster(1);
-    const silent = createServer(() => {});
-    onTestFinished(() => void silent.close());
-    const port = await freePort();
-    await new Promise<void>((resolve) => silent.listen(port, "127.0.0.1", resolve));
-    const { pool } = await ClientPool.connect({ agents: [`127.0.0.1:${port}`, agents[0]!.address] });
+    const silent = await silentServer();
+    const { pool } = await ClientPool.connect({ agents: [silent.address, agents[0]!.address] });
     onTestFinished(() => pool.close());
     const watch = vi.spyOn(pool, "watch");
     const gateway = pool.gateway("main");
@@ -292,31 +301,24 @@ describe("finding the leader", () => {
   });
 
   test("connecting finds an agent that comes back while another one hangs", async () => {
-    const [silentPort, port] = [await freePort(), await freePort()];
-    let isDialled = false;
-    const silent = createServer(() => (isDialled = true));
-    onTestFinished(() => void silent.close());
-    await new Promise<void>((resolve) => silent.listen(silentPort, "127.0.0.1", resolve));
-    const pool = new ClientPool({ agents: [`127.0.0.1:${port}`, `127.0.0.1:${silentPort}`] });
+    const port = await freePort();
+    const silent = await silentServer();
+    const pool = new ClientPool({ agents: [`127.0.0.1:${port}`, silent.address] });
     onTestFinished(() => pool.close());
     const found = pool.find();
-    await until(() => isDialled, "the first has failed");
+    await until(() => silent.isDialled, "the first has failed");
     await new FakeAgent("agent_1", port).start();
     expect((await found).target).toBe(`127.0.0.1:${port}`);
   });
 
   test("it skips a silent leader once the agent that named it is gone", async () => {
     const { agents, groups } = await fakeCluster(2);
-    let dialled = false;
-    const silent = createServer(() => (dialled = true));
-    onTestFinished(() => void silent.close());
-    const port = await freePort();
-    await new Promise<void>((resolve) => silent.listen(port, "127.0.0.1", resolve));
-    agents[0]!.agents = [...agents[0]!.agents, { id: agentId("agent_3"), address: `127.0.0.1:${port}` }];
+    const silent = await silentServer();
+    agents[0]!.agents = [...agents[0]!.agents, { id: agentId("agent_3"), address: silent.address }];
     const { gateway } = client({ agents: [agents[0]!.address] });
     await until(() => gateway.agent === "agent_1", "it is there");
     groups[0]!.lead("follower", "agent_3", 2);
-    await until(() => dialled, "it goes to the leader");
+    await until(() => silent.isDialled, "it goes to the leader");
     await agents[0]!.close();
     await until(() => gateway.agent === "agent_2", "another one is asked", limits.handshakeMsMax / 2);
   });
