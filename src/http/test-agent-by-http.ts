@@ -44,7 +44,8 @@ export async function agentByHttp(keys?: string): Promise<AgentByHttp> {
   agent.host({ ...group(), name: "main", mechanism: "raft" });
   agent.host({ ...group(), name: "signed", mechanism: "pbft", keys: new Map([["a", agent.publicKey]]) });
   const url = `${keys === undefined ? "http" : "https"}://${agent.address}`;
-  while (agent.leaderless().length > 0) await sleep(5);
+  // A new leader applies its first entry a moment later. Until then the log is empty, which tests don't expect.
+  while (agent.leaderless().length > 0 || agent.hub("main")!.appliedIndex === 0) await sleep(5);
   return {
     url,
     runtime: agent,
