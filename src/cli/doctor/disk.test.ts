@@ -1,6 +1,6 @@
 /** The disk of a data folder: measurements are plausible and leave no files, and each problem is named. */
 import { readdirSync } from "node:fs";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { diskFindings, probeDisk, type DiskProbe } from "./disk.ts";
 import { probeSyncs } from "./sync-probe.ts";
@@ -27,8 +27,10 @@ test("a probe syncs a few times, and leaves no file", async () => {
 
 test("a disk that hangs does not block the command, and no file is left either", async () => {
   const folder = temporaryFolder();
-  // Too short for any process to start.
-  expect(await probeSyncs(folder, 1)).toEqual({ kind: "hangs", ms: 1 });
+  vi.useFakeTimers({ toFake: ["setTimeout"] });
+  const probed = probeSyncs(folder);
+  vi.runAllTimers().useRealTimers();
+  expect(await probed).toEqual({ kind: "hangs", ms: 5000 });
   expect(readdirSync(folder)).toEqual([]);
 });
 
