@@ -1,11 +1,13 @@
 /** How a client finds the leader. The agents have real sockets and fake groups. */
 import { connect, createServer } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { FakeAgent, fakeCluster, testCluster } from "../../test/support/fake-agent.ts";
+import { FakeAgent, fakeCluster } from "../../test/support/fake-agent.ts";
 import { freePort, pause, until } from "../../test/support/runtime.ts";
 import { agentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { Connection } from "../net/connection.ts";
+import { deniedError } from "../net/gateway.ts";
+import { deniedStart } from "../state/access.ts";
 import { ClientLink, overdueLinksMax } from "./client-link.ts";
 import { ClientPool } from "./client-pool.ts";
 import { command, client, listen, leads } from "./test-gateways.ts";
@@ -59,6 +61,21 @@ async function silentServer(): Promise<{ readonly address: string; isDialled: bo
   onTestFinished(() => void server.close());
   await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
   return silent;
+}
+
+/** A client at the leader, agent 1, whose pong is overdue. `others` are its further addresses. */
+async function overdue(...others: string[]) {
+  neverPing();
+  const use = vi.spyOn(ClientLink.prototype, "use");
+  onTestFinished(() => use.mockRestore());
+  const { agents, groups } = await fakeCluster(2);
+  leads(groups, 0);
+  const { pool, gateway, log } = client({ agents: [agents[0]!.address, ...others] });
+  await until(() => log.includes("interrupted"), "it is there");
+  log.splice(0);
+  const link = use.mock.contexts[0] as ClientLink;
+  link.overdueChanged(true);
+  return { groups, pool, gateway, log, link };
 }
 
 describe("finding the leader", () => {
@@ -238,31 +255,49 @@ describe("finding the leader", () => {
   });
 
   test.each([
-    ["names the same leader", testCluster, "agent_1", 1],
-    ["claims to lead in the same term", testCluster, "agent_2", 1],
-    ["is of another cluster", new Uint8Array(16).fill(9), "agent_2", 2],
-  ])(
-    "while a pong is overdue, it asks another agent once, and stays if that %s",
-    async (_, cluster, leader, term) => {
-      neverPing();
-      const use = vi.spyOn(ClientLink.prototype, "use");
-      onTestFinished(() => use.mockRestore());
-      const { agents, groups } = await fakeCluster(1);
-      leads(groups, 0);
-      const other = await new FakeAgent("agent_2", await freePort(), undefined, cluster).start();
-      other.host().lead(leader === "agent_2" ? "leader" : "follower", leader, term);
-      const { pool, gateway, log } = client({ agents: [agents[0]!.address, other.address] });
-      await until(() => log.includes("interrupted"), "it is there");
-      log.splice(0);
-      const [watch, learn] = [vi.spyOn(pool, "watch"), vi.spyOn(pool, "learn")];
-      const link = use.mock.contexts[0] as ClientLink;
-      link.overdueChanged(true);
-      await until(() => learn.mock.calls.length > 0, "the other one has answered");
+    ["names the same leader", "follower", "agent_1"],
+    ["claims to lead in the same term", "leader", "agent_3"],
+  ] as const)(
+    "while a pong is overdue, it watches another agent, and stays if that %s",
+    async (_, role, leader) => {
+      const other = await new FakeAgent("agent_3", await freePort()).start();
+      other.host().lead(role, leader, 1);
+      const visits = vi.spyOn(other.guard, "identify");
+      const { pool, gateway, log, link } = await overdue(other.address);
+      await until(() => pool.addressOf("agent_3") !== undefined, "the other one has answered");
       link.overdueChanged(false);
       await until(() => other.server.clientCount === 0, "it has left the other one");
-      expect([gateway.agent, log, watch.mock.calls.length]).toEqual(["agent_1", [], 1]);
+      expect([gateway.agent, log, visits.mock.calls.length]).toEqual(["agent_1", [], 1]);
     },
   );
+
+  test("while a pong is overdue, it learns nothing from an agent of another cluster", async () => {
+    const foreign = await new FakeAgent("agent_2", await freePort(), {}, new Uint8Array(16).fill(9)).start();
+    const group = foreign.host();
+    group.lead("leader", "agent_2", 5);
+    const asked = vi.spyOn(group, "status");
+    const { groups, gateway } = await overdue(foreign.address);
+    await until(() => asked.mock.calls.length > 0 && foreign.server.clientCount === 0, "it has been there");
+    leads(groups, 1, 2);
+    await until(() => gateway.status()?.self === "agent_2", "it goes to a new leader");
+    expect(gateway.status()?.term).toBe(2);
+  });
+
+  test("while a pong is overdue, a denial by another agent does not end the client", async () => {
+    const other = await new FakeAgent("agent_3", await freePort()).start();
+    const denial = deniedError(`${deniedStart}the token is unknown or revoked.`);
+    const identify = vi.spyOn(other.guard, "identify").mockReturnValue(denial);
+    const { groups, gateway } = await overdue(other.address);
+    await until(() => identify.mock.calls.length > 0, "it is denied");
+    groups[1]!.lead("leader", "agent_2", 2);
+    await until(() => gateway.agent === "agent_2", "it goes to the new leader");
+  });
+
+  test("while a pong is overdue, it skips another agent that is silent", async () => {
+    const { groups, gateway } = await overdue((await silentServer()).address);
+    groups[1]!.lead("leader", "agent_2", 2);
+    await until(() => gateway.agent === "agent_2", "it goes to the new leader", limits.handshakeMsMax / 2);
+  });
 
   test("only some links of a process count as overdue at a time, and one that closes makes room", async () => {
     neverPing();

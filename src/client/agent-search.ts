@@ -4,6 +4,9 @@
  *
  * An agent whose pong is overdue may hang, but its link may also just be slow, and a move would begin each upload anew. So we only
  * watch the status of another agent meanwhile, and move once that has a later term, or the link has timed out.
+ *
+ * A given address may have passed to another cluster. While our agent knows a leader, we ignore such an agent: its addresses, its
+ * term and its denial.
  */
 import { equalBytes } from "../core/bytes.ts";
 import { QuorateError } from "../core/errors.ts";
@@ -144,11 +147,7 @@ export class AgentSearch {
     if (this.#current === undefined) return true;
     if (!hasWorkingLeader(status)) return false;
     if (this.#electionEndMs !== undefined || candidate.target === this.#leaderTarget) return true;
-    return this.#isWorthWatching(candidate) && status!.term > this.report!.status!.term;
-  }
-
-  #isWorthWatching({ link }: Contact): boolean {
-    return this.#mayHang && equalBytes(link!.cluster, this.link!.cluster);
+    return this.#mayHang && status!.term > this.report!.status!.term;
   }
 
   #pauseMs(): number {
@@ -183,21 +182,24 @@ export class AgentSearch {
     contact.leave.push(
       this.#pool.watch(target, {
         opened: (link) => this.#opened(contact, link),
-        lost: (error) =>
-          error.message.startsWith(deniedStart) ? this.#user.denied(error) : this.#drop(contact, error),
+        lost: (error) => {
+          const mayDeny = contact === this.#current || this.#needsAgent;
+          if (mayDeny && error.message.startsWith(deniedStart)) this.#user.denied(error);
+          else this.#drop(contact, error);
+        },
       }),
     );
   }
 
-  /** A suspended process accepts connections but never answers. Keep waiting only if there is no other agent, or we need none. */
+  /** A suspended process accepts connections but never answers. So we skip a silent candidate if another one may do better. */
   #startAnswerTimer(contact: Contact): void {
     this.#answerTimer = setTimeout(() => {
-      if (!this.#needsAgent || this.#pool.targets().length < 2) this.#startAnswerTimer(contact);
-      else
-        this.#drop(
-          contact,
-          unreachableAgent(contact.target, `nothing came back within ${this.#answerTimeoutMs} ms`),
-        );
+      const hasChoice = this.#needsAgent
+        ? this.#pool.targets().length > 1
+        : contact.report === undefined && this.#better()?.[this.#tried] !== undefined;
+      if (!hasChoice) return this.#startAnswerTimer(contact);
+      const why = `nothing came back within ${this.#answerTimeoutMs} ms`;
+      this.#drop(contact, unreachableAgent(contact.target, why));
     }, this.#answerTimeoutMs);
   }
 
@@ -213,20 +215,21 @@ export class AgentSearch {
   }
 
   #reported(contact: Contact, report: StatusReport): void {
-    if (this.#closed) return;
+    const cluster = contact.link?.cluster;
+    if (this.#closed || cluster === undefined) return;
+    if (!this.#needsAgent && !equalBytes(cluster, this.link!.cluster)) return this.#drop(contact);
+    this.#pool.learn(report, cluster);
     const { status } = report;
     const stopped = status && problemOf(status);
     if (!this.#pool.pin && (status === undefined || !takesPart(status) || stopped !== undefined)) {
-      this.#pool.learn(report);
       this.#drop(contact, stopped ?? noMember(this.#group, report.agent));
       return;
     }
     const before = contact === this.#candidate ? undefined : contact.report;
     contact.report = report;
     if (contact === this.#candidate) {
-      this.#pool.learn(report);
       if (this.#isBetter(contact)) this.#settle(contact, report);
-      else if (!this.#isWorthWatching(contact)) this.#drop(contact);
+      else if (!this.#mayHang) this.#drop(contact);
     }
     if (contact !== this.#current) return;
     this.#user.reported(report, before);

@@ -59,7 +59,7 @@ export class ClientPool {
   readonly #gateways = new Set<RemoteGateway | RemoteFleet>();
   readonly #learnt = new Map<string, string>();
   #others: readonly string[] = [];
-  /** The cluster of the last agent that let us in. */
+  /** The cluster of the agents in `#learnt`. */
   #cluster: Uint8Array;
   #closed = false;
   #closeError: QuorateError | undefined;
@@ -155,8 +155,9 @@ export class ClientPool {
     return this.#learnt.get(agent);
   }
 
-  /** Remembers the addresses that an agent reports, if this client may dial them. */
-  learn(report: StatusReport): void {
+  /** Remembers the addresses that an agent reports, if this client may dial them. There we accept only that agent's `cluster`. */
+  learn(report: StatusReport, cluster: Uint8Array = this.#cluster): void {
+    this.#cluster = cluster;
     const { credentials } = this.#options;
     for (const { id, address } of report.agents) {
       if (isReachable(address, credentials)) this.#learnt.set(id, address);
@@ -220,7 +221,6 @@ export class ClientPool {
       cluster: isGiven ? (cluster ?? anyCluster) : this.#cluster,
       name: this.#options.name ?? "",
       opened: () => {
-        this.#cluster = link.cluster;
         // Deferred, so that the link finishes opening first.
         setImmediate(() => {
           for (const watcher of watchers) if (link.isOpen) watcher.opened(link);
@@ -251,7 +251,7 @@ export class ClientPool {
         opened: (link) => {
           link.ask("status", "", false, (report) => {
             if (report === undefined) return;
-            this.learn(report);
+            this.learn(report, link.cluster);
             settle(() => resolve(report));
           });
         },

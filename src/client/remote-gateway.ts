@@ -152,7 +152,8 @@ export class RemoteGateway extends AskingGateway {
 
   refreshStatus(done: (result: StatusResult) => void): Cancel {
     return this.#call("status", true, (report) => {
-      if (report !== undefined) this.#learn(report);
+      if (report !== undefined) this.#pool.learn(report);
+      this.#noteStatus(report?.status);
       done(report?.status === undefined ? { kind: "lost" } : { kind: "status", status: report.status });
     });
   }
@@ -247,7 +248,7 @@ export class RemoteGateway extends AskingGateway {
   }
 
   #reported(report: StatusReport, before: StatusReport | undefined): void {
-    this.#learn(report);
+    this.#noteStatus(report.status);
     const now = leadership(report.status);
     // Commands that this agent forwarded to the last leader may be lost.
     if (before !== undefined && now !== "" && now !== leadership(before.status)) this.interrupted();
@@ -270,9 +271,7 @@ export class RemoteGateway extends AskingGateway {
     this.cluster = cluster;
   }
 
-  #learn(report: StatusReport): void {
-    this.#pool.learn(report);
-    const { status } = report;
+  #noteStatus(status: GroupStatus | undefined): void {
     if (status === undefined) return;
     this.#status = status;
     for (const listener of this.listeners) listener.statusChanged(status);

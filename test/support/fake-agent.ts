@@ -26,6 +26,7 @@ export class FakeAgent {
   readonly network: TcpNetwork;
   readonly server: AgentServer;
   readonly #hubs = new Map<string, GroupHub>();
+  readonly guard = new ClientGuard({ hubs: () => [...this.#hubs.values()], isAgent: () => false });
   /** The agents that clients are told about. */
   agents: readonly { id: AgentId; address: string }[] = [];
   /** Peers whose pulses have arrived. */
@@ -77,7 +78,7 @@ export class FakeAgent {
       logger: this.notes,
       clients: {
         scheduler,
-        clientGuard: new ClientGuard({ hubs: () => [...this.#hubs.values()], isAgent: () => false }),
+        clientGuard: this.guard,
         hub: (group) => this.#hubs.get(group),
         report: (hub) => {
           const status = hub?.status();
