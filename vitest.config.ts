@@ -52,6 +52,9 @@ const everywhere = {
   setupFiles: fileURLToPath(new URL("./test/support/every-test.ts", import.meta.url)),
 };
 
+/** `--sequence.shuffle` replaces the `sequence` of every project, so they all run in one group. A sequencer would override it. */
+const isShuffled = process.argv.some((flag) => flag.includes("shuffle"));
+
 /** What a group's log promises it promises with each mechanism: those tests run once more. So do those of the formal models. */
 const withPaxos = {
   ...sources,
@@ -59,8 +62,7 @@ const withPaxos = {
     ...everywhere,
     name: "paxos",
     // These only compute, and each worker loads and optimizes the sources anew.
-    maxWorkers: availableParallelism(),
-    sequence: { groupOrder: 1 },
+    ...(!isShuffled && { maxWorkers: availableParallelism(), sequence: { groupOrder: 1 } }),
     include: ["src/log/cluster/*.test.ts", "test/spec/*.test.ts"],
     env: { QUORATE_MECHANISM: "paxos" },
   },
@@ -77,8 +79,7 @@ export default defineConfig({
     // This file itself stands for the tests above. Plugins that `tools/planted` adds reach only those.
     projects: ["vitest.config.ts", withPaxos],
     maxWorkers: Math.min(Math.ceil(availableParallelism() * workersPerCore), workersMax),
-    // A sequencer would override `--sequence.shuffle`.
-    sequence: process.argv.some((flag) => flag.includes("shuffle")) ? {} : { sequencer: MixingSequencer },
+    sequence: isShuffled ? {} : { sequencer: MixingSequencer },
     coverage: {
       provider: "v8",
       include: ["src/**/*.ts"],
