@@ -149,7 +149,8 @@ function schemaOf({ input }: Tool) {
   const schema = v.strictObject(input);
   const validate = (given: unknown) => {
     const { success, output, issues } = v.safeParse(schema, given, { abortEarly: true });
-    if (success) return { value: output };
+    // The input as sent, plus defaults. Valibot's copy drops keys like `constructor`, which an approver must see.
+    if (success) return { value: { ...output, ...(given as object) } };
     const [issue] = issues;
     const path = v.getDotPath(issue) ?? "input";
     return { issues: [{ message: `${path.slice(0, 50)}: ${issue.message.slice(0, 200)}` }] };

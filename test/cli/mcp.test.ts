@@ -172,6 +172,16 @@ test.concurrent.for(["its input ends", "it is killed", "its model is silent"])(
   },
 );
 
+test("once_begin keeps every argument, whatever its name", slow, async () => {
+  await using place = new Workplace();
+  await using ann = await host(place.folder);
+  for (const key of ["prototype", "constructor"]) {
+    expect(await ann.call("once_begin", { name: key, args: { [key]: true } })).toMatch(/^RUN/);
+    await ann.call("once_finish", { name: key, outcome: "done" });
+    expect(await ann.call("once_begin", { name: key, args: { [key]: false } })).toContain("other args");
+  }
+});
+
 test("who, asked about a path, shows its holders in every worktree", slow, async () => {
   await using place = new Workplace();
   const git = (...args: string[]) =>
