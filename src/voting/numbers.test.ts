@@ -61,6 +61,14 @@ describe("a number", () => {
     expect(measurementError({ number: { min: 3, max: 1, step: 1 } })).toContain("min < max");
   });
 
+  test("takes every number of a fine scale far from zero", () => {
+    const scale = { min: 1_700_000_000, max: 1_700_000_000.13, step: 0.01 };
+    expect(measurementError({ number: scale })).toBeUndefined();
+    for (let cents = 0; cents <= 13; cents++)
+      expect(stepsOf(Number(`1700000000.${String(cents).padStart(2, "0")}`), scale)).toBe(cents);
+    expect(stepsOf(1_700_000_000.125, scale)).toBeUndefined();
+  });
+
   test("stays within the honest range if no more voters lie than are trimmed", () => {
     const number = fc.nat(1000);
     fc.assert(
