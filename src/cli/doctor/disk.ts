@@ -12,7 +12,7 @@ import { probeSyncs, type SyncProbeResult } from "./sync-probe.ts";
 const slowSyncMs = 10;
 /** With fewer syncs than this, the 99th percentile is just one outlier. */
 const manySyncs = 50;
-/** A journal keeps about 64 segments; without room for one more it is full. */
+/** We warn below the 64 segments that a journal keeps. Room for less than two is a problem. */
 const roomWarningBytes: number = limits.segmentBytes * 64;
 const roomProblemBytes: number = limits.segmentBytes * 2;
 

@@ -4,6 +4,7 @@
  */
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import type * as Fs from "node:fs";
 import { join } from "node:path";
 
 import { limits } from "../../core/limits.ts";
@@ -27,7 +28,7 @@ export async function probeSyncs(
   timeoutMs: number = timeoutMsDefault,
 ): Promise<SyncProbeResult> {
   const path = join(folder, `doctor-${randomBytes(4).toString("hex")}.probe`);
-  const script = `(${timeSyncs.toString()})(${JSON.stringify(path)}, ${limits.sectorBytes})`;
+  const script = `(${timeSyncs.toString()})(require("node:fs"), ${JSON.stringify(path)}, ${limits.sectorBytes})`;
   // In a session of its own, so that closing the terminal does not wait for it.
   const child = spawn(process.execPath, ["--eval", script], {
     stdio: ["ignore", "pipe", "ignore"],
@@ -52,7 +53,9 @@ export async function probeSyncs(
 }
 
 function probedFrom(text: string): SyncProbeResult {
-  const said = JSON.parse(text === "" ? '{"error":"the test process was killed"}' : text) as Said;
+  const said = JSON.parse(
+    text === "" ? '{"error":"the process that measures syncs ended without an answer"}' : text,
+  ) as Said;
   if ("error" in said) return { kind: "refused", error: said.error };
   return { kind: "synced", syncs: syncReport(Float64Array.from(said.times)) };
 }
@@ -61,9 +64,9 @@ function probedFrom(text: string): SyncProbeResult {
  * Writes as a journal does: sectors of a file of fixed length, with one sync each. It is passed to the child process as source text, so it
  * must not use anything from outside.
  */
-function timeSyncs(path: string, sectorBytes: number): void {
+function timeSyncs(fs: typeof Fs, path: string, sectorBytes: number): void {
   const [fileBytes, syncsMax, msMax] = [1024 * 1024, 64, 1000];
-  const { fdatasyncSync, openSync, unlinkSync, writeSync } = process.getBuiltinModule("node:fs");
+  const { fdatasyncSync, openSync, unlinkSync, writeSync } = fs;
   const say = (said: Said): boolean => process.stdout.write(JSON.stringify(said));
   try {
     const file = openSync(path, "wx", 0o600);
