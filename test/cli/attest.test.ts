@@ -1,6 +1,7 @@
 /** Goal: people with tokens and keys get certificates that verify when no agent runs, also from a group in which one agent is gone. */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import { missingPackage } from "../support/debian.ts";
@@ -89,6 +90,8 @@ describe.each([
     await Promise.all([ann("vote", "cast", "merge", "yes"), bob("vote", "cast", "merge", "yes")]);
 
     if (pids.length > 1) process.kill(pids[3]!, "SIGKILL");
+    const neighbour = join(place.folder, "keys.json.new");
+    writeFileSync(neighbour, "the user's");
     const made = await Promise.all([
       nobody("attest", "keys", "--out", "keys.json"),
       nobody("attest", "certify", ...about, ...policy, "--out", "app.cert"),
@@ -97,6 +100,7 @@ describe.each([
       nobody("vote", "record", "merge", "--out", "merge.cert"),
     ]);
     expect(made.map(({ stderr }) => stderr).join("")).toBe("");
+    expect(readFileSync(neighbour, "utf8")).toBe("the user's");
     await place.run(["down"]);
 
     const verify = async (file: string, ...more: string[]) =>

@@ -38,7 +38,7 @@ export function saveFile(bytes: Uint8Array, { out, force }: OutOptions, context:
   if (out === undefined) context.printers.out.raw(decodeText(bytes));
   else {
     if (force !== true) refuseExisting(out);
-    writeFileDurably(out, decodeText(bytes), 0o644);
+    writeFileDurably(out, decodeText(bytes), 0o644, `${out}.quorate-new`);
   }
   return out !== undefined;
 }
