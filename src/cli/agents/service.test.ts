@@ -31,17 +31,26 @@ test("systemd accepts the unit, and % and $ are escaped", ({ skip }) => {
   expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
 });
 
+/** What `quorate service` prints with these options for the agent. */
+async function printedWith(options: string): Promise<string> {
+  const folder = join(temporaryFolder(), "fleet");
+  await createClusterFolder(folder, [{ id: agentId("a"), address: "127.0.0.1:7400" }]);
+  let printed = "";
+  const out = { write: (text: string) => (printed += text) };
+  const argv = ["service", "--data", folder, "--", ...options.split(" ")];
+  await run(argv, { out, err: out, environment: {} }, new AbortController().signal);
+  return printed;
+}
+
 test.skipIf(process.platform === "win32").each(["--keys k.pem", "--keys=k.pem"])(
   "the unit has an absolute path for %s, since a service runs in another folder",
-  async (options) => {
-    const folder = join(temporaryFolder(), "fleet");
-    await createClusterFolder(folder, [{ id: agentId("a"), address: "127.0.0.1:7400" }]);
-    let unit = "";
-    const out = { write: (text: string) => (unit += text) };
-    const io = { out, err: { write: () => {} }, environment: {} };
-    const argv = ["service", "--data", folder, "--", ...options.split(" ")];
-    await run(argv, io, new AbortController().signal);
-    expect(unit).toContain(resolve("k.pem"));
+  async (options) => expect(await printedWith(options)).toContain(resolve("k.pem")),
+);
+
+test.skipIf(process.platform === "win32")(
+  "a second data folder among the agent's options is refused",
+  async () => {
+    expect(await printedWith("--data other")).toContain("The service sets --data itself.");
   },
 );
 

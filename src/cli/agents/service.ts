@@ -92,6 +92,8 @@ function agentOptions(given: readonly string[], context: CommandContext): readon
   const [wrong] = [...unknown, ...operands];
   if (wrong !== undefined)
     throw usageFailure(`${wrong} is not an option of quorate agent.`, "See quorate agent --help.");
+  if (agent.getOptionValueSource("data") === "cli")
+    throw usageFailure("The service sets --data itself.", "Name the data folder before the two dashes.");
   // A service runs in another folder.
   return given
     .flatMap((text) => /^(--keys)=(.*)$/s.exec(text)?.slice(1) ?? text)
