@@ -105,6 +105,16 @@ describe("requests", () => {
     expect(areas.take("ann", "c").kind).toBe("held");
   });
 
+  it("S41: are granted at once when the one that they queue behind begins to wait for their client", () => {
+    const areas = new Areas();
+    areas.take("cyd", "p");
+    areas.take("bob", "r");
+    areas.take("ann", "p q");
+    areas.take("bob", "q");
+    expect(areas.take("ann", "r").kind).toBe("waiting");
+    expect(areas.held).toEqual(["cyd p", "bob r", "bob q"]);
+  });
+
   it("S42: that would close a circle are refused, and it is named", () => {
     const areas = new Areas();
     for (const name of ["ann", "bob", "cyd"]) areas.take(name, name);
@@ -166,6 +176,10 @@ describe("random clients", () => {
           if (does === "restore") areas.restore();
           else if (does === "leave") leave(holder, wanted);
           else ask(holder, wanted, asked.get(`${holder} ${wanted}`)?.shared ?? does === "share");
+          // The command has granted all that it can, so one without an effect grants no more.
+          const { held } = areas;
+          if (does !== "restore") areas.leave("nobody", "a");
+          expect(areas.held).toEqual(held);
         }
         // No time passes from here on. A client releases its areas only once it waits for none.
         for (let rounds = 3 * asked.size; rounds > 0; rounds--) {

@@ -94,6 +94,7 @@ function acquire(table: Table, fields: Fields, context: TableContext): Json {
   if (blockers.length === 0) {
     const held = own.token > 0 ? own : grant(table, { ...own, until: context.now + ttlMs }, context);
     extend(table, held, ttlMs, context);
+    if (own === asked) settle(table, context);
     return { kind: "held", token: held.token } satisfies AreaAnswer;
   }
   const inTheWay = blockers.filter(({ token }) => token > 0).map((blocker) => holderOf(blocker, context));
@@ -107,6 +108,8 @@ function acquire(table: Table, fields: Fields, context: TableContext): Json {
   if (countAreas(requests.filter(({ token }) => token === 0)) > limits.areaWaitersMax)
     return { kind: "crowded" } satisfies AreaAnswer;
   extend(table, own, waitMs, context);
+  // A new request changes who waits for whom, so another one may go ahead now (S41).
+  if (own === asked) settle(table, context);
   return { kind: "waiting", ...block } satisfies AreaAnswer;
 }
 

@@ -113,5 +113,5 @@ it("S51: areas get the answers and bytes that earlier programs gave them, whatev
     all += `${answer} ${restored.digest()}`;
   }
   expect(cached.digest()).toBe(restored.digest());
-  expect(hex(digestOf(encodeText(all)))).toBe("59cfd852ebce6c1164c330169d079d31");
+  expect(hex(digestOf(encodeText(all)))).toBe("e0e474a966d215c0f222e0bf77adcac2");
 });
