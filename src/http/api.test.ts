@@ -31,6 +31,12 @@ describe("the map", () => {
     expect(await agent.ask("GET", "/v1/map/a/b")).toMatchObject({ status: 404, code: "NOT_FOUND" });
   });
 
+  test("takes the versions of a restored cluster, which have 16 digits", async () => {
+    const put = async (version: number) => agent.ask("PUT", `/v1/map/high?version=${version}`, 1);
+    expect(await put(Number.MAX_SAFE_INTEGER)).toMatchObject({ status: 409 });
+    expect(await put(Number.MAX_SAFE_INTEGER + 1)).toMatchObject({ status: 400 });
+  });
+
   test("answers a long poll with the change that it waited for", async () => {
     const { next } = await agent.ask("GET", "/v1/map");
     const waiting = agent.ask("GET", `/v1/map?from=${String(next)}&wait=10s`);

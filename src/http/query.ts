@@ -10,8 +10,9 @@ export type QueryParameter<T> = v.GenericSchema<string | undefined, T>;
 
 export const whole: v.GenericSchema<string, number> = v.pipe(
   v.string(),
-  v.regex(/^\d{1,15}$/, "Give a whole number"),
+  v.regex(/^\d+$/, "Give a whole number"),
   v.transform(Number),
+  v.maxValue(Number.MAX_SAFE_INTEGER, "Give a smaller number"),
 );
 
 /** The bare name is enough: `?local`. */
