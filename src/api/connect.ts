@@ -213,10 +213,15 @@ export async function connect(options: ConnectOptions = {}): Promise<Host> {
   return host;
 }
 
-/** Like `connect`, but fails at once if no agent runs, even with `timeoutMs`. For the command line. */
-export async function connectNow(options: ConnectOptions): Promise<Host> {
-  return openHost(checkConnect(options), "fail");
+/**
+ * Like `connect`, but fails at once if no agent runs, even with `timeoutMs`. For the command line. `near`: the folder of the given
+ * agents, in which others may start later.
+ */
+export async function connectNow(options: ConnectOptions, near?: string): Promise<Host> {
+  return openHost({ ...checkConnect(options), near }, "fail");
 }
+
+type HostWanted = CheckedConnect & { readonly near?: string | undefined };
 
 /** The longest retry delay for replicas in a database: a longer one would prolong the outage of a takeover. */
 export const takeoverRetryMs = 150;
@@ -224,7 +229,7 @@ export const takeoverRetryMs = 150;
 const attempts = new Attempts(nodeFaceClock, new Waiters(nodeFaceClock));
 
 /** `ifNone`: what to do while no agent runs. */
-async function openHost(options: CheckedConnect, ifNone: "wait" | "fail"): Promise<Host> {
+async function openHost(options: HostWanted, ifNone: "wait" | "fail"): Promise<Host> {
   const { name = `client-${nodeFaceClock.unique()}`, timeoutMs } = options;
   return attempts.attempt((attempt: Attempt<Host>) => {
     let finder: Finder | undefined;
@@ -267,7 +272,7 @@ async function openHost(options: CheckedConnect, ifNone: "wait" | "fail"): Promi
 }
 
 function poolFor(
-  { agents, data, keys, token, timeoutMs, pin }: CheckedConnect,
+  { agents, data, near, keys, token, timeoutMs, cluster, pin }: HostWanted,
   name: string,
   finder: Finder | undefined,
 ): ClientPool {
@@ -276,7 +281,7 @@ function poolFor(
       "Both `agents` and `data` are given.",
       "Give addresses, or the folder of agents on this machine.",
     );
-  const common = { token, name, connectTimeoutMs: timeoutMs, pin };
+  const common = { token, name, connectTimeoutMs: timeoutMs, cluster, pin };
   if (finder !== undefined) {
     const others = (): string[] => {
       finder.refresh();
@@ -293,7 +298,7 @@ function poolFor(
     finder.onDiverged = (error) => pool.close(error);
     return pool;
   }
-  const folder = agents === undefined ? (data ?? findDataFolder()) : undefined;
+  const folder = agents === undefined ? (data ?? findDataFolder()) : near;
   return new ClientPool({
     agents: agents ?? runningSocketsIn(folder),
     others: folder === undefined ? undefined : () => agentSocketsIn(folder),

@@ -141,6 +141,11 @@ export interface ConnectOptions extends Pick<Call, "signal"> {
   readonly signingKey?: string | undefined;
   /** Name of this client, recorded with each command that it proposes. Default: a random one. */
   readonly name?: string | undefined;
+  /**
+   * Accept only agents of this cluster: its id, as `quorate doctor` shows it. Default: the cluster of the first agent that answers, and
+   * another one at the given addresses once all of its agents are gone.
+   */
+  readonly cluster?: string | undefined;
   /** Stay connected to the first agent that answers, instead of moving to the leader. Default false. */
   readonly pin?: boolean | undefined;
 }
@@ -202,6 +207,7 @@ export interface CheckedConnect extends CheckedWait {
   readonly token: Uint8Array | undefined;
   readonly signingKey: Signer | undefined;
   readonly name: string | undefined;
+  readonly cluster: Uint8Array | undefined;
   readonly pin: boolean;
 }
 
@@ -216,6 +222,7 @@ const checkEachOfConnect = checker("connect", '{ agents: ["127.0.0.1:7400"] }', 
     throw badOption(`signingKey is ${shown(path)}.`, "Give the path of a file.");
   },
   name: optional(checkClientName),
+  cluster: optional(checkCluster),
   pin: checkFlag,
   signal: checkSignal,
   timeoutMs: checkTimeoutMs,
@@ -359,7 +366,7 @@ function checkCluster(cluster: unknown): Uint8Array {
   if (typeof cluster === "string" && /^[0-9a-f]{32}$/.test(cluster)) return clusterIdFrom(cluster);
   throw badOption(
     `cluster is ${shown(cluster)}.`,
-    "Give the id that Agent.init gave: 32 hexadecimal digits in lower case.",
+    "Give the id that Agent.init gave, or that `quorate doctor` shows: 32 hexadecimal digits in lower case.",
   );
 }
 

@@ -1,4 +1,4 @@
-/** Goal: a client that outlives its cluster uses no session of it in the next one. Method: a real agent, wiped and started on the same port. */
+/** Goal: a client that outlives its cluster uses no session, lease or position of it in the next one. Method: a real agent, wiped and started on the same port. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ const options = { mechanism: "raft", state: { map: map<number>(), leases: leases
 /** A new cluster of one agent, and a client that has written once. */
 async function start(listen: string) {
   const dataDir = mkdtempSync(join(tmpdir(), "quorate-replaced-"));
-  Agent.init({ id: "a", dataDir });
+  const { cluster } = Agent.init({ id: "a", dataDir });
   const agent = await Agent.start({ id: "a", dataDir, listen });
   await agent.group("main", { ...options, members: ["a"] }).ready();
   const client = await connect({ agents: [listen] });
@@ -24,7 +24,7 @@ async function start(listen: string) {
   });
   const log = client.group("main", options);
   await log.state.map.put("k", 0);
-  return { agent, log };
+  return { agent, cluster, log };
 }
 
 test.each([0, 3])(
@@ -54,4 +54,35 @@ test("an old request id and an old watch end with errors", async () => {
   await using other = await connect({ agents: [listen] });
   for (const log of [old.log, other.group("main", options)])
     await expect(log.state.map.put("k", 1, { requestId })).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
+});
+
+test("a holder hears of its loss long before the next renewal, and readers that were busy skip nothing", async () => {
+  const listen = `127.0.0.1:${await freePort()}`;
+  const { agent, log } = await start(listen);
+  const lease = await log.state.leases.acquire("deploy", { ttlMs: 600_000 });
+  await log.propose("old");
+  const streams = [log.state.map.watch("k", { from: 1 }), log.entries(), log.history({ follow: true })];
+  const readers = streams.map((stream) => stream[Symbol.asyncIterator]());
+  for (const reader of readers) await reader.next();
+  await agent.close();
+  const next = await start(listen);
+  for (let count = 0; count < 10; count++) await next.log.state.map.put("k", count);
+  await expect.poll(() => lease.signal.aborted).toBe(true);
+  for (const reader of readers) {
+    const rest = async (): Promise<void> => {
+      for (;;) await reader.next();
+    };
+    await expect(rest()).rejects.toMatchObject({ code: "COMPACTED" });
+  }
+});
+
+test("a client that names its cluster accepts no other", async () => {
+  const addresses = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+  const [other, own] = [await start(addresses[0]!), await start(addresses[1]!)];
+  await using client = await connect({ agents: addresses, cluster: own.cluster });
+  await client.group("main", options).state.map.put("mine", 1);
+  expect(await other.log.state.map.get("mine")).toBeUndefined();
+  await expect(connect({ agents: [addresses[0]!], cluster: own.cluster })).rejects.toMatchObject({
+    code: "DENIED",
+  });
 });

@@ -30,12 +30,15 @@ export function reachOf(
   options: ReachOptions,
   places: readonly AgentPlace[] = runningPlaces(agentPlaces(options)),
 ): FollowedReach {
-  return { ...reachThrough(places), database: options.database };
+  const folder = options.agent.length > 0 ? undefined : (options.data ?? findDataFolder());
+  return { ...reachThrough(places), database: options.database, folder };
 }
 
 export interface FollowedReach extends Reach {
   /** The URL of the data folder, if it is in a database. Clients that have it follow takeovers. */
   readonly database?: string | undefined;
+  /** The folder in which the agents were found. Clients that have it also find those that start later. */
+  readonly folder?: string | undefined;
 }
 
 export interface ReachOptions {
@@ -146,10 +149,10 @@ export function runningPlaces(places: readonly AgentPlace[]): readonly AgentPlac
 
 /** How to reach an agent: through the socket in its data folder, or at its address if that folder is elsewhere. */
 export function placeOf(
-  { id, address, dataFolder, lost, isElsewhere }: Omit<AgentFolder, "logFile">,
+  { id, address, dataFolder, lost, isElsewhere, cluster }: Omit<AgentFolder, "logFile">,
   credentials?: Credentials,
 ): AgentPlace {
-  if (isElsewhere === true) return remotePlace(id, address, credentials);
+  if (isElsewhere === true) return { ...remotePlace(id, address, credentials), cluster };
   const target = findSocketPath(dataFolder, agentSocketName);
   // On Windows, named pipes are not files, so we only find out by connecting.
   const isLikely = process.platform === "win32" || existsSync(target);

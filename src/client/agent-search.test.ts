@@ -78,6 +78,44 @@ async function overdue(...others: string[]) {
   return { groups, pool, gateway, log, link };
 }
 
+/** An agent of another cluster, which leads it in term 5. */
+async function stranger() {
+  const agent = await new FakeAgent("agent_2", await freePort(), {}, new Uint8Array(16).fill(9)).start();
+  agent.host().lead("leader", "agent_2", 5);
+  const asked = vi.spyOn(agent.guard, "identify");
+  const wasLeft = (): boolean => asked.mock.calls.length > 0 && agent.server.clientCount === 0;
+  return { address: agent.address, wasLeft };
+}
+
+describe("another cluster at a given address", () => {
+  test("teaches the client nothing while a pong is overdue", async () => {
+    const { address, wasLeft } = await stranger();
+    const { groups, gateway } = await overdue(address);
+    await until(wasLeft, "it has been there");
+    leads(groups, 1, 2);
+    await until(() => gateway.status()?.self === "agent_2", "it goes to a new leader");
+    expect(gateway.status()?.term).toBe(2);
+  });
+
+  test("is used only once no agent of the client's own cluster answers, with or without a leader", async () => {
+    const { address, wasLeft } = await stranger();
+    const { agents, groups } = await fakeCluster(2);
+    leads(groups, 0);
+    const { pool, gateway } = client({ agents: [agents[0]!.address, address] });
+    await until(() => gateway.agent === "agent_1", "it is at its own");
+    for (const group of groups) group.lead("follower", undefined, 2);
+    await until(wasLeft, "it has looked for a leader there");
+    await agents[0]!.close();
+    const second = pool.gateway("main");
+    const terms = (): unknown[] =>
+      [gateway, second].map((one) => one.agent === "agent_2" && one.status()?.term);
+    await until(() => !terms().includes(false), "both have an agent");
+    expect(terms()).toEqual([2, 2]);
+    await agents[1]!.close();
+    await expect.poll(terms).toEqual([5, 5]);
+  });
+});
+
 describe("finding the leader", () => {
   test("handles that open together share one request for the status", async () => {
     const { agents, groups } = await fakeCluster(1);
@@ -270,18 +308,6 @@ describe("finding the leader", () => {
       expect([gateway.agent, log, visits.mock.calls.length]).toEqual(["agent_1", [], 1]);
     },
   );
-
-  test("while a pong is overdue, it learns nothing from an agent of another cluster", async () => {
-    const foreign = await new FakeAgent("agent_2", await freePort(), {}, new Uint8Array(16).fill(9)).start();
-    const group = foreign.host();
-    group.lead("leader", "agent_2", 5);
-    const asked = vi.spyOn(group, "status");
-    const { groups, gateway } = await overdue(foreign.address);
-    await until(() => asked.mock.calls.length > 0 && foreign.server.clientCount === 0, "it has been there");
-    leads(groups, 1, 2);
-    await until(() => gateway.status()?.self === "agent_2", "it goes to a new leader");
-    expect(gateway.status()?.term).toBe(2);
-  });
 
   test("while a pong is overdue, a denial by another agent does not end the client", async () => {
     const other = await new FakeAgent("agent_3", await freePort()).start();

@@ -4,11 +4,7 @@
  *
  * An agent whose pong is overdue may hang, but its link may also just be slow, and a move would begin each upload anew. So we only
  * watch the status of another agent meanwhile, and move once that has a later term, or the link has timed out.
- *
- * A given address may have passed to another cluster. While our agent knows a leader, we ignore such an agent: its addresses, its
- * term and its denial.
  */
-import { equalBytes } from "../core/bytes.ts";
 import { QuorateError } from "../core/errors.ts";
 import type { GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
@@ -32,7 +28,7 @@ const steppedDownMsMax = 300;
 
 export interface SearchUser extends Pick<LinkUser, "answered" | "refused" | "progressed"> {
   /** This link is used from now on. The one before is still open. */
-  moved(link: ClientLink, report: StatusReport): void;
+  moved(link: ClientLink): void;
   /** A report of the agent in use. `before`: its last one, if there was any. */
   reported(report: StatusReport, before: StatusReport | undefined): void;
   /** No agent is in use any more. The search goes on. */
@@ -183,7 +179,8 @@ export class AgentSearch {
       this.#pool.watch(target, {
         opened: (link) => this.#opened(contact, link),
         lost: (error) => {
-          const mayDeny = contact === this.#current || this.#needsAgent;
+          // An agent of another cluster denies our token, too. So while we have an agent, only its denial counts.
+          const mayDeny = this.#current === undefined || this.#current === contact;
           if (mayDeny && error.message.startsWith(deniedStart)) this.#user.denied(error);
           else this.#drop(contact, error);
         },
@@ -215,10 +212,8 @@ export class AgentSearch {
   }
 
   #reported(contact: Contact, report: StatusReport): void {
-    const cluster = contact.link?.cluster;
-    if (this.#closed || cluster === undefined) return;
-    if (!this.#needsAgent && !equalBytes(cluster, this.link!.cluster)) return this.#drop(contact);
-    this.#pool.learn(report, cluster);
+    if (this.#closed) return;
+    this.#pool.learn(report);
     const { status } = report;
     const stopped = status && problemOf(status);
     if (!this.#pool.pin && (status === undefined || !takesPart(status) || stopped !== undefined)) {
@@ -228,7 +223,7 @@ export class AgentSearch {
     const before = contact === this.#candidate ? undefined : contact.report;
     contact.report = report;
     if (contact === this.#candidate) {
-      if (this.#isBetter(contact)) this.#settle(contact, report);
+      if (this.#isBetter(contact)) this.#settle(contact);
       else if (!this.#mayHang) this.#drop(contact);
     }
     if (contact !== this.#current) return;
@@ -260,7 +255,7 @@ export class AgentSearch {
   }
 
   /** The candidate has answered: it is used from now on. */
-  #settle(contact: Contact, report: StatusReport): void {
+  #settle(contact: Contact): void {
     const link = contact.link;
     if (link === undefined) return;
     const before = this.#current;
@@ -272,7 +267,7 @@ export class AgentSearch {
     this.#problem = undefined;
     this.#backOff.reset();
     this.#hasMoved = true;
-    this.#user.moved(link, report);
+    this.#user.moved(link);
     if (before !== undefined) leave(before);
   }
 

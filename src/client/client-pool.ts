@@ -1,5 +1,6 @@
 /** A client's links, one per agent and shared by its groups, and the agents' addresses. */
 import { badOption } from "../core/arguments.ts";
+import { equalBytes } from "../core/bytes.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { groupName } from "../core/ids.ts";
 import { dialAddress, formatAddress, isReachable, requireReach, type HostPort } from "../platform/address.ts";
@@ -22,8 +23,8 @@ export interface ClientOptions {
   readonly token?: Uint8Array | undefined;
   /** Stay with the first agent that answers instead of following the leader. */
   readonly pin?: boolean;
-  /** Accept only agents of this cluster. Default: any cluster at the given addresses, and its own at those that an agent reported. */
-  readonly cluster?: Uint8Array;
+  /** Accept only agents of this cluster. Default: that of the first agent, and another one at a given address once it is gone. */
+  readonly cluster?: Uint8Array | undefined;
   /** Whether a new cluster at this address is the one that is meant. Default: at `agents` and `others`. */
   readonly isMeant?: (address: string) => boolean;
   /** For the agents' logs. */
@@ -43,6 +44,8 @@ export interface LinkWatcher {
 interface SharedLink {
   readonly link: ClientLink;
   readonly watchers: Set<LinkWatcher>;
+  /** It has opened, and its agent is of our cluster. */
+  isAccepted: boolean;
 }
 
 const defaultConnectTimeoutMs = 5000;
@@ -59,8 +62,10 @@ export class ClientPool {
   readonly #gateways = new Set<RemoteGateway | RemoteFleet>();
   readonly #learnt = new Map<string, string>();
   #others: readonly string[] = [];
-  /** The cluster of the agents in `#learnt`. */
+  /** The cluster of the last agent that we accepted. */
   #cluster: Uint8Array;
+  /** The addresses at which we have found no agent of that cluster, since we last had a link to one. */
+  readonly #missed = new Set<string>();
   #closed = false;
   #closeError: QuorateError | undefined;
 
@@ -155,9 +160,8 @@ export class ClientPool {
     return this.#learnt.get(agent);
   }
 
-  /** Remembers the addresses that an agent reports, if this client may dial them. There we accept only that agent's `cluster`. */
-  learn(report: StatusReport, cluster: Uint8Array = this.#cluster): void {
-    this.#cluster = cluster;
+  /** Remembers the addresses that an agent reports, if this client may dial them. */
+  learn(report: StatusReport): void {
     const { credentials } = this.#options;
     for (const { id, address } of report.agents) {
       if (isReachable(address, credentials)) this.#learnt.set(id, address);
@@ -190,7 +194,7 @@ export class ClientPool {
   watch(target: string, watcher: LinkWatcher): () => void {
     const shared = this.#links.get(target) ?? this.#dial(target);
     shared.watchers.add(watcher);
-    if (shared.link.isOpen) setImmediate(() => shared.watchers.has(watcher) && watcher.opened(shared.link));
+    if (shared.isAccepted) setImmediate(() => shared.watchers.has(watcher) && watcher.opened(shared.link));
     return () => {
       if (!shared.watchers.delete(watcher) || shared.watchers.size > 0) return;
       if (this.#links.get(target) === shared) this.#links.delete(target);
@@ -221,21 +225,39 @@ export class ClientPool {
       cluster: isGiven ? (cluster ?? anyCluster) : this.#cluster,
       name: this.#options.name ?? "",
       opened: () => {
+        shared.isAccepted = this.#accept(target, link.cluster);
         // Deferred, so that the link finishes opening first.
         setImmediate(() => {
-          for (const watcher of watchers) if (link.isOpen) watcher.opened(link);
+          if (!shared.isAccepted) link.close(`it ${ofAnotherCluster}`);
+          else for (const watcher of watchers) if (link.isOpen) watcher.opened(link);
         });
       },
       closed: (error) => {
+        if (shared.isAccepted) this.#missed.clear();
+        else this.#missed.add(target);
         if (this.#links.get(target) === shared) this.#links.delete(target);
         const left = [...watchers];
         watchers.clear();
         for (const watcher of left) watcher.lost(isGiven ? error : unlessForeign(error));
       },
     });
-    const shared: SharedLink = { link, watchers };
+    const shared: SharedLink = { link, watchers, isAccepted: false };
     this.#links.set(target, shared);
     return shared;
+  }
+
+  /**
+   * Another cluster at a given address may have replaced ours, or may be a stranger that got the port. So we go on with it only after
+   * all other addresses have failed.
+   */
+  #accept(target: string, cluster: Uint8Array): boolean {
+    if (!equalBytes(cluster, this.#cluster) && !equalBytes(this.#cluster, anyCluster)) {
+      const known = [...this.targets(), ...this.#links.keys()];
+      if (known.some((other) => other !== target && !this.#missed.has(other))) return false;
+    }
+    this.#cluster = cluster;
+    this.#missed.clear();
+    return true;
   }
 
   async #reportFrom(target: string, timeoutMs: number): Promise<StatusReport> {
@@ -251,7 +273,7 @@ export class ClientPool {
         opened: (link) => {
           link.ask("status", "", false, (report) => {
             if (report === undefined) return;
-            this.learn(report, link.cluster);
+            this.learn(report);
             settle(() => resolve(report));
           });
         },

@@ -18,7 +18,7 @@ export interface RemoteBackupOptions {
   /** Tried in turn. The round is repeated while they lack a quorum, are overloaded, or replace a lost snapshot. */
   readonly agents: readonly string[];
   /** The agents' cluster. Default: any. */
-  readonly cluster?: Uint8Array;
+  readonly cluster?: Uint8Array | undefined;
   readonly credentials?: Credentials | undefined;
   readonly token?: Uint8Array | undefined;
   /** The caller's id, if it is an agent. */
@@ -88,14 +88,7 @@ export class RemoteBackup {
     ends: AbortSignal,
   ): Promise<RemoteBackup> {
     const name = groupName(group);
-    const pool = new ClientPool({
-      agents: [agent],
-      pin: true,
-      name: self,
-      credentials,
-      token,
-      ...(cluster && { cluster }),
-    });
+    const pool = new ClientPool({ agents: [agent], pin: true, name: self, credentials, token, cluster });
     const stop = (): void => pool.close();
     ends.addEventListener("abort", stop);
     try {

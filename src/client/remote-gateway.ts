@@ -74,7 +74,7 @@ export class RemoteGateway extends AskingGateway {
       answered: (session, sequence, answer) => this.answered(session, sequence, answer),
       refused: (session, sequence, refusal) => this.refused(session, sequence, refusal),
       progressed: (session, sequence, state) => this.progressed(session, sequence, state),
-      moved: (link, report) => this.#moved(link, report),
+      moved: (link) => this.#moved(link),
       reported: (report, before) => this.#reported(report, before),
       lost: () => this.#lost(),
       denied: (error) => this.close(error),
@@ -237,8 +237,8 @@ export class RemoteGateway extends AskingGateway {
 
   // ── events of the search ──
 
-  #moved(link: ClientLink, { status }: StatusReport): void {
-    this.#noteCluster(clusterIdText(link.cluster), status?.last ?? 0);
+  #moved(link: ClientLink): void {
+    this.#noteCluster(clusterIdText(link.cluster));
     for (const call of this.#calls.toArray()) {
       if (!requests[call.kind].repeats && call.takeBack !== undefined) continue;
       call.takeBack?.();
@@ -258,14 +258,14 @@ export class RemoteGateway extends AskingGateway {
     for (const call of this.#calls.toArray()) if (!requests[call.kind].repeats) this.#end(call);
   }
 
-  /** `last`: the end of that cluster's log. */
-  #noteCluster(cluster: string, last: number): void {
+  #noteCluster(cluster: string): void {
     if (this.cluster !== undefined && this.cluster !== cluster) {
       this.clusterChanged();
-      // A watch would silently skip all changes until the new log has reached its index.
+      // A reader would silently skip what the new log has before its index.
       for (const call of this.#calls.toArray()) {
-        if (call.kind !== "changes" || (call.question as Questions["changes"]).from <= last + 1) continue;
-        this.#end(call, { kind: "compacted", earliest: 1 });
+        const reads = call.kind === "changes" || call.kind === "entries";
+        if (reads && (call.question as Questions["entries"]).from > 1)
+          this.#end(call, { kind: "compacted", earliest: 1 });
       }
     }
     this.cluster = cluster;

@@ -5,7 +5,7 @@ import { MalformedError } from "../core/errors.ts";
 import type { EntriesResult } from "../net/gateway.ts";
 import type { GroupClient } from "./group-client.ts";
 import type { CheckedWait } from "./options.ts";
-import { compactedError, give, type Pull } from "./stream.ts";
+import { compactedError, give, PositionCheck, type Pull } from "./stream.ts";
 
 /** A decided value. All values of one `appendEntries` call have the same index. */
 export interface DecidedEntry<V = Json> {
@@ -36,14 +36,18 @@ function pullRuns<T>(
   client: GroupClient,
   next: () => number | undefined,
   decode: (run: Run) => readonly T[],
+  position: PositionCheck = new PositionCheck(client),
 ): Pull<T> {
   let oldest = 1;
   return (attempt) => {
     const from = next();
+    if (position.fails(attempt, from)) return () => {};
     return client.gateway.entries(from ?? oldest, (result) => {
       if (result.kind === "lost") attempt.lost(result);
-      else if (result.kind === "entries") give(attempt, () => decode(result));
-      else if (from === undefined) {
+      else if (result.kind === "entries") {
+        position.answered();
+        give(attempt, () => decode(result));
+      } else if (from === undefined) {
         // If the log drops this entry too in the meantime, we get here again.
         oldest = result.earliest;
         attempt.start();
@@ -67,15 +71,15 @@ export async function readRun<T>(
   from: number | undefined,
   wait: CheckedWait,
   decode: (run: Run) => T,
+  position?: PositionCheck,
 ): Promise<T> {
-  const [decoded] = await client.questions.attempt(
-    pullRuns(
-      client,
-      () => from,
-      (run) => [decode(run)],
-    ),
-    wait,
+  const pull = pullRuns(
+    client,
+    () => from,
+    (run) => [decode(run)],
+    position,
   );
+  const [decoded] = await client.questions.attempt(pull, wait);
   return decoded!;
 }
 

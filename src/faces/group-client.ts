@@ -47,6 +47,8 @@ export class GroupClient {
   readonly siblings: Siblings;
   /** The number of the last statement or ballot that this client signed. */
   lastNumber = 0;
+  /** How often another cluster has replaced the client's own. Leases and log positions belong to one cluster. */
+  clusterChanges = 0;
   #signer: Signer | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #stopListening: () => void;
@@ -217,7 +219,11 @@ function listenerFor(
       session.interrupted();
       client.deref()?.questions.interrupted();
     },
-    clusterChanged: () => session.clusterChanged(),
+    clusterChanged: () => {
+      session.clusterChanged();
+      const alive = client.deref();
+      if (alive !== undefined) alive.clusterChanges += 1;
+    },
     statusChanged: () => {
       for (const listener of listeners) listener();
     },

@@ -13,7 +13,7 @@ import type { GroupClient } from "./group-client.ts";
 import { checker, checkFlag, checkIndex, checkSignal, type CheckedWait, type Checks } from "./options.ts";
 import type { Attempt } from "./session/attempts.ts";
 import { unlessEnded } from "./call.ts";
-import { abortable, type OrLeft } from "./stream.ts";
+import { abortable, PositionCheck, type OrLeft } from "./stream.ts";
 import { anyQuestion, type Cancel } from "../net/gateway.ts";
 import { TableClient } from "./table-client.ts";
 
@@ -90,15 +90,23 @@ const sessionsMax = 65_536;
 
 export class History {
   readonly #client: GroupClient;
+  readonly #position: PositionCheck;
   readonly #sessions = new Map<number, ClientId>();
 
   constructor(client: GroupClient) {
     this.#client = client;
+    this.#position = new PositionCheck(client);
   }
 
   /** Waits until there is an entry at `from`. Without it, reads the oldest entries that the log still has. */
   async read(from: number | undefined, wait: CheckedWait): Promise<HistoryPage> {
-    const { found, next } = await readRun(this.#client, from, wait, (run) => this.#decode(run));
+    const { found, next } = await readRun(
+      this.#client,
+      from,
+      wait,
+      (run) => this.#decode(run),
+      this.#position,
+    );
     const commands: LoggedCommand[] = [];
     for (const { index, timeMs, session, what, applied } of found) {
       // oxlint-disable-next-line no-await-in-loop -- once for each session

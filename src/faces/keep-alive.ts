@@ -64,11 +64,14 @@ export class KeepAlive {
   #lookedAtMs: number;
   #timer: FaceTimer | undefined;
   #wasAsleep = false;
+  /** The client's `clusterChanges` when the last request was sent. */
+  #clusterChanges: number;
 
   constructor(options: KeepAliveOptions) {
     const { client, giveBack } = options;
     this.#options = options;
     this.#clock = client.clock;
+    this.#clusterChanges = client.clusterChanges;
     this.#lookedAtMs = this.#clock.passedMs();
     this.#renewed(options.askedAtMs, options.firstTtlMs);
     this.#check();
@@ -146,14 +149,18 @@ export class KeepAlive {
     this.#endIfLate(nowMs);
     this.#lookedAtMs = nowMs;
     if (this.#endedBecause !== undefined) return;
-    if (this.#renewAtMs <= nowMs) void this.#renew();
+    // A cluster that has replaced ours may not know the lease, so we ask it now.
+    const isReplaced = this.#clusterChanges !== this.#options.client.clusterChanges;
+    if (isReplaced ? this.#renewAtMs < Number.POSITIVE_INFINITY : this.#renewAtMs <= nowMs)
+      void this.#renew();
     const nextMs = Math.min(this.#certainUntilMs, this.#renewAtMs, nowMs + checkIntervalMs);
     this.#timer?.clear();
     this.#timer = this.#clock.after(nextMs - nowMs, () => this.#check());
   }
 
   async #renew(): Promise<void> {
-    const { ttlMs, renew } = this.#options;
+    const { client, ttlMs, renew } = this.#options;
+    this.#clusterChanges = client.clusterChanges;
     this.#renewAtMs = Number.POSITIVE_INFINITY;
     const askedAtMs = this.#clock.passedMs();
     const timeoutMs = Math.max(1, this.#certainUntilMs - askedAtMs);

@@ -5,7 +5,7 @@ import type { Cancel } from "../net/gateway.ts";
 import type { Attempt } from "./session/attempts.ts";
 import type { GroupClient } from "./group-client.ts";
 import type { WatchOptions } from "./options.ts";
-import { compactedError, give, stream, type Pull } from "./stream.ts";
+import { compactedError, give, PositionCheck, stream, type Pull } from "./stream.ts";
 import { WatchStart } from "./watch-start.ts";
 
 export interface MachineWatch<T> {
@@ -55,13 +55,16 @@ export function askingForChanges<T>(
   found: (changes: readonly MachineChange[], attempt: Attempt<T>, next: number) => void,
 ): (attempt: Attempt<T>) => Cancel {
   let next = first;
+  const position = new PositionCheck(client);
   return (attempt) => {
     const asked = next;
+    if (position.fails(attempt, asked)) return () => {};
     return client.gateway.changes(filter, asked, (result) => {
       if (result.kind === "lost") attempt.lost(result);
       else if (result.kind === "compacted") attempt.fail(compactedError(asked, result.earliest));
       else {
         next = result.through + 1;
+        position.answered();
         found(result.changes, attempt, next);
       }
     });

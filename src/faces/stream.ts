@@ -150,8 +150,33 @@ function unreadableError(cause: unknown): QuorateError {
   });
 }
 
+/** Notices that another cluster has replaced the one that gave a reader its position. The reader would skip a part of the new log. */
+export class PositionCheck {
+  readonly #client: { readonly clusterChanges: number };
+  #clusterChanges: number;
+
+  constructor(client: { readonly clusterChanges: number }) {
+    this.#client = client;
+    this.#clusterChanges = client.clusterChanges;
+  }
+
+  /** Call it when an answer gives the next position. */
+  answered(): void {
+    this.#clusterChanges = this.#client.clusterChanges;
+  }
+
+  /** Fails the attempt with `COMPACTED`, and returns true, if the position is of a former cluster. */
+  fails(attempt: Pick<Attempt<unknown>, "fail">, from = 1): boolean {
+    const isFormer = from > 1 && this.#clusterChanges !== this.#client.clusterChanges;
+    if (isFormer) attempt.fail(compactedError(from, 1));
+    return isFormer;
+  }
+}
+
 export function compactedError(from: number, earliest: number): QuorateError {
-  return new QuorateError("COMPACTED", `The history at index ${from} is gone; it begins at ${earliest}.`, {
+  const why =
+    earliest > from ? `it begins at ${earliest}` : "another cluster has replaced the one that had it";
+  return new QuorateError("COMPACTED", `The history at index ${from} is gone; ${why}.`, {
     outcome: "notDone",
     hint: `Read the present state, then resume from an index of at least ${earliest}.`,
   });

@@ -17,6 +17,7 @@ import type { WireVersion } from "../core/wire-version.ts";
 import { readRefusal } from "../log/fields.ts";
 import { oneOf, type Layout } from "../log/layout.ts";
 import type { AgentAddress } from "../files/cluster-file.ts";
+import { clusterIdFrom } from "../files/cluster-id.ts";
 import type { FrameWriter } from "./frame.ts";
 import type { SyncReport } from "../files/sync-times.ts";
 import type { GroupStatus, ProposeOptions } from "./gateway.ts";
@@ -146,6 +147,8 @@ export const statusReport: Layout<StatusReport> = {
       throw new MalformedError("a status has no list of agents");
     if (!value["agents"].every(isAgent))
       throw new MalformedError("a status names an agent without an id or an address");
+    const { cluster } = value;
+    if (cluster !== undefined) clusterIdFrom(typeof cluster === "string" ? cluster : "");
     return value as unknown as StatusReport;
   },
 };

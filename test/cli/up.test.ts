@@ -261,6 +261,25 @@ describe("a folder that is removed while its agents run", { timeout: 60_000 }, (
   });
 });
 
+test(
+  "a worker finds an agent that has joined since, after its own is gone",
+  { timeout: 60_000 },
+  async () => {
+    await using place = new Workplace();
+    await place.json(["up", "--detach", "--port", String(await freePort(2))]);
+    const worker = place.start(["queue", "work", "jobs", "--", "cat"]);
+    await place.json(["queue", "enqueue", "jobs", "first"]);
+    await worker.shows(/first/);
+    await place.json(["members", "add", "agent_2"]);
+    await place.json(["down"]);
+    rmSync(join(place.folder, ".quorate/agent_1"), { recursive: true });
+    await place.json(["recover", "--data", ".quorate/agent_2", "--force"]);
+    await place.json(["up", "--detach"]);
+    await place.json(["queue", "enqueue", "jobs", "second"]);
+    await worker.shows(/second/);
+  },
+);
+
 describe("a member whose data is gone", { timeout: 60_000 }, () => {
   test("is reported in one line while the others are a majority, and not created anew", async () => {
     await using place = new Workplace();
@@ -285,6 +304,18 @@ describe("a member whose data is gone", { timeout: 60_000 }, () => {
     expect(status.stdout).toMatch(/agent_1: not reached from here: No agent answers at/);
     expect(await up.end()).toBe(0);
     expect(readdirSync(join(place.folder, ".quorate"))).not.toContain("agent_1");
+  });
+
+  test("is not mistaken for an agent of another project that has got its port", async () => {
+    await using place = new Workplace();
+    const port = String(await freePort(2));
+    await (await place.up("--agents", "2", "--port", port)).up.end();
+    rmSync(join(place.folder, ".quorate/agent_1"), { recursive: true });
+    await place.up("--data", "other", "--port", port);
+    for (const args of [["put", "k", "v"], ["status"], ["backup", "file"]]) {
+      const { code, stderr } = await place.run(args);
+      expect([code, stderr]).toEqual([1, expect.stringContaining("belongs to another cluster")]);
+    }
   });
 
   test("is not reported once it was removed from the group", async () => {

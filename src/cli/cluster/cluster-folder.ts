@@ -56,6 +56,8 @@ export interface AgentFolder {
   readonly lost?: Error;
   /** Its folder is not here. It may be elsewhere on this machine, and intact. */
   readonly isElsewhere?: true;
+  /** With `isElsewhere`: the cluster of the other folders. */
+  readonly cluster?: Uint8Array;
 }
 
 /** Reads an agent's id and `cluster.json` from its data folder. Throws `DATA_MISSING`, `DATA_VERSION`, `DATA_CORRUPT`, `DATA_FOREIGN`. */
@@ -155,7 +157,7 @@ export function readClusterFolder(folder: string): AgentFolder[] | undefined {
     .filter(({ id }) => here.every((agent) => agent.id !== id) && (members?.has(id) ?? true))
     .filter(({ id }) => known.every(({ file }) => addressIn(file, id) !== ""))
     .filter(({ address }) => isLoopback(parseAddress(address).host))
-    .map(({ id, address }) => missingAgent(placeOf(join(folder, id), id, address)));
+    .map(({ id, address }) => missingAgent(placeOf(join(folder, id), id, address), reference.file.cluster));
   return [...here, ...missing].toSorted((a, b) => compareNames(a.id, b.id));
 }
 
@@ -174,13 +176,13 @@ function agentIn(dataFolder: string): AgentFolder {
   }
 }
 
-function missingAgent(place: AgentFolder): AgentFolder {
+function missingAgent(place: AgentFolder, cluster: Uint8Array): AgentFolder {
   const lost = refusal(
     "DATA_MISSING",
     `Its data is not here: there is no ${place.dataFolder}.`,
     "If the folder was moved, start the agent there: quorate agent --data <folder>. If it was removed, restore its latest state, never an older copy. It is not created anew, because an empty member would have forgotten its votes.",
   );
-  return { ...place, lost, isElsewhere: true };
+  return { ...place, lost, isElsewhere: true, cluster };
 }
 
 /** Empty if the file does not name that agent. */

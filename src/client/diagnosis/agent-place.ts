@@ -17,16 +17,20 @@ export interface AgentPlace {
   readonly dataFolder: string | undefined;
   /** Why it can't run. Empty if nothing is known. */
   readonly note: string;
+  /** The cluster that the agent must belong to. Set if the user did not give the address: another cluster may have got that port. */
+  readonly cluster?: Uint8Array | undefined;
 }
 
 /** What a client needs to connect to the agents. */
 export interface Reach {
   readonly agents: readonly string[];
   readonly credentials: Credentials | undefined;
+  readonly cluster?: Uint8Array | undefined;
 }
 
 export function reachThrough(places: readonly AgentPlace[]): Reach {
-  return { agents: places.map(({ target }) => target), credentials: places[0]?.credentials };
+  const cluster = places.find((place) => place.cluster !== undefined)?.cluster;
+  return { agents: places.map(({ target }) => target), credentials: places[0]?.credentials, cluster };
 }
 
 /** For an agent whose data is not here. */

@@ -4,6 +4,7 @@ import { setTimeout } from "node:timers/promises";
 import { withoutStop } from "../../core/arguments.ts";
 import { type ClientOptions, ClientPool } from "../client-pool.ts";
 import { QuorateError } from "../../core/errors.ts";
+import { clusterIdFrom } from "../../files/cluster-id.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
 import type { StatusReport } from "../../net/client-wire.ts";
 import type { GroupStatus } from "../../net/gateway.ts";
@@ -93,9 +94,10 @@ async function queryTransitively(
     const further = new Map<string, AgentPlace>();
     for (const { report, groups } of asked) {
       const members = membersIn([...groups.values()]);
+      const cluster = report?.cluster === undefined ? undefined : clusterIdFrom(report.cluster);
       for (const { id, address } of report?.agents ?? []) {
         if (!members.has(id) || isSettled(id) || tried.has(`${id} ${address}`)) continue;
-        further.set(`${id} ${address}`, remotePlace(id, address, places[0]?.credentials));
+        further.set(`${id} ${address}`, { ...remotePlace(id, address, places[0]?.credentials), cluster });
       }
     }
     next = [...further.values()];

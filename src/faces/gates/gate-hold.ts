@@ -127,7 +127,7 @@ export class GateHold {
     if (isKept) return;
     throw new QuorateError(
       "LEASE_LOST",
-      `The action of ${gate} has run, but a client had settled that it did not, and another run was allowed.`,
+      `The action of ${gate} has run, but the gate no longer belongs to this run: a client has settled that it did not run, or the cluster was replaced.`,
       { outcome: "unknown", hint: "It may have run twice: check what was done." },
     );
   }
