@@ -13,7 +13,7 @@ export function loginCommand(context: CommandContext): Command {
     "print a link and a QR code that sign a browser in to the agent's page",
     ["quorate login ann", "quorate login ann --url https://quorate.example.com:7101    # for her phone"],
   )
-    .argument("<name>", "who uses the browser; one that has no role yet gets the role write")
+    .argument("<name>", "who uses the browser; a new name gets the role write")
     .addHelpText(
       "after",
       "\nThe link works once, within five minutes. Only an admin, or that name's own client, gets it.",
