@@ -11,8 +11,8 @@ export function completionCommand(context: CommandContext): Command {
     "quorate completion fish | source       # in ~/.config/fish/config.fish",
   ]).addArgument(new Argument("<shell>", "your shell").choices(["bash", "zsh", "fish"]));
   return context.act(command, async (shell: "bash" | "zsh" | "fish") => {
-    const places = placesIn(command.parent ?? command, ["quorate"]);
-    const script = shell === "fish" ? fishScript(places) : bashScript(places);
+    const nodes = nodesOf(command.parent ?? command, ["quorate"]);
+    const script = shell === "fish" ? fishScript(nodes) : bashScript(nodes);
     context.result({ shell, script }, [script]);
   });
 }
@@ -23,10 +23,7 @@ interface CompletionNode {
   readonly next: string;
 }
 
-function placesIn(
-  command: Command,
-  lines: readonly string[],
-): readonly [CompletionNode, ...CompletionNode[]] {
+function nodesOf(command: Command, lines: readonly string[]): readonly [CompletionNode, ...CompletionNode[]] {
   const help = command.createHelp();
   const inner = help.visibleCommands(command);
   // `quorate members` is `quorate members list`, so it takes the same options.
@@ -36,7 +33,7 @@ function placesIn(
   const next = [...new Set([...inner.map((one) => one.name()), ...options])].join(" ");
   const further = inner.flatMap((one) => {
     const names = [one.name(), ...one.aliases()];
-    return placesIn(
+    return nodesOf(
       one,
       lines.flatMap((line) => names.map((name) => `${line} ${name}`)),
     );
@@ -45,8 +42,8 @@ function placesIn(
 }
 
 /** Also works in zsh, through `bashcompinit`. */
-function bashScript([program, ...places]: readonly [CompletionNode, ...CompletionNode[]]): string {
-  const cases = places.map(
+function bashScript([program, ...nodes]: readonly [CompletionNode, ...CompletionNode[]]): string {
+  const cases = nodes.map(
     ({ lines, next }) =>
       `      ${lines.map((line) => `"${line}"`).join("|")}) line="$line $word" next="${next}" ;;`,
   );
@@ -70,8 +67,8 @@ ${cases.join("\n")}
 complete -o default -F _quorate quorate`;
 }
 
-function fishScript([program, ...places]: readonly [CompletionNode, ...CompletionNode[]]): string {
-  const cases = places.map(
+function fishScript([program, ...nodes]: readonly [CompletionNode, ...CompletionNode[]]): string {
+  const cases = nodes.map(
     ({ lines, next }) =>
       `      case ${lines.map((line) => `"${line}"`).join(" ")}\n        set line "$line $word"; set next ${next}`,
   );

@@ -19,12 +19,12 @@ export class MemberOrder {
   /** The change may have begun. */
   begun = false;
   /** The last order has no answer yet. */
-  isOut = false;
+  awaitsAnswer = false;
   readonly #gateway: Gateway;
   readonly #change: MemberChange;
   /** The status of an agent in whose log the change is complete. */
-  #seenAtRest: GroupStatus | undefined;
-  /** An agent that has yet to join is not a member either, but knows nothing of the change. */
+  #completeStatus: GroupStatus | undefined;
+  /** Tells a removed agent from one that has yet to join, and so knows nothing of the change. */
   #wasMember = false;
   #cancel: Cancel | undefined;
 
@@ -45,16 +45,16 @@ export class MemberOrder {
   }
 
   #order(done: (step: MemberOrderStep) => void): void {
-    this.isOut = true;
+    this.awaitsAnswer = true;
     this.#cancel = this.#gateway.order({ kind: "members", change: this.#change }, (result) => {
-      this.isOut = false;
+      this.awaitsAnswer = false;
       if (result.kind === "accepted") {
         this.begun = true;
-        if (this.#seenAtRest !== undefined) done({ kind: "decided", seen: this.#seenAtRest });
+        if (this.#completeStatus !== undefined) done({ kind: "decided", seen: this.#completeStatus });
         else this.#check(done);
         return;
       }
-      this.#seenAtRest = undefined;
+      this.#completeStatus = undefined;
       if (result.kind === "lost" && result.denied !== undefined)
         return done({ kind: "denied", error: result.denied });
       if (result.kind === "lost") this.begun = true;
@@ -65,9 +65,9 @@ export class MemberOrder {
 
   #check(done: (step: MemberOrderStep) => void): void {
     this.#cancel = this.#gateway.refreshStatus((result) => {
-      const isAtRest = result.kind === "status" && isDone(result.status, this.#change);
-      this.#seenAtRest = isAtRest ? result.status : undefined;
-      if (isAtRest) this.#order(done);
+      const isComplete = result.kind === "status" && isDone(result.status, this.#change);
+      this.#completeStatus = isComplete ? result.status : undefined;
+      if (isComplete) this.#order(done);
       else done({ kind: "again", refusal: undefined });
     });
   }

@@ -104,7 +104,7 @@ export class ByteWriter {
   #start = 0;
   #length = 0;
 
-  /** `arrayBytes`: length of the arrays that several structures share. 0: one structure, in an array of exact length. */
+  /** `arrayBytes`: length of the arrays that several structures share. 0: the writer makes only one structure. */
   constructor(arrayBytes = 0) {
     this.#arrayBytes = arrayBytes;
   }
@@ -269,13 +269,13 @@ export class ByteReader {
     return readUint53(this.#bytes, this.#take(8));
   }
 
-  /** As {@link partOf} gives them. */
+  /** A view or a copy: see {@link partOf}. */
   raw(byteLength: number): Uint8Array {
     const at = this.#take(byteLength);
     return partOf(this.#bytes, at, at + byteLength);
   }
 
-  /** As {@link partOf} gives them. */
+  /** Like {@link raw}, after their length. */
   bytes(): Uint8Array {
     return this.raw(this.uint32());
   }

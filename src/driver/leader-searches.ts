@@ -27,7 +27,8 @@ interface RunningSearch {
   ledSince: Micros;
 }
 
-const runningMaxMin = 8;
+/** Also its lowest value. */
+const runningMaxInitial = 8;
 /** A timer that fires more than this late means that the agent is overloaded. */
 const latenessMax = microsFromMs(15);
 /** How long the agent counts as busy after it was late. */
@@ -44,13 +45,13 @@ export class LeaderSearches {
   /** Waiting searches that go first. Those that start in another way before their turn are skipped. */
   readonly #prioritized = new Set<LeaderSearch>();
   #running: RunningSearch[] = [];
-  #runningMax = runningMaxMin;
+  #runningMax = runningMaxInitial;
   #busyUntil = 0 as Micros;
   #checkAt = never;
 
   add(search: LeaderSearch, now: Micros): void {
     // An earlier success says little about the load now.
-    if (this.#running.length === 0) this.#runningMax = runningMaxMin;
+    if (this.#running.length === 0) this.#runningMax = runningMaxInitial;
     this.#waiting.push(search);
     this.update(now);
   }
@@ -68,7 +69,7 @@ export class LeaderSearches {
   /** Reports how late the last timer was. */
   wasLate(lateness: number, now: Micros): void {
     if (lateness <= latenessMax) return;
-    if (this.#busyUntil <= now) this.#runningMax = Math.max(runningMaxMin, this.#running.length >> 1);
+    if (this.#busyUntil <= now) this.#runningMax = Math.max(runningMaxInitial, this.#running.length >> 1);
     this.#busyUntil = (now + busyMicros) as Micros;
   }
 

@@ -14,7 +14,7 @@ const bytesPerTurnMax = limits.batchBytesMax;
  * read back from the journal, which delays heartbeats, and after each election clients would send all of it again.
  */
 const unappliedBytesMax = limits.inFlightBytesMax;
-/** Smaller turns don't count, so that they cost nothing. */
+/** Only turns of at least this size count towards that limit, so small writes need no bookkeeping. */
 const countedBytesMin = 64 * 1024;
 const smallBytesMax = 1024;
 const reserveBytes = 2 * limits.batchBytesMax;

@@ -256,7 +256,7 @@ function sendEntryToCompare(state: LogState, leading: LeaderState, peer: Progres
 }
 
 /**
- * A hint above `prevIndex` names an entry that the peer has committed. If the leader does not have it, R18 is broken. Late
+ * Whether the peer has committed an entry that the leader lacks, which breaks R18. A hint above `prevIndex` names a committed entry. Late
  * rejections of an earlier term can have such hints, too, but then the leader has the entry, or has compacted it.
  */
 function isObjection({ log }: LogState, { prevIndex, hintIndex, hintTerm }: AppendRejected): boolean {

@@ -32,12 +32,12 @@ export async function identifyPeer(
       frameBytesMax: limits.handshakeBytesMax,
       welcomed: (welcome, opened) => {
         resolve(welcome);
-        opened.close("all is said");
+        opened.close("the agent is identified");
         return { frame: () => {}, closed: () => {} };
       },
       failed: resolve,
     });
-    const giveUp = (): void => connection.close("it is given up");
+    const giveUp = (): void => connection.close("we stopped waiting");
     if (signal?.aborted === true) giveUp();
     else signal?.addEventListener("abort", giveUp);
   });

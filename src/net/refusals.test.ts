@@ -36,7 +36,7 @@ test("ever new names fill neither the log nor the memory: beyond sixty a minute 
   vi.advanceTimersByTime(60_000);
   refusals.noteBroken("a connection", "host", "nonsense");
   expect(said.slice(60)).toEqual([
-    "941 more were refused, or made no sense",
+    "941 more connections were refused or malformed in the last minute",
     "closed a connection from host: nonsense",
   ]);
   vi.advanceTimersByTime(60_000);

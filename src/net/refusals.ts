@@ -51,7 +51,8 @@ export class Refusals {
   #endMinute(): void {
     clearTimeout(this.#minute);
     this.#minute = undefined;
-    if (this.#untold > 0) this.#log.warn(`${this.#untold} more were refused, or made no sense`);
+    if (this.#untold > 0)
+      this.#log.warn(`${this.#untold} more connections were refused or malformed in the last minute`);
     this.#untold = 0;
     this.#told.clear();
   }

@@ -139,26 +139,10 @@ function isUsable({ obstacles }: Candidate): boolean {
   return obstacles.length === 0;
 }
 
-function choiceOf({
-  mechanism,
-  members,
-  threshold,
-  p50Ms,
-  p99Ms,
-  messages,
-  risks,
-  cost,
-}: Candidate): PlanChoice {
-  return {
-    mechanism,
-    members,
-    ...(threshold !== undefined && { threshold }),
-    p50Ms,
-    p99Ms,
-    messages,
-    risks,
-    cost,
-  };
+function choiceOf(candidate: Candidate): PlanChoice {
+  const { mechanism, members, threshold, p50Ms, p99Ms, messages, risks, cost } = candidate;
+  const quorum = threshold !== undefined && { threshold };
+  return { mechanism, members, ...quorum, p50Ms, p99Ms, messages, risks, cost };
 }
 
 function logReasons(

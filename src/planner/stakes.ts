@@ -115,10 +115,10 @@ const measuredList: OptionList<Measured> = {
   names: { roundTripMs: true, syncMs: true, roundTripMsP99: true, syncMsP99: true, verifyMs: true },
 };
 
-type Open = "staleMs" | "judgement";
+type WithoutDefault = "staleMs" | "judgement";
 export type CheckedStakes = {
-  readonly [Name in Exclude<keyof Stakes, Open>]-?: NonNullable<Stakes[Name]>;
-} & Pick<Stakes, Open>;
+  readonly [Name in Exclude<keyof Stakes, WithoutDefault>]-?: NonNullable<Stakes[Name]>;
+} & Pick<Stakes, WithoutDefault>;
 
 /** Fills in the defaults. Throws `BAD_OPTION`. */
 export function checkStakes(stakes: Stakes): CheckedStakes {

@@ -7,17 +7,11 @@ const reconnectMaxMs = 1000;
 export class BackOff {
   readonly #minMs: number;
   readonly #maxMs: number;
-  readonly #random: () => number;
   #nextMs: number;
 
-  constructor(
-    minMs: number = reconnectMinMs,
-    maxMs: number = reconnectMaxMs,
-    random: () => number = Math.random,
-  ) {
+  constructor(minMs: number = reconnectMinMs, maxMs: number = reconnectMaxMs) {
     this.#minMs = minMs;
     this.#maxMs = maxMs;
-    this.#random = random;
     this.#nextMs = minMs;
   }
 
@@ -25,7 +19,7 @@ export class BackOff {
   next(): number {
     const step = this.#nextMs;
     this.#nextMs = Math.min(step * 2, this.#maxMs);
-    return step * (0.5 + this.#random() / 2);
+    return step * (0.5 + Math.random() / 2);
   }
 
   reset(): void {

@@ -26,7 +26,7 @@ const retryMs = 10_000;
 /** How often to check the wall clock, so that a backup follows soon after the machine wakes up. */
 const checkIntervalMs = 60_000;
 /** Errors that are retried even at the start. Any other is the user's mistake, and the user is still there to see it. */
-const passing: ReadonlySet<string> = new Set(["CANNOT_CONNECT", "NO_QUORUM", "TIMEOUT", "OVERLOADED"]);
+const transientCodes: ReadonlySet<string> = new Set(["CANNOT_CONNECT", "NO_QUORUM", "TIMEOUT", "OVERLOADED"]);
 
 /** Takes backups until Ctrl-C, or a single one without `everyMs`. `find` is called anew each time, because agents come and go. */
 export async function backUpInto(
@@ -64,7 +64,7 @@ export async function backUpInto(
       complaint = "";
     } catch (error) {
       const failure = failureFrom(error);
-      if (everyMs === undefined || (!hasBegun && !passing.has(failure.code))) throw error;
+      if (everyMs === undefined || (!hasBegun && !transientCodes.has(failure.code))) throw error;
       if (!interrupts.aborted && failure.message !== complaint)
         showFailure({ ...failure, hint: `${failure.hint} It is tried again.` }, printers.err, context.json);
       complaint = failure.message;
@@ -100,8 +100,8 @@ class Series {
     const old = this.#files("")
       .filter((file) => file !== taken)
       .slice(keep - 1);
-    const halves = this.#files("\\.part-[0-9a-f]{8}").filter((file) => file < taken);
-    for (const file of [...old, ...halves]) rmSync(join(this.#folder, file), { force: true });
+    const partialFiles = this.#files("\\.part-[0-9a-f]{8}").filter((file) => file < taken);
+    for (const file of [...old, ...partialFiles]) rmSync(join(this.#folder, file), { force: true });
   }
 
   /** The newest first. Ignores files dated in the future: after the clock was set back, they would hold up or push out new ones. */

@@ -29,5 +29,5 @@ export function* withProgress(
 }
 
 export function abortedError(): QuorateError {
-  return notDone("ABORTED", "It was aborted before it finished.", "Nothing is left of it.");
+  return notDone("ABORTED", "The backup or restore was aborted.", "It left no files.");
 }
