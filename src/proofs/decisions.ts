@@ -16,6 +16,8 @@ export type CertificateVerdict =
        * the command in base64url.
        */
       readonly value: Json;
+      /** The state machine that the command is for. Absent for a proposal, whose value may have any shape, also that of a command. */
+      readonly machine?: string;
       /** The request id of the proposal; empty if there was none. */
       readonly requestId: string;
       /** Members whose signatures the certificate contains. */
@@ -55,12 +57,13 @@ export function verifyDecision(
   });
 }
 
-function contentOf(commands: Uint8Array, offset: number): { value: Json; requestId: string } {
+function contentOf(
+  commands: Uint8Array,
+  offset: number,
+): { value: Json; machine?: string; requestId: string } {
   if (entryKind(commands, offset) !== "command") return { value: null, requestId: "" };
   const { machine, requestId, command } = decodeCommandEnvelope(entryPayload(commands, offset));
-  if (machine !== "") {
-    return { value: { machine, command: toBase64Url(command) }, requestId };
-  }
+  if (machine !== "") return { value: { machine, command: toBase64Url(command) }, machine, requestId };
   const values = decodeProposal(command);
   return { value: values.length === 1 ? values[0]! : values, requestId };
 }

@@ -41,6 +41,10 @@ describe("proofs", { timeout: 120_000 }, () => {
     writeFileSync("order.cert", printed.stdout);
 
     expect(await refusalOf(place, "cert", "get", "model", "--out", "model.cert")).toContain("--force");
+    // A proposal in the shape of the command `put k v` must not read as that write.
+    await place.json(["propose", '{"machine":"map","command":"AAEAayJ2Ig"}', "--request-id", "posing"]);
+    const posing = await place.run(["cert", "get", "--request-id", "posing", "--out", "posing.cert"]);
+    expect(posing.stdout).toMatch(/decided: {.*"AAEAayJ2Ig"/);
     expect(await refusalOf(place, "cert", "get", "nobody")).toContain("NO_SUCH_KEY");
     expect(await refusalOf(place, "cert", "get", "--index", "1")).toContain("one of the group's own");
     expect(await refusalOf(place, "cert", "get")).toContain("Name one decision.");

@@ -26,14 +26,7 @@ import {
 import { unreachable } from "../../core/assert.ts";
 import { unlessMalformed } from "../../core/errors.ts";
 import { decodeText } from "../../core/text.ts";
-import {
-  decodeJson,
-  mapCommandCodec,
-  recordKey,
-  recordValue,
-  type Json,
-  type MapCommand,
-} from "../../state/index.ts";
+import { decodeJson, mapCommandCodec, recordKey, recordValue, type MapCommand } from "../../state/index.ts";
 import { shownText } from "../input/values.ts";
 import { type OutOptions, proofLines, saveFile, withOut } from "./save-certificate.ts";
 import { subjectOf } from "./subject.ts";
@@ -76,7 +69,7 @@ function getCommand(context: CommandContext): Command {
     const bytes = await certificateFrom(reachOf(options), decision, call);
     const verdict = verifiedCertificate(bytes, options);
     if (!saveFile(bytes, options, context)) return;
-    context.result({ file: out, text: commandText(verdict.value), ...verdict }, [
+    context.result({ file: out, text: commandText(verdict), ...verdict }, [
       `${out}:`,
       ...verdictLines(verdict),
     ]);
@@ -157,7 +150,7 @@ export function verifyCommand(context: CommandContext): Command {
       );
     }
     const [what = "", ...more] = verdict.of === "decision" ? verdictLines(verdict) : proofLines(verdict);
-    const text = verdict.of === "decision" && { text: commandText(verdict.value) };
+    const text = verdict.of === "decision" && { text: commandText(verdict) };
     context.result({ file, ...text, ...verdict }, [
       `${context.printers.out.paint("green", "✔")} ${what}`,
       ...more,
@@ -165,19 +158,19 @@ export function verifyCommand(context: CommandContext): Command {
   });
 }
 
-function verdictLines({ group, value, requestId, signers, sequence }: Valid): string[] {
+function verdictLines(verdict: Valid): string[] {
+  const { group, requestId, signers, sequence } = verdict;
   const asked = requestId === "" ? "" : `, request ${shownText(requestId)}`;
   return [
-    `${group} decided: ${commandText(value)}`,
+    `${group} decided: ${commandText(verdict)}`,
     `  signed by ${signers.join(", ")}; batch ${count(sequence)}${asked}`,
     "  As long as less than a third of the members lie, nothing else was decided in its place.",
   ];
 }
 
-/** `value`: a proposal, or `{ machine, command }` for a state machine's command. */
-function commandText(value: Json): string {
-  const { machine, command } = Object(value) as { readonly machine?: Json; readonly command?: Json };
-  if (machine !== "map" || typeof command !== "string") return shownText(value);
+function commandText({ machine, value }: Pick<Valid, "machine" | "value">): string {
+  if (machine !== "map") return shownText(value);
+  const { command } = value as { readonly command: string };
   // Another group may use the name "map" for a machine of its own.
   const bytes = Buffer.from(command, "base64url");
   return unlessMalformed(() => mapCommandText(mapCommandCodec.decode(bytes))) ?? shownText(value);
