@@ -1,6 +1,6 @@
 /** Goal: `up` starts usable agents, and leaves nothing behind, however it ends. Method: real processes in a temporary folder; checks processes, sockets and locks. */
 import { spawnSync } from "node:child_process";
-import { cpSync, existsSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
@@ -503,6 +503,9 @@ describe("what up refuses", { timeout: 60_000 }, () => {
     const strange = await place.run(["up", "--data", "."]);
     expect(strange).toMatchObject({ code: 1 });
     expect(strange.stderr).toContain("not from quorate");
+    mkdirSync("notes");
+    writeFileSync("notes/lock-order.md", "");
+    expect((await place.run(["up", "--data", "notes"])).stderr).toContain("not from quorate");
     expect(existsSync(join(place.folder, ".quorate/agent_1/key.pem"))).toBe(true);
   });
 

@@ -41,7 +41,7 @@ const logFileSuffix = ".log";
 /** Keeps keys and journals out of repositories. */
 const ignoreFile = { name: ".gitignore", text: "*\n" };
 /** Names that `up` and its agents create in the folder: data folders, logs, and the lock of `up`. */
-const ownName = /^(agent_\d+(\.log)?|owner\.\d+|lock-.*)$/;
+const ownName = /^(agent_\d+(\.log)?|owner\.\d+|lock-[0-9a-f]{8}\.(new|sock(\.path)?(\.new)?))$/;
 
 /** One agent in the folder. */
 export interface AgentFolder {
