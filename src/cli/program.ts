@@ -69,10 +69,11 @@ export async function run(argv: readonly string[], io: CommandIo, interrupts: Ab
 
 /**
  * `quorate lock x df -h` would print our help, run nothing, and report success. `quorate gates --timeout 3s approve g` would run
- * the default, `gates list`.
+ * the default, `gates list`. `quorate cas k --version 3 v` would print our version.
  */
 function refuseMisplacedOption(program: Command, argv: readonly string[]): void {
   let command = program;
+  let wantsVersion = false;
   const wantsHelp = !argv.includes("--") && (argv.includes("--help") || argv.includes("-h"));
   let tooEarly: Option | undefined;
   const operands: string[] = [];
@@ -89,7 +90,13 @@ function refuseMisplacedOption(program: Command, argv: readonly string[]): void 
     else if (option?.long === word && option.required) at += 1;
     else if (other !== undefined && ["-h", "--help", "--version"].includes(word))
       throw usageFailure(`${word} could be meant for quorate or for ${other}.`, `Put -- before ${other}.`);
+    else wantsVersion ||= word === "--version";
   }
+  if (wantsVersion && operands.length > 0 && command !== program)
+    throw usageFailure(
+      "--version only prints the version of quorate.",
+      "Leave it out; --help shows the command's arguments.",
+    );
 }
 
 /** Its own options, then those of its subcommands. */

@@ -44,6 +44,8 @@ test.each([
   ["-v", 0],
   ["--timeout 3s put --help", 0],
   ["status -v", 0],
+  ["cas model --version 3 v43", 2],
+  ["queue list --version", 0],
   ["queue work q df -h", 2],
   ["once --ttl 5s x --help", 0],
 ])("quorate %s ends with %i", async (line, code) => {
