@@ -15,6 +15,10 @@ test.each([
   ["- [-] cancelled\n- [ ] a", ["a"]],
   ["# API\n- [x] test\n# UI\n- [ ] test", ["UI: test"]],
   ["# API\n### To do\n- test\n# UI\n### To do\n- test", ["API: To do: test", "UI: To do: test"]],
+  ["- a\n\n```\n~~~~~ error here\n```\n\n- b", ["a", "b"]],
+  ["````md\n```\n- example\n```\n````\n- a", ["a"]],
+  ["- escape `<!--`\n- b\n- and `-->`", ["escape `<!--`", "b", "and `-->`"]],
+  ["- Auth\n  - [x] login\n    - [x] form\n  - [ ] logout", ["Auth: logout"]],
   ["No list.", []],
 ])("the tasks in %j", (markdown, tasks) => {
   expect(listItems(markdown)).toEqual(tasks);

@@ -42,15 +42,18 @@ function itemsIn(markdown: string): readonly Item[] {
   const plain = markdown
     .replaceAll(/\r\n?/g, "\n")
     .replaceAll("\t", "    ")
-    .replaceAll(/^---\n\w+:[^]*?\n---\n|<!--[^]*?-->/g, "");
+    // Drops front matter and comments. Inline code stays, even if it has the start of a comment.
+    .replaceAll(/^---\n\w+:[^]*?\n---\n|(`[^`\n]*`)|<!--[^]*?-->/g, "$1");
   const items: Item[] = [];
   let current: Item | undefined;
   let headings: readonly string[] = [];
-  let isInFence = false;
+  /** The marks that opened the current block of code. Only a line of the same marks, at least as many, closes it. */
+  let fence: string | undefined;
   for (const line of plain.split("\n")) {
-    const isFence = /^ *(?:```[^`]*$|~~~)/.test(line);
-    const isCode = isFence || isInFence;
-    if (isFence) isInFence = !isInFence;
+    const [, marks] = /^ *(`{3,}(?=[^`]*$)|~{3,})/.exec(line) ?? [];
+    const isCode = marks !== undefined || fence !== undefined;
+    if (fence === undefined) fence = marks;
+    else if (marks === line.trim() && marks.startsWith(fence)) fence = undefined;
     const item = isCode ? undefined : itemOf(line, headings, current);
     if (item !== undefined && isOwnTask(item, current)) items.push((current = item));
     else if (current !== undefined && continues(current, line)) current.lines.push(line);
@@ -65,9 +68,8 @@ function itemsIn(markdown: string): readonly Item[] {
 function itemOf(line: string, headings: readonly string[], before: Item | undefined): Item | undefined {
   const [, blanks = "", box, text] = /^( *)(?:[-*+]|\d+[.)]) +(?:\[([ xX-])\] +)?(\S.*)/.exec(line) ?? [];
   if (text === undefined || /^[-* ]+$/.test(text)) return undefined;
-  const parent = [before, before?.parent].find(
-    (above) => above !== undefined && above.indent < blanks.length,
-  );
+  let parent = before;
+  while (parent !== undefined && parent.indent >= blanks.length) parent = parent.parent;
   return {
     indent: blanks.length,
     isOpen: box === undefined ? undefined : box === " ",
