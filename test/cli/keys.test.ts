@@ -104,6 +104,10 @@ describe("quorate keys", { timeout: 60_000 }, () => {
       code: 0,
     });
     expect(readFileSync("new/a.pem", "utf8")).toContain(readFileSync("certificate.pem", "utf8"));
+    await place.json(["init", "a=127.0.0.1:7400", "c=127.0.0.1:7401", "--keys", "new", "--data", "fleet"]);
+    for (const file of ["new/c.pem", "new/authority.crt"])
+      expect(readFileSync(file, "utf8")).toContain(readFileSync("certificate.pem", "utf8"));
+    expect(await place.run(["keys", "--in", "new", "--trust", "certificate.pem"])).toMatchObject({ code: 2 });
     const none = await place.run(["keys", "b", "--in", "new", "--trust", ".gitignore"]);
     expect(none.code).toBeGreaterThan(0);
   });

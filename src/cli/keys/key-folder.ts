@@ -47,7 +47,8 @@ export async function makeKeys(
   { names, isAgent, days, alsoTrusted, hostsOf, replace }: KeyRequest,
 ): Promise<NewKeys> {
   for (const name of names) {
-    if (name === authorityName) {
+    // Some disks ignore the case of file names.
+    if (name.toLowerCase() === authorityName) {
       throw usageFailure(`${name} is reserved for the authority that signs keys.`, "Choose another name.");
     }
     if (replace !== true) refuseExisting(pathOf(folder, name));
@@ -63,8 +64,8 @@ export async function makeKeys(
     );
   }
   const authority = await authorityIn(folder);
-  const trusted = [authority.certificate, ...others];
-  const publicFile = join(folder, `${authorityName}.crt`);
+  const trusted = [...new Set([authority.certificate, ...others])];
+  const publicFile = publicFileIn(folder);
   const narrowedFiles = [...names.map((name) => pathOf(folder, name)), publicFile].filter((path) =>
     trustsBeyond(path, trusted),
   );
@@ -73,7 +74,7 @@ export async function makeKeys(
     const given = hostsOf?.(name) ?? [];
     const hosts = given.length > 0 ? given : hostsIn(pathOf(folder, name));
     // oxlint-disable-next-line no-await-in-loop -- one file after the other
-    const pem = await authority.issue({ name, isAgent }, endsAtMs, others, hosts);
+    const pem = await authority.issue({ name, isAgent }, endsAtMs, trusted.slice(1), hosts);
     writeFileDurably(pathOf(folder, name), pem, 0o600);
   }
   // Public: curl and clients with a token verify the agents with it.
@@ -85,7 +86,11 @@ export async function makeKeys(
   };
 }
 
-/** Creates keys for the agents that have none in the folder. */
+function publicFileIn(folder: string): string {
+  return join(folder, `${authorityName}.crt`);
+}
+
+/** Creates keys for the agents that have none in the folder. They trust the authorities that the folder trusts. */
 export async function makeMissingKeys(
   folder: string,
   agents: readonly string[],
@@ -93,6 +98,7 @@ export async function makeMissingKeys(
 ): Promise<NewKeys> {
   return makeKeys(folder, {
     hostsOf,
+    alsoTrusted: trustsBeyond(publicFileIn(folder), []) ? publicFileIn(folder) : undefined,
     names: agents.filter((name) => !existsSync(pathOf(folder, name))),
     isAgent: true,
   });

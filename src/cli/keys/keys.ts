@@ -51,7 +51,7 @@ export function keysCommand(context: CommandContext): Command {
   return context.act(command, async (names: readonly string[], options: KeysOptions) => {
     const { in: folder } = options;
     if (names.length === 0) {
-      if (options.client === true || options.force === true) {
+      if (options.client === true || options.force === true || options.trust !== undefined) {
         throw usageFailure("No name is given.", "Name the agents or clients: quorate keys --client ann");
       }
       const files = keysIn(folder);
