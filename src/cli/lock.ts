@@ -116,11 +116,11 @@ async function acquire(
   if (wait === false) {
     throw refusal(
       "BUSY",
-      `${holder} has the lease ${shownText(name)}.`,
+      `${shownText(holder)} has the lease ${shownText(name)}.`,
       `It expires in ${duration(remainingMs)} unless it is renewed. Without --no-wait, this command waits for it.`,
     );
   }
-  context.remark(`waits for ${shownText(name)}, held by ${holder} …`);
+  context.remark(`waits for ${shownText(name)}, held by ${shownText(holder)} …`);
   return leases.acquire(name, { ...options, timeoutMs: wait });
 }
 

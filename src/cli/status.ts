@@ -1,5 +1,5 @@
 import { setTimeout } from "node:timers/promises";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 
 import { groupDefault } from "../core/ids.ts";
 import { rowsOf, agentsTable, mechanismLines, snapshotLines } from "./cluster/agents-table.ts";
@@ -28,7 +28,9 @@ export function statusCommand(context: CommandContext): Command {
     'curl "$(quorate status --url)/v1/map"',
   ])
     .option("--watch", "keep showing it until Ctrl-C; without a terminal, print each change")
-    .option("--url", "print only where an agent answers HTTP, and serves its page");
+    .addOption(
+      new Option("--url", "print only where an agent answers HTTP, and serves its page").conflicts("watch"),
+    );
   return context.act(withConnection(command), async (options: StatusOptions) => {
     const places = agentPlaces(options);
     const timeoutMs = hasTimeout(command) ? options.timeout : answerMsMax;

@@ -49,7 +49,7 @@ export function downCommand(context: CommandContext): Command {
     const names = stopped.map((one) => `${one.id} (process ${one.pid}${one.killed ? how : ""})`).join(", ");
     context.result({ folder, stopped }, [
       stopped.length === 0
-        ? `No agent runs in ${folder}.`
+        ? `No agent ${ids.length === 0 ? "" : `named ${ids.join(" or ")} `}runs in ${folder}.`
         : `${context.printers.out.paint("green", "✔")} stopped ${names}; the data stays in ${folder}`,
     ]);
   });

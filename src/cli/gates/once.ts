@@ -147,7 +147,7 @@ async function showWaitReason(
   const why =
     gate.kind === "open"
       ? `waits for ${missingAt(gate).join(", ")} to approve`
-      : `waits while ${gate.by} runs it`;
+      : `waits while ${shownText(gate.by)} runs it`;
   context.remark(`${why} …`);
 }
 
@@ -213,13 +213,13 @@ function show(name: string, outcome: GateOutcome<Receipt> | AskedOutcome, contex
           byteLength === undefined
             ? ""
             : `; of its ${byteLength} bytes, only the first ${outputBytesMax} were kept`;
-        context.remark(`${shownText(name)} has run before, by ${outcome.by}${rest}`);
+        context.remark(`${shownText(name)} has run before, by ${shownText(outcome.by)}${rest}`);
       }
       return exitCodes.ok;
     case "inDoubt":
       throw new CommandFailure({
         code: "IN_DOUBT",
-        message: `${shownText(name)} is in doubt: ${outcome.by} started it at ${new Date(outcome.since).toLocaleString()}, and its result is unknown.`,
+        message: `${shownText(name)} is in doubt: ${shownText(outcome.by)} started it at ${new Date(outcome.since).toLocaleString()}, and its result is unknown.`,
         hint: resolveHint(name, outcome.token),
         outcome: "unknown",
         exitCode: exitCodes.unknown,

@@ -229,6 +229,7 @@ describe("a file of decisions", () => {
     ['to,subject\nann,"Big" sale\nbob,Hi', "Line 2 of d.jsonl has a quote"],
     ['to,subject\nann,Hi\nbob,"open\ncyd,Yo', "Line 3 of d.jsonl has a quote"],
     ["to,to\nann,bob", "Line 1 of d.jsonl has two columns named to"],
+    ["Value,value\na,b", "Line 1 of d.jsonl has two columns named value"],
   ])("a table that would lose cells is refused: %j", async (text, message) => {
     expect((await errorOf(text)).message).toContain(message);
   });

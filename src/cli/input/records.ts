@@ -143,7 +143,8 @@ function* rowsOf(
       note = undefined;
     } else if (isHeader(cells)) {
       header = cells.map((name) => name.trim());
-      const twice = header.find((name, at, names) => name !== "" && names.indexOf(name) < at);
+      const folded = header.map((name) => (/^(id|value)$/i.test(name) ? name.toLowerCase() : name));
+      const twice = folded.find((name, at) => name !== "" && folded.indexOf(name) < at);
       if (twice !== undefined) throw fail(line, `has two columns named ${shownText(twice)}`, tableHint);
       // Several lines above it may as well be the start of a plain list.
       if (titleLines > 1)

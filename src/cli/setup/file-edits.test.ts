@@ -20,6 +20,14 @@ test("a table in TOML is never declared twice", () => {
     expect(() => edit.add(inline)).toThrow("can't be changed");
 });
 
+test("the user's settings in our table stay, even if it has no command yet", () => {
+  expect(edit.add("[servers.ours]\nenabled = false\n")).toBe(
+    '[servers.ours]\ncommand = "new"\nenabled = false\n',
+  );
+  const withArgs = tomlEdit("config.toml", "ours", { args: [] });
+  expect(() => withArgs.add('[ours]\nargs = ["\\U0001F600"]\n')).toThrow("can't read an escape");
+});
+
 test.for(["/old", "/it's old", "/$old"])(
   "our hooks in %s are replaced, and the user's own stay",
   (folder) => {

@@ -175,7 +175,8 @@ export function tomlEdit(
         throw unchangeable(path, `it sets ${name} inline, and setup needs a [header] for each server`);
     }
     const has = (key: string): boolean => all.some((one) => one.table === table && one.key === key);
-    if (!has("command")) {
+    // A server at a URL has other settings than one that is started.
+    if (has("url") || !all.some((one) => one.table === table)) {
       const others = remove(text, (name) => name === table);
       return (others === "" ? "" : others + end) + lines.join(end) + end;
     }
@@ -185,13 +186,22 @@ export function tomlEdit(
       if (key === "command") return line(key) + end;
       if (key !== "args") return old;
       const args = strings.map((one): unknown =>
-        /^"[^"]/.test(one) ? JSON.parse(one) : one.replace(/^("""|'''|["'])([^]*)\1$/, "$2"),
+        /^"[^"]/.test(one) ? basicString(path, one) : one.replace(/^("""|'''|["'])([^]*)\1$/, "$2"),
       );
       return line(key, withOptionsOf(args, settings[key] as readonly string[])) + end;
     };
     return all.map((one) => (one.table === table ? renewed(one) : one.text)).join("");
   };
   return { path, adds: lines, add, remove: (text) => text && remove(text, isOurs) };
+}
+
+/** TOML has a few escapes that JSON lacks. */
+function basicString(path: string, quoted: string): unknown {
+  try {
+    return JSON.parse(quoted);
+  } catch {
+    throw unchangeable(path, `setup can't read an escape in ${quoted}`);
+  }
 }
 
 export function unchangeable(path: string, why: string): Error {

@@ -15,6 +15,7 @@ import { Argument, type Command, Option } from "commander";
 
 import { writeFileDurably } from "../../files/durable-file.ts";
 import type { CommandContext } from "../context.ts";
+import { usageFailure } from "../failure.ts";
 import { newCommand } from "../options.ts";
 import { mainFile } from "../package-root.ts";
 import { confirm } from "../terminal/confirm.ts";
@@ -48,6 +49,11 @@ export function setupCommand(context: CommandContext): Command {
     // Hosts that are started from a desktop have another PATH.
     const server = [process.execPath, mainFile, "mcp"] as const;
     if (host === "other") {
+      if (remove)
+        throw usageFailure(
+          "Setup changes no file of other hosts.",
+          "Remove the entry quorate from your host's MCP settings.",
+        );
       const entry = { mcpServers: { quorate: { command: server[0], args: server.slice(1) } } };
       context.result(entry, [JSON.stringify(entry, undefined, 2)]);
       if (!context.json)

@@ -13,3 +13,11 @@ test.each(["right,ann,bob\nx,,\n", '{"right":"x"}', '{"right":"x","said":null}']
     await expect(readPastVotes(file)).rejects.toThrow("The file has no votes.");
   },
 );
+
+test("two columns that could say what was right are refused, and `said` may be a voter", async () => {
+  const file = join(temporaryFolder(), "past");
+  writeFileSync(file, "answer,correct,ann\nx,y,y\n");
+  await expect(readPastVotes(file)).rejects.toThrow("has both answer and correct");
+  writeFileSync(file, "right,said\nyes,yes\n");
+  expect(await readPastVotes(file)).toEqual([{ right: "yes", said: { said: "yes" } }]);
+});

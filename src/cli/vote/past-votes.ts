@@ -37,9 +37,16 @@ const isNamed =
     wanted.includes(name.trim().toLowerCase());
 
 function pastVote(row: Row, line: number): PastVote {
-  const { said, ...cells } = row;
+  // In a table, `said` is a voter like any other.
+  const { said, ...cells } = typeof row["said"] === "string" ? { ...row, said: { said: row["said"] } } : row;
   const names = Object.keys(cells);
-  const right = names.find(isNamed(rightNames));
+  const [right, second] = names.filter(isNamed(rightNames));
+  if (second !== undefined)
+    throw refusal(
+      "BAD_FILE",
+      `Line ${line} has both ${right} and ${second}.`,
+      "Keep only the one that says what was right.",
+    );
   if (right === undefined || textIn(cells[right]) === "")
     throw refusal("BAD_FILE", `Line ${line} does not say what was right.`, hint);
   const voters = names.filter((name) => name !== right && !isNamed(otherNames)(name));
