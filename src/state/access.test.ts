@@ -260,7 +260,9 @@ describe("questions and watches", () => {
       group.mayAsk(ann, "map", mapQuestions.size()),
       group.mayAsk(ann, "map", encodeText("a"), "filter"),
       group.mayAsk(ann, "map", Uint8Array.of(0xff)),
-      group.mayAsk(ann, "gates", callBytes("list", { name: "a/" })),
+      ...["list", "unfinished", "rules"].map((query) =>
+        group.mayAsk(ann, "gates", callBytes(query, { name: "a/" })),
+      ),
       group.mayAsk(ann, "queues", callBytes("backlog", { name: "a/" })),
       group.mayAsk(ann, accessMachine, callBytes("get", { name: "a/" })),
       group.mayAsk(ann, "", encodeText("a/request")),

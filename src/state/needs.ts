@@ -6,6 +6,7 @@ import type { MapCommand } from "./map-codec.ts";
 import type { MapQuestion } from "./map-questions.ts";
 import { recordKey } from "./map-record.ts";
 import { MapMachine } from "./map.ts";
+import { recordQuery } from "./sealed-records.ts";
 import { TableMachine } from "./table.ts";
 
 export interface Need {
@@ -13,6 +14,19 @@ export interface Need {
   /** The keys, names or prefixes that it touches. Absent: it may touch anything. */
   readonly names?: readonly string[] | undefined;
 }
+
+/** The queries that show only what their `name` names. Any other, such as `list`, may show every name. */
+const queriesByName = new Set([
+  "get",
+  "dead",
+  "claimed",
+  "task",
+  "blocked",
+  "explain",
+  "words",
+  "objectionToKey",
+  recordQuery,
+]);
 
 /** Throws `MalformedError`. We can't tell what a user's own machine touches. */
 export function needOfCommand(machine: AnyStateMachine, bytes: Uint8Array): Need {
@@ -29,11 +43,7 @@ export function needOfQuestion(machine: AnyStateMachine, bytes: Uint8Array): Nee
   if (machine instanceof MapMachine) return { role: "read", names: rangeOf(machine.questions.decode(bytes)) };
   if (!(machine instanceof TableMachine)) return { role: "read" };
   const call = machine.questions.decode(bytes);
-  // These two ignore a name.
-  return {
-    role: "read",
-    names: call.name === "list" || call.name === "backlog" ? undefined : machine.namesOf(call),
-  };
+  return { role: "read", names: queriesByName.has(call.name) ? machine.namesOf(call) : undefined };
 }
 
 /** Throws `MalformedError`. */
