@@ -33,6 +33,11 @@ describe("changeMembers", () => {
       { addresses: { d: "127.0.0.1:0" } },
       ["BAD_OPTION", "The address of d 127.0.0.1:0 has port 0, where nobody can be reached."],
     ],
+    [
+      { d: "voter" },
+      { addresses: { d: `${"a".repeat(300)}:7400` } },
+      ["BAD_OPTION", "The address of d is longer than 300 bytes."],
+    ],
     [{ d: "voter" }, { adresses: {} }, ["BAD_OPTION", expect.stringContaining("adresses")]],
   ])("refuses %j with %j", (members, options, expected) => {
     expect(thrown(() => checkMemberChange(members, options as object))).toEqual(expected);

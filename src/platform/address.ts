@@ -2,6 +2,7 @@
 import { isIP } from "node:net";
 import { badOption } from "../core/arguments.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
+import { limits } from "../core/limits.ts";
 
 export interface HostPort {
   readonly host: string;
@@ -10,6 +11,11 @@ export interface HostPort {
 
 /** Throws `BAD_OPTION`. Port 0 means any free port, and is valid only for listening. */
 export function parseAddress(address: string, what = "address"): HostPort {
+  if (Buffer.byteLength(address) > limits.addressBytesMax)
+    throw badOption(
+      `The ${what} is longer than ${limits.addressBytesMax} bytes.`,
+      "Give host:port, like 127.0.0.1:7400.",
+    );
   const place = address.replace(/^https?:\/\/([^/]+)\/?$/i, "$1");
   const bracketed = /^\[([^\]]+)\]:(\d{1,5})$/.exec(place);
   const plain = /^([^:[\]/\\\s]+):(\d{1,5})$/.exec(place);
