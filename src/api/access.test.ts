@@ -117,6 +117,14 @@ describe("without keys", { timeout: 60_000 }, () => {
     expect(await fate(connect({ agents: addresses, token: newToken() }))).toBe(denied);
   });
 
+  test("a token from a call that is repeated with its request id works", async () => {
+    const { own, addresses } = await cluster(["a"]);
+    const make = async (): Promise<string> => own.access.newToken("ci", "read", { ...call, requestId: "ci" });
+    await make();
+    const { log } = await client({ agents: addresses, token: await make() });
+    expect(await log.access.me(call)).toMatchObject({ name: "ci" });
+  });
+
   test("clients of the socket and the port are admins until the group decides otherwise; agents remain admins", async () => {
     const { own, addresses, folder } = await cluster(["a", "b", "c"]);
     const { log: bySocket } = await client({ agents: [join(folder, "b", "agent.sock")], pin: true });

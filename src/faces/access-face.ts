@@ -26,11 +26,14 @@ export type OwnRights = Pick<Grant, "role" | "prefixes"> & { readonly name?: str
 export interface AccessFace {
   /** Sets the role of a name: for its token if it has one, else for its certificates. Resolves to the previous grant. */
   grant(name: string, role: ClientRole, options?: GrantOptions): Promise<Grant | undefined>;
-  /** Creates a token for a name. It replaces the name's previous token or its certificates, and can't be looked up later. */
+  /**
+   * Creates a token for a name. It replaces the name's previous token or its certificates, and can't be looked up later. Each call
+   * makes a new token, so this ignores `requestId`.
+   */
   newToken(name: string, role: Exclude<ClientRole, "none">, options?: GrantOptions): Promise<string>;
   /**
    * Creates a login code that signs one browser in under a name, valid for five minutes. It replaces the name's previous code.
-   * The name needs a grant. Only an admin or that name's own client may call this.
+   * The name needs a grant. Only an admin or that name's own client may call this. Ignores `requestId`.
    */
   newLogin(name: string, call?: Call): Promise<string>;
   /** Signs all of a name's browsers out, and revokes its login code. */
@@ -61,7 +64,9 @@ export function accessFace(client: GroupClient): AccessFace {
   ): Promise<Grant | undefined> => {
     const { prefixes, ...call } = checkGrant(options);
     const details = { role: String(role), ...(prefixes !== undefined && { prefixes }), ...proof };
-    return (await table.change<Grant | null>("grant", name, details, call)) ?? undefined;
+    // A repeat by request id would get the first answer, and our new token would not be stored.
+    const requestId = proof.tokenHash === undefined ? call.requestId : "";
+    return (await table.change<Grant | null>("grant", name, details, { ...call, requestId })) ?? undefined;
   };
   return {
     grant: async (name, role, options) => grant(name, role, options),
@@ -72,7 +77,8 @@ export function accessFace(client: GroupClient): AccessFace {
     },
     newLogin: async (name, call) => {
       const code = randomBytes(16).toString("base64url");
-      await table.change("invite", name, { codeHash: hashOfToken(Buffer.from(code)) }, checkCall(call));
+      const codeHash = hashOfToken(Buffer.from(code));
+      await table.change("invite", name, { codeHash }, { ...checkCall(call), requestId: "" });
       return code;
     },
     signOut: async (name, call) => void (await table.change("signOutAll", name, {}, checkCall(call))),
