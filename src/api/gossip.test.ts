@@ -309,3 +309,11 @@ test("a merged value survives a merge that join can't take, and changes to what 
   for (const value of await read()) value.push("b");
   expect(await read()).toEqual([["a"], []]);
 });
+
+test.each([{ gpu: shared(), "gpu/a100": shared() }, { "gpu/max": merged({ zero: 0, join: Math.max }) }])(
+  "states whose values a slash would mix or lose are refused: %#",
+  (state) => {
+    const options = { network: new MemoryNetwork(), state: state as never };
+    expect(() => createConsensus("gossip", "a", [], options)).toThrow("would lose or mix values");
+  },
+);

@@ -221,9 +221,23 @@ export function checkKinds(mechanism: Mechanism, given: unknown): StateKinds {
     throw badOption(`state is ${shown(given)}, not an object of states by name.`, statesByName);
   }
   const entries = reading("The object of states", () => Object.entries(given));
-  return Object.fromEntries(
+  const kinds: StateKinds = Object.fromEntries(
     entries.map(([name, kind]) => [checkName(name), checkFits(mechanism, name, checkKind(name, kind))]),
   );
+  if (mechanism === "gossip") checkSlashes(Object.entries(kinds as Record<string, AnySharedKind>));
+  return kinds;
+}
+
+/** A slash separates a shared state's name from its keys. So "gpu/a" would mix with "gpu", and no agent would find its `join`. */
+function checkSlashes(states: readonly (readonly [string, AnySharedKind])[]): void {
+  for (const [name, { kind }] of states) {
+    const isInside = states.some(([other, its]) => its.kind === kind && name.startsWith(`${other}/`));
+    if (isInside || (kind === "merged" && name.includes("/")))
+      throw badOption(
+        `The shared state ${shown(name)} would lose or mix values.`,
+        "Give it a name without a slash.",
+      );
+  }
 }
 
 /** State machines need a log, shared values need gossip. Throws `BAD_OPTION` if the mechanism has the other one. */
