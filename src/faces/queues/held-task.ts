@@ -114,6 +114,11 @@ export class HeldTask<V extends Json> implements Task<V> {
     return this.#keepAlive.isOver;
   }
 
+  /** `acknowledge` or `giveBack` was called. */
+  get isEnding(): boolean {
+    return this.#ending !== undefined;
+  }
+
   get signal(): AbortSignal {
     this.#wasSignalRead = true;
     return this.#keepAlive.signal;

@@ -138,7 +138,8 @@ export function queueFace<V extends Json>(client: GroupClient, machine: string):
     },
     blocked: async (queue, call) => {
       type Page = { readonly tasks: readonly TaskPlace[] };
-      return (await table.ask<Page>("blocked", { name: table.named(queue) }, checkRead(call))).tasks;
+      const { name } = await get(queue, call);
+      return (await table.ask<Page>("blocked", { name }, checkRead(call))).tasks;
     },
     deadLetters: async (queue, call) => {
       const { name } = await get(queue, call);

@@ -3,6 +3,7 @@
  * it. Method: real handles and state in simulated time, with workers that are paused and cut off, and a resource that
  * checks tokens.
  */
+import { once } from "node:events";
 import { describe, expect, it } from "vitest";
 import { QuorateError } from "../../core/errors.ts";
 import { Prng } from "../../core/prng.ts";
@@ -234,6 +235,31 @@ describe("a task", () => {
     expect(warnings).toEqual([
       expect.stringMatching(/^Task \d+ failed at attempt 1: no such address\. .*onError/),
     ]);
+  });
+
+  it("that was lost while it ran is reported to onError, unlike one that `run` gave back", async () => {
+    const { small, join, during } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    const ending = new AbortController();
+    const told: unknown[] = [];
+    const onError = (error: unknown, { value }: Task): void =>
+      void told.push([value, (error as QuorateError).code]);
+    const run = async (task: Task<string>): Promise<void> => {
+      if (task.value === "given back") await task.giveBack();
+      else await once(task.signal, "abort");
+    };
+    const work = ann.queues.work("mail", run, { signal: ending.signal, ttlMs: 1000, onError });
+    await during(100, bob.queues.enqueue("mail", "given back", { attemptsMax: 1 }));
+    await small.pass(500);
+    await during(100, bob.queues.enqueue("mail", "lost", { attemptsMax: 1 }));
+    await small.pass(200);
+    ann.isStopped = true;
+    await small.pass(3000);
+    ann.wake();
+    await small.pass(1000);
+    ending.abort();
+    await during(100, work);
+    expect(told).toEqual([["lost", "LEASE_LOST"]]);
   });
 
   it("has begun, so a later error of work() does not say that nothing was done", async () => {

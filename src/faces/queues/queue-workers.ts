@@ -86,7 +86,7 @@ function warnOnce(): ErrorListener {
     isToBeTold = false;
     const what = `Task ${task.id} failed at attempt ${task.attempt}: ${thrownMessage(error)}.`;
     process.emitWarning(
-      `${what} It is tried again. Give work() an onError to hear of others.`,
+      `${what} It is tried again if it has attempts left. Give work() an onError to hear of others.`,
       "QuorateWarning",
     );
   };
@@ -167,7 +167,8 @@ async function attempt<V extends Json>(
 ): Promise<void> {
   try {
     await run(task);
-    await task.acknowledge();
+    const wasEnded = task.isEnding;
+    if (!(await task.acknowledge()) && !wasEnded) throw task.signal.reason;
   } catch (error) {
     const reason = thrownMessage(error);
     if (signal?.aborted === true) {
