@@ -11,11 +11,12 @@ import { type Policy, readPolicy } from "../attestation/policy.ts";
 import { type About, readStatement, type Statement, statementContent } from "../attestation/verdict.ts";
 import { badOption, isList, isRecord, shown } from "../core/arguments.ts";
 import { toHex } from "../core/byte-text.ts";
-import { MalformedError, notDone } from "../core/errors.ts";
+import { MalformedError, notDone, QuorateError } from "../core/errors.ts";
 import { checkedJson, type Json } from "../core/json.ts";
 import { decodeText } from "../core/text.ts";
 import { nodeVerifier } from "../platform/cryptography.ts";
 import type { AttestAnswer, Explanation } from "../state/statements.ts";
+import { hasUnknownOutcome } from "./call.ts";
 import type { GroupClient } from "./group-client.ts";
 import {
   type Call,
@@ -169,7 +170,12 @@ async function state(
           { ...wait, requestId: "" },
         )
       ).answer,
-  );
+  ).catch((error: unknown) => {
+    if (!hasUnknownOutcome(error)) throw error;
+    // A statement takes no request id.
+    const hint = "It may have been stored. Call it again: a later statement replaces an earlier one.";
+    throw new QuorateError(error.code, error.message, { outcome: "unknown", hint, cause: error });
+  });
   return { id };
 }
 

@@ -257,6 +257,8 @@ function motionArgument(motion: unknown): Details {
     if (isList(given.voters)) return given.voters.map((name) => [name, 1]);
     return isRecord(given.voters) ? Object.entries(given.voters) : given.voters;
   });
+  if (given.number !== undefined && (given.choices ?? given.rule) !== undefined)
+    throw badOption("A vote on a number takes no `choices` and no `rule`.", `A motion is like ${like}.`);
   const rule = given.number === undefined ? (given.rule ?? "majority") : undefined;
   const weights = new Map((isList(voters) ? voters : []) as readonly [string, number][]);
   const quorum = given.quorum ?? usualQuorum(weights);

@@ -24,6 +24,13 @@ describe("a panel", () => {
     expect([given!.deref(), signal.aborted]).toEqual([undefined, false]);
   });
 
+  it("takes neither a text for a list of choices, nor a long run of blanks, for a ballot", async () => {
+    const voters = { a: async () => ({ choices: "merge" }) as never, b: says(`a${"\n".repeat(500_000)}b`) };
+    const { tally } = await createPanel({ choices, voters, rule: "approval", quorum: 1 }).ask("Merge 17?");
+    expect(Object.values(tally).filter((weight) => weight > 0)).toEqual([]);
+    expect(() => createPanel({ choices: [1, 2] as never, voters })).toThrow("not a text");
+  });
+
   it("asks only as many as are needed, and says who that was", async () => {
     const voters = {
       a: says("merge"),

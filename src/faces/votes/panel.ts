@@ -67,7 +67,11 @@ const voterTimeoutMsDefault = 60_000;
 const like = '{ choices: ["merge", "reject"], voters: { tests, ann } }';
 
 const checkPanel = checker("a panel", like, {
-  choices: (choices) => (isList(choices) ? (choices as readonly string[]) : []),
+  choices: (choices) => {
+    if (!isList(choices)) return [];
+    if (choices.every((choice) => typeof choice === "string")) return choices as readonly string[];
+    throw badOption("A choice of the panel is not a text.", `A panel is like ${like}.`);
+  },
   voters: (voters) => new Map(readEntries("The voters", voters, '{ ann: async () => "merge" }')),
   weights: (weights = {}) => new Map(readEntries("The weights", weights, "{ ann: 2 }")),
   rule: (rule = "majority") => rule as Rule,
@@ -224,7 +228,9 @@ class Poll {
 const before = /^(?:#+\s|[\s"'`*_\p{Ps}\p{Pi}\p{Pf}])+/u;
 /** An answer may begin with a bullet or a quote mark. Before a number they are a sign or a comparison. */
 const bullets = /^(?:[-#>]+\s+)+(?!\P{L}*\d)/u;
-const after = /[\s"'`*_\p{Pe}\p{Pi}\p{Pf}\p{Terminal_Punctuation}]+$/u;
+const closing = /[\s"'`*_\p{Pe}\p{Pi}\p{Pf}\p{Terminal_Punctuation}]/u.source;
+/** Tries each run of them only from its start. Otherwise a long run within an answer takes quadratic time. */
+const after = new RegExp(`(?<!${closing})${closing}+$`, "u");
 
 const bare = (text: string): string => text.replace(before, "").replace(after, "").toLowerCase();
 
@@ -235,7 +241,9 @@ function ballotFrom(answer: unknown, choices: readonly string[]): Ballot {
     const ballot = Object.fromEntries(
       Object.entries(answer).filter(([, value]) => (value ?? false) !== false),
     );
-    if (["choice", "choices", "ranking", "abstain"].some((key) => key in ballot)) return ballot as Ballot;
+    const hasLists = ["choices", "ranking"].every((key) => isList(ballot[key] ?? []));
+    if (hasLists && ["choice", "choices", "ranking", "abstain"].some((key) => key in ballot))
+      return ballot as Ballot;
     throw new Error('the answer is not a ballot like { choice: "merge" }');
   }
   const said = String(answer);
