@@ -2,7 +2,7 @@
 import { badOption } from "../core/arguments.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { groupDefault, groupName, type GroupName } from "../core/ids.ts";
-import { ClientPool, silentAgent } from "../client/client-pool.ts";
+import { type ClientOptions, ClientPool, silentAgent } from "../client/client-pool.ts";
 import {
   agentSocketsIn,
   credentialsIn,
@@ -213,15 +213,18 @@ export async function connect(options: ConnectOptions = {}): Promise<Host> {
   return host;
 }
 
-/**
- * Like `connect`, but fails at once if no agent runs, even with `timeoutMs`. For the command line. `near`: the folder of the given
- * agents, in which others may start later.
- */
-export async function connectNow(options: ConnectOptions, near?: string): Promise<Host> {
-  return openHost({ ...checkConnect(options), near }, "fail");
+/** Where the command line has found its `agents`. */
+interface Origin extends Pick<ClientOptions, "listedBy"> {
+  /** Further agents may start there later. */
+  readonly folder?: string | undefined;
 }
 
-type HostWanted = CheckedConnect & { readonly near?: string | undefined };
+type HostWanted = CheckedConnect & { readonly origin?: Origin };
+
+/** Like `connect`, but fails at once if no agent runs, even with `timeoutMs`. For the command line. */
+export async function connectNow(options: ConnectOptions, origin: Origin = {}): Promise<Host> {
+  return openHost({ ...checkConnect(options), origin }, "fail");
+}
 
 /** The longest retry delay for replicas in a database: a longer one would prolong the outage of a takeover. */
 export const takeoverRetryMs = 150;
@@ -272,7 +275,7 @@ async function openHost(options: HostWanted, ifNone: "wait" | "fail"): Promise<H
 }
 
 function poolFor(
-  { agents, data, near, keys, token, timeoutMs, cluster, pin }: HostWanted,
+  { agents, data, origin, keys, token, timeoutMs, cluster, pin }: HostWanted,
   name: string,
   finder: Finder | undefined,
 ): ClientPool {
@@ -298,9 +301,10 @@ function poolFor(
     finder.onDiverged = (error) => pool.close(error);
     return pool;
   }
-  const folder = agents === undefined ? (data ?? findDataFolder()) : near;
+  const folder = agents === undefined ? (data ?? findDataFolder()) : origin?.folder;
   return new ClientPool({
     agents: agents ?? runningSocketsIn(folder),
+    listedBy: origin?.listedBy,
     others: folder === undefined ? undefined : () => agentSocketsIn(folder),
     credentials: keys ?? (folder === undefined ? undefined : credentialsIn(folder)),
     ...common,

@@ -13,7 +13,6 @@ import { type ConnectionOptions, withConnection, withName } from "./options.ts";
 import { agentPlaces, type FollowedReach, reachOf } from "./places.ts";
 import type { AgentPlace } from "../client/diagnosis/agent-place.ts";
 import { QuorateError } from "../core/errors.ts";
-import { clusterIdText } from "../files/cluster-id.ts";
 import type { OwnRights } from "../faces/access-face.ts";
 
 export interface OpenLog extends AsyncDisposable {
@@ -117,10 +116,9 @@ async function openThrough(
 }
 
 export async function connectThrough(
-  { agents, credentials, cluster, database, folder }: FollowedReach,
+  { agents, credentials, listedBy, database, folder }: FollowedReach,
   options: HostOptions,
 ): Promise<Host> {
-  const where =
-    database === undefined ? { agents, cluster: cluster && clusterIdText(cluster) } : { data: database };
-  return connectNow({ ...where, keys: credentials?.path, ...options }, folder);
+  const where = database === undefined ? { agents } : { data: database };
+  return connectNow({ ...where, keys: credentials?.path, ...options }, { folder, listedBy });
 }

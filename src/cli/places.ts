@@ -152,7 +152,7 @@ export function placeOf(
   { id, address, dataFolder, lost, isElsewhere, cluster }: Omit<AgentFolder, "logFile">,
   credentials?: Credentials,
 ): AgentPlace {
-  if (isElsewhere === true) return { ...remotePlace(id, address, credentials), cluster };
+  if (isElsewhere === true) return { ...remotePlace(id, address, credentials), listedBy: cluster };
   const target = findSocketPath(dataFolder, agentSocketName);
   // On Windows, named pipes are not files, so we only find out by connecting.
   const isLikely = process.platform === "win32" || existsSync(target);

@@ -1,7 +1,7 @@
 /** How a client finds the leader. The agents have real sockets and fake groups. */
 import { connect, createServer } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { FakeAgent, fakeCluster } from "../../test/support/fake-agent.ts";
+import { FakeAgent, fakeCluster, testCluster } from "../../test/support/fake-agent.ts";
 import { freePort, pause, until } from "../../test/support/runtime.ts";
 import { agentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
@@ -113,6 +113,24 @@ describe("another cluster at a given address", () => {
     expect(terms()).toEqual([2, 2]);
     await agents[1]!.close();
     await expect.poll(terms).toEqual([5, 5]);
+  });
+
+  test("is used for a group that the client's own cluster does not host", async () => {
+    const { address } = await stranger();
+    const own = await new FakeAgent("agent_1", await freePort()).start();
+    const { pool } = await ClientPool.connect({ agents: [own.address, address] });
+    onTestFinished(() => pool.close());
+    const gateway = pool.gateway("main");
+    await until(() => gateway.status()?.term === 5, "it is there");
+  });
+
+  test("is not asked for shared values while the client's own cluster answers", async () => {
+    const { address } = await stranger();
+    const { agents } = await fakeCluster(1);
+    const pool = new ClientPool({ agents: [address, agents[0]!.address] });
+    onTestFinished(() => pool.close());
+    pool.learn({ agent: "agent_1", groups: [], agents: [] }, testCluster);
+    expect((await pool.find(true)).target).toBe(agents[0]!.address);
   });
 });
 

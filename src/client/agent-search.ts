@@ -4,6 +4,9 @@
  *
  * An agent whose pong is overdue may hang, but its link may also just be slow, and a move would begin each upload anew. So we only
  * watch the status of another agent meanwhile, and move once that has a later term, or the link has timed out.
+ *
+ * Another cluster at a given address may have replaced ours, or may be a stranger that got the port. So we go on with it only after a
+ * whole round has found no agent of our own.
  */
 import { QuorateError } from "../core/errors.ts";
 import type { GroupName } from "../core/ids.ts";
@@ -15,7 +18,7 @@ import { hasWorkingLeader, takesPart, type Cancel } from "../net/gateway.ts";
 import { ReconnectDelays } from "../net/reconnect-delays.ts";
 import { deniedStart } from "../state/access.ts";
 import type { ClientLink, LinkFailure, LinkUser } from "./client-link.ts";
-import type { ClientPool } from "./client-pool.ts";
+import { type ClientPool, foreignAgent } from "./client-pool.ts";
 
 /** Retry delay if the leader can't be reached. */
 const leaderRetryMs = 1000;
@@ -63,7 +66,10 @@ export class AgentSearch {
   /** Set while the agent in use knows no leader: until when we wait for its election, on `performance.now()`. */
   #electionEndMs: number | undefined;
   #problem: QuorateError | undefined;
-  #hasMoved = false;
+  /** The cluster of the last agent in use. Until there was one, we prefer the pool's. */
+  #cluster: Uint8Array | undefined;
+  /** A whole round has failed since we last had an agent. */
+  #mayChangeCluster = false;
   #closed = false;
 
   /** Begins in the next turn. */
@@ -113,15 +119,16 @@ export class AgentSearch {
     if (targets === undefined) return;
     const target = targets[this.#tried];
     this.#tried = target === undefined ? 0 : this.#tried + 1;
-    if (target === undefined) this.#retry = setTimeout(() => this.#seek(), this.#pauseMs());
-    else this.#try(target);
+    if (target !== undefined) return this.#try(target);
+    this.#mayChangeCluster = this.#current === undefined;
+    this.#retry = setTimeout(() => this.#seek(), this.#pauseMs());
   }
 
   /** Addresses that may be better than the agent in use. Undefined if there is no reason to search. */
   #better(): readonly string[] | undefined {
     const targets = this.#pool.targets();
     const current = this.#current;
-    const first = this.#hasMoved ? undefined : this.#pool.found;
+    const first = this.#cluster === undefined ? this.#pool.found : undefined;
     if (current === undefined) return targets.toSorted((a, b) => Number(b === first) - Number(a === first));
     if (this.#pool.pin) return undefined;
     const others = targets.filter((target) => target !== current.target);
@@ -207,13 +214,15 @@ export class AgentSearch {
   }
 
   #opened(contact: Contact, link: ClientLink): void {
+    if (!this.#mayChangeCluster && this.#pool.isForeign(link, this.#cluster))
+      return this.#drop(contact, this.#problem ?? foreignAgent(contact.target));
     contact.link = link;
     contact.leave.push(link.use(contact.user), link.subscribe(contact.user));
   }
 
   #reported(contact: Contact, report: StatusReport): void {
     if (this.#closed) return;
-    this.#pool.learn(report);
+    this.#pool.learn(report, contact.link?.cluster);
     const { status } = report;
     const stopped = status && problemOf(status);
     if (!this.#pool.pin && (status === undefined || !takesPart(status) || stopped !== undefined)) {
@@ -266,7 +275,8 @@ export class AgentSearch {
     this.#answerTimeoutMs = answerTimeoutMsMin;
     this.#problem = undefined;
     this.#backOff.reset();
-    this.#hasMoved = true;
+    this.#cluster = link.cluster;
+    this.#mayChangeCluster = false;
     this.#user.moved(link);
     if (before !== undefined) leave(before);
   }

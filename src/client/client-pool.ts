@@ -6,6 +6,7 @@ import { groupName } from "../core/ids.ts";
 import { dialAddress, formatAddress, isReachable, requireReach, type HostPort } from "../platform/address.ts";
 import { ClientLink } from "./client-link.ts";
 import type { StatusReport } from "../net/client-wire.ts";
+import { unreachableAgent } from "../net/dial.ts";
 import { anyCluster, ofAnotherCluster } from "../files/cluster-id.ts";
 import { RemoteFleet } from "./remote-fleet.ts";
 import { RemoteGateway } from "./remote-gateway.ts";
@@ -23,8 +24,10 @@ export interface ClientOptions {
   readonly token?: Uint8Array | undefined;
   /** Stay with the first agent that answers instead of following the leader. */
   readonly pin?: boolean;
-  /** Accept only agents of this cluster. Default: that of the first agent, and another one at a given address once it is gone. */
+  /** Accept only agents of this cluster. Default: any cluster at the given addresses, and its own at those that an agent reported. */
   readonly cluster?: Uint8Array | undefined;
+  /** Set if the `host:port` addresses come from this cluster's files, not from the user. They then count as reported ones. */
+  readonly listedBy?: Uint8Array | undefined;
   /** Whether a new cluster at this address is the one that is meant. Default: at `agents` and `others`. */
   readonly isMeant?: (address: string) => boolean;
   /** For the agents' logs. */
@@ -44,8 +47,6 @@ export interface LinkWatcher {
 interface SharedLink {
   readonly link: ClientLink;
   readonly watchers: Set<LinkWatcher>;
-  /** It has opened, and its agent is of our cluster. */
-  isAccepted: boolean;
 }
 
 const defaultConnectTimeoutMs = 5000;
@@ -62,10 +63,8 @@ export class ClientPool {
   readonly #gateways = new Set<RemoteGateway | RemoteFleet>();
   readonly #learnt = new Map<string, string>();
   #others: readonly string[] = [];
-  /** The cluster of the last agent that we accepted. */
+  /** The cluster of the last agent that we have learnt from. */
   #cluster: Uint8Array;
-  /** The addresses at which we have found no agent of that cluster, since we last had a link to one. */
-  readonly #missed = new Set<string>();
   #closed = false;
   #closeError: QuorateError | undefined;
 
@@ -80,7 +79,7 @@ export class ClientPool {
       return formatAddress(target);
     });
     this.#options = { ...options, agents };
-    this.#cluster = options.cluster ?? anyCluster;
+    this.#cluster = options.cluster ?? options.listedBy ?? anyCluster;
     this.pin = options.pin ?? false;
     this.retryMsMax = options.retryMsMax;
   }
@@ -106,8 +105,9 @@ export class ClientPool {
   /**
    * Tries the agents in turn until one answers. Moves on after a failure or a short silence, because a suspended process
    * accepts connections but never answers. While it waits for such an agent, it retries those that failed. Rejects like `connect`.
+   * `staysInCluster`: an agent of another cluster counts as a failure.
    */
-  async find(): Promise<{ readonly target: string; readonly report: StatusReport }> {
+  async find(staysInCluster = false): Promise<{ readonly target: string; readonly report: StatusReport }> {
     const { connectTimeoutMs: timeoutMs = defaultConnectTimeoutMs } = this.#options;
     const agents = this.targets();
     const endsAt = performance.now() + timeoutMs;
@@ -125,7 +125,7 @@ export class ClientPool {
       const ask = (at: number): void => {
         const target = agents[at]!;
         if (isOver || this.#closed) return;
-        this.#reportFrom(target, Math.max(1, endsAt - performance.now())).then(
+        this.#reportFrom(target, Math.max(1, endsAt - performance.now()), staysInCluster).then(
           (report) => end(() => resolve({ target, report })),
           (error: QuorateError) => {
             errors.set(at, error);
@@ -155,13 +155,19 @@ export class ClientPool {
     return [...new Set([...agents, ...this.#learnt.values(), ...this.#others])];
   }
 
+  /** Whether the link leads to another cluster than `own`. False until we know of one. */
+  isForeign({ cluster }: ClientLink, own: Uint8Array = this.#cluster): boolean {
+    return !equalBytes(cluster, own) && !equalBytes(own, anyCluster);
+  }
+
   /** Where that agent listens, if that is known. */
   addressOf(agent: string): string | undefined {
     return this.#learnt.get(agent);
   }
 
-  /** Remembers the addresses that an agent reports, if this client may dial them. */
-  learn(report: StatusReport): void {
+  /** Remembers the addresses that an agent reports, if this client may dial them. From now on its `cluster` is ours. */
+  learn(report: StatusReport, cluster: Uint8Array = this.#cluster): void {
+    this.#cluster = cluster;
     const { credentials } = this.#options;
     for (const { id, address } of report.agents) {
       if (isReachable(address, credentials)) this.#learnt.set(id, address);
@@ -194,7 +200,7 @@ export class ClientPool {
   watch(target: string, watcher: LinkWatcher): () => void {
     const shared = this.#links.get(target) ?? this.#dial(target);
     shared.watchers.add(watcher);
-    if (shared.isAccepted) setImmediate(() => shared.watchers.has(watcher) && watcher.opened(shared.link));
+    if (shared.link.isOpen) setImmediate(() => shared.watchers.has(watcher) && watcher.opened(shared.link));
     return () => {
       if (!shared.watchers.delete(watcher) || shared.watchers.size > 0) return;
       if (this.#links.get(target) === shared) this.#links.delete(target);
@@ -214,53 +220,37 @@ export class ClientPool {
 
   #dial(target: string): SharedLink {
     this.#options.credentials?.refresh();
-    const { agents, cluster, isMeant } = this.#options;
+    const { agents, cluster, listedBy, isMeant } = this.#options;
+    const to = targetOf(target);
+    const isChosen = listedBy === undefined ? agents.includes(target) : typeof to === "string";
     // A reported address may have passed to another cluster, such as that of the next project on this machine.
-    const isGiven = isMeant?.(target) ?? (agents.includes(target) || this.#others.includes(target));
+    const isGiven = isMeant?.(target) ?? (isChosen || this.#others.includes(target));
     const watchers = new Set<LinkWatcher>();
     const link = new ClientLink({
-      to: targetOf(target),
+      to,
       credentials: this.#options.credentials,
       token: this.#options.token,
       cluster: isGiven ? (cluster ?? anyCluster) : this.#cluster,
       name: this.#options.name ?? "",
       opened: () => {
-        shared.isAccepted = this.#accept(target, link.cluster);
         // Deferred, so that the link finishes opening first.
         setImmediate(() => {
-          if (!shared.isAccepted) link.close(`it ${ofAnotherCluster}`);
-          else for (const watcher of watchers) if (link.isOpen) watcher.opened(link);
+          for (const watcher of watchers) if (link.isOpen) watcher.opened(link);
         });
       },
       closed: (error) => {
-        if (shared.isAccepted) this.#missed.clear();
-        else this.#missed.add(target);
         if (this.#links.get(target) === shared) this.#links.delete(target);
         const left = [...watchers];
         watchers.clear();
         for (const watcher of left) watcher.lost(isGiven ? error : unlessForeign(error));
       },
     });
-    const shared: SharedLink = { link, watchers, isAccepted: false };
+    const shared: SharedLink = { link, watchers };
     this.#links.set(target, shared);
     return shared;
   }
 
-  /**
-   * Another cluster at a given address may have replaced ours, or may be a stranger that got the port. So we go on with it only after
-   * all other addresses have failed.
-   */
-  #accept(target: string, cluster: Uint8Array): boolean {
-    if (!equalBytes(cluster, this.#cluster) && !equalBytes(this.#cluster, anyCluster)) {
-      const known = [...this.targets(), ...this.#links.keys()];
-      if (known.some((other) => other !== target && !this.#missed.has(other))) return false;
-    }
-    this.#cluster = cluster;
-    this.#missed.clear();
-    return true;
-  }
-
-  async #reportFrom(target: string, timeoutMs: number): Promise<StatusReport> {
+  async #reportFrom(target: string, timeoutMs: number, staysInCluster: boolean): Promise<StatusReport> {
     return new Promise((resolve, reject) => {
       const settle = (action: () => void): void => {
         timer.clear();
@@ -271,9 +261,10 @@ export class ClientPool {
       const fail = (error: QuorateError): void => settle(() => reject(error));
       const stop = this.watch(target, {
         opened: (link) => {
+          if (staysInCluster && this.isForeign(link)) return fail(foreignAgent(target));
           link.ask("status", "", false, (report) => {
             if (report === undefined) return;
-            this.learn(report);
+            this.learn(report, link.cluster);
             settle(() => resolve(report));
           });
         },
@@ -294,6 +285,10 @@ function targetOf(agent: string): string | HostPort {
 function unlessForeign(error: QuorateError): QuorateError {
   if (!error.message.includes(ofAnotherCluster)) return error;
   return notDone("CANNOT_CONNECT", error.message, "Start the agents of this client's cluster.", error);
+}
+
+export function foreignAgent(target: string): QuorateError {
+  return unreachableAgent(target, `it ${ofAnotherCluster}`);
 }
 
 export function silentAgent(target: string, timeoutMs: number): QuorateError {

@@ -19,6 +19,8 @@ export interface RemoteBackupOptions {
   readonly agents: readonly string[];
   /** The agents' cluster. Default: any. */
   readonly cluster?: Uint8Array | undefined;
+  /** As for `ClientPool`. */
+  readonly listedBy?: Uint8Array | undefined;
   readonly credentials?: Credentials | undefined;
   readonly token?: Uint8Array | undefined;
   /** The caller's id, if it is an agent. */
@@ -84,11 +86,19 @@ export class RemoteBackup {
   /** Aborting `ends` closes the connection. */
   static async #openAt(
     agent: string,
-    { group, at, cluster, credentials, token, name: self = "quorate-backup" }: RemoteBackupOptions,
+    { group, at, cluster, listedBy, credentials, token, name: self = "quorate-backup" }: RemoteBackupOptions,
     ends: AbortSignal,
   ): Promise<RemoteBackup> {
     const name = groupName(group);
-    const pool = new ClientPool({ agents: [agent], pin: true, name: self, credentials, token, cluster });
+    const pool = new ClientPool({
+      agents: [agent],
+      pin: true,
+      name: self,
+      credentials,
+      token,
+      cluster,
+      listedBy,
+    });
     const stop = (): void => pool.close();
     ends.addEventListener("abort", stop);
     try {

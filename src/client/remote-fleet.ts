@@ -72,18 +72,19 @@ export class RemoteFleet implements FleetGateway {
     });
   }
 
-  #seek(): void {
+  /** Like `AgentSearch`, we accept another cluster only after a search in our own has failed. */
+  #seek(hasFailed = false): void {
     let isOver = false;
     this.#leave = () => void (isOver = true);
-    this.#pool.find().then(
+    this.#pool.find(!hasFailed).then(
       ({ target }) => isOver || this.#use(target),
       ({ message: why }: Error) =>
-        isOver || (why.startsWith(deniedStart) ? this.#end({ kind: "denied", why }) : this.#seekLater()),
+        isOver || (why.startsWith(deniedStart) ? this.#end({ kind: "denied", why }) : this.#seekLater(true)),
     );
   }
 
-  #seekLater(): void {
-    const timer = setTimeout(() => this.#seek(), this.#backOff.next());
+  #seekLater(hasFailed = false): void {
+    const timer = setTimeout(() => this.#seek(hasFailed), this.#backOff.next());
     this.#leave = () => clearTimeout(timer);
   }
 

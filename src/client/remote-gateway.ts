@@ -9,7 +9,7 @@ import type { GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { NumberTable } from "../core/number-table.ts";
 import type { Order } from "../driver/orders.ts";
-import { clusterIdText } from "../files/cluster-id.ts";
+import { clusterIdText, unreachedIndexOf } from "../files/cluster-id.ts";
 import { answerIndex } from "../state/index.ts";
 import { AgentSearch } from "./agent-search.ts";
 import type { ClientLink, LinkFailure } from "./client-link.ts";
@@ -238,7 +238,7 @@ export class RemoteGateway extends AskingGateway {
   // ── events of the search ──
 
   #moved(link: ClientLink): void {
-    this.#noteCluster(clusterIdText(link.cluster));
+    this.#noteCluster(link.cluster);
     for (const call of this.#calls.toArray()) {
       if (!requests[call.kind].repeats && call.takeBack !== undefined) continue;
       call.takeBack?.();
@@ -258,14 +258,16 @@ export class RemoteGateway extends AskingGateway {
     for (const call of this.#calls.toArray()) if (!requests[call.kind].repeats) this.#end(call);
   }
 
-  #noteCluster(cluster: string): void {
+  #noteCluster(id: Uint8Array): void {
+    const cluster = clusterIdText(id);
     if (this.cluster !== undefined && this.cluster !== cluster) {
       this.clusterChanged();
-      // A reader would silently skip what the new log has before its index.
+      // A reader would silently skip what the new log has before its index. Indexes that no older cluster has reached are safe.
+      const unreached = unreachedIndexOf(id) || Number.POSITIVE_INFINITY;
       for (const call of this.#calls.toArray()) {
-        const reads = call.kind === "changes" || call.kind === "entries";
-        if (reads && (call.question as Questions["entries"]).from > 1)
-          this.#end(call, { kind: "compacted", earliest: 1 });
+        if (call.kind !== "changes" && call.kind !== "entries") continue;
+        const { from } = call.question as Questions["entries"];
+        if (from > 1 && from <= unreached) this.#end(call, { kind: "compacted", earliest: 1 });
       }
     }
     this.cluster = cluster;

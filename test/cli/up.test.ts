@@ -313,8 +313,11 @@ describe("a member whose data is gone", { timeout: 60_000 }, () => {
     rmSync(join(place.folder, ".quorate/agent_1"), { recursive: true });
     await place.up("--data", "other", "--port", port);
     for (const args of [["put", "k", "v"], ["status"], ["backup", "file"]]) {
-      const { code, stderr } = await place.run(args);
-      expect([code, stderr]).toEqual([1, expect.stringContaining("belongs to another cluster")]);
+      const { code, stdout, stderr } = await place.run(args);
+      expect([code, stdout + stderr]).toEqual([
+        1,
+        expect.stringMatching(/another cluster[^]*CANNOT_CONNECT/),
+      ]);
     }
   });
 

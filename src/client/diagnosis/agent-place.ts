@@ -17,20 +17,20 @@ export interface AgentPlace {
   readonly dataFolder: string | undefined;
   /** Why it can't run. Empty if nothing is known. */
   readonly note: string;
-  /** The cluster that the agent must belong to. Set if the user did not give the address: another cluster may have got that port. */
-  readonly cluster?: Uint8Array | undefined;
+  /** The cluster that lists this address, if the user did not give it. Another one may have got the port since. */
+  readonly listedBy?: Uint8Array | undefined;
 }
 
 /** What a client needs to connect to the agents. */
 export interface Reach {
   readonly agents: readonly string[];
   readonly credentials: Credentials | undefined;
-  readonly cluster?: Uint8Array | undefined;
+  readonly listedBy?: Uint8Array | undefined;
 }
 
 export function reachThrough(places: readonly AgentPlace[]): Reach {
-  const cluster = places.find((place) => place.cluster !== undefined)?.cluster;
-  return { agents: places.map(({ target }) => target), credentials: places[0]?.credentials, cluster };
+  const listedBy = places.find((place) => place.listedBy !== undefined)?.listedBy;
+  return { agents: places.map(({ target }) => target), credentials: places[0]?.credentials, listedBy };
 }
 
 /** For an agent whose data is not here. */

@@ -94,10 +94,10 @@ async function queryTransitively(
     const further = new Map<string, AgentPlace>();
     for (const { report, groups } of asked) {
       const members = membersIn([...groups.values()]);
-      const cluster = report?.cluster === undefined ? undefined : clusterIdFrom(report.cluster);
+      const listedBy = report?.cluster === undefined ? undefined : clusterIdFrom(report.cluster);
       for (const { id, address } of report?.agents ?? []) {
         if (!members.has(id) || isSettled(id) || tried.has(`${id} ${address}`)) continue;
-        further.set(`${id} ${address}`, { ...remotePlace(id, address, places[0]?.credentials), cluster });
+        further.set(`${id} ${address}`, { ...remotePlace(id, address, places[0]?.credentials), listedBy });
       }
     }
     next = [...further.values()];
