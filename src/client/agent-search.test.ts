@@ -54,10 +54,10 @@ function neverPing(): void {
 }
 
 /** Accepts connections and never answers, like a suspended process. */
-async function silentServer(): Promise<{ readonly address: string; isDialled: boolean }> {
+async function silentServer(): Promise<{ readonly address: string; dials: number }> {
   const port = await freePort();
-  const silent = { address: `127.0.0.1:${port}`, isDialled: false };
-  const server = createServer(() => (silent.isDialled = true));
+  const silent = { address: `127.0.0.1:${port}`, dials: 0 };
+  const server = createServer(() => (silent.dials += 1));
   onTestFinished(() => void server.close());
   await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
   return silent;
@@ -84,7 +84,7 @@ async function stranger() {
   agent.host().lead("leader", "agent_2", 5);
   const asked = vi.spyOn(agent.guard, "identify");
   const wasLeft = (): boolean => asked.mock.calls.length > 0 && agent.server.clientCount === 0;
-  return { address: agent.address, wasLeft };
+  return { address: agent.address, wasLeft, visits: (): number => asked.mock.calls.length };
 }
 
 describe("another cluster at a given address", () => {
@@ -117,11 +117,30 @@ describe("another cluster at a given address", () => {
 
   test("is used for a group that the client's own cluster does not host", async () => {
     const { address } = await stranger();
-    const own = await new FakeAgent("agent_1", await freePort()).start();
+    const own = await new FakeAgent("agent_2", await freePort()).start();
     const { pool } = await ClientPool.connect({ agents: [own.address, address] });
     onTestFinished(() => pool.close());
     const gateway = pool.gateway("main");
     await until(() => gateway.status()?.term === 5, "it is there");
+    // The client's other groups stay where they are.
+    expect([pool.isForeign(testCluster), pool.addressOf("agent_2")]).toEqual([false, own.address]);
+  });
+
+  test("is not used because the client's own agent was silent for a moment", async () => {
+    const { address, visits } = await stranger();
+    const silent = await silentServer();
+    const { pool, gateway } = client({ agents: [silent.address, address] });
+    pool.adopt(testCluster);
+    await until(() => visits() > 1, "it has been there in two rounds");
+    await until(() => silent.dials > 2 || gateway.agent !== undefined, "it has decided");
+    expect(gateway.agent).toBeUndefined();
+  });
+
+  test("tells a client of ours that it is another cluster, before it looks at a token", async () => {
+    const { address, visits } = await stranger();
+    const connecting = ClientPool.connect({ agents: [address], cluster: testCluster });
+    await expect(connecting).rejects.toThrow("belongs to another cluster");
+    expect(visits()).toBe(0);
   });
 
   test("is not asked for shared values while the client's own cluster answers", async () => {
@@ -130,7 +149,7 @@ describe("another cluster at a given address", () => {
     const pool = new ClientPool({ agents: [address, agents[0]!.address] });
     onTestFinished(() => pool.close());
     pool.learn({ agent: "agent_1", groups: [], agents: [] }, testCluster);
-    expect((await pool.find(true)).target).toBe(agents[0]!.address);
+    expect((await pool.find("ownCluster")).target).toBe(agents[0]!.address);
   });
 });
 
@@ -385,7 +404,7 @@ describe("finding the leader", () => {
     const pool = new ClientPool({ agents: [`127.0.0.1:${port}`, silent.address] });
     onTestFinished(() => pool.close());
     const found = pool.find();
-    await until(() => silent.isDialled, "the first has failed");
+    await until(() => silent.dials > 0, "the first has failed");
     await new FakeAgent("agent_1", port).start();
     expect((await found).target).toBe(`127.0.0.1:${port}`);
   });
@@ -397,7 +416,7 @@ describe("finding the leader", () => {
     const { gateway } = client({ agents: [agents[0]!.address] });
     await until(() => gateway.agent === "agent_1", "it is there");
     groups[0]!.lead("follower", "agent_3", 2);
-    await until(() => silent.isDialled, "it goes to the leader");
+    await until(() => silent.dials > 0, "it goes to the leader");
     await agents[0]!.close();
     await until(() => gateway.agent === "agent_2", "another one is asked", limits.handshakeMsMax / 2);
   });

@@ -4,21 +4,19 @@
  *
  * An agent whose pong is overdue may hang, but its link may also just be slow, and a move would begin each upload anew. So we only
  * watch the status of another agent meanwhile, and move once that has a later term, or the link has timed out.
- *
- * Another cluster at a given address may have replaced ours, or may be a stranger that got the port. So we go on with it only after a
- * whole round has found no agent of our own.
  */
 import { QuorateError } from "../core/errors.ts";
 import type { GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { StatusReport } from "../net/client-wire.ts";
 import { problemOf } from "../net/contradiction.ts";
-import { unreachableAgent } from "../net/dial.ts";
+import { foreignAgent, unreachableAgent } from "../net/dial.ts";
 import { hasWorkingLeader, takesPart, type Cancel } from "../net/gateway.ts";
 import { ReconnectDelays } from "../net/reconnect-delays.ts";
 import { deniedStart } from "../state/access.ts";
 import type { ClientLink, LinkFailure, LinkUser } from "./client-link.ts";
-import { type ClientPool, foreignAgent } from "./client-pool.ts";
+import type { ClientPool } from "./client-pool.ts";
+import { ClusterChoice } from "./cluster-choice.ts";
 
 /** Retry delay if the leader can't be reached. */
 const leaderRetryMs = 1000;
@@ -55,6 +53,7 @@ export class AgentSearch {
   readonly #group: GroupName;
   readonly #user: SearchUser;
   readonly #backOff: ReconnectDelays;
+  readonly #cluster: ClusterChoice;
   /** The agent in use. It has answered. */
   #current: Contact | undefined;
   /** Being tried: the first agent, the next one after a loss, or the leader. */
@@ -66,10 +65,6 @@ export class AgentSearch {
   /** Set while the agent in use knows no leader: until when we wait for its election, on `performance.now()`. */
   #electionEndMs: number | undefined;
   #problem: QuorateError | undefined;
-  /** The cluster of the last agent in use. Until there was one, we prefer the pool's. */
-  #cluster: Uint8Array | undefined;
-  /** A whole round has failed since we last had an agent. */
-  #mayChangeCluster = false;
   #closed = false;
 
   /** Begins in the next turn. */
@@ -77,6 +72,7 @@ export class AgentSearch {
     this.#pool = pool;
     this.#group = group;
     this.#user = user;
+    this.#cluster = new ClusterChoice(pool);
     this.#backOff = new ReconnectDelays(pool.retryMsMax);
     setImmediate(() => this.#seek());
   }
@@ -120,7 +116,7 @@ export class AgentSearch {
     const target = targets[this.#tried];
     this.#tried = target === undefined ? 0 : this.#tried + 1;
     if (target !== undefined) return this.#try(target);
-    this.#mayChangeCluster = this.#current === undefined;
+    if (this.#current === undefined) this.#cluster.roundFailed();
     this.#retry = setTimeout(() => this.#seek(), this.#pauseMs());
   }
 
@@ -128,7 +124,7 @@ export class AgentSearch {
   #better(): readonly string[] | undefined {
     const targets = this.#pool.targets();
     const current = this.#current;
-    const first = this.#cluster === undefined ? this.#pool.found : undefined;
+    const first = this.#cluster.own === undefined ? this.#pool.found : undefined;
     if (current === undefined) return targets.toSorted((a, b) => Number(b === first) - Number(a === first));
     if (this.#pool.pin) return undefined;
     const others = targets.filter((target) => target !== current.target);
@@ -141,7 +137,9 @@ export class AgentSearch {
   /** The address of the leader, if the agent in use follows one. */
   get #leaderTarget(): string | undefined {
     const { leader, self } = this.report?.status ?? {};
-    return leader === undefined || leader === self ? undefined : this.#pool.addressOf(leader);
+    // The pool knows the addresses of its own cluster only.
+    if (leader === undefined || leader === self || this.#pool.isForeign(this.link!.cluster)) return undefined;
+    return this.#pool.addressOf(leader);
   }
 
   /** Whether to leave the agent in use for this candidate. */
@@ -186,8 +184,8 @@ export class AgentSearch {
       this.#pool.watch(target, {
         opened: (link) => this.#opened(contact, link),
         lost: (error) => {
-          // An agent of another cluster denies our token, too. So while we have an agent, only its denial counts.
-          const mayDeny = this.#current === undefined || this.#current === contact;
+          // An agent of another cluster denies our token, too. So another's denial counts only if we would use that cluster.
+          const mayDeny = contact === this.#current || this.#cluster.mayChange;
           if (mayDeny && error.message.startsWith(deniedStart)) this.#user.denied(error);
           else this.#drop(contact, error);
         },
@@ -202,6 +200,7 @@ export class AgentSearch {
         ? this.#pool.targets().length > 1
         : contact.report === undefined && this.#better()?.[this.#tried] !== undefined;
       if (!hasChoice) return this.#startAnswerTimer(contact);
+      if (this.#answerTimeoutMs < limits.clientSilenceMsMax) this.#cluster.skippedEarly();
       const why = `nothing came back within ${this.#answerTimeoutMs} ms`;
       this.#drop(contact, unreachableAgent(contact.target, why));
     }, this.#answerTimeoutMs);
@@ -214,7 +213,7 @@ export class AgentSearch {
   }
 
   #opened(contact: Contact, link: ClientLink): void {
-    if (!this.#mayChangeCluster && this.#pool.isForeign(link, this.#cluster))
+    if (!this.#cluster.admits(link.cluster))
       return this.#drop(contact, this.#problem ?? foreignAgent(contact.target));
     contact.link = link;
     contact.leave.push(link.use(contact.user), link.subscribe(contact.user));
@@ -275,8 +274,8 @@ export class AgentSearch {
     this.#answerTimeoutMs = answerTimeoutMsMin;
     this.#problem = undefined;
     this.#backOff.reset();
-    this.#cluster = link.cluster;
-    this.#mayChangeCluster = false;
+    this.#cluster.settled(link.cluster);
+    this.#pool.learn(contact.report!, link.cluster);
     this.#user.moved(link);
     if (before !== undefined) leave(before);
   }

@@ -6,7 +6,7 @@ import { groupName } from "../core/ids.ts";
 import { dialAddress, formatAddress, isReachable, requireReach, type HostPort } from "../platform/address.ts";
 import { ClientLink } from "./client-link.ts";
 import type { StatusReport } from "../net/client-wire.ts";
-import { unreachableAgent } from "../net/dial.ts";
+import { foreignAgent } from "../net/dial.ts";
 import { anyCluster, ofAnotherCluster } from "../files/cluster-id.ts";
 import { RemoteFleet } from "./remote-fleet.ts";
 import { RemoteGateway } from "./remote-gateway.ts";
@@ -24,9 +24,9 @@ export interface ClientOptions {
   readonly token?: Uint8Array | undefined;
   /** Stay with the first agent that answers instead of following the leader. */
   readonly pin?: boolean;
-  /** Accept only agents of this cluster. Default: any cluster at the given addresses, and its own at those that an agent reported. */
+  /** Accept only agents of this cluster. Default: any cluster at the given addresses, and only the pool's own at reported ones. */
   readonly cluster?: Uint8Array | undefined;
-  /** Set if the `host:port` addresses come from this cluster's files, not from the user. They then count as reported ones. */
+  /** The cluster whose files list the `host:port` addresses, if the user did not give them. They count as reported ones. */
   readonly listedBy?: Uint8Array | undefined;
   /** Whether a new cluster at this address is the one that is meant. Default: at `agents` and `others`. */
   readonly isMeant?: (address: string) => boolean;
@@ -49,6 +49,8 @@ interface SharedLink {
   readonly watchers: Set<LinkWatcher>;
 }
 
+export type Among = "ownCluster" | "anyCluster";
+
 const defaultConnectTimeoutMs = 5000;
 /** If an agent is silent for this long, we also try the next one. */
 const silenceMs = 200;
@@ -63,7 +65,7 @@ export class ClientPool {
   readonly #gateways = new Set<RemoteGateway | RemoteFleet>();
   readonly #learnt = new Map<string, string>();
   #others: readonly string[] = [];
-  /** The cluster of the last agent that we have learnt from. */
+  /** Our own cluster: that of the first agent that has answered, until another one replaces it. */
   #cluster: Uint8Array;
   #closed = false;
   #closeError: QuorateError | undefined;
@@ -105,9 +107,11 @@ export class ClientPool {
   /**
    * Tries the agents in turn until one answers. Moves on after a failure or a short silence, because a suspended process
    * accepts connections but never answers. While it waits for such an agent, it retries those that failed. Rejects like `connect`.
-   * `staysInCluster`: an agent of another cluster counts as a failure.
+   * With `anyCluster`, the cluster that answers becomes ours.
    */
-  async find(staysInCluster = false): Promise<{ readonly target: string; readonly report: StatusReport }> {
+  async find(
+    among: Among = "anyCluster",
+  ): Promise<{ readonly target: string; readonly report: StatusReport }> {
     const { connectTimeoutMs: timeoutMs = defaultConnectTimeoutMs } = this.#options;
     const agents = this.targets();
     const endsAt = performance.now() + timeoutMs;
@@ -125,8 +129,13 @@ export class ClientPool {
       const ask = (at: number): void => {
         const target = agents[at]!;
         if (isOver || this.#closed) return;
-        this.#reportFrom(target, Math.max(1, endsAt - performance.now()), staysInCluster).then(
-          (report) => end(() => resolve({ target, report })),
+        this.#reportFrom(target, Math.max(1, endsAt - performance.now()), among).then(
+          ({ report, cluster }) => {
+            // A slower answer must not change the cluster again.
+            if (!isOver) this.adopt(cluster);
+            this.learn(report, cluster);
+            end(() => resolve({ target, report }));
+          },
           (error: QuorateError) => {
             errors.set(at, error);
             const denial = [...errors.values()].findLast(({ code }) => code === "DENIED");
@@ -155,8 +164,14 @@ export class ClientPool {
     return [...new Set([...agents, ...this.#learnt.values(), ...this.#others])];
   }
 
-  /** Whether the link leads to another cluster than `own`. False until we know of one. */
-  isForeign({ cluster }: ClientLink, own: Uint8Array = this.#cluster): boolean {
+  /** That cluster has replaced ours. */
+  adopt(cluster: Uint8Array): void {
+    if (this.isForeign(cluster)) this.#learnt.clear();
+    this.#cluster = cluster;
+  }
+
+  /** Whether this is another cluster than `own`. False until we know of one. */
+  isForeign(cluster: Uint8Array, own: Uint8Array = this.#cluster): boolean {
     return !equalBytes(cluster, own) && !equalBytes(own, anyCluster);
   }
 
@@ -165,8 +180,9 @@ export class ClientPool {
     return this.#learnt.get(agent);
   }
 
-  /** Remembers the addresses that an agent reports, if this client may dial them. From now on its `cluster` is ours. */
+  /** Remembers the addresses that an agent of our cluster reports, if this client may dial them. */
   learn(report: StatusReport, cluster: Uint8Array = this.#cluster): void {
+    if (this.isForeign(cluster)) return;
     this.#cluster = cluster;
     const { credentials } = this.#options;
     for (const { id, address } of report.agents) {
@@ -222,9 +238,9 @@ export class ClientPool {
     this.#options.credentials?.refresh();
     const { agents, cluster, listedBy, isMeant } = this.#options;
     const to = targetOf(target);
-    const isChosen = listedBy === undefined ? agents.includes(target) : typeof to === "string";
+    const isFromUser = listedBy === undefined ? agents.includes(target) : typeof to === "string";
     // A reported address may have passed to another cluster, such as that of the next project on this machine.
-    const isGiven = isMeant?.(target) ?? (isChosen || this.#others.includes(target));
+    const isGiven = isMeant?.(target) ?? (isFromUser || this.#others.includes(target));
     const watchers = new Set<LinkWatcher>();
     const link = new ClientLink({
       to,
@@ -250,7 +266,11 @@ export class ClientPool {
     return shared;
   }
 
-  async #reportFrom(target: string, timeoutMs: number, staysInCluster: boolean): Promise<StatusReport> {
+  async #reportFrom(
+    target: string,
+    timeoutMs: number,
+    among: Among,
+  ): Promise<{ readonly report: StatusReport; readonly cluster: Uint8Array }> {
     return new Promise((resolve, reject) => {
       const settle = (action: () => void): void => {
         timer.clear();
@@ -261,11 +281,10 @@ export class ClientPool {
       const fail = (error: QuorateError): void => settle(() => reject(error));
       const stop = this.watch(target, {
         opened: (link) => {
-          if (staysInCluster && this.isForeign(link)) return fail(foreignAgent(target));
+          if (among === "ownCluster" && this.isForeign(link.cluster)) return fail(foreignAgent(target));
           link.ask("status", "", false, (report) => {
             if (report === undefined) return;
-            this.learn(report, link.cluster);
-            settle(() => resolve(report));
+            settle(() => resolve({ report, cluster: link.cluster }));
           });
         },
         lost: fail,
@@ -285,10 +304,6 @@ function targetOf(agent: string): string | HostPort {
 function unlessForeign(error: QuorateError): QuorateError {
   if (!error.message.includes(ofAnotherCluster)) return error;
   return notDone("CANNOT_CONNECT", error.message, "Start the agents of this client's cluster.", error);
-}
-
-export function foreignAgent(target: string): QuorateError {
-  return unreachableAgent(target, `it ${ofAnotherCluster}`);
 }
 
 export function silentAgent(target: string, timeoutMs: number): QuorateError {

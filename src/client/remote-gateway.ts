@@ -9,7 +9,7 @@ import type { GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { NumberTable } from "../core/number-table.ts";
 import type { Order } from "../driver/orders.ts";
-import { clusterIdText, unreachedIndexOf } from "../files/cluster-id.ts";
+import { clusterIdFrom, clusterIdText, unreachedIndexOf } from "../files/cluster-id.ts";
 import { answerIndex } from "../state/index.ts";
 import { AgentSearch } from "./agent-search.ts";
 import type { ClientLink, LinkFailure } from "./client-link.ts";
@@ -152,7 +152,7 @@ export class RemoteGateway extends AskingGateway {
 
   refreshStatus(done: (result: StatusResult) => void): Cancel {
     return this.#call("status", true, (report) => {
-      if (report !== undefined) this.#pool.learn(report);
+      if (report !== undefined) this.#pool.learn(report, this.#search.link?.cluster);
       this.#noteStatus(report?.status);
       done(report?.status === undefined ? { kind: "lost" } : { kind: "status", status: report.status });
     });
@@ -259,18 +259,20 @@ export class RemoteGateway extends AskingGateway {
   }
 
   #noteCluster(id: Uint8Array): void {
-    const cluster = clusterIdText(id);
-    if (this.cluster !== undefined && this.cluster !== cluster) {
-      this.clusterChanged();
-      // A reader would silently skip what the new log has before its index. Indexes that no older cluster has reached are safe.
-      const unreached = unreachedIndexOf(id) || Number.POSITIVE_INFINITY;
-      for (const call of this.#calls.toArray()) {
-        if (call.kind !== "changes" && call.kind !== "entries") continue;
-        const { from } = call.question as Questions["entries"];
-        if (from > 1 && from <= unreached) this.#end(call, { kind: "compacted", earliest: 1 });
-      }
+    const before = this.cluster;
+    this.cluster = clusterIdText(id);
+    if (before === undefined || before === this.cluster) return;
+    this.clusterChanged();
+    // End readers whose index belongs to the old log: they would skip entries, or wait for ever. The indexes of a younger cluster may
+    // be beyond all of the old one's.
+    const unreached = unreachedIndexOf(id);
+    const oldIndexMax =
+      unreached > unreachedIndexOf(clusterIdFrom(before)) ? unreached : Number.POSITIVE_INFINITY;
+    for (const call of this.#calls.toArray()) {
+      if (call.kind !== "changes" && call.kind !== "entries") continue;
+      const { from } = call.question as Questions["entries"];
+      if (from > 1 && from <= oldIndexMax) this.#end(call, { kind: "compacted", earliest: 1 });
     }
-    this.cluster = cluster;
   }
 
   #noteStatus(status: GroupStatus | undefined): void {

@@ -243,6 +243,11 @@ function brokenGreeting(to: string | HostPort, cause: unknown): QuorateError {
   );
 }
 
+/** Unlike a refusal, this is worth a retry: our own agent may come back to that address. */
+export function foreignAgent(to: string): QuorateError {
+  return unreachableAgent(to, `it ${ofAnotherCluster}`);
+}
+
 function foreign(to: string | HostPort, why: string): QuorateError {
   return notDone(
     "DENIED",

@@ -221,7 +221,9 @@ export class AgentServer {
           done();
           if (!connection.isClosed) this.#greet(hello, client, connection, visitor);
         };
-        const client = hello.role === "client" ? this.#identify(hello, visitor) : undefined;
+        // A client of another cluster is told so. If we denied its token instead, it would give up for good.
+        const client =
+          hello.role === "client" && this.#isMeantBy(hello) ? this.#identify(hello, visitor) : undefined;
         if (client instanceof Promise) void client.then(greet);
         else greet(client);
       },
@@ -241,6 +243,12 @@ export class AgentServer {
     const [oldest] = this.#strangers;
     if (this.#strangers.size >= limits.strangersMax) oldest?.close("others want to get in");
     this.#strangers.add(stranger);
+  }
+
+  #isMeantBy({ role, cluster }: Hello): boolean {
+    return (
+      equalBytes(cluster, this.#options.cluster) || (role === "client" && equalBytes(cluster, anyCluster))
+    );
   }
 
   #identify({ key, from, cluster }: Hello, visitor: Visitor): ReturnType<ClientGuard["identify"]> {
@@ -298,16 +306,13 @@ export class AgentServer {
   }
 
   #refusal(hello: Hello, visitor: Visitor): Refuse | undefined {
-    const { agent, cluster, network } = this.#options;
+    const { agent, network } = this.#options;
     const isClient = hello.role === "client";
     const unproven = isClient ? undefined : this.#unproven(hello, visitor);
     if (unproven !== undefined) return { code: "DENIED", message: unproven };
     // An agent that gossips need not share a group with this one yet.
     const isPeer = !isClient && hello.role !== "gossip";
-    const anyIsFine = isClient && equalBytes(hello.cluster, anyCluster);
-    if (!anyIsFine && !equalBytes(hello.cluster, cluster)) {
-      return { code: "DENIED", message: `this agent ${ofAnotherCluster}` };
-    }
+    if (!this.#isMeantBy(hello)) return { code: "DENIED", message: `this agent ${ofAnotherCluster}` };
     if (hello.to !== "" && hello.to !== agent) {
       return { code: "DENIED", message: `this is agent ${agent}, not ${hello.to}` };
     }
