@@ -2,7 +2,8 @@
  * Goal: a group can be restored from one backup file into a separate new cluster, and wrong files, folders or options do no harm.
  * Method: real agents, a backup while they run, and everything that can be wrong.
  */
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { existsSync, readdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
@@ -184,6 +185,12 @@ describe("backup and restore", { timeout: 60_000 }, () => {
     const { up } = await place.up("--agents", "2");
     expect(await place.run(["put", "k", "1"])).toMatchObject({ code: 0 });
     expect(await place.run(["backup", "b"])).toMatchObject({ code: 0 });
+    // --force writes through a link, and replaces no pipe.
+    symlinkSync("b", "link");
+    await place.json(["backup", "link", "--force"]);
+    expect(readlinkSync("link")).toBe("b");
+    execFileSync("mkfifo", ["pipe"]);
+    expectRefused(await place.run(["backup", "pipe", "--force"]), 1, "not a regular file");
     expect(await place.run(["put", "k", "2"])).toMatchObject({ code: 0 });
     const pay = ["once", "refund:17", "--", "node", "-e", "require('fs').appendFileSync('paid', 'x')"];
     expect(await place.run(pay)).toMatchObject({ code: 0 });
@@ -219,6 +226,15 @@ describe("backup and restore", { timeout: 60_000 }, () => {
       expect(await place.json(["queue", "list", ...at])).toMatchObject({ queues: [{ ready: 1 }] });
       expect(await restored.up.end()).toBe(0);
     }
+    // A cluster from an older backup lacks gates that this one has.
+    const again = await place.up();
+    await place.json(["backup", "later"]);
+    expect(await again.up.end()).toBe(0);
+    expectRefused(
+      await place.run(["restore", "later", "--data", "x", "--gates-from", "without"]),
+      1,
+      "DATA_FOREIGN",
+    );
     // A backup of another group.
     const other = await place.up("--data", "other");
     for (const value of ["1", "2", "3", "4"]) {

@@ -108,7 +108,7 @@ function missingDecisions({ snapshot }: BackupReport, gatesFrom?: string): reado
   if (gatesFrom !== undefined)
     return [
       `${old}, except for gates, tasks, statements and their request ids: those come from ${gatesFrom}.`,
-      "They replace those of the backup. Make sure that the folder is of the same group: after a later snapshot, that can't be checked.",
+      "They replace those of the backup. Make sure that the folder is of the same group, and was not restored from an older backup: after a later snapshot, that can't be checked.",
     ];
   return [
     `${old}:`,

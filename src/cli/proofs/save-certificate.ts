@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { verifyCertificate } from "../../agent/proofs/certificate.ts";
 import { decodeText } from "../../core/text.ts";
 import type { ReadCall } from "../../faces/options.ts";
-import { refuseExisting } from "../../files/backup/backup-writer.ts";
+import { fileBehind, refuseExisting } from "../../files/backup/backup-writer.ts";
 import { writeFileDurably } from "../../files/durable-file.ts";
 import { readKeys } from "../../proofs/keys.ts";
 import { mergeCertificates, type ProofVerdict } from "../../proofs/verify.ts";
@@ -38,7 +38,8 @@ export function saveFile(bytes: Uint8Array, { out, force }: OutOptions, context:
   if (out === undefined) context.printers.out.raw(decodeText(bytes));
   else {
     if (force !== true) refuseExisting(out);
-    writeFileDurably(out, decodeText(bytes), 0o644, `${out}.quorate-new`);
+    const file = fileBehind(out);
+    writeFileDurably(file, decodeText(bytes), 0o644, `${file}.quorate-new`);
   }
   return out !== undefined;
 }

@@ -9,8 +9,10 @@ import {
   fdatasyncSync,
   linkSync,
   openSync,
+  realpathSync,
   renameSync,
   rmSync,
+  statSync,
   unlinkSync,
   writeFileSync,
 } from "node:fs";
@@ -34,6 +36,13 @@ export function refuseExisting(path: string): void {
   if (existsSync(path)) throw exists(path);
 }
 
+/** The file that a rename has to replace: that behind a link, and never a device or a pipe. Throws `DATA_EXISTS`. */
+export function fileBehind(path: string): string {
+  if (!existsSync(path)) return resolve(path);
+  if (statSync(path).isFile()) return realpathSync(path);
+  throw notDone("DATA_EXISTS", `${path} is not a regular file, so it can't be replaced.`, "Name a file.");
+}
+
 /** Writes a backup piece by piece. After any error, `discard` removes all traces. */
 export class BackupWriter {
   /** The file's path until `keep`. */
@@ -46,10 +55,10 @@ export class BackupWriter {
   #contents = 0;
   #isOpen = true;
 
-  /** Throws `DENIED`, `DISK_FULL`, and `DATA_CORRUPT` if the snapshot's description is invalid. */
+  /** Throws `DENIED`, `DISK_FULL`, `DATA_EXISTS`, and `DATA_CORRUPT` if the snapshot's description is invalid. */
   constructor(path: string, snapshot: FiledSnapshot) {
     if (!isAcceptable(snapshot)) throw damagedOnTheWay("Its description");
-    this.#path = resolve(path);
+    this.#path = fileBehind(path);
     this.temporary = `${this.#path}.part-${randomBytes(4).toString("hex")}`;
     this.#snapshot = snapshot;
     this.#format = new PieceFormat(snapshot, checksum);

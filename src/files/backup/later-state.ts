@@ -6,7 +6,7 @@ import { equalBytes } from "../../core/bytes.ts";
 import { notDone, type QuorateError } from "../../core/errors.ts";
 import type { WholeLog } from "../../log/whole-log.ts";
 import type { ReplicatedState } from "../../state/index.ts";
-import { startOf } from "../cluster-id.ts";
+import { startOf, unreachedIndexOf } from "../cluster-id.ts";
 import { DataFolder } from "../data-folder.ts";
 import type { BackupReport, ReadBackup } from "./backup-file.ts";
 import { storedLog, storedState, withJournal } from "./stored-state.ts";
@@ -29,20 +29,31 @@ export async function addLaterActions(
 ): Promise<ReadBackup> {
   const { report, state, lacked } = backup;
   using folder = await DataFolder.open(dataFolder);
-  // `up --fresh` has begun this cluster empty, after the backup.
-  if (startOf(folder.identity.cluster) > report.snapshot.index) throw notTheSame(dataFolder, report);
   const log = await withJournal(folder, (journal) =>
     storedLog(folder.identity.agent, journal, report.snapshot.group),
   );
+  if (log === undefined || beganWithout(backup, folder.identity.cluster, log))
+    throw notTheSame(dataFolder, report);
   const shared = Object.entries(machines).filter(
     ([name]) => state.rules.known.kinds.has(name) && !lacked.includes(name),
   );
-  const later = log && (await stateAfterLog(folder, log, backup, Object.fromEntries(shared)));
-  if (log === undefined || later === undefined) throw notTheSame(dataFolder, report);
+  const later = await stateAfterLog(folder, log, backup, Object.fromEntries(shared));
+  if (later === undefined) throw notTheSame(dataFolder, report);
   const names = shared.flatMap(([name, machine]) => (onceOnlyKinds.has(stockKindOf(machine)) ? [name] : []));
   // Roles too: what was revoked since the backup must stay so.
   state.copyMachinesFrom(later, [...names, accessMachine]);
   return { ...backup, end: { index: log.last, time: log.time } };
+}
+
+/**
+ * Whether that cluster began without the backup's state: empty (`up --fresh`), or from an older backup. Its indexes are higher all the
+ * same. We can tell an older backup only until the cluster's next snapshot.
+ */
+function beganWithout({ end }: ReadBackup, cluster: Uint8Array, { base }: WholeLog): boolean {
+  // This index is also the time of the cluster's creation.
+  const created = unreachedIndexOf(cluster);
+  if (created <= end.index) return false;
+  return startOf(cluster) > 0 ? created > end.time : base.index >= created && base.time < end.time;
 }
 
 /**
