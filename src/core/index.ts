@@ -40,6 +40,7 @@ export {
   type ErrorDetails,
 } from "./errors.ts";
 export { limits, type Limits } from "./limits.ts";
+export type { LogEvent } from "./log-events.ts";
 export { canonicalJson, decodeJson, encodeJson, type Json, type Plain } from "./json.ts";
 export { checkWireVersion, wireVersionMax, wireVersionMin, type WireVersion } from "./wire-version.ts";
 export {

@@ -1,6 +1,5 @@
 /** The interface of a hosted group, and the events that it reports to its host. */
 import type {
-  Contradiction,
   LogCore,
   LogStatus,
   Protocol,
@@ -14,7 +13,8 @@ import type { RunningHash } from "../core/cryptography.ts";
 import type { ProgressState } from "../core/decision.ts";
 import type { Run } from "../core/entry.ts";
 import type { QuorateError } from "../core/errors.ts";
-import type { AgentId, GroupName, LogIndex, Term, Ticket } from "../core/ids.ts";
+import type { AgentId, GroupName, LogIndex } from "../core/ids.ts";
+import type { ContradictionEvent, LogEvent as CommonEvent } from "../core/log-events.ts";
 import type { Changes } from "../core/machine.ts";
 import type { Members } from "../core/members.ts";
 import type { Rules, RulesView } from "../core/rules.ts";
@@ -23,34 +23,10 @@ import type { SnapshotFound } from "../journal/snapshots.ts";
 import type { Order, OrderResult } from "./orders.ts";
 import type { ArrivalNews } from "./snapshot-receiver.ts";
 
-/** Members have different histories of their group. */
-export type ContradictionEvent =
-  /** The leader lacks entries that are decided here. This member has stopped, answers no peer, and keeps its data. */
-  | { readonly kind: "contradicted"; readonly contradiction: Contradiction }
-  /** That member has stopped because this leader lacks entries that are decided there. The last one has this `index` and `term`. */
-  | { readonly kind: "objected"; readonly by: AgentId; readonly index: LogIndex; readonly term: Term };
+export type { ContradictionEvent };
 
-/** Events that every replicated log reports. */
 export type LogEvent =
-  /** Role, term or leader changed. */
-  | { readonly kind: "role"; readonly role: Role; readonly term: Term; readonly leader?: AgentId }
-  /** Forwarded commands that were certainly not appended. */
-  | {
-      readonly kind: "refused";
-      readonly commands: readonly { readonly session: number; readonly sequence: number }[];
-      readonly refusal: Refusal;
-    }
-  /** The reads with this ticket may be answered from the current state. */
-  | { readonly kind: "readable"; readonly ticket: Ticket }
-  | { readonly kind: "readRefused"; readonly ticket: Ticket; readonly refusal: Refusal }
-  /** After the same entries up to `index`, this agent's state differs from the leader's. */
-  | { readonly kind: "diverged"; readonly index: LogIndex }
-  | { readonly kind: "restore"; readonly snapshot: Snapshot }
-  /** An entry with new rules is about to be written. */
-  | { readonly kind: "rules" }
-  /** The configuration in force has changed; it may not be committed yet. */
-  | { readonly kind: "members"; readonly members: Members }
-  | ContradictionEvent
+  | CommonEvent
   /** A member signed contradictory messages. `evidence` proves it. */
   | { readonly kind: "lied"; readonly accused: AgentId; readonly evidence: Uint8Array };
 

@@ -10,16 +10,14 @@
  */
 import type {
   AgentId,
-  Contradiction,
+  LogEvent,
   LogIndex,
   Members,
   Micros,
   Protocol,
   QuorumSizes,
   Refusal,
-  Role,
   Run,
-  Snapshot,
   Term,
   Ticket,
 } from "../core/index.ts";
@@ -333,62 +331,7 @@ export interface EntriesRecord {
 
 export type LogRecord = BaseRecord | HardStateRecord | EntriesRecord;
 
-export type LogEvent =
-  | {
-      /** Pushed after each input that changed the role, the term or the known leader. */
-      readonly kind: "role";
-      readonly role: Role;
-      readonly term: Term;
-      readonly leader?: AgentId;
-    }
-  | {
-      /** The leader has not appended these forwarded commands and never will. */
-      readonly kind: "refused";
-      readonly commands: readonly CommandName[];
-      readonly refusal: Refusal;
-    }
-  | {
-      /** This agent's state is fresh enough to answer the reads of this ticket. */
-      readonly kind: "readable";
-      readonly ticket: Ticket;
-    }
-  | {
-      /** The reads of this ticket can't be answered; read again. */
-      readonly kind: "readRefused";
-      readonly ticket: Ticket;
-      readonly refusal: Refusal;
-    }
-  | {
-      /** After the same entries up to `index`, this agent's state differs from the leader's. */
-      readonly kind: "diverged";
-      readonly index: LogIndex;
-    }
-  | {
-      /** A leader lacks entries that are committed here. This member stops taking part (R99). */
-      readonly kind: "contradicted";
-      readonly contradiction: Contradiction;
-    }
-  | {
-      /** Another member has committed an entry at `index`, in `term`, that this leader does not have (R99). */
-      readonly kind: "objected";
-      readonly by: AgentId;
-      readonly index: LogIndex;
-      readonly term: Term;
-    }
-  | {
-      /** Replace the state by this snapshot. Runs that are not applied yet are void; see `LogCore.snapshotArrived`. */
-      readonly kind: "restore";
-      readonly snapshot: Snapshot;
-    }
-  | {
-      /** An entry that changes the rules is about to be written. Older programs can't read the log from here on. */
-      readonly kind: "rules";
-    }
-  | {
-      /** The configuration in force changed: a new one was appended, or the last one truncated. */
-      readonly kind: "members";
-      readonly members: Members;
-    };
+export type { LogEvent };
 
 export interface LogProtocol extends Protocol {
   message: LogMessage;
