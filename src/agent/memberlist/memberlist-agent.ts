@@ -133,7 +133,10 @@ export class MemberlistAgent {
     const listening = await wire.listen(at);
     const host: GossipHost = new GossipHost({
       self,
-      address: formatAddress(advertised ?? listening) as Address,
+      address: formatAddress({
+        ...(advertised ?? listening),
+        port: advertised?.port || listening.port,
+      }) as Address,
       // memberlist has only the incarnation. After a restart, peers tell the agent which one it has to exceed.
       generation: 0,
       metadata: metadataOf(program.versions, program.tags),
@@ -234,9 +237,9 @@ function readSettings(options: MemberlistOptions) {
   if (utf8Length(label) > labelBytesMax) {
     throw badOption("The fleet's label is too long.", `Give at most ${labelBytesMax} bytes.`);
   }
-  if (!keys.every(isKey)) {
+  if (!keys.every((key) => key instanceof Uint8Array && isKey(key))) {
     throw badOption(
-      "A key has a length that AES does not have.",
+      "A key is not bytes of a length that AES has.",
       "Give 16, 24 or 32 bytes; serf has them in base 64.",
     );
   }
