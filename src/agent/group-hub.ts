@@ -367,7 +367,7 @@ export class GroupHub implements GroupObserver {
     this.query(anyQuestion, "linearizable", ({ kind }) => done(kind === "reply"));
   }
 
-  /** Whether that succeeds in time. A pbft group without a quorum may never answer. */
+  /** Like `catchUp`, but false after `timeoutMs`. A pbft group without a quorum may never answer. */
   async catchesUp(timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const cancel = this.#after(timeoutMs, () => resolve(false));

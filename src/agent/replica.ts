@@ -275,8 +275,8 @@ export class Replica {
     this.#agent = agent;
     for (const [name, make] of this.#groups) this.#hostOn(agent, name, make, standby.take(name));
     // A program opens its groups right after it starts, so at the first takeover they are loaded later: keep the long lease.
-    const isRead = this.#groups.size > 0;
-    await writer.flush({ address: this.address, ...(isRead && { leaseMs }) });
+    const hasLoadedGroups = this.#groups.size > 0;
+    await writer.flush({ address: this.address, ...(hasLoadedGroups && { leaseMs }) });
     this.#shortenLease = () => {
       this.#shortenLease = undefined;
       writer.flush({ leaseMs }).catch(() => {});

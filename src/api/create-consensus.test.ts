@@ -552,7 +552,7 @@ describe("quorums", () => {
   });
 
   test.each([
-    ["that need not intersect", "paxos", { replicationQuorum: 2, electionQuorum: 3 }, "need not share one"],
+    ["that need not intersect", "paxos", { replicationQuorum: 2, electionQuorum: 3 }, "no member in common"],
     ["larger than the group", "paxos", { replicationQuorum: 6 }, "is 6, of 5 voting members"],
     ["that allow two leaders", "paxos", { electionQuorum: 2 }, "is 2, of 5 voting members"],
     ["that are no number", "paxos", { electionQuorum: "4" }, 'electionQuorum is "4"'],

@@ -312,8 +312,8 @@ test("a merged value survives a merge that join can't take, and changes to what 
 
 test.each([{ gpu: shared(), "gpu/a100": shared() }, { "gpu/max": merged({ zero: 0, join: Math.max }) }])(
   "states whose values a slash would mix or lose are refused: %#",
-  (state) => {
-    const options = { network: new MemoryNetwork(), state: state as never };
+  (kinds) => {
+    const options = { network: new MemoryNetwork(), state: kinds as never };
     expect(() => createConsensus("gossip", "a", [], options)).toThrow("would lose or mix values");
   },
 );

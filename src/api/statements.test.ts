@@ -246,7 +246,7 @@ describe("a gate", () => {
       ranBy: "bot",
       result: { paid: 4200 },
     });
-    expect(verdict).toHaveProperty("notProven.1", expect.stringContaining("who ann, bot really is"));
+    expect(verdict).toHaveProperty("notProven.1", expect.stringContaining("the identity of ann, bot"));
     expect(forged(bytes, keys, setting({ arguments: '{"cents":1}' }))).toContain("another hash");
     expect(forged(bytes, keys, setting({ approvals: [] }))).toContain("fewer approvals");
     expect(forged(bytes, keys, setting({ approvers: ["bob"] }))).toContain("was not asked");

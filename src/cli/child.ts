@@ -57,7 +57,7 @@ export interface ChildOptions {
 }
 
 const passedOn = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-/** Some turns of the event loop read a full pipe, also on Windows, where each reads 64 KiB. */
+/** Enough turns of the event loop to drain a full pipe. Windows reads 64 KiB in each. */
 const turnsToRead = 8;
 /** Shells report a program killed by a signal as 128 plus the signal's number. */
 const signalExitCode = 128;

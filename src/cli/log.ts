@@ -50,18 +50,8 @@ export function logCommand(context: CommandContext): Command {
   });
 }
 
-function lineOf({
-  index,
-  timeMs,
-  proposer,
-  via,
-  proven,
-  state,
-  command,
-  names,
-  role,
-  applied,
-}: LoggedCommand): string {
+function lineOf(logged: LoggedCommand): string {
+  const { index, timeMs, proposer, via, proven, state, command, names, role, applied } = logged;
   const who = `${shownText(proposer)} (${via}${proven === undefined ? "" : ` ${shownText(proven)}`})`;
   const what = [...(state === "" ? [] : [state]), command, ...names, ...(role === undefined ? [] : [role])]
     .map((word) => shownText(word))

@@ -69,12 +69,11 @@ export async function run(argv: readonly string[], io: CommandIo, interrupts: Ab
 
 /**
  * `quorate lock x df -h` would print our help, run nothing, and report success. `quorate gates --timeout 3s approve g` would run
- * the default, `gates list`. `quorate cas k --version 3 v` would print our version.
+ * the default, `gates list`.
  */
 function refuseMisplacedOption(program: Command, argv: readonly string[]): void {
   let command = program;
-  let wantsVersion = false;
-  const wantsHelp = !argv.includes("--") && (argv.includes("--help") || argv.includes("-h"));
+  const wantsHelp = !argv.includes("--") && hasFlag(argv, "--help", "-h");
   let tooEarly: Option | undefined;
   const operands: string[] = [];
   for (let at = 0; at < argv.length && argv[at] !== "--"; at++) {
@@ -90,13 +89,22 @@ function refuseMisplacedOption(program: Command, argv: readonly string[]): void 
     else if (option?.long === word && option.required) at += 1;
     else if (other !== undefined && ["-h", "--help", "--version"].includes(word))
       throw usageFailure(`${word} could be meant for quorate or for ${other}.`, `Put -- before ${other}.`);
-    else wantsVersion ||= word === "--version";
   }
-  if (wantsVersion && operands.length > 0 && command !== program)
-    throw usageFailure(
-      "--version only prints the version of quorate.",
-      "Leave it out; --help shows the command's arguments.",
-    );
+  if (command !== program && operands.length > 0) refuseVersion(argv);
+}
+
+/** `quorate cas k --version 3 v` would print our version, do nothing, and report success. */
+function refuseVersion(argv: readonly string[]): void {
+  if (!hasFlag(argv, "--version")) return;
+  throw usageFailure(
+    "--version only prints the version of quorate.",
+    "Leave it out; --help shows the command's arguments.",
+  );
+}
+
+/** Whether one of these stands before `--`. */
+function hasFlag(argv: readonly string[], ...flags: readonly string[]): boolean {
+  return flags.includes(argv.find((word) => word === "--" || flags.includes(word)) ?? "");
 }
 
 /** Its own options, then those of its subcommands. */

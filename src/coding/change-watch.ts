@@ -8,6 +8,7 @@ const notesMax = 10;
 
 interface ToolCall {
   readonly session: string;
+  /** When it began; 0 if we missed its start. */
   readonly sinceMs: number;
   /** The areas of an edit tool. Undefined for a shell, which may change anything. */
   readonly areas: readonly string[] | undefined;
@@ -56,7 +57,7 @@ export class ChangeWatch {
   look(ended: string, handle: (changes: readonly AreaEdit[]) => Promise<void>): Promise<void> {
     const begun = this.#looksBegun;
     const look = this.#looking.then(async () => {
-      // A look that began after this call has handled its changes. So hooks that queue up share one run of git.
+      // A later run of git has covered this call already. So hooks that queue up share one run.
       if (this.#looksBegun > begun) {
         this.#calls.delete(ended);
         return;

@@ -1,7 +1,7 @@
 /**
  * A data folder in two tables. Each transaction is one statement without session state, so connection poolers work.
  *
- * Parts without compression, or with lz4, gain at most 4 %. Answering in smaller parts only makes more transactions.
+ * We measured parts without compression, and with lz4: either gains at most 4 %. Smaller batches only make more transactions.
  */
 import pg from "pg";
 import { notDone, type QuorateError } from "../core/errors.ts";

@@ -154,8 +154,8 @@ export function foundersOf(mechanism: string, voters: readonly AgentId[], given:
     return membersOf(voters, [], { replicationQuorum: quorum, electionQuorum: quorum });
   }
   const { replicationQuorum, electionQuorum } = checkQuorums(mechanism, count, given);
-  // An omitted size becomes as small as the other one allows. An election quorum of 1 also adapts to later changes of
-  // members.
+  // An omitted size becomes as small as the other one allows. An election quorum of 1 stands for the smallest safe
+  // size, so it follows later changes of members.
   const quorums = {
     replicationQuorum: replicationQuorum ?? count + 1 - (electionQuorum ?? majority(count)),
     electionQuorum: electionQuorum ?? 1,
@@ -203,7 +203,7 @@ export function checkQuorums(mechanism: string, count: number, given: Given<Quor
     const fewest = count + 1 - replicationQuorum;
     if (electionQuorum < fewest) {
       throw badOption(
-        `${replicationQuorum} and ${electionQuorum} of ${count} need not share one, so a new leader could miss what was decided.`,
+        `Quorums of ${replicationQuorum} and ${electionQuorum} among ${count} members may have no member in common, so a new leader could miss what was decided.`,
         `Where ${replicationQuorum} decide, have at least ${fewest} elect.`,
       );
     }
@@ -270,7 +270,7 @@ export function checkTuning(given: Given<GroupTuning>): Tuning {
   if (!isPriority(electionPriority)) {
     throw badOption(
       `electionPriority is ${shown(electionPriority)}.`,
-      `Give a whole number from 0, which leads only where it is asked to, to ${limits.priorityMax}; ${priorityDefault} is the usual.`,
+      `Give a whole number from 0 to ${limits.priorityMax} (default ${priorityDefault}). With 0, the member leads only on request.`,
     );
   }
   if (typeof leaseReads !== "boolean") {

@@ -120,7 +120,10 @@ export interface Log<S = NoState> extends Group<Status> {
    * it did not happen in time.
    */
   transferLeadership(to?: string, call?: Call): Promise<string>;
-  /** The value that was decided under this request id, or a list if there were several. Undefined if there is none. */
+  /**
+   * The value that was decided under this request id, or a list if there were several. For a command of a state: `{ machine }`.
+   * Undefined if there is none.
+   */
   learnDecision<V = Json>(id: string, call?: Call): Promise<V | undefined>;
 }
 

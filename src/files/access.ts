@@ -90,6 +90,7 @@ function closedOnTheWayTo(path: string): string {
   return closed ?? way.findLast(isSeen) ?? resolve(path);
 }
 
+/** Unlike `existsSync`, this checks with the effective user id. */
 function isSeen(path: string): boolean {
   try {
     statSync(path);

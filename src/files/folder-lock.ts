@@ -371,7 +371,7 @@ function taken(folder: string): QuorateError {
   return notDone(
     "DATA_FOREIGN",
     `Another process has taken over the folder ${folder}.`,
-    "It was made anew while it was in use, or taken over while this process stood still. What ran there has ended; the new one goes on.",
+    "The folder was created anew, or taken over while this process was suspended. This process has stopped using it; the other one goes on.",
   );
 }
 

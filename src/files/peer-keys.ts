@@ -144,7 +144,7 @@ export class PeerKeys {
     }
   }
 
-  /** Drops pending changes, because the folder is no longer ours. */
+  /** Cancels the delayed write. Call `flush` first if the folder is still ours. */
   close(): void {
     clearTimeout(this.#timer);
   }

@@ -41,27 +41,16 @@ function socketAt(port: number): string | undefined {
   return connected;
 }
 
-function textOf(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
-}
+const textOf = (path: string): string => orElse(() => readFileSync(path, "utf8"), "");
+const listed = (path: string): readonly string[] => orElse(() => readdirSync(path), []);
+const linkOf = (path: string): string => orElse(() => readlinkSync(path), "");
 
-function listed(path: string): readonly string[] {
+/** Processes end while we look, and those of other users are closed to us. */
+function orElse<T>(read: () => T, fallback: T): T {
   try {
-    return readdirSync(path);
+    return read();
   } catch {
-    return [];
-  }
-}
-
-function linkOf(path: string): string {
-  try {
-    return readlinkSync(path);
-  } catch {
-    return "";
+    return fallback;
   }
 }
 

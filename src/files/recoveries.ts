@@ -10,7 +10,11 @@ export const recoveriesFile = "recoveries.jsonl";
 /** One line per forced recovery of this data, for the agent's log. */
 export function recoveriesOf(dataDir: string): readonly string[] {
   const path = join(dataDir, recoveriesFile);
-  return existsSync(path) ? readFileSync(path, "utf8").trimEnd().split("\n") : [];
+  return existsSync(path)
+    ? readFileSync(path, "utf8")
+        .split("\n")
+        .filter((line) => line.trim() !== "")
+    : [];
 }
 
 /** The groups that the last recovery could not move to an unused index, because it lacked their machines. */

@@ -58,7 +58,7 @@ export async function answer(
       route.method === "GET"
         ? undefined
         : checkedBody(route.body, await readBody(request, route.body === undefined));
-    if (mayWait(route, request, query) && !whileSending(response)) return;
+    if (mayWait(route, request, query) && !closeOnHalfClose(response)) return;
     const isStream = wantsStream(route, request);
     const signal = isStream ? untilAnswered(response, gone) : gone;
     const call = {
@@ -138,8 +138,8 @@ function mayWait(route: Route, request: IncomingMessage, query: Readonly<Record<
   return "from" in takes ? query["from"] !== undefined : "wait" in takes;
 }
 
-/** Closes the connection once the client has closed its side, because it may be dead. False if it has already. */
-function whileSending(response: ServerResponse): boolean {
+/** Closes the connection once the client has closed its side, because it may be dead. Returns false if it is closed already. */
+function closeOnHalfClose(response: ServerResponse): boolean {
   const { socket } = response.req;
   const close = (): void => void socket.destroy();
   if (socket.readableEnded) close();

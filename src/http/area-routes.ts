@@ -10,8 +10,8 @@ import {
   claiming,
   keep,
   newClaim,
-  placeMs,
-  releaseIfUnheard,
+  waiterTtlMs,
+  releaseOnFailure,
   renewGrant,
 } from "./claims.ts";
 import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
@@ -49,7 +49,7 @@ async function acquire(request: Request<"", typeof claiming, typeof wanted>): Pr
   const own = { areas: checkAreas(body.areas), claim: newClaim(query.claim), ttlMs: query.ttl };
   const { intent = "", shared = false } = body;
   const nameless = !("as" in query) || query.as === undefined;
-  const argument = { ...own, intent, shared, nameless, waitMs: query.wait === undefined ? 0 : placeMs };
+  const argument = { ...own, intent, shared, nameless, waitMs: query.wait === undefined ? 0 : waiterTtlMs };
   const asking = askUntil(
     table,
     areaTopic(own.claim),
@@ -59,7 +59,7 @@ async function acquire(request: Request<"", typeof claiming, typeof wanted>): Pr
     query.wait ?? 0,
     signal,
   );
-  const answer = await releaseIfUnheard(table, query.claim, { claim: own.claim }, asking);
+  const answer = await releaseOnFailure(table, query.claim, { claim: own.claim }, asking);
   if (answer.kind === "held") return { ...own, token: answer.token };
   if (answer.kind === "crowded") throw crowdedError();
   if (answer.kind === "deadlock") throw deadlockError(answer.circle);
@@ -67,7 +67,7 @@ async function acquire(request: Request<"", typeof claiming, typeof wanted>): Pr
   const hint =
     kind === "busy"
       ? "Work on something else, or ask again with ?wait=20s to stand in line."
-      : `Ask again within ${placeMs / 1000} s with ?claim=${own.claim} to keep your place in line.`;
+      : `Ask again within ${waiterTtlMs / 1000} s with ?claim=${own.claim} to keep your place in line.`;
   throw new HttpError("CONFLICT", describeBlock(found), hint, { claim: own.claim, ...found });
 }
 

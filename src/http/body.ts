@@ -37,7 +37,7 @@ async function readPieces(request: IncomingMessage): Promise<Buffer> {
       const take = (piece: Buffer): void => {
         length += piece.length;
         unfinishedBytes += piece.length;
-        const error = whyDenied(length);
+        const error = sizeError(length);
         if (error === undefined) return void pieces.push(piece);
         // Destroying the request would close the connection before the client gets the error.
         request.off("data", take);
@@ -52,7 +52,7 @@ async function readPieces(request: IncomingMessage): Promise<Buffer> {
   }
 }
 
-function whyDenied(length: number): QuorateError | undefined {
+function sizeError(length: number): QuorateError | undefined {
   if (length > limits.batchBytesMax) {
     const hint = "Store large data elsewhere, and its name here.";
     return notDone("TOO_LARGE", `The body has more than ${limits.batchBytesMax} bytes.`, hint);

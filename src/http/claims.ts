@@ -38,14 +38,14 @@ export const claiming: {
 };
 
 /** How long the group keeps a place in line for a client that does not ask again. */
-export const placeMs = 10_000;
+export const waiterTtlMs = 10_000;
 
 export function newClaim(given: string | undefined): string {
   return given ?? randomUUID();
 }
 
 /** If the request fails, its client never learns a claim that we made up. So we release that, held or waiting. */
-export async function releaseIfUnheard<T>(
+export async function releaseOnFailure<T>(
   table: TableClient,
   given: string | undefined,
   own: { readonly name?: string; readonly claim: string },

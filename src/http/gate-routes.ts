@@ -3,7 +3,7 @@ import * as v from "valibot";
 
 import { entering, isWaiting } from "../faces/gates/gate-entry.ts";
 import { gateTopic, type EnterAnswer, type GateHoldAnswer } from "../state/index.ts";
-import { askUntil, checkedCall, claiming, newClaim, releaseIfUnheard } from "./claims.ts";
+import { askUntil, checkedCall, claiming, newClaim, releaseOnFailure } from "./claims.ts";
 import { callOf, eventsOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting } from "./query.ts";
@@ -153,7 +153,7 @@ export const gateRoutes: readonly Route[] = [
         query.wait ?? 0,
         signal,
       );
-      const answer = await releaseIfUnheard(table, query.claim, { name, claim: own }, asking, "withdraw");
+      const answer = await releaseOnFailure(table, query.claim, { name, claim: own }, asking, "withdraw");
       if (answer.kind === "yours") return { kind: "run", name, claim: own, token: answer.token, ttlMs };
       if (answer.kind === "alreadyRan") return { ...answer, name };
       throw refusalOf(name, answer);

@@ -10,8 +10,8 @@ import {
   claiming,
   keep,
   newClaim,
-  placeMs,
-  releaseIfUnheard,
+  waiterTtlMs,
+  releaseOnFailure,
   renewGrant,
 } from "./claims.ts";
 import { tooManyLeases } from "../faces/leases/lease-face.ts";
@@ -97,7 +97,7 @@ async function acquire(request: LeaseRequest): Promise<LeaseBody> {
   const own = newClaim(asked.claim);
   const ttlMs = asked.ttl;
   if (asked.token !== undefined) return renew(request, { name, claim: own, token: asked.token, ttlMs });
-  const waitMs = asked.wait === undefined ? 0 : placeMs;
+  const waitMs = asked.wait === undefined ? 0 : waiterTtlMs;
   const argument = { name, claim: own, ttlMs, places: asked.places, waitMs };
   const asking = askUntil(
     table,
@@ -108,7 +108,7 @@ async function acquire(request: LeaseRequest): Promise<LeaseBody> {
     signal,
   );
   const claimed = { name, claim: own };
-  const answer = await releaseIfUnheard(table, asked.claim, claimed, asking);
+  const answer = await releaseOnFailure(table, asked.claim, claimed, asking);
   if (answer.kind === "held") return { name, claim: own, token: answer.token, place: answer.place, ttlMs };
   const { kind, ...found } = answer;
   if (kind === "busy" || kind === "waiting") {
@@ -116,7 +116,7 @@ async function acquire(request: LeaseRequest): Promise<LeaseBody> {
     const hint =
       kind === "busy"
         ? "Ask again with ?wait=20s to stand in line."
-        : `Ask again within ${placeMs / 1000} s with ?claim=${own} to keep your place in line.`;
+        : `Ask again within ${waiterTtlMs / 1000} s with ?claim=${own} to keep your place in line.`;
     const until = `for ${Math.ceil(remainingMs / 1000)} s unless it is renewed`;
     throw new HttpError("CONFLICT", `${who} holds ${name}, ${until}.`, hint, { claim: own, ...found });
   }

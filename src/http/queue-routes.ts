@@ -6,7 +6,7 @@ import { abortedError, asUnknownOutcome } from "../faces/call.ts";
 import { type CheckedCall, ordinaryCall } from "../faces/options.ts";
 import type { Details, IndexedAnswer, TableClient } from "../faces/table-client.ts";
 import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts";
-import { askUntil, checkedCall, claiming, newClaim, placeMs } from "./claims.ts";
+import { askUntil, checkedCall, claiming, newClaim, waiterTtlMs } from "./claims.ts";
 import { atOf, callOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting, whole } from "./query.ts";
@@ -156,7 +156,7 @@ export const queueRoutes: readonly Route[] = [
       const worker = newClaim(query.claim ?? (request.requestId && digestOf(request.requestId)));
       const ttlMs = query.ttl;
       const waitMs = query.wait ?? 0;
-      const argument = { name, worker, ttlMs, waitMs: Math.min(waitMs, placeMs) };
+      const argument = { name, worker, ttlMs, waitMs: Math.min(waitMs, waiterTtlMs) };
       let answer: ClaimAnswer | undefined;
       try {
         answer = await askUntil(

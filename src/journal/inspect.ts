@@ -37,7 +37,7 @@ export interface JournalReport {
   readonly groups: readonly GroupReport[];
   /** Groups that the journal once had, but whose names are lost. */
   readonly groupsLost: number;
-  /** `nothing`: there is no segment. `rubble`: there are segments, but without a valid block. */
+  /** `memory`: something can be read. `nothing`: there is no segment. `rubble`: there are segments, but without a valid block. */
   readonly left: "memory" | "nothing" | "rubble";
   /** There is a journal, no needed segment has a corrupt block, and no group is damaged. */
   readonly sound: boolean;

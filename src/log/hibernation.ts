@@ -403,7 +403,7 @@ export function sendWakeUps(state: LogState): void {
 
 /**
  * The link to a watched agent changed. A follower wakes if that agent is its leader; a leader wakes if it loses its quorum of
- * hibernatingPeers. If a link comes up, the leader sends that peer a heartbeat.
+ * hibernating peers. If a link comes up, the leader sends that peer a heartbeat.
  */
 export function watchedLinkChanged(state: LogState, id: AgentId, up: boolean): void {
   if (!up && state.isMember(id)) state.absent.add(id);

@@ -113,7 +113,7 @@ export const fleetRequest: Layout<FleetRequest> = {
   read(head) {
     const value = decodeJson(head.rest());
     if (!isRecord(value) || !isRequest(value))
-      throw new MalformedError("a question about the fleet that there is not");
+      throw new MalformedError("an unknown or invalid fleet request");
     return value as unknown as FleetRequest;
   },
 };

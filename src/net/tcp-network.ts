@@ -24,7 +24,7 @@ export interface NetworkEvents {
   linkChanged(peer: AgentId, up: boolean): void;
   /** A pulse came from that agent. */
   heard(peer: AgentId): void;
-  /** What was received under that name came from another agent than the one that has the name now. */
+  /** That name belongs to another agent now: drop what was received under it. */
   revoked?(peer: AgentId): void;
 }
 
@@ -110,7 +110,7 @@ export class TcpNetwork implements Network {
 
   /** Closes the connection: the peer has to show its key again. */
   cutOff(peer: AgentId): void {
-    this.#links.get(peer)?.cutOff("it is not the one that was taken in");
+    this.#links.get(peer)?.cutOff("its key is not the one that the group admitted");
     for (const listener of this.#listeners) listener.revoked?.(peer);
   }
 

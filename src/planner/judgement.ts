@@ -120,7 +120,9 @@ export function personReasons(judgement: Jury): { because: string[]; changes: st
   const enough = more.find((count) => wouldDo({ voters: count }));
   return {
     because: [
-      `Even ${liars > 0 ? `the yeses of all but ${liars} that may lie` : `${voters} yeses of ${voters}`} make a good proposal only ${figure(odds)} times as likely as a bad one, and a wrong yes costs ${wrong} against ${missed} for a missed one.`,
+      missed === 0
+        ? "A missed yes costs nothing, so no vote is worth the risk of a wrong one."
+        : `Even ${liars > 0 ? `the yeses of all but ${liars} that may lie` : `${voters} yeses of ${voters}`} make a good proposal only ${figure(odds)} times as likely as a bad one, and a wrong yes costs ${wrong} against ${missed} for a missed one.`,
       ...(enough === undefined ? [`More voters buy nothing: ${more.at(-1)} would not do either.`] : []),
     ],
     changes: [

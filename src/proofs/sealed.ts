@@ -230,5 +230,5 @@ function vouched(names: readonly string[]): readonly string[] {
 }
 
 function takenAtTheirWord(names: readonly string[]): readonly string[] {
-  return names.length === 0 ? [] : [`who ${names.join(", ")} really is: no token or certificate proved that`];
+  return names.length === 0 ? [] : [`the identity of ${names.join(", ")}: no token or certificate proved it`];
 }

@@ -190,7 +190,7 @@ function hasData({ machine, initialSnapshot, firstSnapshot = initialSnapshot }: 
 /** Throws `DATA_VERSION` if a migration fails. Later entries need its result, so the agent can't continue. */
 function switchVersion({ name, machine, version }: NamedMachine): void {
   try {
-    // A user's machine from before these two methods may have a `follow` of its own.
+    // Only with `versionAt`: an older machine of a user may have an unrelated method named `follow`.
     if (machine.versionAt !== undefined) machine.follow?.(version);
   } catch (cause) {
     throw notDone(

@@ -1,7 +1,7 @@
 /**
  * Applies a group's decided entries to its sessions, request ids and named machines. All agents that applied the same
- * entries have the same state. Invalid entries get an answer, too: nothing that an entry contains makes this throw.
- * SPEC.md has the invariants.
+ * entries have the same state. Invalid entries get an answer, too. Only rules or kinds that this program lacks make it
+ * throw (`DATA_VERSION`). SPEC.md has the invariants.
  */
 import { unlessMalformed } from "../core/errors.ts";
 import {
@@ -353,7 +353,7 @@ export class ReplicatedState {
   /** Throws `DATA_VERSION` unless we can follow these rules. `used`: a kind that is in use. */
   #requireRules({ number, kinds }: Rules, index: number, used?: string): void {
     const { known } = this.#machines;
-    // A full set may lack some, so any kind may have been skipped.
+    // We stop recording once the set is full, so then any kind may have been skipped.
     const isFull = this.#skippedKinds.size === limits.kindsOfStateMax;
     const needed = [...(kinds ?? [])].filter(
       ([name]) =>

@@ -89,7 +89,7 @@ function revoke(table: Table, fields: Fields, context: TableContext): Json {
   return true;
 }
 
-/** Registers a key of the sender. From then on only registered keys sign for it. The earlier ones stay valid for what they have signed. */
+/** Registers a key of the sender. From then on only this key signs for it. What its earlier registered keys have signed stays valid. */
 function addKey(table: Table, fields: Fields, context: TableContext): Json {
   const { by, signed } = ownWord(table, fields, context.proposer);
   const [{ key, envelope }] = signed as [SignedEnvelope];

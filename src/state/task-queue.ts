@@ -134,7 +134,7 @@ export class TaskQueue {
       ...(after.length > 0 && { waitsFor: after.length }),
     };
     const content: TaskContent = after.length > 0 ? { value, queue, after } : { value, queue };
-    if (this.#isSecond) this.#table.set(contentKey(id), content);
+    if (this.#isVersion2) this.#table.set(contentKey(id), content);
     else this.#table.set(valueKey(queue, id), { value });
     for (const other of after) this.#letWait(other, { queue, id });
     this.#lineUp(undefined, task);
@@ -164,14 +164,14 @@ export class TaskQueue {
     if (task === undefined) return undefined;
     // `save` notifies by how much `ready` has grown. Taking an older task hides one that has just become ready.
     const { ready } = this.#before;
-    if (this.#isSecond && ready > 0 && this.#counts.ready > ready) this.#notifyOne();
+    if (this.#isVersion2 && ready > 0 && this.#counts.ready > ready) this.#notifyOne();
     const { proposer, time } = this.#context;
     const claimed = withFields(task, {
       state: "claimed" as const,
       attempts: task.attempts + 1,
       dueAt: this.#context.now + ttlMs,
       token: this.#context.nextToken(),
-      ...(this.#isSecond && { held: [proposer, time, time] as const }),
+      ...(this.#isVersion2 && { held: [proposer, time, time] as const }),
     });
     this.#change(task, claimed);
     return claimed;
@@ -319,20 +319,20 @@ export class TaskQueue {
   #nextDue(): Task | undefined {
     const { now, time } = this.#context;
     const due = firstOf(this.#table, this.#name, "due");
-    if (due !== undefined && (due.dueAt <= now || (due.state === "delayed" && this.#isSecond))) return due;
+    if (due !== undefined && (due.dueAt <= now || (due.state === "delayed" && this.#isVersion2))) return due;
     const later = firstOf(this.#table, this.#name, "later");
     return later?.readyAt !== undefined && later.readyAt <= time ? later : undefined;
   }
 
   /** The group follows version 2, which `queueParts` describes. */
-  get #isSecond(): boolean {
+  get #isVersion2(): boolean {
     return this.#context.version >= 2;
   }
 
   /** The fields for a task that is delayed by `delayMs`. */
   #readyIn(delayMs: number): Pick<Task, "dueAt" | "readyAt"> {
     const { now, time } = this.#context;
-    return this.#isSecond ? { dueAt: now, readyAt: time + delayMs } : { dueAt: now + delayMs };
+    return this.#isVersion2 ? { dueAt: now, readyAt: time + delayMs } : { dueAt: now + delayMs };
   }
 
   /** Gives the task its place, behind all others of its key, unless it waits for other tasks. */
@@ -348,7 +348,7 @@ export class TaskQueue {
   /** The task is first of its key: makes it ready, or delayed until its time has come. */
   #makeAvailable(before: Task | undefined, offered: Omit<Task, "state">): void {
     const { now, time } = this.#context;
-    const isOld = this.#isSecond && offered.readyAt === undefined;
+    const isOld = this.#isVersion2 && offered.readyAt === undefined;
     const task = isOld ? { ...offered, ...this.#readyIn(Math.max(0, offered.dueAt - now)) } : offered;
     const isDelayed = task.readyAt === undefined ? task.dueAt > now : task.readyAt > time;
     this.#change(before, withFields(task, { state: isDelayed ? "delayed" : "ready" } as const));
@@ -377,7 +377,7 @@ export class TaskQueue {
 
   /** Version 1 has no order of blocked tasks. */
   #isOrdered({ state }: Task): boolean {
-    return state !== "blocked" || this.#isSecond;
+    return state !== "blocked" || this.#isVersion2;
   }
 }
 

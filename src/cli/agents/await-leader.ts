@@ -21,7 +21,7 @@ interface Leader {
 interface Leaderless {
   readonly error: CommandFailure;
   /** Missing members have their data on other machines, so they may still start. */
-  readonly isOfOthers: boolean;
+  readonly waitsForRemoteMembers: boolean;
 }
 
 /** Resolves with the leader, or after a timeout with the reason why there is none. Rejects at Ctrl-C and other errors. */
@@ -58,11 +58,11 @@ async function explained({ cluster, folder }: RunningCluster, waitedMs: number):
   const there = rows.filter(({ status }) => status !== undefined).map(({ id }) => id);
   const away = rows.filter(({ status }) => status === undefined);
   const each = away.map(({ id, state, note }) => `${id}: ${note || cluster.agent(id)?.note || state}.`);
-  const isOfOthers = away.some(({ id }) => here.every((agent) => agent.id !== id));
+  const waitsForRemoteMembers = away.some(({ id }) => here.every((agent) => agent.id !== id));
   const found = `${there.join(", ") || "The agents"} found no leader in ${duration(waitedMs)}.`;
   const logs = `See the logs: ${here.map(({ logFile }) => logFile).join(", ")}`;
-  const toDo = isOfOthers
+  const toDo = waitsForRemoteMembers
     ? "Check the network to the missing ones, and whether they run. The agents here keep looking for them. "
     : "";
-  return { error: refusal("NO_QUORUM", [found, ...each].join(" "), `${toDo}${logs}`), isOfOthers };
+  return { error: refusal("NO_QUORUM", [found, ...each].join(" "), `${toDo}${logs}`), waitsForRemoteMembers };
 }

@@ -50,10 +50,13 @@ async function startDetached(context: CommandContext, options: ClusterOptions): 
   await using running = await runCluster(context, { ...options, outlives: true });
   const { agents } = running.cluster;
   const started = agents.filter(({ isOurs }) => isOurs).map(({ id }) => id);
-  const found = await awaitLeader(running, context).catch((error: unknown) => ({ error, isOfOthers: false }));
+  const found = await awaitLeader(running, context).catch((error: unknown) => ({
+    error,
+    waitsForRemoteMembers: false,
+  }));
   if ("error" in found) {
     // Members on other machines may become reachable later, and need the agents here.
-    if (found.isOfOthers) await running.letGo();
+    if (found.waitsForRemoteMembers) await running.letGo();
     throw namingOldData(found.error, options.folder, running.movedTo);
   }
   await running.letGo();

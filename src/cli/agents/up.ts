@@ -126,7 +126,7 @@ async function waitForLeader(
     const found = await unlessEnded(awaitLeader(running, context));
     if (found === undefined) return;
     if ("leader" in found) return print.led(found.leader, found.term, performance.now() - startedAtMs);
-    if (!found.isOfOthers) throw found.error;
+    if (!found.waitsForRemoteMembers) throw found.error;
     if (!isReported) print.waits(found.error.failure);
   }
 }

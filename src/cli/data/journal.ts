@@ -161,7 +161,7 @@ function linesOf({ agent, data, inUseBy, report, snapshots, sound }: CheckedJour
     ...tableLines(["segment", "size", "blocks", "records", ""], segments.map(segmentCells)),
     ...tableLines(["group", "first needed", "last", "records", ""], groups.map(groupCells)),
     ...tableLines(["snapshot of", "up to", "size", ""], snapshots.map(snapshotCells)),
-    ...(groupsLost > 0 ? [`${counted(groupsLost, "group")} lost, even the name.`] : []),
+    ...(groupsLost > 0 ? [`${counted(groupsLost, "group")} lost, with no name left to read.`] : []),
     ...(left === "rubble" ? ["Nothing in it can be read."] : []),
     ...(sound ? [] : [`What to do: ${left === "rubble" ? replaceIt : runIt} See docs/cli.md.`]),
   ];

@@ -97,7 +97,7 @@ type Group = RecoveredByForce["groups"][number];
 type AgentLocation = Pick<AgentView, "id" | "address">;
 type Survivor = Pick<RecoveredByForce, "agent" | "groups">;
 
-/** Advice if no other member answers. They may still be intact, which can't be seen from here. */
+/** Advice if too few members answer for a quorum. The others may still be intact, which can't be seen from here. */
 const adviceIfLost = [
   "Use --force only if too many disks are lost for good, not if agents are just stopped or unreachable. Look at every survivor first:",
   "use the one whose last entry has the highest term, and of those the one with the longest log.",

@@ -22,7 +22,7 @@ import { probeDisk, diskFindings } from "./disk.ts";
 import { type Finding, Findings, names } from "../../client/diagnosis/findings.ts";
 import { grouped } from "../../platform/grouped.ts";
 import { countsOf, pageLines } from "./printed-findings.ts";
-import { embeddedFindings, findDataProblem, folderFindings } from "./folder.ts";
+import { embeddedFindings, reportDataProblem, folderFindings } from "./folder.ts";
 import { accusationLine, evidenceIn } from "../proofs/evidence.ts";
 import { programFindings, watchClocks, clockFindings } from "./here.ts";
 import { clusterFindings } from "./cluster-checks.ts";
@@ -113,13 +113,13 @@ async function lossFindings(folder: AgentFolder, timeoutMs: number): Promise<rea
     const mayBeEmbedded = address === "" && !existsSync(clusterFileIn(dataFolder));
     const running = mayBeEmbedded ? (await queryAgent(placeOf(folder), timeoutMs)).report : undefined;
     if (running !== undefined) return embeddedFindings({ ...folder, id: running.agent });
-    findDataProblem(found, lost);
+    reportDataProblem(found, lost);
     return found.list;
   }
   const credentials = credentialsFor(undefined, dirname(dataFolder));
   const { report, why } = await queryAgent(placeOf(folder, credentials), timeoutMs);
   if (report?.agent === id) found.fine(`its data is not here; it runs all the same, at ${address}`);
-  else findDataProblem(found, lost, `; ${notReachedText(why || `another agent is at ${address}`, [])}`);
+  else reportDataProblem(found, lost, `; ${notReachedText(why || `another agent is at ${address}`, [])}`);
   return found.list;
 }
 
@@ -161,7 +161,7 @@ function foldersOf({ data, agent }: DoctorOptions): Folders {
     try {
       folders = readAgents(folder);
     } catch (error) {
-      findDataProblem(found, error);
+      reportDataProblem(found, error);
     }
   }
   if (folders !== undefined) return { folders, wrong: found.list };

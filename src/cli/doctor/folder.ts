@@ -61,7 +61,7 @@ export async function embeddedFindings({ id, dataFolder }: FolderPlace): Promise
 }
 
 /** Reports an error about missing or unreadable data. */
-export function findDataProblem(found: Findings, error: unknown, more = ""): void {
+export function reportDataProblem(found: Findings, error: unknown, more = ""): void {
   const { code, message, hint } = failureFrom(error);
   if (code === "INTERNAL") throw error;
   found.problem(`${message}  ${code}${more}`, hint);
@@ -83,7 +83,7 @@ function checkParts(found: Findings, { dataFolder }: FolderPlace): boolean {
       "Restore the cluster.json that was created with this folder.",
     );
   } catch (error) {
-    findDataProblem(found, error);
+    reportDataProblem(found, error);
   }
   return false;
 }
@@ -109,7 +109,7 @@ function checkCredentials(found: Findings, id: string, dataFolder: string): Cred
   try {
     credentials = ownCredentials(id, { dataDir: dataFolder });
   } catch (error) {
-    findDataProblem(found, error);
+    reportDataProblem(found, error);
   }
   if (credentials === undefined) return undefined;
   const { daysLeft, lastDay, widest } = credentials;
@@ -143,7 +143,7 @@ async function checkDisk(found: Findings, dataFolder: string): Promise<void> {
     if (damaged.length === 0) found.fine(`${all}, all sound`);
     else found.problem(`${all}; damaged: ${which}`, repairedByOthers);
   } catch (error) {
-    findDataProblem(found, error);
+    reportDataProblem(found, error);
   }
 }
 

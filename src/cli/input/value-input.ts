@@ -33,7 +33,7 @@ export function withValue(
     command
       .option(
         "--file <path>",
-        "many values: one in JSON a line, or a table (CSV); a line whose id was decided lately is not decided again; - is stdin",
+        "many values, as JSON lines or CSV; a line with a recently used id is not decided again; - is stdin",
       )
       .option("--from-line <number>", "continue a file at this line", wholeNumber(1))
       .option(

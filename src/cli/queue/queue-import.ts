@@ -60,7 +60,7 @@ export function importCommand(context: CommandContext): Command {
       context.result({ ids }, [
         ids.length === 0
           ? none
-          : `${counted(ids.length, "task")} in ${queue}; none that was added lately is added again.`,
+          : `${counted(ids.length, "task")} in ${queue}. Tasks that were imported recently are not added twice.`,
       ]);
     },
   );

@@ -39,7 +39,10 @@ export function setupCommand(context: CommandContext): Command {
   )
     .addArgument(new Argument("<host>", "the program that runs them").choices([...hostNames, "other"]))
     .addOption(
-      new Option("--worktrees <what>", "about an edit of a file that another session has in another worktree")
+      new Option(
+        "--worktrees <what>",
+        "what to do if a session edits a file that another one holds in another worktree",
+      )
         .choices(["tell", "refuse"])
         .default("tell"),
     )

@@ -31,18 +31,8 @@ export async function showPage(options: SimOptions, context: CommandContext): Pr
   server.close().closeAllConnections();
 }
 
-function linkOf({
-  seed,
-  mechanism,
-  agents,
-  seconds,
-  liars,
-  lies,
-  storm,
-  light,
-  scenario,
-  replay,
-}: SimOptions): string {
+function linkOf(options: SimOptions): string {
+  const { seed, mechanism, agents, seconds, liars, lies, storm, light, scenario, replay } = options;
   const story = replay === undefined ? scenario : readPlan(replay).scenario?.name;
   const fields = {
     seed,

@@ -47,7 +47,7 @@ import { checkedJson } from "../../core/json.ts";
 export type GateOutcome<R> =
   /**
    * `ran`: this call ran the action. `alreadyRan`: an earlier call did. `receipt` is what the action returned, `by` the
-   * client that ran it.
+   * client that ran it. If it returned nothing, `alreadyRan` has `null`.
    */
   | { readonly kind: "ran" | "alreadyRan"; readonly receipt: R; readonly by: string }
   /**

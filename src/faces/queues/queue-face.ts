@@ -137,9 +137,8 @@ export function queueFace<V extends Json>(client: GroupClient, machine: string):
       return (await table.ask<TaskPlace | null>("task", argument, checkRead(call))) ?? undefined;
     },
     blocked: async (queue, call) => {
-      type Page = { readonly tasks: readonly TaskPlace[] };
       const { name } = await get(queue, call);
-      return (await table.ask<Page>("blocked", { name }, checkRead(call))).tasks;
+      return (await table.ask<{ tasks: TaskPlace[] }>("blocked", { name }, checkRead(call))).tasks;
     },
     deadLetters: async (queue, call) => {
       const { name } = await get(queue, call);

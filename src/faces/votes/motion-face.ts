@@ -63,7 +63,7 @@ export interface ChoiceMotion extends AskedMotion {
 /** A question for a number. */
 export interface NumberMotion extends AskedMotion {
   readonly number: Scale;
-  /** How many values to trim at each end, as outliers or lies. Default: as many as possible, which gives the median. */
+  /** How much weight to trim at each end, as outliers or lies. Default: as much as possible, which gives the median. */
   readonly outliers?: number | undefined;
 }
 
@@ -107,7 +107,7 @@ export interface MotionFace {
   get(name: string, call?: ReadCall): Promise<MotionState | undefined>;
   /** All motions, sorted by name. `mine`: open ones that wait for this client's ballot. */
   list(call?: ReadCall & { readonly mine?: boolean | undefined }): Promise<readonly MotionState[]>;
-  /** Streams motions as they open, get ballots and close. */
+  /** Streams motions as they open, get ballots and close. A close at the deadline is not reported: use `outcome`. */
   watch(options?: WatchOptions): AsyncIterable<MotionState & { readonly index: number }>;
 }
 

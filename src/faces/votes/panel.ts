@@ -69,7 +69,7 @@ const like = '{ choices: ["merge", "reject"], voters: { tests, ann } }';
 const checkPanel = checker("a panel", like, {
   choices: (choices) => {
     if (!isList(choices)) return [];
-    if (choices.every((choice) => typeof choice === "string")) return choices as readonly string[];
+    if (choices.every((choice) => typeof choice === "string")) return choices;
     throw badOption("A choice of the panel is not a text.", `A panel is like ${like}.`);
   },
   voters: (voters) => new Map(readEntries("The voters", voters, '{ ann: async () => "merge" }')),
