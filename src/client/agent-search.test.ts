@@ -80,16 +80,21 @@ async function overdue(...others: string[]) {
 
 /** An agent of another cluster, which leads it in term 5. */
 async function stranger() {
+  const watch = vi.spyOn(ClientPool.prototype, "watch");
+  onTestFinished(() => watch.mockRestore());
   const agent = await new FakeAgent("agent_2", await freePort(), {}, new Uint8Array(16).fill(9)).start();
   agent.host().lead("leader", "agent_2", 5);
-  const asked = vi.spyOn(agent.guard, "identify");
-  const wasLeft = (): boolean => asked.mock.calls.length > 0 && agent.server.clientCount === 0;
-  return { address: agent.address, wasLeft, visits: (): number => asked.mock.calls.length };
+  const wasLeft = (): boolean => agent.notes.count("another cluster") > 0;
+  const visits = (): number => watch.mock.calls.filter(([target]) => target === agent.address).length;
+  return { address: agent.address, guard: agent.guard, wasLeft, visits };
 }
 
 describe("another cluster at a given address", () => {
-  test("teaches the client nothing while a pong is overdue", async () => {
-    const { address, wasLeft } = await stranger();
+  test("neither teaches nor denies the client anything while a pong is overdue", async () => {
+    const { address, guard, wasLeft } = await stranger();
+    vi.spyOn(guard, "identify").mockReturnValue(
+      deniedError(`${deniedStart}the token is unknown or revoked.`),
+    );
     const { groups, gateway } = await overdue(address);
     await until(wasLeft, "it has been there");
     leads(groups, 1, 2);
@@ -126,6 +131,18 @@ describe("another cluster at a given address", () => {
     expect([pool.isForeign(testCluster), pool.addressOf("agent_2")]).toEqual([false, own.address]);
   });
 
+  test("has its own reported addresses, so a group there fails over", async () => {
+    const other = await new FakeAgent("agent_2", await freePort(), {}, new Uint8Array(16).fill(9)).start();
+    const { agents, groups } = await fakeCluster(2);
+    leads(groups, 0);
+    const { pool } = await ClientPool.connect({ agents: [other.address, agents[0]!.address] });
+    onTestFinished(() => pool.close());
+    const gateway = pool.gateway("main");
+    await until(() => gateway.agent === "agent_1", "it has found the group");
+    await agents[0]!.close();
+    await until(() => gateway.agent === "agent_2", "it goes on at a reported address");
+  });
+
   test("is not used because the client's own agent was silent for a moment", async () => {
     const { address, visits } = await stranger();
     const silent = await silentServer();
@@ -134,13 +151,6 @@ describe("another cluster at a given address", () => {
     await until(() => visits() > 1, "it has been there in two rounds");
     await until(() => silent.dials > 2 || gateway.agent !== undefined, "it has decided");
     expect(gateway.agent).toBeUndefined();
-  });
-
-  test("tells a client of ours that it is another cluster, before it looks at a token", async () => {
-    const { address, visits } = await stranger();
-    const connecting = ClientPool.connect({ agents: [address], cluster: testCluster });
-    await expect(connecting).rejects.toThrow("belongs to another cluster");
-    expect(visits()).toBe(0);
   });
 
   test("is not asked for shared values while the client's own cluster answers", async () => {
@@ -345,16 +355,6 @@ describe("finding the leader", () => {
       expect([gateway.agent, log, visits.mock.calls.length]).toEqual(["agent_1", [], 1]);
     },
   );
-
-  test("while a pong is overdue, a denial by another agent does not end the client", async () => {
-    const other = await new FakeAgent("agent_3", await freePort()).start();
-    const denial = deniedError(`${deniedStart}the token is unknown or revoked.`);
-    const identify = vi.spyOn(other.guard, "identify").mockReturnValue(denial);
-    const { groups, gateway } = await overdue(other.address);
-    await until(() => identify.mock.calls.length > 0, "it is denied");
-    groups[1]!.lead("leader", "agent_2", 2);
-    await until(() => gateway.agent === "agent_2", "it goes to the new leader");
-  });
 
   test("while a pong is overdue, it skips another agent that is silent", async () => {
     const { groups, gateway } = await overdue((await silentServer()).address);

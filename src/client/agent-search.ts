@@ -15,7 +15,7 @@ import { hasWorkingLeader, takesPart, type Cancel } from "../net/gateway.ts";
 import { ReconnectDelays } from "../net/reconnect-delays.ts";
 import { deniedStart } from "../state/access.ts";
 import type { ClientLink, LinkFailure, LinkUser } from "./client-link.ts";
-import type { ClientPool } from "./client-pool.ts";
+import type { ClientPool, LinkWatcher } from "./client-pool.ts";
 import { ClusterChoice } from "./cluster-choice.ts";
 
 /** Retry delay if the leader can't be reached. */
@@ -122,7 +122,7 @@ export class AgentSearch {
 
   /** Addresses that may be better than the agent in use. Undefined if there is no reason to search. */
   #better(): readonly string[] | undefined {
-    const targets = this.#pool.targets();
+    const targets = this.#pool.targets(this.#cluster.own);
     const current = this.#current;
     const first = this.#cluster.own === undefined ? this.#pool.found : undefined;
     if (current === undefined) return targets.toSorted((a, b) => Number(b === first) - Number(a === first));
@@ -137,9 +137,9 @@ export class AgentSearch {
   /** The address of the leader, if the agent in use follows one. */
   get #leaderTarget(): string | undefined {
     const { leader, self } = this.report?.status ?? {};
-    // The pool knows the addresses of its own cluster only.
-    if (leader === undefined || leader === self || this.#pool.isForeign(this.link!.cluster)) return undefined;
-    return this.#pool.addressOf(leader);
+    return leader === undefined || leader === self
+      ? undefined
+      : this.#pool.addressOf(leader, this.#cluster.own);
   }
 
   /** Whether to leave the agent in use for this candidate. */
@@ -180,24 +180,19 @@ export class AgentSearch {
     const contact: Contact = { target, user, link: undefined, report: undefined, leave: [] };
     this.#candidate = contact;
     this.#startAnswerTimer(contact);
-    contact.leave.push(
-      this.#pool.watch(target, {
-        opened: (link) => this.#opened(contact, link),
-        lost: (error) => {
-          // An agent of another cluster denies our token, too. So another's denial counts only if we would use that cluster.
-          const mayDeny = contact === this.#current || this.#cluster.mayChange;
-          if (mayDeny && error.message.startsWith(deniedStart)) this.#user.denied(error);
-          else this.#drop(contact, error);
-        },
-      }),
-    );
+    const watcher: LinkWatcher = {
+      opened: (link) => this.#opened(contact, link),
+      lost: (error) =>
+        error.message.startsWith(deniedStart) ? this.#user.denied(error) : this.#drop(contact, error),
+    };
+    contact.leave.push(this.#pool.watch(target, watcher, this.#cluster));
   }
 
   /** A suspended process accepts connections but never answers. So we skip a silent candidate if another one may do better. */
   #startAnswerTimer(contact: Contact): void {
     this.#answerTimer = setTimeout(() => {
       const hasChoice = this.#needsAgent
-        ? this.#pool.targets().length > 1
+        ? this.#pool.targets(this.#cluster.own).length > 1
         : contact.report === undefined && this.#better()?.[this.#tried] !== undefined;
       if (!hasChoice) return this.#startAnswerTimer(contact);
       if (this.#answerTimeoutMs < limits.clientSilenceMsMax) this.#cluster.skippedEarly();
@@ -275,7 +270,6 @@ export class AgentSearch {
     this.#problem = undefined;
     this.#backOff.reset();
     this.#cluster.settled(link.cluster);
-    this.#pool.learn(contact.report!, link.cluster);
     this.#user.moved(link);
     if (before !== undefined) leave(before);
   }

@@ -7,7 +7,7 @@ import { dialAddress, formatAddress, isReachable, requireReach, type HostPort } 
 import { ClientLink } from "./client-link.ts";
 import type { StatusReport } from "../net/client-wire.ts";
 import { foreignAgent } from "../net/dial.ts";
-import { anyCluster, ofAnotherCluster } from "../files/cluster-id.ts";
+import { anyCluster, clusterIdText, ofAnotherCluster } from "../files/cluster-id.ts";
 import { RemoteFleet } from "./remote-fleet.ts";
 import { RemoteGateway } from "./remote-gateway.ts";
 import { Timer } from "../platform/timer.ts";
@@ -44,6 +44,13 @@ export interface LinkWatcher {
   lost(error: QuorateError): void;
 }
 
+export interface WantedCluster {
+  /** Default: the pool's. */
+  readonly own?: Uint8Array | undefined;
+  /** Whether another cluster at a given address will do. */
+  readonly mayChange: boolean;
+}
+
 interface SharedLink {
   readonly link: ClientLink;
   readonly watchers: Set<LinkWatcher>;
@@ -63,7 +70,8 @@ export class ClientPool {
   readonly #options: ClientOptions;
   readonly #links = new Map<string, SharedLink>();
   readonly #gateways = new Set<RemoteGateway | RemoteFleet>();
-  readonly #learnt = new Map<string, string>();
+  /** The addresses that agents have reported: by cluster, then by agent. Other clusters have the same names. */
+  readonly #learnt = new Map<string, Map<string, string>>();
   #others: readonly string[] = [];
   /** Our own cluster: that of the first agent that has answered, until another one replaces it. */
   #cluster: Uint8Array;
@@ -156,17 +164,17 @@ export class ClientPool {
     });
   }
 
-  /** Addresses to try, those given first. */
-  targets(): readonly string[] {
+  /** Addresses at which to try that cluster, those given first. */
+  targets(cluster: Uint8Array = this.#cluster): readonly string[] {
     const { agents, others } = this.#options;
     if (this.pin) return agents;
     this.#others = others?.() ?? [];
-    return [...new Set([...agents, ...this.#learnt.values(), ...this.#others])];
+    return [...new Set([...agents, ...this.#addressesOf(cluster).values(), ...this.#others])];
   }
 
   /** That cluster has replaced ours. */
   adopt(cluster: Uint8Array): void {
-    if (this.isForeign(cluster)) this.#learnt.clear();
+    if (this.isForeign(cluster)) this.#learnt.delete(clusterIdText(this.#cluster));
     this.#cluster = cluster;
   }
 
@@ -176,18 +184,22 @@ export class ClientPool {
   }
 
   /** Where that agent listens, if that is known. */
-  addressOf(agent: string): string | undefined {
-    return this.#learnt.get(agent);
+  addressOf(agent: string, cluster: Uint8Array = this.#cluster): string | undefined {
+    return this.#addressesOf(cluster).get(agent);
   }
 
-  /** Remembers the addresses that an agent of our cluster reports, if this client may dial them. */
+  /** Remembers the addresses that an agent of that cluster reports, if this client may dial them. */
   learn(report: StatusReport, cluster: Uint8Array = this.#cluster): void {
-    if (this.isForeign(cluster)) return;
-    this.#cluster = cluster;
-    const { credentials } = this.#options;
+    if (!this.isForeign(cluster)) this.#cluster = cluster;
+    const addresses = this.#addressesOf(cluster);
     for (const { id, address } of report.agents) {
-      if (isReachable(address, credentials)) this.#learnt.set(id, address);
+      if (isReachable(address, this.#options.credentials)) addresses.set(id, address);
     }
+    this.#learnt.set(clusterIdText(cluster), addresses);
+  }
+
+  #addressesOf(cluster: Uint8Array): Map<string, string> {
+    return this.#learnt.get(clusterIdText(cluster)) ?? new Map<string, string>();
   }
 
   /** A new pool with the same options, which starts at that address of our cluster and follows the leader. */
@@ -213,8 +225,8 @@ export class ClientPool {
   }
 
   /** Shares the link to that address, dialling if needed. Returns a function that releases it; the last release closes it. */
-  watch(target: string, watcher: LinkWatcher): () => void {
-    const shared = this.#links.get(target) ?? this.#dial(target);
+  watch(target: string, watcher: LinkWatcher, wanted: WantedCluster = { mayChange: true }): () => void {
+    const shared = this.#links.get(target) ?? this.#dial(target, wanted);
     shared.watchers.add(watcher);
     if (shared.link.isOpen) setImmediate(() => shared.watchers.has(watcher) && watcher.opened(shared.link));
     return () => {
@@ -234,19 +246,20 @@ export class ClientPool {
     this.#links.clear();
   }
 
-  #dial(target: string): SharedLink {
+  #dial(target: string, { own = this.#cluster, mayChange }: WantedCluster): SharedLink {
     this.#options.credentials?.refresh();
     const { agents, cluster, listedBy, isMeant } = this.#options;
     const to = targetOf(target);
     const isFromUser = listedBy === undefined ? agents.includes(target) : typeof to === "string";
     // A reported address may have passed to another cluster, such as that of the next project on this machine.
     const isGiven = isMeant?.(target) ?? (isFromUser || this.#others.includes(target));
+    const isOwnOnly = !isGiven || (!mayChange && cluster === undefined);
     const watchers = new Set<LinkWatcher>();
     const link = new ClientLink({
       to,
       credentials: this.#options.credentials,
       token: this.#options.token,
-      cluster: isGiven ? (cluster ?? anyCluster) : this.#cluster,
+      cluster: isOwnOnly ? own : (cluster ?? anyCluster),
       name: this.#options.name ?? "",
       opened: () => {
         // Deferred, so that the link finishes opening first.
@@ -258,7 +271,7 @@ export class ClientPool {
         if (this.#links.get(target) === shared) this.#links.delete(target);
         const left = [...watchers];
         watchers.clear();
-        for (const watcher of left) watcher.lost(isGiven ? error : unlessForeign(error));
+        for (const watcher of left) watcher.lost(isOwnOnly ? unlessForeign(error) : error);
       },
     });
     const shared: SharedLink = { link, watchers };

@@ -2,9 +2,9 @@
  * Keeps the search for an agent in one cluster. Another cluster at a given address may have replaced ours, or may be a stranger that got
  * the port. So we go on with it only after a whole round has found no agent of our own that serves the group.
  */
-import type { ClientPool } from "./client-pool.ts";
+import type { ClientPool, WantedCluster } from "./client-pool.ts";
 
-export class ClusterChoice {
+export class ClusterChoice implements WantedCluster {
   readonly #pool: ClientPool;
   /** The cluster of the last agent in use. Until there was one, we prefer the pool's. */
   own: Uint8Array | undefined;
