@@ -543,6 +543,8 @@ describe("quorums", () => {
     const group = createConsensus("paxos", "a", peers, {
       network: new MemoryNetwork(),
       replicationQuorum: 2,
+      // Two can't elect a leader, so a pause of this process must not end the term.
+      electionTimeoutMs: [30_000, 60_000],
     });
     expect(await group.startElection()).toBe(true);
     for (const id of ["b", "c", "d"]) await group.peer(id).close();
