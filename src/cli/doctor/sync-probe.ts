@@ -20,13 +20,10 @@ export type SyncProbeResult =
 /** What the child process prints. */
 type Said = { readonly times: readonly number[] } | { readonly error: string };
 
-const timeoutMsDefault = 5000;
+const timeoutMs = 5000;
 
 /** Syncs a small temporary file in that folder, for at most a second unless the disk hangs. */
-export async function probeSyncs(
-  folder: string,
-  timeoutMs: number = timeoutMsDefault,
-): Promise<SyncProbeResult> {
+export async function probeSyncs(folder: string): Promise<SyncProbeResult> {
   const path = join(folder, `doctor-${randomBytes(4).toString("hex")}.probe`);
   const script = `(${timeSyncs.toString()})(require("node:fs"), ${JSON.stringify(path)}, ${limits.sectorBytes})`;
   // In a session of its own, so that closing the terminal does not wait for it.
