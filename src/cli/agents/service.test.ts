@@ -32,25 +32,26 @@ test("systemd accepts the unit, and % and $ are escaped", ({ skip }) => {
 });
 
 /** What `quorate service` prints with these options for the agent. */
-async function printedWith(options: string): Promise<string> {
+async function printedWith(options: string): Promise<{ out: string; err: string }> {
   const folder = join(temporaryFolder(), "fleet");
   await createClusterFolder(folder, [{ id: agentId("a"), address: "127.0.0.1:7400" }]);
-  let printed = "";
-  const out = { write: (text: string) => (printed += text) };
+  const printed = { out: "", err: "" };
+  const out = { write: (text: string) => (printed.out += text) };
+  const err = { write: (text: string) => (printed.err += text) };
   const argv = ["service", "--data", folder, "--", ...options.split(" ")];
-  await run(argv, { out, err: out, environment: {} }, new AbortController().signal);
+  await run(argv, { out, err, environment: {} }, new AbortController().signal);
   return printed;
 }
 
 test.skipIf(process.platform === "win32").each(["--keys k.pem", "--keys=k.pem"])(
   "the unit has an absolute path for %s, since a service runs in another folder",
-  async (options) => expect(await printedWith(options)).toContain(resolve("k.pem")),
+  async (options) => expect((await printedWith(options)).out).toContain(resolve("k.pem")),
 );
 
 test.skipIf(process.platform === "win32")(
   "a second data folder among the agent's options is refused",
   async () => {
-    expect(await printedWith("--data other")).toContain("The service sets --data itself.");
+    expect((await printedWith("--data other")).err).toContain("The service sets --data itself.");
   },
 );
 
