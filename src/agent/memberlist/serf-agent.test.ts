@@ -234,6 +234,13 @@ describe("an agent does not start", () => {
   });
 });
 
+test("a payload that is an object and a timeout that is no number are refused", async () => {
+  const agent = await start("agent");
+  const refused = { code: "BAD_OPTION" };
+  expect(await failure(() => agent.event("deploy", {} as string))).toMatchObject(refused);
+  expect(await failure(async () => agent.ask("load", "", { timeoutMs: Number.NaN }))).toMatchObject(refused);
+});
+
 test("a tag that is a number is sent as a text, beside the others", async () => {
   const agent = await start("agent", { tags: { role: "web", port: 8080 as unknown as string } });
   expect(agent.members[0]?.tags).toEqual({ role: "web", port: "8080" });

@@ -1,4 +1,5 @@
 /** An agent in a fleet of serf agents, with tags, user events and queries. */
+import { badOption, shown } from "../../core/arguments.ts";
 import { notDone, type QuorateError } from "../../core/errors.ts";
 import { decodeText, encodeText } from "../../core/text.ts";
 import type { Address, AgentId } from "../../core/ids.ts";
@@ -134,6 +135,8 @@ export class SerfAgent {
     const { names, tags = {} } = options;
     const memberCount = this.#agent.members.length;
     const timeoutMs = options.timeoutMs ?? askMs * Math.ceil(Math.log10(memberCount + 1));
+    if (!(timeoutMs >= 0))
+      throw badOption(`timeoutMs can't be ${shown(timeoutMs)}.`, "Give a number of milliseconds, like 3000.");
     const { query, note } = this.#broadcasts.query({
       id: Math.floor(Math.random() * uint32Range),
       asker: this.address as Address,
@@ -264,7 +267,12 @@ function keyOf({ time, id }: { readonly time: number; readonly id: number }): st
 }
 
 function bytesOf(payload: Uint8Array | string): Uint8Array {
-  return typeof payload === "string" ? encodeText(payload) : payload;
+  if (typeof payload === "string") return encodeText(payload);
+  if (payload instanceof Uint8Array) return payload;
+  throw badOption(
+    `A payload is a text or bytes, not ${shown(payload)}.`,
+    "Use JSON.stringify for other values.",
+  );
 }
 
 function encodedTags(tags: Tags): Uint8Array {

@@ -120,6 +120,17 @@ describe("one agent", () => {
     expect([passes("."), passes("^$")]).toEqual([false, true]);
   });
 
+  test("takes escaped punctuation as Go does", () => {
+    const other = new SerfBroadcasts(agentId("other"), {});
+    const passes = (expression: string): boolean =>
+      talk().hear(aQuery(other, [{ by: "tag", tag: "role", expression }]).bytes).message !== undefined;
+    expect([String.raw`a\!$`, String.raw`^\w+[\-\!]`, String.raw`a\.`].map(passes)).toEqual([
+      true,
+      true,
+      false,
+    ]);
+  });
+
   test("stops regular expressions that take forever", () => {
     const me = talk();
     const other = new SerfBroadcasts(agentId("other"), {});

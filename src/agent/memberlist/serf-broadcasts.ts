@@ -4,8 +4,10 @@
  * Events in a Distributed System", 1978).
  */
 import { runInNewContext } from "node:vm";
+import { toHex } from "../../core/byte-text.ts";
 import type { AgentId } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
+import { encodeText } from "../../core/text.ts";
 import type { Note } from "../../gossip/messages.ts";
 import { noteBytesMax } from "./memberlist.ts";
 import {
@@ -217,9 +219,11 @@ const matchMsMax = 250;
 
 /** Go matches regular expressions in linear time, but here some would take forever. Those match nothing. */
 function matches(expression: string, text: string): boolean {
-  const source = expression.replace(/^\(\?i\)/, "");
+  const rest = expression.replace(/^\(\?i\)/, "");
+  // Go allows a backslash before any punctuation, as in `web\-1`. JavaScript's Unicode mode does not.
+  const source = rest.replaceAll(/\\([ -/:-@[-`{-~])/g, (_, mark: string) => `\\x${toHex(encodeText(mark))}`);
   try {
-    const pattern = new RegExp(source, source === expression ? "u" : "iu");
+    const pattern = new RegExp(source, rest === expression ? "u" : "iu");
     return runInNewContext("pattern.test(text)", { pattern, text }, { timeout: matchMsMax }) === true;
   } catch {
     return false;
