@@ -159,7 +159,7 @@ describe("another cluster at a given address", () => {
     const pool = new ClientPool({ agents: [address, agents[0]!.address] });
     onTestFinished(() => pool.close());
     pool.learn({ agent: "agent_1", groups: [], agents: [] }, testCluster);
-    expect((await pool.find("ownCluster")).target).toBe(agents[0]!.address);
+    expect((await pool.find({ mayChange: false })).target).toBe(agents[0]!.address);
   });
 });
 

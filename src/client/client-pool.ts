@@ -56,8 +56,7 @@ interface SharedLink {
   readonly watchers: Set<LinkWatcher>;
 }
 
-export type Among = "ownCluster" | "anyCluster";
-
+const ownOrNext: WantedCluster = { mayChange: true };
 const defaultConnectTimeoutMs = 5000;
 /** If an agent is silent for this long, we also try the next one. */
 const silenceMs = 200;
@@ -115,10 +114,10 @@ export class ClientPool {
   /**
    * Tries the agents in turn until one answers. Moves on after a failure or a short silence, because a suspended process
    * accepts connections but never answers. While it waits for such an agent, it retries those that failed. Rejects like `connect`.
-   * With `anyCluster`, the cluster that answers becomes ours.
+   * The cluster that answers becomes ours.
    */
   async find(
-    among: Among = "anyCluster",
+    wanted: WantedCluster = ownOrNext,
   ): Promise<{ readonly target: string; readonly report: StatusReport }> {
     const { connectTimeoutMs: timeoutMs = defaultConnectTimeoutMs } = this.#options;
     const agents = this.targets();
@@ -137,7 +136,7 @@ export class ClientPool {
       const ask = (at: number): void => {
         const target = agents[at]!;
         if (isOver || this.#closed) return;
-        this.#reportFrom(target, Math.max(1, endsAt - performance.now()), among).then(
+        this.#reportFrom(target, Math.max(1, endsAt - performance.now()), wanted).then(
           ({ report, cluster }) => {
             // A slower answer must not change the cluster again.
             if (!isOver) this.adopt(cluster);
@@ -225,7 +224,7 @@ export class ClientPool {
   }
 
   /** Shares the link to that address, dialling if needed. Returns a function that releases it; the last release closes it. */
-  watch(target: string, watcher: LinkWatcher, wanted: WantedCluster = { mayChange: true }): () => void {
+  watch(target: string, watcher: LinkWatcher, wanted: WantedCluster = ownOrNext): () => void {
     const shared = this.#links.get(target) ?? this.#dial(target, wanted);
     shared.watchers.add(watcher);
     if (shared.link.isOpen) setImmediate(() => shared.watchers.has(watcher) && watcher.opened(shared.link));
@@ -282,7 +281,7 @@ export class ClientPool {
   async #reportFrom(
     target: string,
     timeoutMs: number,
-    among: Among,
+    wanted: WantedCluster,
   ): Promise<{ readonly report: StatusReport; readonly cluster: Uint8Array }> {
     return new Promise((resolve, reject) => {
       const settle = (action: () => void): void => {
@@ -292,16 +291,17 @@ export class ClientPool {
         setImmediate(stop);
       };
       const fail = (error: QuorateError): void => settle(() => reject(error));
-      const stop = this.watch(target, {
+      const watcher: LinkWatcher = {
         opened: (link) => {
-          if (among === "ownCluster" && this.isForeign(link.cluster)) return fail(foreignAgent(target));
+          if (!wanted.mayChange && this.isForeign(link.cluster)) return fail(foreignAgent(target));
           link.ask("status", "", false, (report) => {
             if (report === undefined) return;
             settle(() => resolve({ report, cluster: link.cluster }));
           });
         },
         lost: fail,
-      });
+      };
+      const stop = this.watch(target, watcher, wanted);
       const timer = new Timer(timeoutMs, () => fail(silentAgent(target, timeoutMs))).ref();
     });
   }

@@ -2,7 +2,7 @@
 import type { QuorateError } from "../core/errors.ts";
 import { ReconnectDelays } from "../net/reconnect-delays.ts";
 import type { ClientLink, LinkFailure } from "./client-link.ts";
-import type { Among, ClientPool } from "./client-pool.ts";
+import type { ClientPool, WantedCluster } from "./client-pool.ts";
 import type { Cancel } from "../net/gateway.ts";
 import { isTooLong, type FleetAnswer, type FleetRequest } from "../net/fleet-wire.ts";
 import type { FleetDone, FleetGateway } from "../net/fleet-gateway.ts";
@@ -73,19 +73,21 @@ export class RemoteFleet implements FleetGateway {
   }
 
   /** Like `AgentSearch`, we accept another cluster only after a search in our own has failed. */
-  #seek(among: Among = "ownCluster"): void {
+  #seek(wanted: WantedCluster = { mayChange: false }): void {
     let isOver = false;
     this.#leave = () => void (isOver = true);
-    this.#pool.find(among).then(
+    this.#pool.find(wanted).then(
       ({ target }) => isOver || this.#use(target),
       ({ message: why }: Error) =>
         isOver ||
-        (why.startsWith(deniedStart) ? this.#end({ kind: "denied", why }) : this.#seekLater("anyCluster")),
+        (why.startsWith(deniedStart)
+          ? this.#end({ kind: "denied", why })
+          : this.#seekLater({ mayChange: true })),
     );
   }
 
-  #seekLater(among?: Among): void {
-    const timer = setTimeout(() => this.#seek(among), this.#backOff.next());
+  #seekLater(wanted?: WantedCluster): void {
+    const timer = setTimeout(() => this.#seek(wanted), this.#backOff.next());
     this.#leave = () => clearTimeout(timer);
   }
 
