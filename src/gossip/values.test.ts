@@ -263,6 +263,27 @@ describe("G8: after a restart, an agent", () => {
     expect(kept).toEqual([1, 1, 0]);
   });
 
+  test.each([
+    ["nothing", undefined],
+    ["a value", "last/early"],
+  ])("copies a full ledger, so that its peers keep only one, if it first writes %s", (_, early) => {
+    const agents = three();
+    agents.change("a", "last/large", set("x".repeat(limits.ledgerBytesMax - 2000)));
+    for (let number = 0; number < 99; number++) agents.change("a", `max/${number}`, { kind: "raise", to: 1 });
+    const keys = [...agents.of("a").keys()];
+    const ledgerCounts = [1, 2, 3, 4].map(() => {
+      agents.exchangeAll();
+      agents.restart("a");
+      if (early !== undefined) agents.change("a", early, set(1));
+      agents.exchangeAll();
+      agents.pass(1);
+      return agents.of("b").ledgers.count;
+    });
+    expect(ledgerCounts).toEqual([1, 1, 1, 1]);
+    expect([...agents.of("b").keys()]).toEqual(expect.arrayContaining(keys));
+    expect(agents.of("a").write(keyFor("max/more"), 1, agents.now)).toBe("full");
+  });
+
   test("keeps the entries of two earlier lives until it knows how to join them", () => {
     const agents = three();
     const bits: Kind<number> = {

@@ -50,6 +50,11 @@ export interface ValuesOptions {
 const settledMs = 60 * 60 * 1000;
 /** Followed by the generation of the writer's earlier ledger. The entry says up to which sequence that one was copied. */
 const copiedLifePrefix = "life:";
+/**
+ * Copies from earlier lives may pass `limits.ledgerBytesMax`: a full ledger must fit beside our records, and beside what
+ * this life wrote before the ledger came back. The margin is small, because a whole ledger travels in one frame.
+ */
+const inheritedBytesMax = limits.ledgerBytesMax + 128 * 1024;
 /** Within this time, we report a wrong clock once, and only for so many writers. */
 const clockReportMicros = 60_000_000;
 const clockReportsMax = 16;
@@ -152,7 +157,9 @@ export class Values {
   write(key: string, state: Json, now: Now): number | WriteError {
     if (!isWellFormed(key) || utf8Length(key) > limits.sharedKeyBytesMax) return "badKey";
     const own = this.#openOwn();
-    return (own && this.#joinAndWrite(own, key, encodeJson(state), now.monotonic)) ?? "full";
+    return (
+      (own && this.#joinAndWrite(own, key, encodeJson(state), limits.ledgerBytesMax, now.monotonic)) ?? "full"
+    );
   }
 
   /** Whether everything up to that version is here, in its ledger or in a later one that repeats it. */
@@ -216,15 +223,21 @@ export class Values {
     return this.#lifeNumber;
   }
 
-  /** As {@link write}, with an encoded state. Undefined if the ledger is full. */
-  #joinAndWrite(own: Ledger, key: string, content: Uint8Array, now: Micros): number | undefined {
+  /** As {@link write}, with an encoded state. Undefined if the ledger would grow beyond `bytesMax`. */
+  #joinAndWrite(
+    own: Ledger,
+    key: string,
+    content: Uint8Array,
+    bytesMax: number,
+    now: Micros,
+  ): number | undefined {
     const before = own.get(key)?.content;
     const kind = this.kindOf(key);
     const [old, fresh] = [kind && this.#stateIn(kind, before), kind && this.#stateIn(kind, content)];
     const isJoined = kind !== undefined && old !== undefined && fresh !== undefined;
     const whole = isJoined ? encodeJson(kind.lattice.join(old, fresh)) : content;
     const growth = whole.length - (before?.length ?? 0);
-    const isFull = growth > 0 && own.byteLength + growth > limits.ledgerBytesMax;
+    const isFull = growth > 0 && own.byteLength + growth > bytesMax;
     return isFull ? undefined : this.#write(own, key, whole, now);
   }
 
@@ -359,7 +372,8 @@ export class Values {
       if (life === this.own) continue;
       const own = this.#openOwn();
       if (own === undefined) return;
-      if (!life.entries().every(({ key }) => this.#copyEntry(own, key, life, now))) continue;
+      if (!life.entries().every(({ key }) => this.#copyEntry(own, key, life, inheritedBytesMax, now)))
+        continue;
       this.#write(own, copiedLifePrefix + life.generation, encodeJson(life.through), now);
       this.#drop(life);
     }
@@ -375,12 +389,13 @@ export class Values {
       const sources = this.#sourcesOf(key);
       if (content === undefined || sources.length < 2) continue;
       if (sources.some((source) => source.writer < own.writer && isThere(source))) continue;
-      for (const source of sources) if (!isThere(source)) this.#copyEntry(own, key, source, now);
+      for (const source of sources)
+        if (!isThere(source)) this.#copyEntry(own, key, source, limits.ledgerBytesMax, now);
     }
   }
 
   /** Copies another ledger's entry for the key into our own. False if that is not possible now. */
-  #copyEntry(own: Ledger, key: string, source: Ledger, now: Micros): boolean {
+  #copyEntry(own: Ledger, key: string, source: Ledger, bytesMax: number, now: Micros): boolean {
     const content = source.get(key)?.content;
     if (content === undefined) return true;
     const kind = this.kindOf(key);
@@ -391,7 +406,7 @@ export class Values {
     const isKnown = kind !== undefined && more !== undefined && less !== undefined;
     if (isKnown ? covers(kind, more, less) : mine !== undefined) return true;
     try {
-      return this.#joinAndWrite(own, key, content, now) !== undefined;
+      return this.#joinAndWrite(own, key, content, bytesMax, now) !== undefined;
     } catch (error) {
       // The join of two valid values may be too large to encode.
       if (error instanceof QuorateError) return false;
