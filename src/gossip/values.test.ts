@@ -284,6 +284,38 @@ describe("G8: after a restart, an agent", () => {
     expect(agents.of("a").write(keyFor("max/more"), 1, agents.now)).toBe("full");
   });
 
+  test.each([20 * hourMs, hourMs / 2])("forgets its old lives, even if each lasts only %i ms", (lifeMs) => {
+    const agents = three();
+    agents.change("a", "last/k", set(1));
+    const livesKept = Math.ceil((2 * forgetMs) / lifeMs);
+    const lives = Array.from({ length: livesKept + 3 }, () => {
+      const ledger = agents.of("a").own!.since(0);
+      agents.exchangeAll(["a", "b"]);
+      agents.restart("a");
+      agents.send("b", "a");
+      agents.pass(lifeMs, ["a", "b"]);
+      return ledger;
+    });
+    const isRecorded = lives.map((ledger) => agents.of("b").has(ledger));
+    expect(isRecorded).toEqual(lives.map((_, at) => at >= 3));
+    expect(agents.of("a").own!.count).toBe(1 + 2 * livesKept);
+    expect([agents.read("b", "last/k"), agents.of("b").ledgers.count]).toEqual([1, 1]);
+  });
+
+  test("keeps a record that an earlier release wrote without a time, and forgets it later", () => {
+    const agents = three();
+    const version = { writer: agentId("a"), generation: 2, through: 1 };
+    const entries = [{ key: "life:1", sequence: 1, content: encodeText("1") }];
+    agents.of("b").take({ kind: "delta", ...version, floor: 0, from: 0, receiptAt: 0, entries }, agents.now);
+    const isRecorded = [1, 2, 3, 4].map(() => {
+      agents.restart("a");
+      agents.send("b", "a");
+      agents.pass(20 * hourMs, ["a", "b"]);
+      return agents.of("b").has({ ...version, generation: 1 });
+    });
+    expect(isRecorded).toEqual([true, true, true, false]);
+  });
+
   test("keeps the entries of two earlier lives until it knows how to join them", () => {
     const agents = three();
     const bits: Kind<number> = {

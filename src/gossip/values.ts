@@ -51,6 +51,11 @@ const settledMs = 60 * 60 * 1000;
 /** Followed by the generation of the writer's earlier ledger. The entry says up to which sequence that one was copied. */
 const copiedLifePrefix = "life:";
 /**
+ * Follows the key of such a record. The entry says when the record was first written, in milliseconds since 1970. It is
+ * an entry of its own, because earlier releases accept only a number as the record.
+ */
+const copiedAtSuffix = ":at";
+/**
  * Copies from earlier lives may pass `limits.ledgerBytesMax`: a full ledger must fit beside our records, and beside what
  * this life wrote before the ledger came back. The margin is small, because a whole ledger travels in one frame.
  */
@@ -192,7 +197,7 @@ export class Values {
 
   /** Cleans up our ledger: copies what would get lost with others, and withdraws what is no longer needed. */
   tidy({ monotonic: now, wall }: Now): void {
-    this.#copyEarlierLives(now);
+    this.#copyEarlierLives(now, Math.floor(wall / 1000));
     const own = this.own;
     if (own === undefined) return;
     this.#copyFromGone(own, now);
@@ -367,16 +372,41 @@ export class Values {
    * ledger, and record that we did. Then every agent drops the earlier ledgers, and ignores them when a peer sends them
    * again.
    */
-  #copyEarlierLives(now: Micros): void {
+  #copyEarlierLives(now: Micros, wallMs: number): void {
     for (const life of this.ledgers.of(this.#options.self)) {
       if (life === this.own) continue;
       const own = this.#openOwn();
       if (own === undefined) return;
-      if (!life.entries().every(({ key }) => this.#copyEntry(own, key, life, inheritedBytesMax, now)))
-        continue;
-      this.#write(own, copiedLifePrefix + life.generation, encodeJson(life.through), now);
+      const keys = life
+        .entries()
+        .map(({ key }) => key)
+        .filter(isValue);
+      if (!keys.every((key) => this.#copyEntry(own, key, life, inheritedBytesMax, now))) continue;
+      this.#copyRecords(own, life, now, wallMs);
+      this.#writeRecord(own, copiedLifePrefix + life.generation, life.through, wallMs, now);
       this.#drop(life);
     }
+  }
+
+  /**
+   * Copies what `life` has recorded of the lives before it. We leave out old records: each restart begins the wait for
+   * their withdrawal again, so an agent that restarts daily would keep them for ever.
+   */
+  #copyRecords(own: Ledger, life: Ledger, now: Micros, wallMs: number): void {
+    for (const { key } of life.entries()) {
+      if (isValue(key) || key.endsWith(copiedAtSuffix)) continue;
+      const through = this.#numberIn(life, key) ?? 0;
+      const atMs = this.#numberIn(life, key + copiedAtSuffix) ?? wallMs;
+      const isOld = wallMs - atMs >= 2 * this.#options.forgetMs;
+      if (!isOld && through > (this.#numberIn(own, key) ?? 0))
+        this.#writeRecord(own, key, through, atMs, now);
+    }
+  }
+
+  /** Also into a full ledger: a record is small, and lets all agents drop a whole ledger. */
+  #writeRecord(own: Ledger, key: string, through: number, atMs: number, now: Micros): void {
+    this.#write(own, key, encodeJson(through), now);
+    this.#write(own, key + copiedAtSuffix, encodeJson(atMs), now);
   }
 
   /**
@@ -401,7 +431,7 @@ export class Values {
     const kind = this.kindOf(key);
     const mine = own.get(key)?.content;
     // We can't join the two until a program has registered their kind.
-    if (kind === undefined && mine !== undefined && isValue(key)) return equalBytes(mine, content);
+    if (kind === undefined && mine !== undefined) return equalBytes(mine, content);
     const [more, less] = [kind && this.#stateIn(kind, mine), kind && this.#stateIn(kind, content)];
     const isKnown = kind !== undefined && more !== undefined && less !== undefined;
     if (isKnown ? covers(kind, more, less) : mine !== undefined) return true;
@@ -418,9 +448,13 @@ export class Values {
   #isCopied({ writer, generation, through }: Omit<Version, "floor">): boolean {
     return this.ledgers.of(writer).some((life) => {
       if (life.generation === generation) return false;
-      const upTo = this.#stateIn(maximumKind, life.get(copiedLifePrefix + generation)?.content);
-      return typeof upTo === "number" && upTo >= through;
+      const upTo = this.#numberIn(life, copiedLifePrefix + generation);
+      return upTo !== undefined && upTo >= through;
     });
+  }
+
+  #numberIn(ledger: Ledger, key: string): number | undefined {
+    return this.#stateIn(maximumKind, ledger.get(key)?.content) as number | undefined;
   }
 
   #sourcesOf(key: string): readonly Ledger[] {
