@@ -70,6 +70,8 @@ export class Checker {
 
   asked(member: Member, ticket: Ticket): void {
     this.#reads.set(readName(member, ticket), this.length);
+    // The core may have answered in the same step that gave us the ticket.
+    if (this.isReadable(member, ticket)) this.readable(member, ticket);
   }
 
   readable(member: Member, ticket: Ticket): void {
