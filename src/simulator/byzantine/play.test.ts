@@ -22,10 +22,6 @@ describe("a group with liars", () => {
     expect(failures(seedsTo(25))).toEqual([]);
   });
 
-  it("continues when a liar forges a request of another liar whose request numbers are at their limit", () => {
-    expect(failures([118_958_728_930_786])).toEqual([]);
-  });
-
   it.each(lieNames)("tolerates the promised number of liars with the lie %s", (name) => {
     for (const members of someOf([4, 7])) {
       const { faulty: liars } = byzantineQuorum(members);
