@@ -97,7 +97,10 @@ function forgedSnapshot(taken: TakenSnapshot, prng: Prng): TakenSnapshot {
     taken,
     { snapshot, entries: entries.toReversed(), collides: true },
     { entries: entries.toReversed(), snapshot: { ...snapshot, digest: stateOf(entries.toReversed()) } },
-    { entries: fewer, snapshot: { ...snapshot, index: fewer.length as LogIndex, digest: stateOf(fewer) } },
+    {
+      entries: fewer,
+      snapshot: { ...snapshot, index: (snapshot.index - 1) as LogIndex, digest: stateOf(fewer) },
+    },
     { entries, snapshot: { ...snapshot, anchor: new Uint8Array(digestBytes) } },
     {
       entries,
