@@ -133,6 +133,8 @@ function dropForOthers(group: ByzantineGroup, id: AgentId, prng: Prng): void {
   const unheard = prng.pick([["commit", "decisions"], ["prepare"]] as const);
   group.note(`only ${id} hears each ${unheard[0]}`);
   const others = group.names.filter((name) => name !== id);
+  // It may have been one of the others in the turn before.
+  group.deaf.delete(id);
   for (const other of others) group.deaf.set(other, new Set(unheard));
   if (others.length > 2) group.deaf.set(prng.pick(others), new Set(["prepare", "commit", "decisions"]));
   for (const member of group.correct) if (!member.isSuspended) group.propose(member);
