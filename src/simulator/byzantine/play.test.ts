@@ -3,8 +3,9 @@
  * To replay a failed seed, run `npm run sim -- --mechanism pbft --seed <n>`. `cli/sim/sim.test.ts` runs fresh seeds. Groups with too many liars
  * show that the checks find errors.
  */
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { byzantineQuorum } from "../../core/quorum.ts";
+import { ByzantineGroup } from "./group.ts";
 import { lieNames } from "./liars/lies.ts";
 import { playByzantine, type ByzantineChoices, type ByzantineResult } from "./play.ts";
 import { seedsTo, someOf } from "../../../test/support/seeds.ts";
@@ -58,6 +59,18 @@ describe("a group of five", () => {
 });
 
 describe("a seed", () => {
+  it("chooses the liars independently of the limits", () => {
+    const keptBytes = new Set<number | undefined>();
+    using start = vi.spyOn(ByzantineGroup.prototype, "start");
+    start.mockImplementation(function (this: ByzantineGroup) {
+      const hasCorrectPrimary = this.names.length === 4 && !this.liars.has(this.names[0]!);
+      if (hasCorrectPrimary) keptBytes.add(this.options.limits.logKeptBytesMax);
+      throw new Error("we only look at what was drawn");
+    });
+    for (let seed = 1; seed <= 100; seed++) playByzantine(seed, { liars: 1 });
+    expect(keptBytes).toEqual(new Set([1, 500, 100_000]));
+  });
+
   it("always gives the same run, and another seed another one", () => {
     const [first, again, other] = [5, 5, 6].map((seed) => playByzantine(seed));
     expect(again).toEqual(first);

@@ -1,9 +1,9 @@
 /** Runs a PBFT group with liars from a seed. */
 import { logIndex, type AgentId } from "../../core/ids.ts";
-import { Prng } from "../../core/prng.ts";
 import { byzantineQuorum } from "../../core/quorum.ts";
 import { RunningHash } from "../tracing/running-hash.ts";
 import { failureWithStory, type ToldFailure } from "../tracing/failure-report.ts";
+import { streamOf } from "../world/streams.ts";
 import { Violation } from "../violation.ts";
 import { ByzantineGroup, wallErrorMax } from "./group.ts";
 import { selectLiars } from "./liars/select-liars.ts";
@@ -173,7 +173,8 @@ function memberLine({ id, core, applied }: Member, isLiar: boolean): string {
 // ── options ──
 
 function drawGroup(seed: number, choices: ByzantineChoices): ByzantineGroup {
-  const prng = new Prng(seed);
+  // The group draws from `new Prng(seed)`. With the same numbers here, the options would decide its liars and faults.
+  const prng = streamOf(seed, "features");
   const members = choices.members ?? prng.pick([1, 2, 3, 3, 4, 4, 4, 4, 4, 5, 5, 6, 7, 7]);
   const isFaulty = choices.faults !== "none";
   const group = new ByzantineGroup({
