@@ -90,6 +90,9 @@ export class GossipRun extends SmallRun {
   converge(): void {
     const fleet = this.#fleet;
     this.heal();
+    fleet.loss = 0;
+    fleet.repetition = 0;
+    for (const agent of this.agents) this.setSlow(agent, false);
     for (const agent of this.agents) this.resume(agent);
     for (const agent of this.agents) if (agent.condition === "down") this.restart(agent);
     const differs = (key: string): boolean =>

@@ -70,3 +70,8 @@ test("a line that needs Raft or Paxos is refused for other mechanisms, with its 
     /story:3.*for raft and paxos, not for pbft/,
   );
 });
+
+test.each(["pbft", "gossip"] as const)("the loss of messages ends with a story for %s", (mechanism) => {
+  const { end } = played("title: x\nloss: 100%\nput k v at a1\nwait 1s", mechanism, Infinity);
+  expect(end).not.toHaveProperty("violated");
+});
