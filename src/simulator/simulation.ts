@@ -320,24 +320,24 @@ export class Simulation {
     if (!this.#agents.some((agent) => agent.leads())) return "there is no leader";
     const { committed: last, members } = this.#stage.checker;
     if (!isAtRest(members)) return "a change of members is not at its end";
-    const taking = allMembers(members);
+    const memberNames = allMembers(members);
     const { underRepair } = this.#faults;
     if (underRepair.length > 0)
       return `${underRepair.map((agent) => agent.name).join(", ")} have not come back after their disks were damaged`;
-    const partakers = this.#healthy.filter((agent) => taking.has(agent.name));
-    const behind = partakers.filter((agent) => agent.applied !== last);
+    const healthyMembers = this.#healthy.filter((agent) => memberNames.has(agent.name));
+    const behind = healthyMembers.filter((agent) => agent.applied !== last);
     if (behind.length > 0)
       return `${behind.map((agent) => agent.name).join(", ")} have not applied entry ${last}`;
     const silent = this.#healthy.find((agent) => agent.readsWaiting > 0);
     if (silent !== undefined) return `${silent.name} has not answered all who read from it`;
-    for (const agent of partakers) {
+    for (const agent of healthyMembers) {
       this.#stage.history.digest(agent.index, last, present(agent.digest(), "it has applied entries"));
     }
     const trouble = this.#secondGroup?.missing(this.#healthy.map(({ index }) => index));
     // Not every agent can become leader while some speak an earlier version, or while only the hub reaches all.
     const { earlierAgents, healing } = this.#stage.options;
     const areEqual = earlierAgents === 0 && healing !== "hub";
-    return trouble ?? (areEqual ? this.#finalRequests.missing(partakers, members) : undefined);
+    return trouble ?? (areEqual ? this.#finalRequests.missing(healthyMembers, members) : undefined);
   }
 
   #end(): void {

@@ -64,9 +64,10 @@ export class Member {
   #stateDigest: Uint8Array = new Uint8Array(16);
   #timer: Scheduled | undefined;
   #isSyncing = false;
-  /** When the state machine has applied everything, and how often its state was replaced. */
+  /** When the state machine will have applied everything. */
   #appliesUntil = 0;
-  #states = 0;
+  /** Rises each time that its state is replaced. */
+  #stateNumber = 0;
   #takesSnapshot = false;
   #sentCount = 0;
   /** Its state in the last line of the trace. */
@@ -111,7 +112,7 @@ export class Member {
     this.#process.start();
     this.#group.trace?.write("start", this.id);
     this.starts += 1;
-    this.#states += 1;
+    this.#stateNumber += 1;
     this.#takesSnapshot = false;
     this.#appliesUntil = this.#group.events.now;
     const next = this.#journal.durable + 1;
@@ -329,15 +330,15 @@ export class Member {
   /** Runs tasks one after the other, each for a random time. Those for a state that was replaced are dropped. */
   #work(microsMax: number, task: () => void): void {
     const { now } = this.#group.events;
-    const states = this.#states;
+    const stateNumber = this.#stateNumber;
     this.#appliesUntil = Math.max(this.#appliesUntil, now) + this.#prng.between(1, microsMax);
     this.#process.later(this.#appliesUntil - now, () => {
-      if (states === this.#states) task();
+      if (stateNumber === this.#stateNumber) task();
     });
   }
 
   #replace(snapshot: Snapshot): void {
-    this.#states += 1;
+    this.#stateNumber += 1;
     this.#appliesUntil = this.#group.events.now;
     this.#work(this.#group.options.snapshotMicros, () => this.#restore(snapshot));
   }

@@ -16,12 +16,12 @@ type MakeLie = (tools: LiarTools) => Lie;
 
 const nothing: readonly GroupMessage[] = [];
 
-function nameOf(digest: Uint8Array): string {
+function digestText(digest: Uint8Array): string {
   return digest.join();
 }
 
 /** As the primary, proposes changed batches, the same to all members, without further messages for them. */
-function reordering(tools: LiarTools, alter: (batch: Batch) => Batch): Lie {
+function proposingInstead(tools: LiarTools, alter: (batch: Batch) => Batch): Lie {
   let last: { readonly from: PrePrepare; readonly said: GroupMessage } | undefined;
   return (message) => {
     if (message.kind !== "prePrepare") return [message];
@@ -93,7 +93,7 @@ const lies: Readonly<Record<LieName, MakeLie>> = {
   /** Never orders the requests of one member. */
   starves: (tools) => {
     const victim = tools.prng.between(0, tools.others.length);
-    return reordering(tools, (batch) => ({
+    return proposingInstead(tools, (batch) => ({
       ...batch,
       requests: batch.requests.filter(({ proposer }) => proposer !== victim),
     }));
@@ -109,13 +109,13 @@ const lies: Readonly<Record<LieName, MakeLie>> = {
       if (message.kind === "prePrepare") {
         if (!collusion.deceived.has(to)) return [message, ...votesFor(message, tools)];
         const batch = { ...message.batch, time: message.batch.time + 1 };
-        variants.set(nameOf(state.digests.ofBatch(message.batch)), state.digests.ofBatch(batch));
+        variants.set(digestText(state.digests.ofBatch(message.batch)), state.digests.ofBatch(batch));
         const other = { ...message, batch };
         return [tools.signed(other), ...votesFor(other, tools)];
       }
       if (!collusion.deceived.has(to)) return [message];
       if (message.kind !== "prepare" && message.kind !== "commit") return [message];
-      const digest = variants.get(nameOf(message.digest));
+      const digest = variants.get(digestText(message.digest));
       return digest === undefined ? [message] : [tools.signed({ ...message, digest })];
     };
   },
@@ -139,12 +139,12 @@ const lies: Readonly<Record<LieName, MakeLie>> = {
   talksNonsense: (tools) => (message) =>
     tools.prng.chance(0.3) ? [mutated(message, tools, "wildly"), message] : [message],
 
-  altersBatches: (tools) => reordering(tools, (batch) => otherBatch(batch, tools)),
+  altersBatches: (tools) => proposingInstead(tools, (batch) => otherBatch(batch, tools)),
 
   /** Advances logged time as far as the other members allow. */
   hurries: (tools) => {
     let ahead = 0;
-    return reordering(tools, (batch) => {
+    return proposingInstead(tools, (batch) => {
       ahead += 9_900_000;
       return { ...batch, time: batch.time + ahead, setsClock: true };
     });

@@ -9,7 +9,7 @@ import { LiarTools, Collusion } from "./liar-tools.ts";
 import { inTurn, lieNames, type LieName } from "./lies.ts";
 
 /** Lies with the most potential for damage are listed several times. */
-const worstLies: readonly LieName[] = [
+const weightedLies: readonly LieName[] = [
   ...lieNames,
   ...(["forgesNewViews", "forgesNewViews", "forgesChanges", "forgesChanges", "forgesDecisions"] as const),
 ];
@@ -33,7 +33,7 @@ export function selectLiars(
     if (kind === "forgets") loseDisks(group, id);
     else if (kind === "twin") addTwin(group, id);
     else if (kind === "silent") makeLiar(group, id, collusion, ["keepsSilent"]);
-    else makeLiar(group, id, collusion, names ?? prng.shuffled(worstLies).slice(0, prng.between(1, 4)));
+    else makeLiar(group, id, collusion, names ?? prng.shuffled(weightedLies).slice(0, prng.between(1, 4)));
   }
 }
 
