@@ -1,7 +1,7 @@
 /**
  * Draws the options of a run from its seed. Some runs have no faults, some have many of one kind, some have all kinds: many
- * bugs only show where other faults don't interfere (Groce and others, "Swarm Testing", 2012). A storm has every kind of
- * fault, since some bugs need three at the same time.
+ * bugs only show where other faults don't interfere (Groce and others, "Swarm Testing", 2012). A storm has nearly all kinds
+ * of faults, since some bugs need three at the same time. Loss, repeats, spikes and suspensions are drawn as in other runs.
  */
 import { Prng } from "../core/prng.ts";
 import { quorumOf, type QuorumSizes } from "../core/quorum.ts";

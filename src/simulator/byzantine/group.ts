@@ -100,7 +100,7 @@ export class ByzantineGroup {
   isLinked: (from: Member, to: Member, message: GroupMessage | undefined) => boolean = () => true;
   loss: number;
   repetition: number;
-  /** Number of sent messages, including lies and lost ones. */
+  /** Number of messages that cores have sent, including lost ones. What liars add does not count. */
   sent = 0;
   /** The latest events, for the report of a failure. */
   readonly story: string[] = [];

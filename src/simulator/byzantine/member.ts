@@ -392,6 +392,6 @@ export function stateOf(entries: readonly Uint8Array[]): Uint8Array {
 
 /** The message as its receiver decodes it. */
 export function asOnWire(message: GroupMessage): GroupMessage {
-  const { head, tail } = present(pbftCodec.encodeMessage(message, 2), "the newest version has all messages");
+  const { head, tail } = present(pbftCodec.encodeMessage(message, 2), "version 2 has all messages of PBFT");
   return pbftCodec.decodeMessage(head, concatBytes(tail), 2);
 }

@@ -161,8 +161,9 @@ export class Faults {
   }
 
   /**
-   * A permanent fault: the agent is down, cut off in one or both directions, or keeps its state with all links restored. We never leave
-   * it with links to some agents only: it could become their leader, and Raft has no way around that for the agents it can't reach.
+   * A permanent fault: the agent is down, cut off in one or both directions, or keeps its state with all links restored. It has the same
+   * links to all healthy agents: otherwise it could lead some of them, and Raft has no way around that for the others. Between two
+   * agents that stay broken, the fate of the later one sets the links.
    */
   #worsen(agent: SimulatedAgent): void {
     const fate = this.#schedule.prng.pick(["down", "deaf", "mute", "cutOff", "asItIs"] as const);

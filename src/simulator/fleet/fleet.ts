@@ -34,7 +34,7 @@ export interface SimulatedFleetOptions {
   readonly timings: GossipTimings;
   /** Delay range of a message in one direction. Default 1 to 2 ms. */
   readonly latencyMs?: readonly [number, number];
-  /** Share of datagrams that are lost. Streams repeat lost data, so they only take longer. */
+  /** Share of datagrams that are lost. Streams lose nothing, and take no longer for it. */
   readonly loss?: number;
   /** Share of datagrams that arrive twice. */
   readonly repetition?: number;

@@ -46,7 +46,7 @@ export class MemberWatch {
     if (before === undefined || compareClaims(card, before) > 0) this.#said.set(card.member, card);
   }
 
-  /** For `FleetOptions.onEvent`. */
+  /** For `SimulatedFleetOptions.onEvent`. */
   event(agent: FleetAgent, event: GossipEvent, owners: SimulatedFleet): void {
     if (event.kind !== "members") return;
     const { core } = agent;
@@ -79,7 +79,7 @@ export class MemberWatch {
     }
   }
 
-  /** For `FleetOptions.onSend`. */
+  /** For `SimulatedFleetOptions.onSend`. */
   send({ core, id }: FleetAgent, message: GossipMessage, now: Micros): void {
     if (message.kind === "news") this.newsAt = now;
     if (!("news" in message)) return;

@@ -45,7 +45,7 @@ export class ValueWatch {
     return `${agent.id}: ${key} ${JSON.stringify(change)}${seenBy === undefined ? "" : `, seen by ${seenBy}`}`;
   }
 
-  /** For `FleetOptions.onEvent`. */
+  /** For `SimulatedFleetOptions.onEvent`. */
   event({ core }: FleetAgent, event: GossipEvent, { agents }: SimulatedFleet): void {
     if (event.kind !== "seen") return;
     const { own } = core.values;
