@@ -42,6 +42,10 @@ describe("a lease", () => {
     expect(verdict(...renewed, acquire(2, [18, 19], 2))).toBe("linearizable");
   });
 
+  it("ends at times below 0 too", () => {
+    expect(verdict(acquire(1, [-50, -49], 1), acquire(2, [-30, -29], 2))).toBe("linearizable");
+  });
+
   it("can't be renewed once it is lost", () => {
     const taken = [acquire(1, [0, 1], 1), acquire(2, [12, 13], 2)];
     expect(verdict(...taken, renew(1, [14, 15], 1, "lost"))).toBe("linearizable");

@@ -81,7 +81,7 @@ export function withExpiries(
           : undefined;
     if (token === undefined) continue;
     const name = `${token} ${input.lease}`;
-    const earliest = Math.max(called + duration, ends.get(name)?.called ?? 0);
+    const earliest = Math.max(called + duration, ends.get(name)?.called ?? Number.NEGATIVE_INFINITY);
     const expire = { kind: "expire", lease: input.lease, token } as const;
     ends.set(name, { client, input: expire, called: earliest, returned: Number.POSITIVE_INFINITY });
   }
