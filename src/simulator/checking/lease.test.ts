@@ -71,4 +71,15 @@ describe("a lease", () => {
     const lost = call<LeaseInput, LeaseOutput>(1, [0, never], { kind: "acquire", lease });
     expect(verdict(lost, refused, acquire(2, [6, 7], 2))).toBe("linearizable");
   });
+
+  it("may be renewed and released by a client that has learned its token in another way", () => {
+    const lost = call<LeaseInput, LeaseOutput>(1, [0, never], { kind: "acquire", lease });
+    const renewed = renew(1, [2, 3], 5, "done");
+    expect(verdict(renewed)).toBe("notLinearizable");
+    expect(verdict(lost, renewed, release(1, [4, 5], 5), acquire(2, [6, 7], 6))).toBe("linearizable");
+    // From then on the lease is known: it lasts, and its token counts.
+    expect(verdict(lost, renewed, acquire(2, [4, 5], 6))).toBe("notLinearizable");
+    expect(verdict(lost, release(1, [2, 3], 5), acquire(2, [4, 5], 5))).toBe("notLinearizable");
+    expect(verdict(acquire(2, [-4, -3], 5), release(2, [-2, -1], 5), lost, renewed)).toBe("notLinearizable");
+  });
 });

@@ -31,8 +31,10 @@ export const leaseModel: Model<LeaseState, LeaseInput, LeaseOutput> = {
   step,
   keyOf: ({ token, held }) => `${token} ${held}`,
   partOf: ({ lease }) => lease,
-  isEager: (_, input, output) =>
-    output.kind === "held" || output.kind === "lost" || (input.kind === "renew" && output.kind === "done"),
+  isEager: ({ held }, input, output) =>
+    output.kind === "held" ||
+    output.kind === "lost" ||
+    (held === "yes" && input.kind === "renew" && output.kind === "done"),
   places: () => (operation) => {
     const { output } = operation;
     return output?.kind === "granted" ? { from: output.token, to: output.token } : undefined;
@@ -51,6 +53,9 @@ function step(state: LeaseState, input: LeaseInput, output: LeaseOutput | undefi
     case "renew":
     case "release":
     case "expire": {
+      // This answer reveals the token of an unanswered acquire.
+      if (state.held === "unknown" && output?.kind === "done" && input.token > state.token)
+        return { token: input.token, held: input.kind === "renew" ? "yes" : "no" };
       const counts = state.held === "yes" && state.token === input.token;
       if (output !== undefined && output.kind !== (counts ? "done" : "lost")) return undefined;
       return counts && input.kind !== "renew" ? { token: state.token, held: "no" } : state;
