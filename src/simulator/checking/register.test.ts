@@ -28,6 +28,12 @@ const verdict = (...history: Operation<RegisterInput, RegisterOutput>[]): string
   checkLinearizable(registerModel(), history).kind;
 
 describe("a register", () => {
+  it("may have refused a compare-and-set that returned without an output", () => {
+    const refused = call<RegisterInput, RegisterOutput>(2, [1, 2], { kind: "cas", from: null, to: "b" });
+    const swaps = call<RegisterInput, RegisterOutput>(1, [0, never], { kind: "cas", from: null, to: "a" });
+    expect(verdict(swaps, refused, read(3, [3, 4], "a"))).toBe("linearizable");
+  });
+
   it("may answer two simultaneous reads with the old and the new value", () => {
     const during = [write(1, [0, 10], 1), read(2, [1, 2], null), read(3, [1, 2], 1)];
     expect(verdict(...during)).toBe("linearizable");

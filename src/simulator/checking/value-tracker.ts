@@ -79,7 +79,7 @@ export class ValueTracker<State, Input, Output> {
     const available = [...kinds.keys()].filter(
       (kind) => this.#unanswered.next(kind, used, latest) !== undefined,
     );
-    const found = new Set(this.#answered.open().map((at) => this.#found[at]!));
+    const found = new Set(this.#answered.open().map((at) => this.#neededBy(at)));
     const wanted = new Set<number>();
     for (let before = -1; wanted.size > before;) {
       if (found.has(anything)) return available;
@@ -92,6 +92,12 @@ export class ValueTracker<State, Input, Output> {
       }
     }
     return [...wanted].toSorted((a, b) => a - b);
+  }
+
+  /** A call that returned without an output may also have failed, so any other value may be the one that it found. */
+  #neededBy(at: number): number {
+    const found = this.#found[at]!;
+    return found !== none && this.#mustFind[at] === 0 ? anything : found;
   }
 
   #position(at: number): number {
