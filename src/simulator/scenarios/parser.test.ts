@@ -85,6 +85,14 @@ describe("a scenario", () => {
     );
   });
 
+  it("keeps its repeats and its delay beside a latency", () => {
+    expect(worldOf("repeats: 30%", "delay: 5ms", "latency: 20ms").network).toMatchObject({
+      repeatRate: 0.3,
+      delayMeanMicros: 5000,
+      delayMinMicros: 20_000,
+    });
+  });
+
   it("may begin with a byte order mark", () => {
     expect(parse("\uFEFFtitle: A scenario").title).toBe("A scenario");
   });

@@ -51,7 +51,7 @@ export const quorumsOption: Option = option(
   }),
 );
 
-/** We apply them in this order, so later ones can use earlier ones. */
+/** We apply them in this order, so later ones can use or override earlier ones. */
 export const options: readonly Option[] = [
   agentsOption,
   newcomersOption,
@@ -69,20 +69,20 @@ export const options: readonly Option[] = [
   partOption("reads: PERCENT", "clients", ({ percent }) => ({ readShare: percent })),
   positive(partOption("keys: NUMBER", "clients", ({ number }) => ({ keys: number }))),
   positive(partOption("patience: TIME", "clients", ({ time }) => ({ patienceMillis: time * 1000 }))),
-  forAll(partOption("loss: PERCENT", "network", ({ percent }) => ({ lossRate: percent }))),
-  forAll(partOption("repeats: PERCENT", "network", ({ percent }) => ({ repeatRate: percent }))),
-  forAll(
-    partOption("delay: TIME", "network", ({ time }) => ({
-      delayMeanMicros: time * 1_000_000,
-      ordered: false,
-    })),
-  ),
   forAll(
     partOption("latency: TIME", "network", ({ time }) => ({
       delayMinMicros: time * 1_000_000,
       delayMeanMicros: time * 100_000,
       repeatRate: 0,
       ordered: true,
+    })),
+  ),
+  forAll(partOption("loss: PERCENT", "network", ({ percent }) => ({ lossRate: percent }))),
+  forAll(partOption("repeats: PERCENT", "network", ({ percent }) => ({ repeatRate: percent }))),
+  forAll(
+    partOption("delay: TIME", "network", ({ time }) => ({
+      delayMeanMicros: time * 1_000_000,
+      ordered: false,
     })),
   ),
   option("clock drift: PERCENT", (_usual, { percent }) => ({ clockDriftMillionths: percent * 1_000_000 })),
