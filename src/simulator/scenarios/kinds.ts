@@ -113,7 +113,10 @@ export const kinds: Omit<KindReaders, "conditions"> = {
     return sides === undefined ? undefined : (roles) => sides.map((side) => side(roles));
   },
   time: plain("a time such as 200ms, 5s or 2min", (text) => measure(text, secondsOf)),
-  bytes: plain("a size such as 500B or 20KB", (text) => measure(text, bytesOf)),
+  bytes: plain("a size such as 500B or 20KB", (text) => {
+    const bytes = measure(text, bytesOf);
+    return bytes === undefined ? undefined : Math.round(bytes);
+  }),
   number: plain("a whole number", wholeNumber),
   numbers: (reader) => {
     const numbers = readRow(reader, plain("a whole number", wholeNumber), ",");

@@ -93,6 +93,10 @@ describe("a scenario", () => {
     });
   });
 
+  it("has whole sizes", () => {
+    expect(worldOf("log kept: 1.005KB").log.limits.logKeptBytesMax).toBe(1005);
+  });
+
   it("may begin with a byte order mark", () => {
     expect(parse("\uFEFFtitle: A scenario").title).toBe("A scenario");
   });
