@@ -56,6 +56,11 @@ describe("an error in a scenario", () => {
     ["agents: 9", '1: "agents: NUMBER" takes 1 to 7 here'],
     ["quorums: 9,9", '1: "quorums: NUMBERS" takes 1 to 7'],
     ["quorums: 2,0", '1: "quorums: NUMBERS" takes 1 to 7'],
+    ["priorities: 1, 101", '1: "priorities: NUMBERS" takes 0 to 100'],
+    ["window: 65", '1: "window: NUMBER" takes 1 to 64'],
+    ["snapshot pieces: 1MB", '1: "snapshot pieces: BYTES" takes 1 to 262144'],
+    ["append size: 0B", '1: "append size: BYTES" takes more than 0'],
+    ["log kept: 0B", '1: "log kept: BYTES" takes more than 0'],
     ["newcomers: 3", '1: "newcomers: NUMBER" takes 0 to 2 here'],
   ])("is explained: %s", (line, error) => {
     expect(errorFor(line)).toBe(`ScenarioError: example.txt:2:${error}`);

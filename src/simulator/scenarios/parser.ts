@@ -6,7 +6,7 @@ import { commands, end, repeat, type Command } from "./commands.ts";
 import { readConditions } from "./conditions.ts";
 import { Reader, type Chosen, type KindReaders } from "./forms.ts";
 import { kinds } from "./kinds.ts";
-import { agentsOption, newcomersOption, options, quorumsOption, type Option } from "./scenario-options.ts";
+import { agentsOption, newcomersOption, options, type Option } from "./scenario-options.ts";
 import type { ScenarioRun, Script, Wait } from "./run.ts";
 import { ScenarioError, wordsOf, type SourcePosition, type Word } from "./words.ts";
 
@@ -99,14 +99,12 @@ function readOption(line: Line): Setting {
   const { entry, given } = reader.choose(options, "last") ?? reader.fail(place);
   line.isForAll = reader.isForAll;
   const values = given(noAgents);
-  if (entry.isPositive === true && Object.values(values).includes(0))
+  const numbers = Object.values(values as Record<string, number | number[]>).flat();
+  const [min, max] = entry.range ?? [0, Number.POSITIVE_INFINITY];
+  if (numbers.some((number) => number < min || number > max))
+    throw new ScenarioError(place, 1, `"${entry.form.text}" takes ${min} to ${max}`);
+  if (entry.isPositive === true && numbers.includes(0))
     throw new ScenarioError(place, 1, `"${entry.form.text}" takes more than 0`);
-  if (entry === quorumsOption) {
-    // A size may exceed the number of agents: `quorumOf` adjusts it.
-    const sizes = (values as { readonly numbers: readonly number[] }).numbers.slice(0, 2);
-    if (sizes.some((size) => size < 1 || size > agentsMax))
-      throw new ScenarioError(place, 1, `"${entry.form.text}" takes 1 to ${agentsMax}`);
-  }
   return { place, option: entry, given: values };
 }
 
