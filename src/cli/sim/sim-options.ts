@@ -1,5 +1,6 @@
 /** The options of `quorate sim`, and the checks for their combinations. */
 import { limits } from "../../core/limits.ts";
+import { counted } from "../../platform/numbers.ts";
 import { lieNames, type LieName } from "../../simulator/index.ts";
 import { usageFailure } from "../failure.ts";
 import type { LogMechanism } from "../../log/options.ts";
@@ -80,9 +81,21 @@ function checkWithoutLog(options: SimOptions): void {
     const hint = `Leave it out, or leave out --mechanism ${options.mechanism}.`;
     throw usageFailure(`--${other} is for raft and paxos.`, hint);
   }
+  const liarsMax = (options.agents ?? limits.votersMax) - 1;
+  if ((options.liars ?? 0) > liarsMax)
+    throw usageFailure("At least one member must be honest.", `Give up to ${counted(liarsMax, "liar")}.`);
   const strange = options.lies?.find((name) => !isLie(name));
   if (strange !== undefined)
     throw usageFailure(`Unknown lie: ${strange}.`, `There are ${lieNames.join(", ")}.`);
+}
+
+/** Says where a run does less than its options ask for. These are no errors, because scripts may rely on such runs. */
+export function warningsFor(options: SimOptions): readonly string[] {
+  const { liars = 0, agents } = options;
+  const warnings: string[] = [];
+  if (liars > 0 && agents === undefined)
+    warnings.push("A seed that draws a small group has fewer liars: one member stays honest. Add --agents.");
+  return warnings;
 }
 
 export function isLie(name: string): name is LieName {

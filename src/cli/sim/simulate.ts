@@ -6,7 +6,7 @@ import type { CommandContext } from "../context.ts";
 import { type ExitCode, exitCodes } from "../failure.ts";
 import { duration } from "../../platform/numbers.ts";
 import { runManySeeds } from "./many-seeds.ts";
-import { checkOptions, type SimOptions } from "./sim-options.ts";
+import { checkOptions, type SimOptions, warningsFor } from "./sim-options.ts";
 import { summaryOf, verdict } from "./reports.ts";
 import { runnerFor } from "./runners.ts";
 import { ownScenarios } from "./scenario-files.ts";
@@ -16,6 +16,7 @@ import { serveParent } from "./worker.ts";
 export async function simulate(context: CommandContext, options: SimOptions): Promise<ExitCode> {
   if (options.worker === true) return serveParent();
   checkOptions(options);
+  if (!context.json) for (const warning of warningsFor(options)) context.printers.err.line(warning);
   const { seed, replay, shrink } = options;
   if (options.scenario === true) return listScenarios(context);
   if (options.page === true) {
