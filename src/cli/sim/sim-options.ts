@@ -47,6 +47,8 @@ const exclusive = [
 ] as const;
 /** Options that only Raft and Paxos simulations have. */
 const clusterOptions = ["seconds", "steps", "storm", "light", "shrink", "replay"] as const;
+/** Options that the file of `--replay` has already chosen. */
+const storedOptions = ["mechanism", "agents", "seconds", "storm", "light", "scenario"] as const;
 /** Options for a single run, and for many. */
 const singleRunOptions = ["trace", "log", "shrink"] as const;
 const manyRunsOptions = ["first", "workers", "failures"] as const;
@@ -95,6 +97,9 @@ export function warningsFor(options: SimOptions): readonly string[] {
   const warnings: string[] = [];
   if (liars > 0 && agents === undefined)
     warnings.push("A seed that draws a small group has fewer liars: one member stays honest. Add --agents.");
+  const ignored = storedOptions.filter((name) => options[name] !== undefined).map((name) => `--${name}`);
+  if (options.replay !== undefined && ignored.length > 0)
+    warnings.push(`The file of --replay defines the run. Ignored: ${ignored.join(", ")}.`);
   return warnings;
 }
 

@@ -165,6 +165,7 @@ describe("quorate sim", () => {
     expect((await sim(["--replay", file])).out).not.toContain("the stored hash is");
     writeFileSync(file, planText({ options, kept: [] }, undefined, "of another day"));
     expect((await sim(["--replay", file])).out).toContain("the stored hash is of another day");
+    expect((await sim(["--replay", file, "--agents", "5", "--storm"])).err).toContain("--agents, --storm");
     expect(await sim(["--replay", file, "--shrink"])).toMatchObject({ code: exitCodes.usage });
     writeFileSync(file, "{}");
     expect(await sim(["--replay", file])).toMatchObject({ code: exitCodes.usage });
