@@ -7,7 +7,7 @@ import type { CommandContext } from "../context.ts";
 import { type ExitCode, exitCodes } from "../failure.ts";
 import type { LiveRegion } from "../terminal/live-region.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
-import { type SeedResult, summaryOf, verdict } from "./reports.ts";
+import { requireWritable, type SeedResult, summaryOf, verdict } from "./reports.ts";
 import { type SeedRunner, runnerFor } from "./runners.ts";
 import type { SimOptions } from "./sim-options.ts";
 import { seedsDefault } from "./sim.ts";
@@ -20,6 +20,7 @@ const progressLogMs = 30_000;
 const listedMax = 20;
 
 export async function runManySeeds(context: CommandContext, options: SimOptions): Promise<ExitCode> {
+  if (options.failures !== undefined) requireWritable(options.failures);
   const search = new SeedSearch(context, options);
   await search.run();
   return search.report();

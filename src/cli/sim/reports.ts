@@ -1,7 +1,7 @@
 /** Describes the result of a run, as text or JSON. */
 import { execFileSync } from "node:child_process";
-import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { accessSync, appendFileSync, constants, existsSync } from "node:fs";
+import { dirname, join, sep } from "node:path";
 
 import { failureLines } from "../../simulator/index.ts";
 import { packageRoot } from "../package-root.ts";
@@ -32,6 +32,12 @@ export function summaryOf({ failure, ...result }: SeedResult, replay: string): o
   if (failure === undefined) return about;
   const { invariant, detail, story = [], agents } = failure;
   return { ...about, invariant, detail, story, agents, commit: commitName() ?? null, replay };
+}
+
+/** Throws now instead of after a long search. It creates no file, because scripts may take one for a finding. */
+export function requireWritable(file: string): void {
+  if (existsSync(file)) appendFileSync(file, "");
+  else accessSync(`${dirname(file)}${sep}`, constants.W_OK);
 }
 
 let code: { readonly commit: string | undefined } | undefined;

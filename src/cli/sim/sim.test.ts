@@ -1,5 +1,5 @@
 /** The output and the exit codes of `quorate sim`. */
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
@@ -206,10 +206,31 @@ describe("quorate sim", () => {
     expect(await sim(["--replay", file])).toMatchObject({ code: exitCodes.usage });
   });
 
-  it("names a failing seed even if it can't write the file of failures", async () => {
-    const file = fileWith("title: Fails\nexpect a1 is down");
-    const { err } = await sim(["--scenario", file, "--first", "7", "--failures", temporaryFolder()]);
+  it("refuses a file of failures that it can't write before it runs a seed, and creates none", async () => {
+    const folder = temporaryFolder();
+    const hunt = ["--seeds", "1", "--steps", "1", "--failures"];
+    expect(await sim([...hunt, folder])).toMatchObject({ code: exitCodes.failed, out: "" });
+    expect(await sim([...hunt, join(folder, "no", "file")])).toMatchObject({
+      code: exitCodes.failed,
+      out: "",
+    });
+    expect(await sim([...hunt, join(folder, "file")])).toMatchObject({ code: exitCodes.ok });
+    expect(readdirSync(folder)).toEqual([]);
+  });
+
+  it("names a failing seed even if it can no longer write the file of failures", async () => {
+    const scenario = fileWith("title: Fails\nexpect a1 is down");
+    const failures = join(temporaryFolder(), "failures");
+    let err = "";
+    const write = (text: string): void => {
+      err += text;
+      // The first line comes after the check of the path.
+      mkdirSync(failures, { recursive: true });
+    };
+    const args = ["sim", "--scenario", scenario, "--first", "7", "--failures", failures];
+    await run(args, { out: { write }, err: { write }, environment: {} }, new AbortController().signal);
     expect(err).toContain("--seed 7");
+    expect(err).toContain("EISDIR");
   });
 
   it("refuses options that exclude each other", async () => {
