@@ -20,7 +20,7 @@ import { counted } from "../../platform/numbers.ts";
 import { choicesOf, runPlan } from "./runners.ts";
 import type { SimOptions } from "./sim-options.ts";
 import { planText, replayOf } from "./plan-file.ts";
-import { summaryOf, verdict } from "./reports.ts";
+import { requireWritable, summaryOf, verdict } from "./reports.ts";
 
 /** Number of events shown before the violation. */
 const lastLines = 30;
@@ -38,6 +38,8 @@ export async function shrinkOne(
     context.result(summaryOf(failed, ""), [`Seed ${seed} finds no failure.`]);
     return exitCodes.ok;
   }
+  const file = typeof options.shrink === "string" ? options.shrink : `seed-${seed}.json`;
+  requireWritable(file);
   const plan = await smallest(context, choices, first, failed);
   const lines: TraceLine[] = [];
   const sink = (line: string): void => void lines.push(JSON.parse(line) as TraceLine);
@@ -47,7 +49,6 @@ export async function shrinkOne(
     new AbortController().signal,
   );
   if (shown === undefined) return exitCodes.interrupted;
-  const file = typeof options.shrink === "string" ? options.shrink : `seed-${seed}.json`;
   writeFileSync(file, planText(plan, choices.scenario, shown.hash));
   const again = replayOf(file);
   context.result({ ...summaryOf(shown, again), kept: plan.kept, file }, [

@@ -154,6 +154,15 @@ describe("quorate sim", () => {
     expect(out).toContain("Seed 3 finds no failure.");
   });
 
+  it("checks where it will write a shrunk run before it searches", async () => {
+    const scenario = fileWith("title: Fails\nexpect a1 is down");
+    const folder = join(temporaryFolder(), "missing");
+    const { err } = await sim(["--scenario", scenario, "--seed", "1", "--shrink", join(folder, "run.json")]);
+    // Only the check names the folder. Writing names the file.
+    expect(err).toContain(folder);
+    expect(err).not.toContain("run.json");
+  });
+
   it("replays a run from a file, and refuses other files", async () => {
     const file = join(temporaryFolder(), "run.json");
     const options = drawOptions(3, { agents: 2, seconds: 1 });
