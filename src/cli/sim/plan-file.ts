@@ -2,7 +2,14 @@
 import { readFileSync } from "node:fs";
 
 import { shellQuoted } from "../../core/shell-quoted.ts";
-import { drawOptions, type RunPlan, type Scenario, worldOf, worldText } from "../../simulator/index.ts";
+import {
+  drawOptions,
+  type RunPlan,
+  type Scenario,
+  Simulation,
+  worldOf,
+  worldText,
+} from "../../simulator/index.ts";
 import { usageFailure } from "../failure.ts";
 import { scenarioNamed } from "./scenario-files.ts";
 
@@ -41,8 +48,7 @@ export function readPlan(path: string): {
 } {
   const file = parsed(readFileSync(path, "utf8")) as Partial<PlanFile> | undefined;
   const { version, options, kept, scenario, hash } = file ?? {};
-  const wanted = Object.keys(drawOptions(0, { profile: "light" }));
-  if (version !== planVersion || !options || wanted.some((option) => !Object.hasOwn(options, option))) {
+  if (version !== planVersion || !options || !canStart({ options, kept })) {
     throw usageFailure(
       `${path} has no run that this version can replay.`,
       "Create a new one: `quorate sim --seed <n> --shrink`.",
@@ -53,6 +59,18 @@ export function readPlan(path: string): {
     scenario: scenario === undefined ? undefined : scenarioNamed(scenario),
     hash,
   };
+}
+
+/** The file may be of another version, or edited by hand. */
+function canStart({ options, kept }: RunPlan): boolean {
+  const wanted = Object.keys(drawOptions(0, { profile: "light" }));
+  if (wanted.some((option) => !Object.hasOwn(options, option))) return false;
+  try {
+    void new Simulation(options, { kept });
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function parsed(text: string): unknown {

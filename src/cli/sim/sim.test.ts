@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
-import { drawOptions, Simulation } from "../../simulator/index.ts";
+import { drawOptions, Simulation, worldText } from "../../simulator/index.ts";
 import { exitCodes } from "../failure.ts";
 import { run } from "../program.ts";
 import { planText } from "./plan-file.ts";
@@ -214,6 +214,15 @@ describe("quorate sim", () => {
     const file = fileWith(`{"version":1,"options":${options}}`);
     expect(await sim(["--replay", file])).toMatchObject({ code: exitCodes.usage });
   });
+
+  it.each([{ agents: 0 }, { network: null }])(
+    "refuses to replay a file that was edited to %j",
+    async (edit) => {
+      const options = { ...drawOptions(3, { profile: "light" }), ...edit };
+      const file = fileWith(worldText({ version: 1, options }));
+      expect(await sim(["--replay", file])).toMatchObject({ code: exitCodes.usage });
+    },
+  );
 
   it("refuses a file of failures that it can't write before it runs a seed, and creates none", async () => {
     const folder = temporaryFolder();
