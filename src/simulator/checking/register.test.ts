@@ -28,6 +28,11 @@ const verdict = (...history: Operation<RegisterInput, RegisterOutput>[]): string
   checkLinearizable(registerModel(), history).kind;
 
 describe("a register", () => {
+  it("gets no verdict if JSON has turned an unknown outcome into null", () => {
+    const history = [write(1, [0, never], "a"), read(2, [2, 3], null)];
+    expect(() => verdict(...(JSON.parse(JSON.stringify(history)) as typeof history))).toThrow("Infinity");
+  });
+
   it("may have refused a compare-and-set that returned without an output", () => {
     const refused = call<RegisterInput, RegisterOutput>(2, [1, 2], { kind: "cas", from: null, to: "b" });
     const swaps = call<RegisterInput, RegisterOutput>(1, [0, never], { kind: "cas", from: null, to: "a" });

@@ -161,6 +161,7 @@ function assignSlots(
   let count = 0;
   let calls = 0;
   for (const [at, { called, returned }] of operations.entries()) {
+    assert(returned !== null, "an unanswered operation returns at Infinity, which JSON turns into null");
     assert(called <= returned, "an operation is called before it returns");
     for (; calls < byCall.length && operations[byCall[calls]!]!.called <= returned; calls++) {
       of[byCall[calls]!] = free.pop() ?? count++;
