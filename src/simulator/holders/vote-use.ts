@@ -3,6 +3,7 @@
  * its way: that ballot may or may not count, but an acknowledged one must replace every earlier ballot.
  */
 import type { Json } from "../../core/json.ts";
+import { majority } from "../../core/quorum.ts";
 import type { CastAnswer, MotionState } from "../../state/motions.ts";
 import { Violation } from "../violation.ts";
 import { type HolderProcess, renewalShare, type Coroutine } from "./holder-process.ts";
@@ -16,6 +17,24 @@ interface Cast {
   readonly open: Set<string>;
   /** The last acknowledged ballot. */
   last?: string;
+}
+
+/** The arguments that open a sealed motion of yes or no, which a majority of `voters` decides. */
+export function majorityMotion(
+  voters: readonly string[],
+  question: string,
+  closesInMs: number,
+): { readonly [field: string]: Json } {
+  return {
+    question,
+    choices: ["yes", "no"],
+    rule: "majority",
+    voters: voters.map((name) => [name, 1]),
+    quorum: majority(voters.length),
+    vetoes: [],
+    sealed: true,
+    closesInMs,
+  };
 }
 
 export class VoteLedger {
@@ -36,17 +55,8 @@ export class VoteLedger {
   }
 
   /** The arguments that open a motion. */
-  asked(ttlMs: number): { readonly [field: string]: Json } {
-    return {
-      question: "Go on?",
-      choices: ["yes", "no"],
-      rule: "majority",
-      voters: this.#voters.map((name) => [name, 1]),
-      quorum: Math.floor(this.#voters.length / 2) + 1,
-      vetoes: [],
-      sealed: true,
-      closesInMs: ttlMs * opensForTtls,
-    };
+  opening(ttlMs: number): { readonly [field: string]: Json } {
+    return majorityMotion(this.#voters, "Go on?", ttlMs * opensForTtls);
   }
 
   /** Names the next ballot of a voter. */
@@ -92,7 +102,7 @@ export class VoteLedger {
 export function* vote(process: HolderProcess, votes: VoteLedger): Coroutine {
   const name = votes.current;
   process.doing = `votes on ${name}`;
-  yield* process.ask("motions", "open", { name, ...votes.asked(process.ttlMs) });
+  yield* process.ask("motions", "open", { name, ...votes.opening(process.ttlMs) });
   for (;;) {
     const reason = votes.sends(name, process.name);
     const ballot = { choice: process.chance(0.5) ? "yes" : "no" };

@@ -10,6 +10,7 @@ import type { Explanation } from "../../state/statements.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
 import type { SimulatedClient } from "../clients/client.ts";
 import { about, keyOf } from "../holders/certificates.ts";
+import { majorityMotion } from "../holders/vote-use.ts";
 import type { Stage } from "../stage.ts";
 import { type HeldValue, ShownValues } from "./story-run.ts";
 import { majority } from "../../core/quorum.ts";
@@ -33,7 +34,7 @@ export class LocalClients {
   /** Casts a ballot in a majority vote among these clients. */
   cast(agent: SimulatedAgent, choice: "yes" | "no"): void {
     const [name, count] = ["vote", this.#clients.length];
-    const voters = this.#clients.map((client) => [client.name, 1]);
+    const voters = this.#clients.map((client) => client.name);
     const told = this.#shown.asked(agent, name, choice, (each) => {
       const motion = reply<MotionState | null>(each, "motions", callBytes("get", { name }));
       if (!motion) return undefined;
@@ -48,17 +49,7 @@ export class LocalClients {
         index: each.applied,
       };
     });
-    this.#call(agent, "motions", "open", {
-      name,
-      question: "Go?",
-      choices: ["yes", "no"],
-      rule: "majority",
-      voters,
-      quorum: majority(count),
-      vetoes: [],
-      sealed: true,
-      closesInMs: 600_000,
-    });
+    this.#call(agent, "motions", "open", { name, ...majorityMotion(voters, "Go?", 600_000) });
     this.#call(agent, "motions", "cast", { name, ballot: { choice } }, told);
   }
 
