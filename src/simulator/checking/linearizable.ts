@@ -49,19 +49,19 @@ export function partsOf<State, Input, Output>(
 }
 
 function explained<State, Input, Output>(
-  knowing: Model<State, Input, Output>,
+  model: Model<State, Input, Output>,
   part: string,
   operations: readonly Operation<Input, Output>[],
-  known: DeadEnd<State, Input, Output>,
+  prunedEnd: DeadEnd<State, Input, Output>,
 ): NotLinearizable<Input, Output> {
   // Search again without `values`: its pruning stops before the contradiction shows, which makes reports confusing.
-  const { values: _, ...model } = knowing;
-  const found = search(model, operations, explainStepsMax);
+  const { values: _, ...withoutValues } = model;
+  const found = search(withoutValues, operations, explainStepsMax);
   assert(found.kind !== "order", "`values` of a model don't change the verdict");
-  const { order, state } = found.longest.order.length < known.order.length ? known : found.longest;
-  const explainedOnes = new Set(order);
+  const { order, state } = found.longest.order.length < prunedEnd.order.length ? prunedEnd : found.longest;
+  const ordered = new Set(order);
   const left = operations
-    .filter((operation) => operation.returned !== Number.POSITIVE_INFINITY && !explainedOnes.has(operation))
+    .filter((operation) => operation.returned !== Number.POSITIVE_INFINITY && !ordered.has(operation))
     .toSorted((a, b) => a.returned - b.returned);
   const latest = left[0]?.returned ?? 0;
   const open = left

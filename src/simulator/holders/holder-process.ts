@@ -131,14 +131,14 @@ export class HolderProcess {
     return answered as AnswerAtIndex<Answer>;
   }
 
-  /** Sends a command that the machine should reject. Returns whether it was accepted. */
-  *isTaken(machine: string, call: string, argument: Json): Coroutine<boolean> {
-    const isTaken = yield (resume) => {
+  /** Sends a command that the machine should reject. */
+  *isAccepted(machine: string, call: string, argument: Json): Coroutine<boolean> {
+    const isAccepted = yield (resume) => {
       const heard = this.#ofThisLife(resume);
       const input = { kind: "machine", machine, command: callBytes(call, argument) } as const;
       this.client.run({ input, settled: (settled) => heard(settled !== undefined) });
     };
-    return isTaken as boolean;
+    return isAccepted as boolean;
   }
 
   /** Waits for this long, or until `listen` passes on a message. Returns the message. */

@@ -122,7 +122,7 @@ export function* attest(process: HolderProcess, statements: Statements): Corouti
     );
     const cut = { key, envelope: { ...envelope, payload: envelope.payload.slice(0, -8) } };
     const signed = process.chance(0.5) ? forged : cut;
-    if (yield* process.isTaken("statements", "attest", { name: about.says, signed }))
+    if (yield* process.isAccepted("statements", "attest", { name: about.says, signed }))
       throw new Violation("oneVerdict", `the group takes a statement of ${name} that is forged or cut off`);
   }
   if (process.chance(0.3)) {

@@ -242,11 +242,11 @@ export class ClusterChecker {
   #checkNotUndone(agent: number, first: number, term: number): void {
     const committedTerm = this.#committed[first];
     if (committedTerm === undefined || committedTerm === term) return;
-    const { terms, term: knows } = this.#mirror(agent).pushed;
+    const { terms, term: ownTerm } = this.#mirror(agent).pushed;
     if (terms[first] !== committedTerm) return;
     // A member that was away may still follow an earlier leader. Its copy was not counted for the commit.
     const commit = this.#commits.find(({ index }) => index >= first);
-    if (commit !== undefined && knows < commit.term) return;
+    if (commit !== undefined && ownTerm < commit.term) return;
     throw new Violation(
       "commitDurability",
       `${this.#name(agent)} replaces the committed entry ${first} of term ${committedTerm}`,
@@ -437,9 +437,9 @@ export class ClusterChecker {
     const { term } = core;
     const its = endBefore(core);
     const { members } = this.#mirror(agent).pushed.configuration;
-    const isHeeded = (at: number): boolean =>
+    const isAdopted = (at: number): boolean =>
       at === agent || this.#promises.hasAdopted(this.#name(at), term, its);
-    if (its.term === unknownTerm || this.#isQuorum(members, "election", isHeeded)) return;
+    if (its.term === unknownTerm || this.#isQuorum(members, "election", isAdopted)) return;
     throw new Violation(
       "newestLog",
       `${this.#name(agent)} leads in term ${term} with entry ${its.index} of term ${its.term}, but lacks entries of the quorum that promised`,

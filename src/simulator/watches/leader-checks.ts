@@ -23,8 +23,8 @@ export function checkKnowledge(
   names: readonly AgentId[],
   mirrors: readonly Mirror[],
 ): void {
-  const isWaiting = core.role === "follower" || core.role === "learner";
-  if (isWaiting && core.lastIndex % followerShare !== 0) return;
+  const follows = core.role === "follower" || core.role === "learner";
+  if (follows && core.lastIndex % followerShare !== 0) return;
   const name = names[self] as AgentId;
   const { pushed } = mirrors[self] as Mirror;
   const { members, peers } = core.status();
@@ -37,10 +37,10 @@ export function checkKnowledge(
       `${name} uses other members than those of entry ${pushed.configuration.index}, the newest in its log`,
     );
   }
-  const partaking = allMembers(members);
+  const memberIds = allMembers(members);
   for (const { id, matched } of peers) {
     // A removed member may have begun anew with an empty disk.
-    if (!partaking.has(id)) continue;
+    if (!memberIds.has(id)) continue;
     const { durable } = mirrors[names.indexOf(id)] as Mirror;
     // In a later term the peer may have replaced entries that it acknowledged in this one.
     if (durable.term !== core.term) continue;
