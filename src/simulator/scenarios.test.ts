@@ -40,6 +40,10 @@ describe("a scenario", () => {
     expect(counts.simulatedSeconds).toBeCloseTo(2);
   });
 
+  it.each(["fail sync a1", "hang disk a1 for 1min"])("ends `%s` at its end", (fault) => {
+    expect(played("elect a1", fault).failure).toBeUndefined();
+  });
+
   it("fails when a state ends too early", () => {
     const { failure } = played("elect a1", "crash a1", "expect no leader for 2s");
     expect(failure?.detail).toMatch(/^after 0\.\d{3} of 2 s no longer: no leader \(example\.txt:4\)$/);
@@ -48,6 +52,10 @@ describe("a scenario", () => {
   it("fails when it names an agent that does not exist", () => {
     expect(played("crash leader").failure?.detail).toBe("there is no leader (example.txt:2)");
     expect(played("restart old leader").failure?.detail).toMatch("nothing has happened to any leader yet");
+  });
+
+  it("fails when it damages a journal before anything is written", () => {
+    expect(played("corrupt a1 journal last").failure).toMatchObject({ invariant: "expectation" });
   });
 
   it("leaves followers that a line has named out of the others", () => {

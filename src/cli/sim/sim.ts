@@ -72,7 +72,7 @@ function withOptions(command: Command): Command {
       "end each run after this many steps, without waiting for it to converge",
       wholeNumber(1, Number.MAX_SAFE_INTEGER),
     )
-    .option("--storm", "all kinds of faults all the time, with 2 to 6 agents that join and leave")
+    .option("--storm", "many kinds of faults all the time, with 2 to 6 agents that join and leave")
     .option("--light", "no faults and little load: for measuring the simulator")
     .option(
       "--scenario [story]",

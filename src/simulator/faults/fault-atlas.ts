@@ -4,7 +4,6 @@
  * a journal stays intact: damage there looks like a block that was never synced (journal/SPEC.md).
  */
 import { neededOf } from "../../core/quorum.ts";
-import { present } from "../../core/assert.ts";
 import { crc32 } from "../../core/checksum.ts";
 import { limits } from "../../core/limits.ts";
 import type { AgentId } from "../../core/ids.ts";
@@ -17,6 +16,7 @@ import {
   segmentNumberOf,
   segmentSeed,
 } from "../../journal/format.ts";
+import { Violation } from "../violation.ts";
 import type { SimulatedDisk } from "../world/disk.ts";
 
 /** Whether `victim` may be damaged as well, if any of these configurations may have to commit an entry. */
@@ -63,7 +63,8 @@ export function damageJournal(disk: SimulatedDisk, id: Uint8Array, prng: Prng): 
 /** Inverts a byte of the block before the newest, so that the next start is certain to find the damage. */
 export function rotJournal(disk: SimulatedDisk, id: Uint8Array): void {
   const victim = blocksOf(disk, id).at(-2);
-  const { file, offset } = present(victim, "the journal has blocks");
+  if (victim === undefined) throw new Violation("expectation", "the journal is too short to be damaged yet");
+  const { file, offset } = victim;
   disk.damage(
     file,
     offset + blockHeaderBytes,

@@ -116,12 +116,20 @@ export class SimulatedDisk implements Disk {
     this.#hangs += 1;
     this.#o.after(micros, () => {
       this.#hangs -= 1;
-      // Another hang continues.
-      if (this.#hangs > 0) return;
-      const waiting = this.#waiting ?? [];
-      this.#waiting = undefined;
-      for (const task of waiting) task();
+      if (this.#hangs === 0) this.#endHang();
     });
+  }
+
+  /** Ends {@link hang} and {@link failNextSync}. */
+  mend(): void {
+    this.#nextSync = undefined;
+    this.#endHang();
+  }
+
+  #endHang(): void {
+    const waiting = this.#waiting ?? [];
+    this.#waiting = undefined;
+    for (const task of waiting) task();
   }
 
   /** Ends the process. All its writes stay, synced or not, but its open files become invalid. */
