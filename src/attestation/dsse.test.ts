@@ -82,21 +82,28 @@ describe("DSSE", () => {
     for (const signed of wrong) expect(() => readSigned(nodeVerifier, signed)).toThrow(MalformedError);
   });
 
-  it("refuses a statement about several subjects", () => {
+  const subject = { digest: { sha256: content.subject.sha256 } };
+
+  it.each<[string, object, string]>([
+    ["several subjects", { subject: [subject, subject] }, "subject is not a list of up to 1"],
+    ["a short hash", { subject: [{ digest: { sha256: "ab" } }] }, "not 64 hexadecimal digits"],
+    ["a list as a hash", { subject: [{ digest: { sha256: [content.subject.sha256] } }] }, "not 64"],
+    ["another _type", { _type: "https://in-toto.io/Statement/v0.1" }, "its payload is no"],
+    ["another version's predicate", { predicateType: "urn:quorate:v2:statement" }, "does not begin"],
+    ["no predicateType", { predicateType: null }, "does not begin"],
+  ])("refuses a statement with %s", (_, changes, why) => {
     const { envelope } = sign(content, newSigner());
-    const statement = strictJson(fromBase64("it", envelope.payload)) as { subject: object[] };
-    const payload = toBase64(
-      encodeText(JSON.stringify({ ...statement, subject: [...statement.subject, ...statement.subject] })),
-    );
-    expect(() => contentOf(readEnvelope({ ...envelope, payload }))).toThrow(
-      "subject is not a list of up to 1",
-    );
+    const statement = strictJson(fromBase64("it", envelope.payload)) as object;
+    const payload = toBase64(encodeText(JSON.stringify({ ...statement, ...changes })));
+    expect(() => contentOf(readEnvelope({ ...envelope, payload }))).toThrow(why);
   });
 
   it("refuses JSON with a key twice, a huge number or no end, and keeps __proto__ a field", () => {
     for (const text of [
       '{"a":1,"a":2}',
       String.raw`{"x":{"a":1,"\u0061":1}}`,
+      String.raw`{"a":1,"a":"\u003a"}`,
+      String.raw`{"a":"\"","a":1}`,
       "[1e999]",
       '{"a":',
       "[".repeat(9999) + "]".repeat(9999),

@@ -1,7 +1,7 @@
 /** Goal: a policy means the same on a line and as JSON, and reports correctly what is missing. Method: random policies, against all sets of names. */
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { MalformedError } from "../core/index.ts";
+import { limits, MalformedError } from "../core/index.ts";
 import { fewestFor, namesIn, type Policy, policyText, readPolicy, remainder } from "./policy.ts";
 
 const shapes = fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.nat()), { minLength: 1, maxLength: 3 });
@@ -53,6 +53,8 @@ it("S49: refuses a name twice, and whatever is unclear", () => {
     "1 of a, 1 of b, c",
     `${"(".repeat(9999)}a`,
     '{"atLeast":1.5,"of":["a","b"]}',
+    '{"atLeast":1,"of":[""]}',
+    '{"atLeast":1,"of":[["a"]]}',
   ])
     expect(() => readPolicy(line)).toThrow(MalformedError);
 });
@@ -72,3 +74,22 @@ it("S49: is met exactly when its thresholds are, and knows the fewest that are m
     }),
   );
 });
+
+it.each<[string, number, (count: number) => Policy]>([
+  ["depth", 4, nested],
+  ["names", limits.policyNamesMax, (count) => ({ atLeast: 1, of: ["a", anyOf(count - 1)] })],
+  ["length of a name", limits.nameBytesMax, (count) => ({ atLeast: 1, of: ["a".repeat(count)] })],
+])("keeps its limit of %s, as data and on a line", (_, limit, policyOf) => {
+  for (const form of [(policy: Policy) => policy, policyText]) {
+    expect(readPolicy(form(policyOf(limit)))).toEqual(policyOf(limit));
+    expect(() => readPolicy(form(policyOf(limit + 1)))).toThrow(MalformedError);
+  }
+});
+
+function nested(depth: number): Policy {
+  return { atLeast: 1, of: [depth === 1 ? "a" : nested(depth - 1)] };
+}
+
+function anyOf(count: number): Policy {
+  return { atLeast: 1, of: Array.from({ length: count }, (_, at) => `n${at}`) };
+}
