@@ -4,8 +4,10 @@
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { MalformedError, type Json } from "../core/index.ts";
+import { limits, MalformedError, type Json } from "../core/index.ts";
 import { motionParts, motionTopic, type CastAnswer, type MotionState, type OpenAnswer } from "./motions.ts";
+import { recordQuery } from "./sealed-records.ts";
+import type { TableCommand } from "./table.ts";
 import { TestTable } from "./test-table.ts";
 
 const asked = {
@@ -75,7 +77,7 @@ describe("a motion", () => {
     const motions = new Motions();
     motions.open();
     motions.cast("ann", { choice: "merge" });
-    motions.timeMs += 60_001;
+    motions.timeMs += 60_000;
     motions.call("eve", "tick", {});
     expect(motions.state().outcome).toMatchObject({ kind: "undecided", why: "quorum" });
     expect(motions.cast("bob", { choice: "merge" })).toEqual({ kind: "closed" });
@@ -107,6 +109,38 @@ describe("a motion", () => {
     expect(motions.open({ question: "Merge 18?" })).toBe("open");
   });
 
+  it("closes once, has no record without signatures, and tells those who wait that it is forgotten", () => {
+    const motions = new Motions();
+    const name = "merge:17";
+    expect(motions.call("ann", "close", { name })).toBe(false);
+    expect(motions.ask(recordQuery, { name })).toEqual({ none: "does not exist" });
+    motions.open({ question: "x".repeat(limits.motionTextBytesMax) });
+    expect([1, 2].map(() => motions.call("ann", "close", { name }))).toEqual([true, false]);
+    expect(motions.ask(recordQuery, { name })).toEqual({ none: "was not opened for signed ballots" });
+    motions.call("ann", "forget", { name });
+    expect(motions.news(motionTopic(name, "closed"))).toHaveLength(2);
+    expect(motions.state()).toBeNull();
+  });
+
+  it("is refused once the table is full", () => {
+    const open: TableCommand = (table, fields, context) => {
+      Object.defineProperty(table, "size", { value: limits.motionsMax });
+      return motionParts.commands["open"]!(table, fields, context);
+    };
+    const full = new TestTable({ ...motionParts, commands: { open } });
+    expect(() => full.call("ann", "open", { name: "m", closesInMs: 1, ...asked })).toThrow("forget some");
+  });
+
+  it.each<Json>([{ abstain: true }, { ranking: ["merge", "reject"] }, { ranking: [["merge", "reject"]] }])(
+    "keeps the ballot %j as it was cast",
+    (ballot) => {
+      const motions = new Motions();
+      motions.open({ rule: "schulze", sealed: false });
+      motions.cast("ann", ballot);
+      expect(motions.state().ballots).toEqual([{ voter: "ann", ballot }]);
+    },
+  );
+
   it("says what is wrong with a ballot", () => {
     const motions = new Motions();
     expect(motions.cast("ann", { choice: "merge" })).toEqual({ kind: "noMotion" });
@@ -136,6 +170,14 @@ describe("a motion", () => {
     ["a share above one", { rule: { atLeast: [3, 2] } }],
     ["a veto of a stranger", { vetoes: ["eve"] }],
     ["no question", { question: "" }],
+    ["a number as its question", { question: 17 }],
+    ["half a character in its question", { question: "\uD800" }],
+    ["a question of too many bytes", { question: "é".repeat(limits.motionTextBytesMax / 2 + 1) }],
+    [
+      "too many choices",
+      { choices: Array.from({ length: limits.motionChoicesMax + 1 }, (_, at) => `c${at}`) },
+    ],
+    ["a number as a voter", { voters: [1] }],
     ["a scale without steps", { number: { min: 0, max: 1, step: 0 } }],
   ])("is refused with %s", (_, changes) => {
     expect(() => new Motions().open(changes)).toThrow(MalformedError);

@@ -10,22 +10,23 @@ import { MalformedError } from "../core/index.ts";
 import { motionParts, type MotionState } from "./motions.ts";
 import { recordQuery } from "./sealed-records.ts";
 import { ballotContent } from "./signed-ballots.ts";
+import type { TableCommand } from "./table.ts";
 import { TestTable } from "./test-table.ts";
 
 const key = newSigner();
+const voters = ["ann", "bob", "cyd"].map((name) => [name, 1]);
+const asked = {
+  question: "?",
+  choices: ["yes", "no"],
+  rule: "majority",
+  voters,
+  quorum: 1,
+  vetoes: [],
+  closesInMs: 1000,
+};
 
-function opened() {
-  const table = new TestTable(motionParts, undefined, nodeVerifier);
-  const voters = ["ann", "bob", "cyd"].map((name) => [name, 1]);
-  const asked = {
-    question: "?",
-    choices: ["yes", "no"],
-    rule: "majority",
-    voters,
-    quorum: 1,
-    vetoes: [],
-    closesInMs: 1000,
-  };
+function opened(parts = motionParts) {
+  const table = new TestTable(parts, undefined, nodeVerifier);
   table.call("ann", "open", { name: "m", ...asked, signed: true });
   const { sha256 = "" } = table.ask<MotionState>("get", { name: "m" });
   const cast = (voter: string, choice: string, number: number, hash = sha256) =>
@@ -68,4 +69,26 @@ it("S47: takes no ballot that is unsigned, for another motion, or by another vot
     kind: "sign",
     sha256,
   });
+});
+
+it("S47: takes nothing that was signed as another type, and no key to which the statements object", () => {
+  const { table, sha256 } = opened();
+  const content = ballotContent({ name: "m", sha256 }, { voter: "ann", ballot: { choice: "yes" } }, 1);
+  const signed = sign({ ...content, type: "statement" }, key);
+  expect(() => table.call("ann", "cast", { name: "m", signed })).toThrow("no ballot on this motion");
+  const cast: TableCommand = (rows, fields, context) =>
+    motionParts.commands["cast"]!(rows, fields, { ...context, ask: () => "another key" });
+  const objecting = opened({ ...motionParts, commands: { ...motionParts.commands, cast } });
+  expect(() => objecting.cast("ann", "yes", 1)).toThrow("another key");
+});
+
+it("S48: tells a voter that its ballot is stale, and forgets ballots with their motion", () => {
+  const { table, cast } = opened();
+  cast("ann", "yes", 5);
+  expect(cast("ann", "no", 4)).toEqual({ kind: "stale", number: 5 });
+  table.call("ann", "close", { name: "m" });
+  table.call("ann", "forget", { name: "m" });
+  table.call("ann", "open", { ...asked, name: "m", signed: true });
+  table.call("ann", "close", { name: "m" });
+  expect(table.ask(recordQuery, { name: "m" })).toHaveProperty("record.predicate.ballots", []);
 });
