@@ -42,6 +42,26 @@ describe("a number", () => {
     expect(vote([1, 10], minutes, 1)).toMatchObject({ kind: "undecided", why: "threshold" });
   });
 
+  test("does not depend on the order of the voters, and rounds a half to the even step", () => {
+    expect(vote([5, 900, 7])).toMatchObject({ value: 7, leftOut: ["v1", "v2"] });
+    expect([vote([2, 1]), vote([2, 3])]).toMatchObject([{ value: 2 }, { value: 2 }]);
+  });
+
+  test.each<[Scale, number, string]>([
+    [{ min: 0, max: 1, step: -1 }, 0, "a step above 0"],
+    [{ min: 1, max: 1, step: 1 }, 0, "min < max"],
+    [{ min: 0, max: 1, step: Infinity }, 0, "min < max"],
+    [{ min: 0, max: 1e9 + 1, step: 1 }, 0, "more than 1000000000 steps"],
+    [minutes, -1, "a whole number from 0"],
+  ])("is not asked for on %o with %d outliers", (number, outliers, why) => {
+    expect(measurementError({ number, outliers })).toContain(why);
+  });
+
+  test("is not below the scale, and has the decimals of its start", () => {
+    expect(stepsOf(-1, minutes)).toBeUndefined();
+    expect(vote([1.5], { min: 0.5, max: 2.5, step: 1 })).toMatchObject({ value: 1.5 });
+  });
+
   test("has a quorum, to which abstentions count", () => {
     expect(vote([5, undefined, undefined])).toMatchObject({ kind: "undecided", why: "quorum" });
     expect(vote([5, "abstains", undefined])).toMatchObject({ value: 5 });

@@ -95,6 +95,11 @@ describe("a ranking", () => {
     const outcome = outcomeOf(question, electorate([2, 2, 1]), given);
     expect(outcome).toMatchObject({ choice: "later", tally: { approve: 2, reject: 2, later: 0, never: 1 } });
   });
+
+  test("stays open until all have answered", () => {
+    const question: Question = { choices, rule: "schulze" };
+    expect(isDecided(question, electorate([1, 1, 1]), ballots("aa "))).toBe(false);
+  });
 });
 
 describe("any vote", () => {
@@ -168,6 +173,9 @@ describe("validation", () => {
     [electorate([]), "a vote needs at least one voter"],
     [electorate([1, 0.5]), "the weight of v2 has to be a whole number from 1 to 1000000"],
     [electorate([1, 1], [], 3), "the quorum has to be a whole number from 1 to 2, the weight of all voters"],
+    [electorate([1, 0]), "the weight of v2 has to be a whole number from 1 to 1000000"],
+    [electorate([1_000_000, 1_000_001]), "the weight of v2 has to be a whole number from 1 to 1000000"],
+    [electorate([1, 1], [], 0), "the quorum has to be a whole number from 1 to 2, the weight of all voters"],
     [electorate([1], ["eve"]), "eve has a veto, but is no voter"],
     [electorate([2, 1], ["v2"]), undefined],
   ])("an invalid electorate is refused with a reason (%#)", (voters, expected) => {
@@ -181,6 +189,13 @@ describe("validation", () => {
       "atLeast takes a share like [2, 3]",
     );
     expect(questionError({ choices, rule: { atLeast: [2, 3] } })).toBeUndefined();
+  });
+
+  test("a share is above 0 and at most 1, in numbers up to 1000", () => {
+    const isShare = (part: number, whole: number): boolean =>
+      questionError({ choices, rule: { atLeast: [part, whole] } }) === undefined;
+    expect([isShare(1, 1000), isShare(3, 3)]).toEqual([true, true]);
+    expect([isShare(0, 3), isShare(1, 1001), isShare(1.5, 3), isShare(1, 2.5)]).not.toContain(true);
   });
 
   test("a ballot must name existing choices, in a form that the rule accepts", () => {

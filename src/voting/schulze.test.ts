@@ -48,6 +48,12 @@ describe("other elections", () => {
     expect(ranked("ABC", "1 B[AC]")).toBe("B>A=C");
   });
 
+  test("only wins make a chain: neither a defeat nor a draw does", () => {
+    const paths = (...lines: string[]) => strongestPaths(preferences(["A", "B"], ballots(...lines))).flat();
+    expect(paths("2 AB", "1 BA")).toEqual([0, 2, 0, 0]);
+    expect(paths("1 AB", "1 BA")).toEqual([0, 0, 0, 0]);
+  });
+
   test("three choices in a cycle of equal wins share the first place", () => {
     expect(ranked("ABC", "1 ABC", "1 BCA", "1 CAB")).toBe("A=B=C");
   });

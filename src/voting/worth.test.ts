@@ -37,6 +37,12 @@ describe("the worth of votes", () => {
     expect(worthOfVotes([])).toMatchObject({ correlation: undefined, independentVoters: undefined });
   });
 
+  test("puts the best voter first, and compares two only where both voted and both have erred", () => {
+    const { voters, correlation } = worthOfVotes(votes("wwr", "rrr", "w r"));
+    expect(voters.map(({ voter }) => voter)).toEqual(["v3", "v2", "v1"]);
+    expect(correlation).toBe(1);
+  });
+
   test("estimates the correlation of errors: at 0.45, nine voters are worth two", () => {
     const random = new Prng(1);
     const past = Array.from({ length: 20_000 }, (): PastVote => {
