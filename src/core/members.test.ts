@@ -228,6 +228,9 @@ describe("a change of members", () => {
 });
 
 describe("every configuration", () => {
+  const sized = (replicationQuorum: number, electionQuorum: number): Members =>
+    membersOf(ids("a b c"), [], { replicationQuorum, electionQuorum });
+
   test.each([
     ["a duplicate voter", "a a b"],
     ["a learner but no voters", " | learners a"],
@@ -263,6 +266,19 @@ describe("every configuration", () => {
     expect(isSound(known("a", keyOf(1)))).toBe(true);
     expect(isSound(known("x", keyOf(1)))).toBe(false);
     expect(isSound(known("a", keyOf(1).subarray(1)))).toBe(false);
+  });
+
+  test("learners and quorum sizes keep their limits", () => {
+    const learners = (count: number) => Array.from({ length: count }, (_, at) => `l${at}` as AgentId);
+    expect(isSound(membersOf(ids("a"), learners(limits.learnersMax)))).toBe(true);
+    expect(isSound(membersOf(ids("a"), learners(limits.learnersMax + 1)))).toBe(false);
+    const sizes = [1, limits.votersMax, 0, 1.5, limits.votersMax + 1];
+    expect(sizes.filter((size) => isSound(sized(size, 2)))).toEqual([1, limits.votersMax]);
+  });
+
+  test("keeps the quorum sizes of the one before", () => {
+    const after = [sized(2, 2), sized(1, 2), sized(2, 3), read("a b c")];
+    expect(after.map((members) => mayFollow(sized(2, 2), members))).toEqual([true, false, false, false]);
   });
 
   test("an agent that joins knows no members", () => {
