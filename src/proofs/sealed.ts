@@ -99,7 +99,10 @@ export function statementsIn({
   const unmet = unmetAt(asOf.timeMs);
   if (unmet !== undefined) throw new MalformedError(`the policy ${unmet.because}`);
   const { stands, because } = judge(verifierOf, policy, words, asOf.timeMs);
-  const ends = stands.flatMap(({ expiresAtMs = 0 }) => (expiresAtMs > asOf.timeMs ? expiresAtMs : []));
+  // The verifier's policy may count names that the certificate's policy lacks.
+  const ends = policies
+    .flatMap((each) => judge(verifierOf, each, words, asOf.timeMs).stands)
+    .flatMap(({ expiresAtMs = 0 }) => (expiresAtMs > asOf.timeMs ? expiresAtMs : []));
   const untilMs = ends.toSorted((a, b) => a - b).find((ms) => unmetAt(ms) !== undefined);
   return {
     of: "statements",

@@ -92,6 +92,12 @@ describe("a certificate of statements", () => {
     expect(verify(statements())).not.toHaveProperty("untilMs");
   });
 
+  it("ends with the verifier's own policy, also for a name that its policy leaves out", () => {
+    const both = statements({ statements: [word(ann), word(affirms("bob", { expiresAtMs: 200 }))] });
+    expect(verify(both)).not.toHaveProperty("untilMs");
+    expect(verify(both, { policy: "bob" })).toMatchObject({ kind: "valid", untilMs: 200 });
+  });
+
   it("is compared with what the verifier expects", () => {
     expect(verify(statements(), { sha256: thing.toUpperCase(), says: "safe" }).kind).toBe("valid");
     expect(verify(statements(), { sha256: hashOf("other") })).toEqual(invalid("another thing"));
