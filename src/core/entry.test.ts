@@ -12,6 +12,7 @@ import {
   entryKind,
   entryKinds,
   changesGroup,
+  hasMembersEntry,
   isMembersEntry,
   isProposable,
   entryLength,
@@ -152,6 +153,15 @@ describe("the bytes of an entry", () => {
       ["checkpoint", false, false],
       ["rules", false, false],
     ]);
+  });
+
+  it("are searched for a change of members up to the last one", () => {
+    const change = encodeCommand(
+      { kind: "members", session: 0, sequence: 0, unsettled: 0 },
+      new Uint8Array(),
+    );
+    const { bytes } = runOf(1, [1, 1]);
+    expect([bytes, concatBytes([bytes, change])].map(hasMembersEntry)).toEqual([false, true]);
   });
 
   it("are commands without index and term until a leader stamps them", () => {

@@ -208,5 +208,8 @@ describe("validation", () => {
     expect(ask("schulze", { ranking: [["approve", "later"], "reject"] })).toBeUndefined();
     expect(ask("approval", { choice: "later" })).toBeUndefined();
     expect(ask("unanimity", { abstain: true })).toBeUndefined();
+    const scale = { number: { min: 0, max: 1, step: 1 } };
+    expect(ballotError({ choice: "later" }, scale)).toBe("this vote asks for a number");
+    expect(ballotError({ abstain: true }, scale)).toBeUndefined();
   });
 });
