@@ -156,7 +156,7 @@ const declared = {
   gatesMax: 1_000_000,
   /** state: Approvers that one gate may name. More: `BAD_OPTION`. */
   approversMax: 100,
-  /** state: Rows of statements in one state: up to three for each. More: `REJECTED`. */
+  /** state: Rows of statements in one state: two for each, and one for each key that has ever signed. More: `REJECTED`. */
   statementRowsMax: 3_000_000,
   /** state: A signed statement or ballot with its key, as JSON. More: `REJECTED`. */
   signedCharactersMax: 12_288,
@@ -174,7 +174,7 @@ const declared = {
   gateRulesMax: 100,
   /** state: The arguments of an action that needs approval under a rule, as JSON. More: `REJECTED`. */
   approvalCharactersMax: 16_384,
-  /** state: Motions and signed ballots in one state, closed ones included. More: `REJECTED`, until some are deleted. */
+  /** state: Motions and signed ballots in one state, closed ones included. More: a new motion is `REJECTED`, until some are deleted. */
   motionsMax: 100_000,
   /** state: Areas that are held or waited for in one state. More: `OVERLOADED`. */
   areasMax: 1000,

@@ -84,6 +84,15 @@ describe("a statement", () => {
     expect(machine.namesOf({ name: "addKey", argument: {} })).toEqual([]);
   });
 
+  it.each([1, Number.MAX_SAFE_INTEGER])("S48: that no longer counts blocks none with number %i", (number) => {
+    const table = new Statements();
+    table.attest("ann", first, { number });
+    table.addKey("ann", second);
+    expect(table.explain().needed).toBe(1);
+    expect(table.attest("ann", second).kind).toBe("stored");
+    expect(table.explain().needed).toBe(0);
+  });
+
   it("S48: is revoked once, and only by its own id", () => {
     const table = new Statements();
     const old = table.attest("ann", first);
@@ -126,7 +135,9 @@ it("a full table takes nothing new, but lets a name replace its statement and it
   const table = new Statements();
   table.addKey("ann", first);
   table.attest("ann", first);
+  table.attest("cyd", newSigner());
   table.call("ann", "fill", {});
+  expect(() => table.attest("cyd", third, { number: 2 })).toThrow("statementRowsMax");
   expect(() => table.attest("bob", third)).toThrow("statementRowsMax");
   expect(() => table.addKey("bob", third)).toThrow("statementRowsMax");
   table.addKey("ann", second);

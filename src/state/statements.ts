@@ -58,15 +58,17 @@ function attest(table: Table, fields: Fields, context: TableContext): Json {
   const objection = objectionToKey(table, word.by, signed.key);
   if (objection !== undefined) throw new MalformedError(objection);
   const key = wordKey(subject.sha256, says, word.by);
-  const before = table.get<StoredWord>(key);
-  // A full table must not prevent a client from replacing its affirmation.
-  if (before === undefined) requireRoom(table);
+  const stored = table.get<StoredWord>(key);
+  // In a full table a client can still revoke its affirmation, or replace it with a key that has its row.
+  if (stored === undefined || table.get(ownerKey(signed.key)) === undefined) requireRoom(table);
+  // Otherwise somebody who used the name before its first key could block it with a high number.
+  const before = stored !== undefined && counts(table, stored) ? stored : undefined;
   if (before !== undefined && word.number < before.number)
     return { kind: "stale", number: before.number } satisfies AttestAnswer;
   const after: StoredWord = withWord(before, word);
   const id = idOf(table.verifierOf, signed);
   if (after !== before) {
-    if (before !== undefined) table.delete(idKey(idOf(table.verifierOf, before.signed[0]!)));
+    if (stored !== undefined) table.delete(idKey(idOf(table.verifierOf, stored.signed[0]!)));
     if (after === word) table.set(idKey(id), { key });
     table.set(key, { ...after, ...(proofOf(context.client) === undefined && { unprovenAt: context.index }) });
     table.set(ownerKey(signed.key), { by: word.by });
@@ -143,13 +145,18 @@ function advance(table: Table, { index, time }: TableContext): null {
   return null;
 }
 
-/** The statements of the names in a policy. Once a name has registered a key, statements under unregistered keys do not count. */
+/** Once a name has registered a key, statements under unregistered keys do not count. */
+function counts(table: Table, { by, signed }: LastWord): boolean {
+  const keys = registeredKeys(table, by);
+  return keys.length === 0 || signed.every(({ key }) => keys.includes(key));
+}
+
+/** The statements of the names in a policy. */
 function wordsOf(table: Table, fields: Fields): readonly StoredWord[] {
   const [sha256, says] = [hashIn(fields.value("sha256")), fields.name("name")];
   return namesIn(readPolicy(fields.value("policy"))).flatMap((by) => {
     const word = table.get<StoredWord>(wordKey(sha256, says, by));
-    const keys = registeredKeys(table, by);
-    return word?.signed.every(({ key }) => keys.length === 0 || keys.includes(key)) === true ? [word] : [];
+    return word !== undefined && counts(table, word) ? [word] : [];
   });
 }
 
