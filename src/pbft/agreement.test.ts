@@ -7,7 +7,7 @@ import { encodeCommand, type GroupName } from "../core/index.ts";
 import { nullBatch } from "./batches.ts";
 import type { Batch, PrePrepare } from "./messages.ts";
 import { TestMember } from "./test-member.ts";
-import { MessageFactory } from "./test-messages.ts";
+import { command, MessageFactory } from "./test-messages.ts";
 
 const quorums = [1, 2, 2, 3, 4, 4, 5];
 const bySize = quorums.map((quorum, position) => ({ members: position + 1, quorum }));
@@ -143,6 +143,38 @@ describe("a vote counts", () => {
     expect(member.core.executed).toBe(0);
   });
 
+  test.each([
+    ["batch", 1],
+    ["view", 2],
+  ])("B15: although the first member commits for another %s", (_, view) => {
+    const member = TestMember.woken();
+    const { messages } = member;
+    const batch = member.batch("x");
+    member.receive(
+      0,
+      messages.prePrepare(1, batch),
+      messages.commit(0, 1, view === 1 ? member.batch("other") : batch, view),
+    );
+    for (const place of [2, 3])
+      member.receive(place, messages.prepare(place, 1, batch), messages.commit(place, 1, batch));
+    expect(member.texts).toEqual(["x"]);
+  });
+
+  test("although a forged one came before it, and one of an earlier view after it", () => {
+    const member = TestMember.woken();
+    const { messages } = member;
+    const batch = member.batch("x");
+    member.receive(0, messages.prePrepare(1, batch));
+    member.receive(
+      2,
+      messages.commit(3, 1, batch, 2),
+      messages.commit(2, 1, batch, 2),
+      messages.commit(2, 1, batch),
+    );
+    for (const place of [0, 3]) member.receive(place, messages.commit(place, 1, batch, 2));
+    expect(member.texts).toEqual(["x"]);
+  });
+
   test("only if its sender signed it", () => {
     const member = TestMember.woken();
     const batch = member.batch("x");
@@ -178,6 +210,26 @@ describe("a member accepts", () => {
     expect(member.recordsOf("accepted")).toHaveLength(1);
   });
 
+  test("B2: only the decided batch for a number that it has executed", () => {
+    const member = TestMember.woken();
+    const { messages } = member;
+    const batch = member.batch("x");
+    member.receive(2, { kind: "decisions", decisions: [messages.decision(1, batch, [0, 2, 3])] });
+    member.receive(0, messages.prePrepare(1, member.batch("other")), messages.prePrepare(1, batch));
+    expect(member.sentOf("prepare")).toEqual([messages.prepare(1, 1, batch)]);
+  });
+
+  test("nothing from an agent that is no other member, and nothing before its first wake", () => {
+    for (const [member, from] of [
+      [TestMember.woken(), 4],
+      [TestMember.woken(), 1],
+      [new TestMember(), 0],
+    ] as const) {
+      member.receive(from, member.messages.prePrepare(1, member.batch("x")));
+      expect(member.recordsOf("accepted")).toEqual([]);
+    }
+  });
+
   test("a pre-prepare that another member forwards", () => {
     const member = TestMember.woken();
     member.receive(3, member.messages.prePrepare(1, member.batch("x")));
@@ -200,6 +252,13 @@ describe("a member accepts", () => {
         member.messages.digests.ofBatch(member.batch("x")),
       ),
     }),
+    "with a request of no member": (member) =>
+      member.messages.prePrepare(1, member.batch([{ ...member.messages.request(2, "x"), proposer: 4 }])),
+    "with other commands under the number and signature of a waiting request": (member) => {
+      const request = member.messages.request(2, "x");
+      member.receive(2, { kind: "request", request });
+      return member.messages.prePrepare(1, member.batch([{ ...request, commands: command("forged") }]));
+    },
     "without requests": (member) => member.messages.prePrepare(1, member.batch([])),
     "that is null, if the view re-proposes nothing": (member) => member.messages.prePrepare(1, nullBatch),
     "from ten seconds ahead": (member) =>

@@ -3,7 +3,7 @@
  * decision, and its certificate with one part changed.
  */
 import { describe, expect, test } from "vitest";
-import { byzantineQuorum, concatBytes, MalformedError, type Term } from "../core/index.ts";
+import { byzantineQuorum, concatBytes, encodeCommand, MalformedError, type Term } from "../core/index.ts";
 import { certify, decodeCertificate, encodeCertificate, signersOf, type Certificate } from "./certificate.ts";
 import { groupDigest } from "./statements.ts";
 import { cluster, command, group, MessageFactory } from "./test-messages.ts";
@@ -38,15 +38,24 @@ describe("a certificate", () => {
     "another number": { sequence: (certificate.sequence + 1) as Certificate["sequence"] },
     "another view": { view: 2 as Term },
     "another time": { batch: { ...certificate.batch, time: 6 } },
+    "a clock that was not set": { batch: { ...certificate.batch, setsClock: false } },
     "another command": { commands: concatBytes([command("b"), command("x")]) },
     "a missing request": { requests: certificate.requests.slice(0, 2) },
     "another proposer": { requests: certificate.requests.map((one) => ({ ...one, proposer: 0 })) },
     "too few signers": { commits: others },
     "one signer twice": { commits: [first!, first!, ...others.slice(1)] },
+    "a signer that is no member": { commits: [...others, { ...first!, place: 4 }] },
     "another member's signature": { commits: [{ ...first!, place: 1 }, ...others] },
   };
   test.each(Object.entries(changed))("proves nothing with %s", (_, change) => {
     expect(signers({ ...certificate, ...change })).toBeUndefined();
+  });
+
+  test("proves no command that is only the payload of another", () => {
+    const inner = command("never proposed");
+    const commands = encodeCommand({ kind: "command", session: 1, sequence: 1, unsettled: 1 }, inner);
+    const bytes = encodeCertificate({ ...certificate, commands, offset: commands.length - inner.length });
+    expect(() => decodeCertificate(bytes)).toThrow("inside a command");
   });
 
   test("proves a whole command, not bytes inside of one", () => {

@@ -324,6 +324,13 @@ describe("messages beyond a limit are malformed", () => {
       proposed(Array.from({ length: limits.requestsPerBatchMax + 1 }, () => asked(new Uint8Array()))),
     ],
     ["signers", proven(signed(limits.votersMax)), proven(signed(limits.votersMax + 1))],
+    ["a signer's place", proven(signed(1)), proven([{ place: limits.votersMax, signature: none }])],
+    [
+      "a proposer's place",
+      proposed([asked(entry(1))]),
+      proposed([{ ...asked(entry(1)), proposer: limits.votersMax }]),
+    ],
+    ["a command that is cut short", proposed([asked(entry(1))]), proposed([asked(entry(1).subarray(0, -1))])],
     ["signers in any order", proven(signed(2)), proven(signed(2).toReversed())],
     ["one signer twice", proven(signed(1)), proven([...signed(1), ...signed(1)])],
     ["decisions", decisions(limits.decisionsPerMessageMax), decisions(limits.decisionsPerMessageMax + 1)],

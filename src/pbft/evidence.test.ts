@@ -194,6 +194,31 @@ describe("a proof", () => {
 
   const shown = messages.viewChange(2, 3, [messages.prepared(1, one, [1, 2])]);
   const settled = messages.viewChange(2, 3, [], messages.checkpointProof(4, new Uint8Array(32), [0, 1, 2]));
+
+  test.each<[string, Evidence]>([
+    ["a view change that shows only another number", { ...forgotten, commit: word(one, 2), change: shown }],
+    [
+      "a view change that shows only an earlier view",
+      { ...forgotten, view: 2 as Term, commit: word(one, 1, 2), change: shown },
+    ],
+  ])("is: %s", (_, evidence) => {
+    expect(isProof(context, evidence)).toBe(true);
+  });
+
+  test.each(["viewChange", "newView"] as const)(
+    "is: two of %s for one view, whatever their numbers",
+    (said) => {
+      const signed = ({ sequence, digest }: SignedStatement): SignedStatement => ({
+        sequence,
+        digest,
+        signature: messages.sign(2, said, view, sequence, digest),
+      });
+      const proves = (second: SignedStatement): boolean =>
+        isProof(context, { ...two, said, statements: [signed(word(one)), signed(second)] });
+      expect([word(other), word(one, 4), word(one)].map(proves)).toEqual([true, true, false]);
+    },
+  );
+
   const nothing: Record<string, Evidence> = {
     "one statement twice": { ...two, statements: [word(one), word(one)] },
     "statements for two numbers": { ...two, statements: [word(one), word(other, 2)] },
@@ -203,6 +228,11 @@ describe("a proof", () => {
     "statements of an unknown member": { ...two, place: 4 },
     "a view change that shows the batch": { ...forgotten, change: shown },
     "a view change with a later checkpoint": { ...forgotten, change: settled },
+    "a view change with a checkpoint at that number": { ...forgotten, commit: word(one, 4), change: settled },
+    "a commit that the member did not sign": {
+      ...forgotten,
+      commit: { ...word(one), signature: word(other).signature },
+    },
     "a view change to an earlier view": {
       ...forgotten,
       view: 3 as Term,

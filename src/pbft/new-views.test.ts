@@ -55,13 +55,23 @@ describe("what a new view re-proposes", () => {
     );
   });
 
-  test("B6: for each number, the batch that was prepared in the highest view", () => {
+  test.each([
+    [0, 1],
+    [1, 0],
+  ])("B6: for each number, the batch of the highest view, shown by member %i", (one, other) => {
     const member = TestMember.woken({ place: 3 });
     const { messages } = member;
     const [old, newer] = [member.batch("old"), member.batch("newer", 3)];
-    member.receive(0, messages.viewChange(0, 4, [messages.prepared(1, newer, [1, 3], 3)]));
-    member.receive(1, messages.viewChange(1, 4, [messages.prepared(1, old, [2, 3], 1)]));
-    expectProposed(member, [newer]);
+    member.receive(
+      one,
+      messages.viewChange(
+        one,
+        4,
+        [1, 2].map((at) => messages.prepared(at, newer, [1, 3], 3)),
+      ),
+    );
+    member.receive(other, messages.viewChange(other, 4, [messages.prepared(1, old, [2, 3], 1)]));
+    expectProposed(member, [newer, newer]);
   });
 
   test("pitfall 36: null batches in gaps, up to the last prepared number", () => {
@@ -93,6 +103,27 @@ describe("what a new view re-proposes", () => {
     member.receive(0, messages.prePrepare(1, batch)).receive(2, messages.prepare(2, 1, batch));
     for (const place of [2, 3]) member.receive(place, messages.viewChange(place, 2));
     expectProposed(member, [batch]);
+  });
+
+  test("nothing before a quorum has asked for that very view", () => {
+    const member = TestMember.woken();
+    const { messages } = member;
+    member.receive(2, messages.viewChange(2, 2)).receive(3, messages.viewChange(3, 3));
+    member.receive(3, { kind: "request", request: messages.request(3, "x") });
+    expect([member.core.view, member.sentOf("newView"), member.sentOf("prePrepare")]).toEqual([2, [], []]);
+  });
+
+  test("comes first: a primary that lacks one of the batches orders no request, which may be in it", () => {
+    const member = TestMember.woken();
+    const { messages } = member;
+    const [old, fresh] = [messages.request(3, "old"), messages.request(3, "fresh")];
+    const batch = member.batch([old]);
+    for (const place of [2, 3])
+      member.receive(place, messages.viewChange(place, 2, [messages.prepared(1, batch, [2, 3])]));
+    for (const request of [old, fresh]) member.receive(3, { kind: "request", request });
+    expect(member.sentOf("prePrepare")).toEqual([]);
+    member.receive(2, { kind: "batchAnswer", sequence: member.sentOf("batchRequest")[0]!.sequence, batch });
+    expect(member.sentOf("prePrepare")).toMatchObject([{ sequence: 2, batch: { requests: [fresh] } }]);
   });
 
   test("only what valid view changes prove: with fewer than a quorum of them, the primary waits", () => {
@@ -151,6 +182,43 @@ describe("a backup in a new view", () => {
     expect(member.sentOf("prepare").map(({ sequence }) => sequence)).toEqual([1]);
     member.receive(1, member.messages.prePrepare(3, member.batch("new", 2), 2));
     expect(member.sentOf("prepare").map(({ sequence }) => sequence)).toEqual([1, 3]);
+  });
+
+  test("B6: accepts nothing there before it has the new-view message", () => {
+    const { member } = taken();
+    for (const place of [0, 2]) member.receive(place, member.messages.viewChange(place, 2));
+    member.receive(1, member.messages.prePrepare(2, member.batch("other", 2), 2));
+    expect([member.core.view, member.sentOf("prepare")]).toEqual([2, []]);
+  });
+
+  test("B6: keeps to the first new-view message, although the primary signs another valid one", () => {
+    const { member, newView } = taken();
+    const { messages } = member;
+    const changes = [0, 1, 2].map((place) => ({ place, change: messages.viewChange(place, 2) }));
+    member.receive(
+      1,
+      newView,
+      messages.newView(2, changes),
+      messages.prePrepare(2, member.batch("other", 2), 2),
+    );
+    expect(member.sentOf("prepare").map(({ sequence }) => sequence)).toEqual([1]);
+  });
+
+  test("B7: votes for no re-proposed batch beyond its own window", () => {
+    const { member, batch } = taken();
+    const { messages } = member;
+    const stable = messages.checkpointProof(4, new Uint8Array(32), [0, 1, 2]);
+    const prepared = [messages.prepared(10, batch, [1, 2])];
+    const changes = [0, 1, 2].map((place) => ({
+      place,
+      change: messages.viewChange(place, 2, prepared, stable),
+    }));
+    member.receive(
+      1,
+      messages.newView(2, changes, [...Array.from({ length: 5 }, () => nullBatch), batch], 4),
+    );
+    member.receive(1, { kind: "batchAnswer", sequence: prepared[0]!.sequence, batch });
+    expect(member.sentOf("prepare").map(({ sequence }) => sequence)).toEqual([5, 6, 7, 8]);
   });
 
   test("B6: accepts no other batch after a restart either", () => {
@@ -308,6 +376,35 @@ describe("a new-view message is rejected", () => {
     member.settle();
     expect([member.core.view, member.sentOf("prepare")]).toEqual([1, []]);
     member.receive(1, made(member, batch, {}));
+    expect(member.core.view, "the valid one is accepted").toBe(2);
+  });
+
+  test.each<[string, (right: PreparedProof, other: PreparedProof) => PreparedProof]>([
+    ["the known pre-prepare for another batch", ({ proposed }, other) => ({ ...other, proposed })],
+    ["the known prepares for another batch", ({ prepares }, other) => ({ ...other, prepares })],
+    ["a wrong pre-prepare for the known batch", (right, { proposed }) => ({ ...right, proposed })],
+    ["wrong prepares for the known batch", (right, { prepares }) => ({ ...right, prepares })],
+    [
+      "a forged prepare that the member holds unchecked",
+      (right, { prepares }) => ({ ...right, prepares: [{ ...prepares[0]!, place: 1 }, right.prepares[0]!] }),
+    ],
+  ])("B9: by a member that has prepared a batch, with %s", (_, forge) => {
+    const member = TestMember.woken({ place: 3 });
+    const { messages } = member;
+    const [batch, other] = [member.batch("x"), member.batch("other")];
+    member.receive(0, messages.prePrepare(1, batch)).receive(2, messages.prepare(2, 1, batch));
+    member.receive(1, {
+      ...messages.prepare(1, 1, batch),
+      signature: messages.prepare(2, 1, other).signature,
+    });
+    const right = messages.prepared(1, batch, [2, 3]);
+    const forged = forge(right, messages.prepared(1, other, [2, 3]));
+    member.receive(
+      1,
+      made(member, forged.digest === right.digest ? batch : other, { prepared: () => [forged] }),
+    );
+    expect(member.core.view).toBe(1);
+    member.receive(1, made(member, batch, { prepared: () => [right] }));
     expect(member.core.view, "the valid one is accepted").toBe(2);
   });
 });

@@ -65,6 +65,21 @@ describe("an entry with new rules", () => {
     }
   });
 
+  test("B19: lends its signatures to no other kind of entry, and is neither cut short nor extended", () => {
+    const member = TestMember.woken();
+    const request = requestWith(member.messages, all);
+    const payload = entryPayload(request.commands, 0);
+    for (const [kind, bytes] of [
+      ["members", payload],
+      ["rules", payload.subarray(0, -1)],
+      ["rules", Uint8Array.of(...payload, 0)],
+    ] as const) {
+      const commands = encodeCommand({ kind, session: 0, sequence: 0, unsettled: 0 }, bytes);
+      member.receive(0, member.messages.prePrepare(1, member.batch([{ ...request, commands }])));
+    }
+    expect(member.sentOf("prepare")).toEqual([]);
+  });
+
   test("B19: may lack up to f members that all others report as lost", () => {
     const without = (...lost: readonly string[]): Word[] =>
       all
@@ -87,7 +102,10 @@ test("B19: a primary proposes no rules with a liar's wrong signature or oversize
   const proposes = (last: Word): boolean => {
     const member = TestMember.woken({ place: 0 });
     const payload = entryPayload(requestWith(member.messages, [...all.slice(0, 3), last]).commands, 0);
-    return member.step((core, now, out) => core.changeRules(payload, now, out)).kind === "accepted";
+    const isAccepted =
+      member.step((core, now, out) => core.changeRules(payload, now, out)).kind === "accepted";
+    expect(member.recordsOf("accepted")).toHaveLength(isAccepted ? 1 : 0);
+    return isAccepted;
   };
   const answers = [
     { named: 3 },

@@ -107,7 +107,8 @@ export class TestMember {
         self,
         cluster,
         group,
-        members: this.messages.secrets.members,
+        // The order must not matter.
+        members: this.messages.secrets.members.toReversed(),
         cryptography: this.messages.secrets.of(self),
         startsBehind: this.#options.startsBehind,
         prng: new Prng(7),
