@@ -113,6 +113,23 @@ describe("a checkpoint", () => {
     expect(member.events.filter(({ kind }) => kind === "diverged")).toHaveLength(1);
   });
 
+  test("B8: is stable as soon as the member reaches it, after the others' votes or their proof", () => {
+    const { ahead, proof } = aheadWithSnapshot();
+    const { messages } = ahead;
+    const [voted, told] = [TestMember.woken({ messages }), TestMember.woken({ messages })];
+    for (const place of [0, 2]) voted.receive(place, messages.checkpoint(place, 4, proof.checkpoint.digest));
+    told.receive(0, { kind: "checkpointNews", proof: proof.checkpoint });
+    const decisions = ahead.recordsOf("executed").map(({ decision }) => decision);
+    for (const member of [voted, told])
+      expect(member.receive(2, { kind: "decisions", decisions }).core.stable).toBe(4);
+  });
+
+  test("B15: gets a member's vote again in answer to a status, because the first may be lost", () => {
+    const member = TestMember.woken().decideThrough(4);
+    const votes = member.sentOf("checkpoint");
+    expect(member.clearSent().receive(3, status()).sentOf("checkpoint", 3)).toEqual(votes);
+  });
+
   test("is ignored if it is already stable", () => {
     const member = TestMember.woken().decideThrough(6).stabilize(4);
     const { records } = member;
@@ -231,6 +248,52 @@ describe("a snapshot", () => {
     expect([member.core.executed, member.texts]).toEqual([4, ahead.texts]);
     member.decideThrough(5);
     expect(member.texts.at(-1)).toBe("at 5");
+  });
+
+  test("B16: replaces the state only once its base is on disk, and later batches wait for that", () => {
+    const { ahead, snapshot, proof } = aheadWithSnapshot();
+    const { messages } = ahead;
+    const member = TestMember.woken({ messages }).receive(0, { kind: "snapshotNews", proof });
+    const batch = member.batch("at 5");
+    member.decide(5, batch).deliver(0, messages.prePrepare(6, member.batch("at 6")));
+    member.snapshots.set(snapshot.index, [...ahead.entries]);
+    member.step((core, now, out) => core.snapshotArrived(messages.names[0]!, snapshot, now, out));
+    member.deliver(0, { kind: "decisions", decisions: [messages.decision(5, batch, [0, 2, 3])] });
+    member.sync(member.durable + 1);
+    expect([member.core.executed, member.events.some(({ kind }) => kind === "restore")]).toEqual([4, false]);
+    member.settle();
+    expect(member.texts).toEqual([...ahead.texts, "at 5"]);
+  });
+
+  test("B17: of the member itself does not replace a later one that arrived meanwhile", () => {
+    const { ahead } = aheadWithSnapshot();
+    const { messages } = ahead;
+    const decisions = ahead.recordsOf("executed").map(({ decision }) => decision);
+    const later = ahead.decideThrough(8).takeSnapshot();
+    const proof = messages.snapshotProof(
+      messages.checkpointProof(8, ownDigest(ahead, 8), [0, 2, 3]),
+      later.hash!,
+      [0, 2],
+    );
+    const member = TestMember.woken({ messages });
+    member.receive(2, { kind: "decisions", decisions }, { kind: "snapshotNews", proof });
+    expect(member.core.wantsSnapshot({ ...later, index: member.core.status().last }), "another index").toBe(
+      false,
+    );
+    member.takeSnapshot(() => member.receiveSnapshot(later, ahead.entries));
+    expect([member.core.base?.index, member.texts]).toEqual([later.index, ahead.texts]);
+  });
+
+  test("B6: releases no record of a batch that is prepared after its checkpoint", () => {
+    const { ahead, snapshot, proof } = aheadWithSnapshot();
+    const { messages } = ahead;
+    const member = TestMember.woken({ messages });
+    const batch = member.batch("x");
+    member.receive(0, messages.prePrepare(5, batch)).receive(2, messages.prepare(2, 5, batch));
+    member.receive(0, { kind: "snapshotNews", proof }).receiveSnapshot(snapshot, ahead.entries);
+    expect(member.core.neededFrom).toBeGreaterThan(1);
+    member.restart().receive(0, messages.viewChange(0, 2));
+    expect(member.sentOf("viewChange").at(-1)?.prepared).toEqual([messages.prepared(5, batch, [1, 2])]);
   });
 
   test("pitfall 41: B14: contains the executed requests, so that none is executed again", () => {

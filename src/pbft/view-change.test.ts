@@ -42,6 +42,27 @@ describe("a member that waits too long", () => {
     expect([viewOf(member), member.sentOf("prepare")]).toEqual(["left 2", []]);
   });
 
+  test("B12: stays in its view if the others do not complain about it", () => {
+    const member = waiting().advance(viewChangeTimeoutMs + 100);
+    member.receive(2, status()).receive(3, { ...complaint, view: view(2) });
+    expect([member.core.complains, viewOf(member)]).toEqual([true, "in 1"]);
+  });
+
+  test("B15: is patient while the primary executes other requests, but not for ever", () => {
+    const member = waiting({ limits: { checkpointSequences: 64 } });
+    const complains = Array.from(
+      { length: 40 },
+      (_, at) => member.advance(0.9 * viewChangeTimeoutMs).decideThrough(at + 1).core.complains,
+    );
+    expect([complains.slice(0, 30).includes(true), complains.at(-1)]).toEqual([false, true]);
+  });
+
+  test("B15: complains about its oldest request, although later ones arrive", () => {
+    const member = waiting().advance(viewChangeTimeoutMs - 50);
+    member.receive(2, { kind: "request", request: member.messages.request(2, "later") });
+    expect(member.advance(60).core.complains).toBe(true);
+  });
+
   test("stays in its view while others complain, if it waits for nothing itself", () => {
     const member = TestMember.woken();
     for (const place of member.others) member.receive(place, complaint);
@@ -160,6 +181,27 @@ describe("during a view change", () => {
     expect(viewOf(member)).toBe("left 2");
     member.receive(4, member.messages.viewChange(4, 2)).advance(100_000);
     expect(member.core.view).toBe(3);
+  });
+
+  test("B15: a liar can't put off the timeout with further view changes", () => {
+    const member = leftWithQuorum().advance(1.5 * viewChangeTimeoutMs);
+    member.receive(0, member.messages.viewChange(0, 9)).advance(viewChangeTimeoutMs);
+    expect(viewOf(member)).toBe("left 3");
+  });
+
+  test("B3: a primary that has left its view no longer sends its new-view message", () => {
+    const member = TestMember.woken();
+    for (const next of [2, 3])
+      for (const place of [2, 3]) member.receive(place, member.messages.viewChange(place, next));
+    expect(member.sentOf("newView")).toHaveLength(1);
+    expect(member.clearSent().receive(0, status()).sentOf("newView")).toEqual([]);
+  });
+
+  test("B12: the new primary gets a whole timeout for requests that waited before", () => {
+    const member = waiting({ place: 2 }).advance(viewChangeTimeoutMs + 10);
+    const changes = [0, 1, 3].map((place) => ({ place, change: member.messages.viewChange(place, 2) }));
+    member.receive(1, member.messages.newView(2, changes)).advance(viewChangeTimeoutMs - 1);
+    expect([viewOf(member), member.core.complains]).toEqual(["in 2", false]);
   });
 
   test("pitfall 44: the timeout doubles with every view that executes nothing, up to a limit", () => {
