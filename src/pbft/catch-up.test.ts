@@ -3,7 +3,7 @@
  * silent. Method: one real member that is behind its peers, or ahead of them.
  */
 import { describe, expect, test } from "vitest";
-import { never, type AgentId, type Sequence, type Term } from "../core/index.ts";
+import { limits, never, type AgentId, type Sequence, type Term } from "../core/index.ts";
 import type { Decision } from "./messages.ts";
 import { forwardAfterMs, statusMs, TestMember, viewChangeTimeoutMs } from "./test-member.ts";
 import { status } from "./test-messages.ts";
@@ -70,6 +70,40 @@ describe("a member that is ahead", () => {
     const member = TestMember.woken().decideThrough(8).stabilize(8).clearSent();
     member.receive(3, { kind: "decisionsRequest", after: at(0) });
     expect(sent(member)).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
+  });
+
+  test("sends the proof of its stable checkpoint after the decision that reaches it", () => {
+    const member = TestMember.woken().decideThrough(5).stabilize(4).clearSent();
+    member.receive(3, { kind: "decisionsRequest", after: at(4) }, { kind: "decisionsRequest", after: at(3) });
+    expect(member.sent.map(({ message }) => message.kind)).toEqual([
+      "decisions",
+      "decisions",
+      "checkpointNews",
+    ]);
+  });
+
+  test("reads its journal for each peer, one read at a time", () => {
+    const member = TestMember.woken().decideThrough(4).stabilize(4).clearSent();
+    member.deliver(2, { kind: "decisionsRequest", after: at(3) });
+    for (const after of [2, 0]) member.deliver(3, { kind: "decisionsRequest", after: at(after) });
+    member.settle();
+    member.receive(3, { kind: "decisionsRequest", after: at(1) });
+    expect(sent(member)).toEqual([3, 4, 2, 3, 4]);
+  });
+
+  test.each([
+    ["decisions", limits.decisionsPerMessageMax, 1],
+    ["bytes", 1, limits.batchBytesMax / 2],
+  ])("sends no more %s than a message may hold", (_, fitting, size) => {
+    const member = TestMember.woken({ limits: { checkpointSequences: 64 } });
+    const batch = member.batch("x".repeat(size));
+    for (let sequence = 1; sequence <= fitting + 1; sequence++)
+      member.deliver(0, {
+        kind: "decisions",
+        decisions: [member.messages.decision(sequence, batch, [0, 2, 3])],
+      });
+    member.deliver(3, { kind: "decisionsRequest", after: at(0) });
+    expect(sent(member)).toHaveLength(fitting);
   });
 
   test("limits its help, so that a faulty member can't keep it busy", () => {

@@ -4,6 +4,11 @@
  */
 import { describe, expect, test } from "vitest";
 import { limits } from "../core/limits.ts";
+import type { LogIndex, Micros, Term } from "../core/index.ts";
+import { stampOf } from "./batches.ts";
+import type { Batch, Request, Stamp } from "./messages.ts";
+import { RequestNumbers } from "./request-numbers.ts";
+import { Requests } from "./requests.ts";
 import { TestMember, viewChangeTimeoutMs } from "./test-member.ts";
 
 const answered = (member: TestMember): number =>
@@ -70,6 +75,12 @@ describe("no answer comes too early", () => {
     expect([answered(member), member.texts]).toEqual([1, ["x"]]);
   });
 
+  test("pitfall 53: a read does not share a request that was sent before it", () => {
+    const member = TestMember.woken();
+    const [first, second, third] = [member.read(), member.read(), member.read()];
+    expect([second === first, second === third]).toEqual([false, true]);
+  });
+
   test("pitfall 53: reads behind a request that takes long are refused, and never use that request", () => {
     const member = TestMember.woken();
     const refused = (): unknown[] =>
@@ -113,5 +124,78 @@ describe("no answer comes too early", () => {
     expect([member.core.executed, member.texts]).toEqual([0, []]);
     member.receive(2, member.messages.commit(2, 1, batch));
     expect(member.texts).toEqual(["x"]);
+  });
+});
+
+/** Unsigned, with that many bytes. */
+const sized = (number: number, size = 1): Request => ({
+  proposer: 0,
+  number,
+  commands: new Uint8Array(size),
+  signature: new Uint8Array(),
+});
+
+test.each<[string, Partial<Batch>, Partial<Stamp>]>([
+  ["adds no entry of its own", {}, { opens: false, closes: false }],
+  ["opens with a no-op if it sets the clock", { setsClock: true }, { opens: true }],
+  ["opens with a no-op in a later view", { view: 3 as Term }, { opens: true, term: 3 as Term }],
+  ["turns neither term nor time back", { view: 1 as Term, time: 4 }, { term: 2 as Term, time: 5 }],
+  ["gets an entry if all its requests are repeated", { requests: [sized(1)] }, { closes: true }],
+  [
+    "skips a request that is a window behind any earlier one in it",
+    { requests: [limits.requestNumbersMax + 2, 3, 2].map((number) => sized(number)) },
+    { repeated: [2] },
+  ],
+])("B5: a batch before a checkpoint %s", (_, change, expected) => {
+  const position = { index: 7 as LogIndex, term: 2 as Term, time: 5 };
+  const numbers = new RequestNumbers();
+  numbers.add(1);
+  const batch = { view: position.term, time: 6, setsClock: false, requests: [sized(2)], ...change };
+  expect(stampOf(batch, position, [numbers], true)).toMatchObject(expected);
+});
+
+describe("waiting requests", () => {
+  test.each([
+    ["requests", limits.requestsPerBatchMax, 0],
+    ["bytes", 2, limits.batchBytesMax / 2],
+  ])("fill a batch up to its limit of %s, and the rest go into the next", (_, fitting, size) => {
+    const requests = new Requests(1, limits.uncommittedBytesMax);
+    for (let number = 0; number <= fitting; number++)
+      requests.enqueue(requests.add(sized(number, size), 0 as Micros));
+    expect([1, 2, 3].map(() => requests.takeBatch().length)).toEqual([fitting, 1, 0]);
+  });
+
+  test("are limited in number for each member, even if they are empty", () => {
+    const requests = new Requests(2, 1);
+    for (let number = 0; number < limits.requestNumbersMax / 2; number++)
+      requests.add(sized(number, 0), 0 as Micros);
+    expect([requests.hasRoom(0, 0), requests.hasRoom(1, 0)]).toEqual([false, true]);
+  });
+
+  test("are limited in bytes for each member, until they are executed", () => {
+    const member = TestMember.woken({ limits: { uncommittedBytesMax: 1000 } });
+    const text = "x".repeat(600);
+    const proposed = (): string => member.propose(text).kind;
+    expect([proposed(), member.propose("small").kind, proposed()]).toEqual([
+      "accepted",
+      "accepted",
+      "overloaded",
+    ]);
+    member.decide(1, member.batch([member.sentOf("request")[0]!.request]));
+    expect(proposed()).toBe("accepted");
+    const [one, other] = [member.messages.request(3, text), member.messages.request(3, text)];
+    member.clearSent().receive(3, { kind: "request", request: one }, { kind: "request", request: other });
+    expect(member.sentOf("request", 0), "it forwards what it keeps").toEqual([
+      { kind: "request", request: one },
+    ]);
+  });
+
+  test.each([
+    ["the limit of batches in flight", 2, 2],
+    ["the end of the window (B7)", 8, 8],
+  ])("are ordered up to %s", (_, inFlightBatchesMax, last) => {
+    const primary = TestMember.woken({ place: 0, limits: { inFlightBatchesMax } });
+    for (let count = 0; count <= last; count++) primary.propose("x");
+    expect(primary.recordsOf("accepted")).toHaveLength(last);
   });
 });

@@ -3,8 +3,9 @@
  * controls. Power fails after every single record, and we compare its messages after the restart with those sent
  * before.
  */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { logIndex, type Sequence, type Term } from "../core/index.ts";
+import { PbftState } from "./state.ts";
 import { TestMember } from "./test-member.ts";
 import { promisesOf } from "./test-promises.ts";
 import { status } from "./test-messages.ts";
@@ -191,6 +192,20 @@ describe("after a restart", () => {
     member.clearSent();
     member.propose("two");
     expect(member.sentOf("request")[0]!.request.number).toBeGreaterThan(first!.request.number);
+  });
+
+  test("B13: a member that runs out of request numbers reserves more, and sends each request once", () => {
+    const begin = vi.spyOn(PbftState.prototype, "begin");
+    const member = TestMember.woken();
+    const state = begin.mock.contexts[0] as PbftState;
+    begin.mockRestore();
+    // Skips a million requests.
+    const last = (state.nextNumber = state.numbersDurable);
+    const sent = (): number[] => member.sentOf("request").map(({ request }) => request.number);
+    for (const text of ["one", "two"]) member.propose(text);
+    expect(sent()).toEqual([last]);
+    member.settle();
+    expect(sent()).toEqual([last, last + 1]);
   });
 
   test("B13: no request number is used before it is reserved on disk", () => {
