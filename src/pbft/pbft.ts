@@ -387,8 +387,9 @@ export class PbftCore implements LogCore<PbftProtocol> {
     executeDecided(state);
     withdrawComplaint(state);
     proveBase(state);
-    order(state);
+    // Reads come first: they may submit a request, which would otherwise wait for the next input.
     advanceReads(state);
+    order(state);
     state.delivery.deliverThrough(state.log.last);
     state.log.trim(state.limits.logTailBytesMax, state.delivery.delivered);
     scheduleStatus(state);

@@ -199,3 +199,12 @@ describe("waiting requests", () => {
     expect(primary.recordsOf("accepted")).toHaveLength(last);
   });
 });
+
+test("a primary orders the reads that have gathered as soon as the read before them is executed", () => {
+  const primary = TestMember.woken({ place: 0 });
+  primary.read();
+  primary.read();
+  const decision = primary.messages.decision(1, primary.recordsOf("accepted")[0]!.batch, [1, 2, 3]);
+  primary.deliver(1, { kind: "decisions", decisions: [decision] });
+  expect(primary.recordsOf("accepted")).toHaveLength(2);
+});
