@@ -1,7 +1,7 @@
 /** The handle of leases: locks, semaphores and leader election. */
 import { badOption, shown } from "../../core/arguments.ts";
 import { unreachable } from "../../core/assert.ts";
-import { notDone, QuorateError } from "../../core/errors.ts";
+import { notDone, QuorateError, type ErrorOutcome } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import {
   type AcquireAnswer,
@@ -10,7 +10,7 @@ import {
   leaseTopic,
   type ReleaseAnswer,
 } from "../../state/index.ts";
-import { rejection } from "../call.ts";
+import { hasUnknownOutcome, rejection } from "../call.ts";
 import { Claim, claimChecks, silenceMsMax } from "../claim.ts";
 import type { GroupClient } from "../group-client.ts";
 import { HeldLease, type Lease } from "./held-lease.ts";
@@ -172,7 +172,9 @@ class Acquisition {
         if (lease !== undefined) return lease;
       }
     } catch (error) {
-      throw line?.busy !== undefined && claim.leftMs === 0 ? stillBusy(claim.name, line.busy) : error;
+      if (line?.busy === undefined || claim.leftMs > 0) throw error;
+      // Keep the outcome: `giveUpUnlessAnswered` must know whether a request may still be applied.
+      throw stillBusy(claim.name, line.busy, hasUnknownOutcome(error) ? "unknown" : "notDone");
     } finally {
       line?.leave(claim);
       if (line?.isEmpty === true) lines.delete(claim.name);
@@ -242,8 +244,12 @@ function endOf({ holders }: LeaseState): number {
   return Math.min(...holders.map(({ untilMs }) => untilMs));
 }
 
-function stillBusy(name: string, { holder, remainingMs }: Omit<BusyLease, "kind">): QuorateError {
+function stillBusy(
+  name: string,
+  { holder, remainingMs }: Omit<BusyLease, "kind">,
+  outcome: ErrorOutcome,
+): QuorateError {
   const message = `The lease ${shown(name)} is still held by ${holder}.`;
   const hint = `Its time is over in ${Math.ceil(remainingMs / 1000)} s unless it is renewed: wait longer with timeoutMs, or try again.`;
-  return new QuorateError("TIMEOUT", message, { outcome: "notDone", hint });
+  return new QuorateError("TIMEOUT", message, { outcome, hint });
 }

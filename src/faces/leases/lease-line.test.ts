@@ -1,8 +1,10 @@
 /** Goal: a long line is fair and safe, and costs the group little. Method: real handles and state in simulated time. */
 import { describe, expect, it, vi } from "vitest";
+import { entrySequence, entrySession } from "../../core/entry.ts";
+import { deniedError } from "../../net/gateway.ts";
 import { leaseParts, TableMachine } from "../../state/index.ts";
 import { SmallWorld } from "../test-world.ts";
-import { leaseFace } from "./lease-face.ts";
+import { leaseFace, type LeaseOptions } from "./lease-face.ts";
 
 function world(rules?: number) {
   const small = new SmallWorld({ leases: new TableMachine(leaseParts) }, rules);
@@ -112,5 +114,71 @@ describe("many callers of one client that wait for a lease", () => {
     bob.connection.cut();
     await small.pass(70_000);
     expect(errors).toMatchObject([{ code: "TIMEOUT" }, { code: "TIMEOUT" }, { code: "TIMEOUT" }]);
+  });
+});
+
+describe("a caller in line", () => {
+  async function behindAnn(options?: LeaseOptions) {
+    const { small, during, ann, bob } = world();
+    const first = await during(100, ann.leases.acquire("deploy", { ttlMs: 60_000 }));
+    const watches = vi.spyOn(bob.connection, "changes");
+    const ends = Promise.allSettled([bob.leases.acquire("deploy", options)]);
+    await small.pass(100);
+    return { small, during, ann, bob, first, answerWatch: watches.mock.calls[0]![2], ends };
+  }
+
+  it("that times out during a long outage does not get the lease after it", async () => {
+    const { small, during, ann, bob, first, ends } = await behindAnn({ timeoutMs: 2500, ttlMs: 3_600_000 });
+    // Its next poll is lost, and all later commands are refused.
+    bob.connection.cut();
+    await small.pass(2200);
+    const refusing = vi.spyOn(bob.connection, "propose").mockImplementation((commands) => {
+      for (const entry of commands)
+        bob.connection.refused(entrySession(entry, 0), entrySequence(entry, 0), { kind: "notLeader" });
+    });
+    await during(6000, first.release());
+    expect(await ends).toMatchObject([
+      { reason: { code: "TIMEOUT", outcome: "notDone", message: /by ann/ } },
+    ]);
+    refusing.mockRestore();
+    bob.connection.mend();
+    await small.pass(100);
+    expect(await during(100, ann.leases.get("deploy"))).toMatchObject({ holders: [] });
+  });
+
+  it("S19: does not rely on a grant that it hears of too late", async () => {
+    const { small, during, ann, bob, first, ends } = await behindAnn({ ttlMs: 1000 });
+    bob.isStopped = true;
+    await during(3100, first.release());
+    const second = await during(100, ann.leases.acquire("deploy"));
+    bob.wake();
+    await small.pass(100);
+    await during(100, second.release());
+    const [end] = await ends;
+    expect(end.status === "fulfilled" ? end.value.token : 0).toBeGreaterThan(second.token);
+  });
+
+  it("asks again at once if its watch may have missed the grant", async () => {
+    const { small, bob, answerWatch } = await behindAnn();
+    const commands = vi.spyOn(bob.connection, "propose");
+    answerWatch({ kind: "compacted", earliest: 100 });
+    await small.pass(50);
+    expect(commands).toHaveBeenCalledTimes(1);
+  });
+
+  it("leaves the line if its watch is denied", async () => {
+    const { during, ann, answerWatch, ends } = await behindAnn();
+    answerWatch({ kind: "lost", denied: deniedError("No.") });
+    expect(await during(100, ends)).toMatchObject([{ reason: { code: "DENIED" } }]);
+    expect(await during(100, ann.leases.get("deploy"))).toMatchObject({ waiting: 0 });
+  });
+
+  it("leaves nothing running once it has given up", async () => {
+    const { small, bob, ends } = await behindAnn({ timeoutMs: 200 });
+    await small.during(200, ends);
+    const commands = vi.spyOn(bob.connection, "propose");
+    await small.pass(3500);
+    expect(commands).not.toHaveBeenCalled();
+    expect([bob.client.waiters.count, bob.client.siblings.linesOf("leases").size]).toEqual([0, 0]);
   });
 });
