@@ -1,19 +1,25 @@
 /** Goal: a transfer that runs out of time says whether it may still happen. Method: a gateway with fixed answers, in simulated time. */
 import { expect, test } from "vitest";
 import { agentId } from "../core/ids.ts";
+import { deniedError } from "../net/gateway.ts";
 import { SmallWorld } from "./test-world.ts";
 import { transferLeadership } from "./transfer-leader.ts";
 
 const busy = { kind: "busy", because: "transfer" };
+const notReady = { kind: "notReady", agents: ["b"] };
+const denied = deniedError("No.");
 
 test.each([
   ["busy with another client's order", busy, busy, { code: "BUSY", outcome: "notDone" }],
+  ["without its successor", { kind: "accepted" }, notReady, { code: "NOT_READY", outcome: "unknown" }],
   [
-    "without its successor",
-    { kind: "accepted" },
-    { kind: "notReady", agents: ["b"] },
-    { code: "NOT_READY", outcome: "unknown" },
+    "busy after an order whose answer was lost",
+    { kind: "lost" },
+    busy,
+    { code: "TIMEOUT", outcome: "unknown" },
   ],
+  ["since the order is denied", { kind: "lost", denied }, busy, { code: "DENIED", outcome: "notDone" }],
+  ["since no successor is ready", notReady, notReady, { code: "NOT_READY", outcome: "notDone" }],
   ["busy with our own order", { kind: "accepted" }, busy, { code: "TIMEOUT", outcome: "unknown" }],
 ])("the leader stays %s", async (_, first, later, error) => {
   const world = new SmallWorld({});

@@ -1,8 +1,9 @@
 /** Goal: a burst of handles opens few sessions, and none of them waits for ever. Method: sessions over gateways that the test drives. */
 import { expect, test } from "vitest";
+import { entryKind } from "../../core/entry.ts";
 import type { SessionClient } from "./session-client.ts";
 import { openingMax, SessionPool } from "./session-pool.ts";
-import { run, world, type World } from "./test-session.ts";
+import { opened, run, world, type World } from "./test-session.ts";
 
 test.each<[string, (opener: World) => void]>([
   ["has its session", ({ gateway }) => gateway.deliver()],
@@ -20,4 +21,24 @@ test.each<[string, (opener: World) => void]>([
   end(first);
   first.clock.tick();
   expect(last.gateway.proposals).toBe(1);
+});
+
+const send = (it: World): void => {
+  run(it, "write").catch(() => {});
+  it.clock.tick();
+};
+
+test.each<[string, string, (owner: World) => void]>([
+  ["is idle", "command", () => {}],
+  ["waits for an answer", "openSession", (owner) => send(owner)],
+  ["has a command to send", "openSession", (owner) => void run(owner, "write")],
+  ["holds a lease", "openSession", ({ session }) => (session.isPinned = true)],
+  ["was interrupted", "openSession", ({ session }) => session.interrupted()],
+  ["has heard nothing for a second", "openSession", ({ clock }) => clock.advance(1001)],
+])("if the only handle with a session %s, another begins with %s", async (_, kind, prepare) => {
+  const pool = new SessionPool<SessionClient>();
+  prepare(await opened({ pool }));
+  const other = world({ pool });
+  send(other);
+  expect(entryKind(other.gateway.inFlight[0]!.commands[0]!, 0)).toBe(kind);
 });

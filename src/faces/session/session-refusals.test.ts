@@ -2,12 +2,13 @@ import { describe, expect, test, vi } from "vitest";
 import { rejectionOf } from "../../../test/support/rejection-of.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { entrySequence, entrySession } from "../../core/entry.ts";
+import { agentId } from "../../core/ids.ts";
 import { deniedStart } from "../../state/access.ts";
-import { encodeRejection } from "../../state/answers.ts";
+import { encodeAnswer, encodeRejection } from "../../state/answers.ts";
 import { GroupClient } from "../group-client.ts";
 import { checkCall } from "../options.ts";
 import { writeBytes } from "./pending-command.ts";
-import { world, opened, run, runAsLeader, texts } from "./test-session.ts";
+import { type World, world, opened, run, runAsLeader, texts } from "./test-session.ts";
 
 describe("refusals", () => {
   const overloaded = { kind: "overloaded", inFlight: 9, inFlightMax: 9 } as const;
@@ -406,4 +407,115 @@ describe("after a caller has left", () => {
     it.session.close();
     expect(it.gateway.inFlight).toEqual([]);
   });
+});
+
+/** Sends what is due, and answers the last command with these bytes. */
+function answerLast({ clock, gateway, session }: World, answer: Uint8Array): void {
+  clock.tick();
+  const entry = gateway.inFlight.pop()!.commands.at(-1)!;
+  session.answered(entrySession(entry, 0), entrySequence(entry, 0), answer);
+}
+
+describe("a command whose session is lost", () => {
+  /** The next command to leave is the first of a new session. */
+  function loseSession({ clock, gateway, session }: World): void {
+    gateway.inFlight = [];
+    gateway.expireSessions();
+    session.clusterChanged();
+    clock.tick();
+    gateway.deliver();
+    clock.tick();
+  }
+
+  test.each<[string, (it: World) => void]>([
+    ["refused", ({ gateway }) => gateway.refuse({ kind: "notLeader" })],
+    ["denied", (it) => answerLast(it, encodeRejection(9, deniedStart))],
+  ])("stays unknown if it may have been applied there, and is %s in the next", async (_, end) => {
+    const it = await opened();
+    // After a silence, commands get a request id.
+    it.clock.advance(11_000);
+    const error = rejectionOf(run(it, "pay", { timeoutMs: 5 }));
+    it.clock.tick();
+    loseSession(it);
+    end(it);
+    it.clock.advance(5);
+    expect(await error).toMatchObject({ outcome: "unknown", requestId: "unique-1" });
+  });
+
+  test("moves to the next if it was only refused, and ignores late news of the old one", async () => {
+    const it = await opened();
+    const answer = run(it, "pay");
+    it.clock.tick();
+    const old = entrySession(it.gateway.inFlight[0]!.commands[0]!, 0);
+    it.gateway.refuse({ kind: "notLeader" });
+    loseSession(it);
+    it.session.answered(old, 1, encodeRejection(9, "old"));
+    it.gateway.deliver();
+    expect(await answer).toBe("pay");
+  });
+
+  test("is not retried by its id in the cluster that replaces its own", async () => {
+    const it = await opened();
+    const error = rejectionOf(run(it, "pay", { requestId: "@7.2" }));
+    it.session.clusterChanged();
+    expect(await error).toMatchObject({ code: "SESSION_EXPIRED", outcome: "unknown" });
+  });
+});
+
+test("if the session is denied, waiting calls reject at once, and a later call asks again", async () => {
+  const it = world();
+  const ends = Promise.all([run(it, "new"), run(it, "again", { requestId: "r" })].map(rejectionOf));
+  answerLast(it, encodeRejection(9, deniedStart));
+  expect(await ends).toMatchObject([
+    { code: "DENIED", outcome: "notDone" },
+    { code: "DENIED", outcome: "unknown", requestId: "r" },
+  ]);
+  void run(it, "later");
+  it.clock.tick();
+  expect(it.gateway.inFlight).toHaveLength(1);
+});
+
+test.each([
+  ["forgotten", encodeAnswer("forgotten", 9), "SESSION_EXPIRED"],
+  ["malformed", Uint8Array.of(255), "PROTOCOL"],
+])("a command whose answer is %s ends as unknown", async (_, answer, code) => {
+  const it = await opened();
+  const error = rejectionOf(run(it, "pay"));
+  answerLast(it, answer);
+  expect(await error).toMatchObject({ code, outcome: "unknown" });
+});
+
+test("a command that may be in the log is not reported as not done because an agent is too old", async () => {
+  const it = await opened();
+  const answer = run(it, "pay");
+  it.clock.tick();
+  it.session.interrupted();
+  it.clock.tick();
+  it.gateway.refuse({ kind: "notReady", agents: [agentId("b")] }, 1);
+  it.gateway.deliver();
+  expect(await answer).toBe("pay");
+});
+
+test("a retry by id is sent as long as any of its callers waits, and no longer", async () => {
+  const it = await opened();
+  const retry = async (timeoutMs: number) => rejectionOf(run(it, "pay", { requestId: "@7.2", timeoutMs }));
+  const ends = Promise.all([retry(10), retry(1000)]);
+  const sentWithin = (ms: number): number => {
+    it.gateway.inFlight = [];
+    it.clock.advance(ms);
+    return it.gateway.inFlight.length;
+  };
+  expect(sentWithin(1000)).toBeGreaterThan(0);
+  expect(sentWithin(5000)).toBe(0);
+  expect(await ends).toMatchObject([{ outcome: "unknown" }, { outcome: "unknown" }]);
+});
+
+test("a renewal is accepted although the queue is full", async () => {
+  const it = await opened({ queuedMax: 1 });
+  void run(it, "write");
+  const command = { machine: "m", write: writeBytes, decode: () => "renewed" };
+  const renewal = it.session.run(command, Uint8Array.of(1), { ...checkCall({}), overtakes: true });
+  it.clock.tick();
+  it.gateway.deliver();
+  expect(await renewal).toBe("renewed");
 });
