@@ -6,13 +6,13 @@ import { notDone } from "../core/errors.ts";
 import { KeepAlive } from "./keep-alive.ts";
 import { SmallWorld } from "./test-world.ts";
 
-/** The first renewal is due after a second. */
-function holding() {
+/** By default, the first renewal is due after a second. */
+function holding(ttlMs = 3000, firstTtlMs?: number) {
   const small = new SmallWorld({});
   const { client } = small.join("ann");
   const renew = vi.fn<() => Promise<boolean>>().mockResolvedValue(true);
-  const held = new KeepAlive({ client, what: "The lease", ttlMs: 3000, askedAtMs: 0, renew });
-  return { small, renew, held };
+  const held = new KeepAlive({ client, what: "The lease", ttlMs, firstTtlMs, askedAtMs: 0, renew });
+  return { small, client, renew, held };
 }
 
 it("tries a failed renewal again", async () => {
@@ -36,4 +36,32 @@ it("S19: gains no time from a renewal that is answered after the end", async () 
   held.end("was released");
   await small.pass(200);
   expect(held.remainingMs).toBe(0);
+});
+
+it("renews three times per TTL, even a short one", async () => {
+  const { small, renew } = holding(300);
+  await small.pass(1000);
+  expect(renew).toHaveBeenCalledTimes(10);
+});
+
+it("S19: keeps a longer first period after a renewal", async () => {
+  const { small, held } = holding(300, 3000);
+  await small.pass(1050);
+  expect(held.remainingMs).toBe(2700 - 1050);
+});
+
+it("asks a cluster that has replaced its own early, and only once", async () => {
+  const { small, client, renew } = holding(60_000);
+  client.gateway.clusterChanged();
+  await small.pass(1600);
+  expect(renew).toHaveBeenCalledTimes(1);
+});
+
+it("keeps the first reason for its end, and neither a timer nor the session", () => {
+  const { client, held } = holding();
+  expect(client.session.isPinned).toBe(true);
+  held.end("was released");
+  held.end("is done");
+  expect(held.signal.reason).toMatchObject({ message: "The lease was released." });
+  expect(client).toMatchObject({ session: { isPinned: false }, clock: { timers: 0 } });
 });

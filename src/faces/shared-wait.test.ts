@@ -1,5 +1,6 @@
 /** Goal: many callers at one gate cost the group as little as one, and none waits too long. Method: real handles in simulated time. */
 import { expect, it, vi } from "vitest";
+import { deniedError } from "../net/gateway.ts";
 import { gateParts, TableMachine } from "../state/index.ts";
 import { gateFace, type GateOptions } from "./gates/gate-face.ts";
 import { SmallWorld } from "./test-world.ts";
@@ -96,4 +97,16 @@ it("all give up once the group has been silent for a minute", async () => {
   bob.connection.cut();
   await small.pass(67_000);
   expect(ends).toHaveLength(50);
+});
+
+it("all ask again if the watch may have missed the end, and all give up if it is denied", async () => {
+  const { small, watches, ends } = await crowd(3);
+  const before = small.state.applied;
+  watches.mock.lastCall![2]({ kind: "compacted", earliest: 100 });
+  await small.pass(100);
+  expect([small.state.applied - before, ends]).toEqual([3, []]);
+  const denied = deniedError("No.");
+  watches.mock.lastCall![2]({ kind: "lost", denied });
+  await small.pass(100);
+  expect(ends).toEqual(Array(3).fill(denied.message));
 });

@@ -1,6 +1,7 @@
 /** Goal: a read has no effect for its caller, even if it needs a command. Method: abort it while that command is under way. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { queueParts, TableMachine } from "../state/index.ts";
+import { checkRead } from "./options.ts";
 import { TableClient } from "./table-client.ts";
 import { SmallWorld } from "./test-world.ts";
 
@@ -32,4 +33,13 @@ test("a command that was under way when its session ended stays unknown if its r
   ann.client.session.clusterChanged();
   ending.abort();
   expect(await small.during(100, ends)).toMatchObject([{ reason: { code: "ABORTED", outcome: "unknown" } }]);
+});
+
+test("a listing goes on after its first page", async () => {
+  const { table } = await withSession();
+  const ask = vi.spyOn(table, "ask");
+  ask.mockResolvedValueOnce({ queues: [{ name: "a" }], next: "a" });
+  ask.mockResolvedValueOnce({ queues: [{ name: "b" }] });
+  expect(await table.list(checkRead({}))).toEqual([{ name: "a" }, { name: "b" }]);
+  expect(ask.mock.calls.map(([, argument]) => argument)).toEqual([{}, { after: "a" }]);
 });

@@ -118,6 +118,19 @@ describe("an action behind a gate", () => {
     expect(ran).toEqual(["bob"]);
   });
 
+  it("S23: runs after all if its answer came too late and nobody has settled the doubt", async () => {
+    const { small, join, during, action } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    await during(50, ann.gates.forget("another"));
+    const late = ann.gates.once("refund", 1, action(ann, 1), { ttlMs: 200 });
+    ann.clock.tick();
+    ann.isStopped = true;
+    await small.pass(300);
+    ann.wake();
+    expect(await during(300, late)).toMatchObject({ kind: "ran" });
+    expect(await during(50, bob.gates.get("refund"))).toMatchObject({ kind: "ran" });
+  });
+
   it("is free at once if the client that was entering leaves", async () => {
     const { small, join, during } = world();
     const [ann, bob] = [join("ann"), join("bob")];
@@ -333,6 +346,43 @@ describe("an action behind a gate", () => {
     expect(gate).toMatchObject({ name: "refund:17", kind: "ran", by: "ann", receipt: "by ann" });
     expect(await during(100, ann.gates.forget("refund:17"))).toBe(true);
     expect(await during(100, ann.gates.list())).toEqual([]);
+  });
+});
+
+describe("a request for approval", () => {
+  const asking = { approvers: ["eve"], whenAsked: "return" } as const;
+
+  it("S44: is not approved for another run, nor refused for other arguments", async () => {
+    const { join, during, action } = world();
+    const [ann, eve] = [join("ann"), join("eve")];
+    const ask = async () => (await during(50, ann.gates.once("refund", 5, action(ann, 1), asking))).kind;
+    await ask();
+    await expect(during(50, eve.gates.approve("refund", 5, { runs: 1 }))).rejects.toThrow("another run");
+    expect(await during(50, eve.gates.refuse("refund", "too much", { args: 6 }))).toBe(false);
+    expect(await ask()).toBe("asked");
+    expect(await during(50, eve.gates.refuse("refund", "too much", { args: 5 }))).toBe(true);
+    expect(await ask()).toBe("refused");
+  });
+
+  it("is yielded by a watch if it still waits, whether it came before or after the watch", async () => {
+    const { join, during, action } = world();
+    const [ann, eve] = [join("ann"), join("eve")];
+    const ask = async (name: string) => during(50, ann.gates.once(name, 5, action(ann, 1), asking));
+    await ask("approved");
+    await ask("before");
+    await during(50, eve.gates.approve("approved", 5));
+    const watch = eve.gates.watch()[Symbol.asyncIterator]();
+    expect(await during(100, watch.next())).toMatchObject({ value: { name: "before", args: 5, by: "ann" } });
+    await ask("after");
+    expect(await during(100, watch.next())).toMatchObject({ value: { name: "after", missing: ["eve"] } });
+  });
+
+  it("is all that `whenAsked: return` does not wait for", async () => {
+    const { join, during, action } = world();
+    const calls = [join("ann"), join("bob")].map(async (asker) =>
+      asker.gates.once("refund", 5, action(asker, 100), { whenAsked: "return" }),
+    );
+    expect(await during(300, Promise.all(calls))).toMatchObject([{ kind: "ran" }, { kind: "alreadyRan" }]);
   });
 });
 

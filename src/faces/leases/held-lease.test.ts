@@ -1,7 +1,8 @@
 /**
  * Goal: a handle says that it holds a lease only while the group agrees. Method: real handles and state in simulated time.
  */
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
+import { notDone } from "../../core/errors.ts";
 import { leaseParts, TableMachine } from "../../state/index.ts";
 import { SmallWorld } from "../test-world.ts";
 import { regain } from "./held-lease.ts";
@@ -23,7 +24,7 @@ async function heldByAnn() {
     ann.wake();
     expect(lease.signal.aborted).toBe(true);
   };
-  return { small, bob, lease, sleep };
+  return { small, ann, bob, lease, sleep };
 }
 
 it("S18: a release aborts the signal before the group hears of it", async () => {
@@ -58,4 +59,33 @@ it("S18: a holder does not regain a lease that another client holds, and needs o
   const before = small.state.applied;
   expect(await small.during(100, regain(lease))).toBeUndefined();
   expect(small.state.applied).toBe(before + 1);
+});
+
+it("a holder that was cut off, but awake, does not regain its lease", async () => {
+  const { small, ann, lease } = await heldByAnn();
+  ann.connection.cut();
+  await small.pass(9200);
+  ann.connection.mend();
+  expect(await small.during(100, regain(lease))).toBeUndefined();
+});
+
+it.each([
+  ["TIMEOUT", true],
+  ["DENIED", false],
+] as const)("after %s, a holder that woke tries again: %s", async (code, isRegained) => {
+  const { small, ann, lease, sleep } = await heldByAnn();
+  await sleep(9200);
+  vi.spyOn(ann.client.session, "run").mockRejectedValueOnce(notDone(code, "No.", ""));
+  expect((await small.during(100, regain(lease))) !== undefined).toBe(isRegained);
+});
+
+it("S19: tryAcquire does not report a lease that expired while the answer was on its way", async () => {
+  const { small, ann, bob } = await heldByAnn();
+  const trying = leaseFace(ann.client, "leases").tryAcquire("backup", { ttlMs: 200 });
+  ann.clock.tick();
+  ann.isStopped = true;
+  await small.pass(300);
+  await small.during(100, bob.acquire("backup"));
+  ann.wake();
+  expect(await small.during(100, trying)).toMatchObject({ kind: "busy", holder: "bob" });
 });

@@ -85,3 +85,21 @@ it("a task that was given back sends nothing more at the end of its `await using
   await small.during(100, Promise.resolve(task[Symbol.asyncDispose]()));
   expect(small.state.applied).toBe(before);
 });
+
+it("S24: a repeated acknowledgement reports the success of the first, even after the signal has aborted", async () => {
+  const { small, ann, task } = await claimedByAnn();
+  const { signal } = task;
+  const first = task.acknowledge();
+  ann.clock.tick();
+  ann.connection.cut();
+  await expect(small.during(5100, first)).rejects.toMatchObject({ outcome: "unknown" });
+  expect(signal.aborted).toBe(true);
+  ann.connection.mend();
+  expect(await small.during(100, task.acknowledge())).toBe(true);
+});
+
+it("S24: a worker that watches the signal can acknowledge in time", async () => {
+  const { small, task } = await claimedByAnn();
+  task.signal.throwIfAborted();
+  expect(await small.during(100, task.acknowledge())).toBe(true);
+});

@@ -4,8 +4,9 @@
  * checks tokens.
  */
 import { once } from "node:events";
-import { describe, expect, it } from "vitest";
-import { QuorateError } from "../../core/errors.ts";
+import { describe, expect, it, vi } from "vitest";
+import { notDone, QuorateError } from "../../core/errors.ts";
+import { limits } from "../../core/limits.ts";
 import { Prng } from "../../core/prng.ts";
 import type { Task } from "./held-task.ts";
 import { checkRead } from "../options.ts";
@@ -495,3 +496,33 @@ it.each(["takes another task", "leaves"])(
     expect(task?.value).toBe("later");
   },
 );
+
+it("a worker pauses for a second after a transient error, and not beyond its signal", async () => {
+  const { small, join, during } = world();
+  const ann = join("ann");
+  await during(50, ann.queues.enqueue("mail", "a letter"));
+  const noRoom = notDone("OVERLOADED", "No room.", "");
+  const commands = vi.spyOn(ann.client.session, "run").mockRejectedValueOnce(noRoom);
+  const [run, ending] = [vi.fn<() => void>(), new AbortController()];
+  const working = ann.queues.work("mail", run, { signal: ending.signal });
+  await small.pass(900);
+  expect([run.mock.calls.length, ann.clock.keepsAlive]).toEqual([0, true]);
+  await small.pass(200);
+  expect(run).toHaveBeenCalledTimes(1);
+  commands.mockRejectedValueOnce(noRoom);
+  await during(100, join("bob").queues.enqueue("mail", "another"));
+  ending.abort();
+  await during(50, working);
+  expect([run.mock.calls.length, ann.clock.keepsAlive]).toEqual([1, false]);
+});
+
+it("the delay after a failed attempt doubles only up to the limit", async () => {
+  const { small, join, during } = world();
+  const { queues } = join("ann");
+  await during(50, queues.enqueue("mail", "a letter"));
+  await during(50, (await during(50, queues.claim("mail")))!.giveBack());
+  const onError = vi.fn<() => void>();
+  void queues.work("mail", () => Promise.reject(new Error("no")), { retryMs: limits.leaseMsMax, onError });
+  await small.pass(100);
+  expect(onError).toHaveBeenCalledTimes(1);
+});
