@@ -103,3 +103,19 @@ it("S24: a worker that watches the signal can acknowledge in time", async () => 
   task.signal.throwIfAborted();
   expect(await small.during(100, task.acknowledge())).toBe(true);
 });
+
+it.each([3000, 12_000])(
+  "S25: a claim that timed out uses no attempt after an outage of %i ms",
+  async (ms) => {
+    const small = new SmallWorld({ queues: new TableMachine(queueParts) });
+    const ann = small.join("ann");
+    const queues = queueFace<string>(ann.client, "queues");
+    await small.during(100, queues.enqueue("mail", "a letter", { attemptsMax: 1 }));
+    ann.connection.cut();
+    const claiming = queues.claim("mail", { timeoutMs: 1000, ttlMs: 1000 });
+    await expect(small.during(ms, claiming)).rejects.toMatchObject({ outcome: "unknown" });
+    ann.connection.mend();
+    await small.pass(3000);
+    expect(await small.during(100, queues.get("mail"))).toMatchObject({ ready: 1, dead: 0 });
+  },
+);

@@ -2,7 +2,7 @@
 import type { Cancel } from "../../net/gateway.ts";
 import { type ClaimAnswer, type Json, type QueueState, queueTopic } from "../../state/index.ts";
 import { workerCheckMs } from "../../state/task-queue.ts";
-import { closedError, hasUnknownOutcome } from "../call.ts";
+import { closedError, hasUnknownOutcome, isTemporary } from "../call.ts";
 import { checkTaskTtlMs, type ClaimedTask, HeldTask } from "./held-task.ts";
 import { clockTickMs } from "../keep-alive.ts";
 import { checker, type Checks, checkSignal, checkTimeoutMs, ordinaryCall } from "../options.ts";
@@ -30,6 +30,7 @@ export type OnWait = (stop: () => void) => Cancel;
 /** The group offers no task to a waiting worker that it has not heard from for this long. */
 const waitMsMax = 3 * workerCheckMs;
 const answerTimeoutMsDefault = 1000;
+const askAgainMs = 100;
 
 const checkClaim = checker("claim", "{ timeoutMs: 30_000 }", {
   ttlMs: checkTaskTtlMs,
@@ -151,16 +152,27 @@ export class TaskClaim<V extends Json> {
     const { name, worker } = this.#argument;
     const requestId = hasUnknownOutcome(error) ? error.requestId : undefined;
     try {
-      if (requestId !== undefined) {
-        const askedAtMs = client.clock.passedMs();
-        const again = { ...ordinaryCall, requestId };
-        const { answer } = await this.#table.command<ClaimAnswer>("claim", this.#argument, again);
-        if (answer.kind === "task") await this.#hold(answer, askedAtMs).decline();
-      }
+      if (requestId !== undefined) await this.#declineAnswerTo(requestId);
       await this.#table.command("leave", { name, worker }, ordinaryCall);
     } catch {
       // Ignored: the claim and the place in line expire soon.
     }
     return undefined;
+  }
+
+  /** The claim may be applied after an outage of any length, so we keep asking (S25). The process may end in each pause. */
+  async #declineAnswerTo(requestId: string): Promise<void> {
+    const { client } = this.#table;
+    const again = { ...ordinaryCall, requestId };
+    for (;;) {
+      const askedAtMs = client.clock.passedMs();
+      try {
+        const { answer } = await this.#table.command<ClaimAnswer>("claim", this.#argument, again);
+        return answer.kind === "task" ? await this.#hold(answer, askedAtMs).decline() : undefined;
+      } catch (error) {
+        if (!isTemporary(error) || client.isClosing) throw error;
+      }
+      await new Promise<void>((resolve) => client.clock.after(askAgainMs, resolve));
+    }
   }
 }
