@@ -14,7 +14,7 @@ import {
   type ResolveAnswer,
 } from "./gates.ts";
 import type { Json } from "../core/json.ts";
-import { TestTable } from "./test-table.ts";
+import { TestTable, withRowCount } from "./test-table.ts";
 import { type GateState, gateTopic } from "./gate-rows.ts";
 
 const ttlMs = 10_000;
@@ -71,6 +71,43 @@ describe("a gate", () => {
     expect(gates.news(gateTopic("refund:17"), before)).toEqual([{ kind: "ran" }]);
     const ran = { kind: "alreadyRan", receipt: "paid by ann", by: "ann" };
     expect(["ann", "bob"].map((who) => gates.enter(who))).toEqual([ran, ran]);
+  });
+
+  it("S21: is extended by a repeat of its claim, and not opened to another claim of the same participant", () => {
+    const gates = new Gates();
+    gates.enter("ann");
+    gates.timeMs += 4000;
+    gates.enter("ann");
+    expect(gates.enter("ann", { claim: "another" })).toEqual({
+      kind: "running",
+      by: "ann",
+      remainingMs: ttlMs,
+    });
+  });
+
+  it("S23: stays done if its holder reports a failure late, but is in doubt again if it was resolved as not run", () => {
+    const gates = new Gates();
+    gates.enter("ann");
+    gates.hold("ann", "doubt");
+    gates.resolve("eve");
+    expect([gates.hold("ann", "doubt"), gates.state()?.kind]).toEqual(["done", "inDoubt"]);
+    gates.hold("ann", "finish");
+    expect([gates.hold("ann", "doubt"), gates.state()?.kind]).toEqual(["lost", "ran"]);
+  });
+
+  it("can be deleted while it waits for approvals", () => {
+    const gates = new Gates();
+    gates.enter("ann", { approvers: ["eve"], needed: 1 });
+    expect([gates.call("eve", "forget", { name: "refund:17" }), gates.state()]).toEqual([true, null]);
+  });
+
+  it("is not added to a full table, whose gates still answer", () => {
+    const gates = new Gates();
+    withRowCount(limits.gatesMax - 1, () => gates.enter("ann"));
+    withRowCount(limits.gatesMax, () => {
+      expect(() => gates.enter("bob", { name: "another" })).toThrow("forget some");
+      expect(gates.enter("bob").kind).toBe("running");
+    });
   });
 
   it("S22: is bound to the arguments of the first request", () => {

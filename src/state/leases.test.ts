@@ -14,14 +14,14 @@ import {
   type ReleaseAnswer,
   type RenewAnswer,
 } from "./leases.ts";
-import { startMs, TestTable } from "./test-table.ts";
+import { startMs, TestTable, withRowCount } from "./test-table.ts";
 
 const ttlMs = 10_000;
 
 /** Each participant has one claim with its own name. */
 class Leases extends TestTable {
-  constructor() {
-    super(leaseParts);
+  constructor(version?: number) {
+    super(leaseParts, version);
   }
 
   acquire(who: string, options: Readonly<Record<string, Json>> = {}): AcquireAnswer {
@@ -200,6 +200,38 @@ describe("a lease", () => {
     expect(leases.acquire("dan", { places: 3 })).toMatchObject({ kind: "held", place: 1 });
   });
 
+  it("S19: is lost, not released, once it has expired, and may then get other places", () => {
+    const leases = new Leases();
+    for (const name of ["deploy", "other"]) leases.acquire("ann", { name });
+    leases.timeMs += ttlMs;
+    expect(leases.release("ann")).toBe("lost");
+    expect(leases.news(leaseTopic("deploy"))).toMatchObject([{ kind: "held" }, { kind: "ended" }]);
+    expect(leases.acquire("bob", { name: "other", places: 2 }).kind).toBe("held");
+  });
+
+  it.each([1, 2])(
+    "S18, S20: keeps a grant to a waiter that a refused request with %i places caused",
+    (places) => {
+      const leases = new Leases();
+      leases.acquire("ann", { ttlMs: 1000 });
+      leases.wait("bob");
+      leases.timeMs += 1000;
+      leases.acquire("cyd", { places });
+      expect(leases.state()).toMatchObject({ holders: [{ holder: "bob" }], waiting: 0 });
+    },
+  );
+
+  it("takes no new holders or waiters in a full table, and keeps those that it has", () => {
+    const leases = new Leases();
+    withRowCount(limits.leasesMax - 1, () => ["ann", "bob"].map((who) => leases.wait(who)));
+    const answers = withRowCount(limits.leasesMax, () => [
+      ...["ann", "bob", "cyd"].map((who) => leases.wait(who)),
+      leases.acquire("cyd", { name: "another" }),
+    ]);
+    expect(answers.map(({ kind }) => kind)).toEqual(["held", "waiting", "crowded", "crowded"]);
+    expect(leases.state().inLine).toEqual(["bob"]);
+  });
+
   it("can be taken from a holder by its token, but not from a later one", () => {
     const leases = new Leases();
     const token = tokenOf(leases.acquire("ann"));
@@ -233,6 +265,15 @@ describe("a lease", () => {
     expect(Math.max(...kept)).toBeLessThan(20_000);
   });
 
+  it("S29: with version 1, stores the same bytes as the first release", () => {
+    const leases = new Leases(1);
+    for (const name of ["a", "b", "b"]) {
+      leases.timeMs += 300;
+      leases.acquire("ann", { name, ttlMs: 400 });
+    }
+    expect(leases.digest()).toBe("5c219aa662cb4213c53e373aca7a1ca7");
+  });
+
   it("S7: rejects invalid commands without any change", () => {
     const leases = new Leases();
     leases.acquire("ann");
@@ -241,6 +282,8 @@ describe("a lease", () => {
     const wrong = [
       { name: "" },
       { name: "a\0b" },
+      { name: "ä".repeat((limits.nameBytesMax + 1) / 2) },
+      { name: "\uD800" },
       { claim: 7 },
       { ttlMs: 0 },
       { ttlMs: limits.leaseMsMax + 1 },

@@ -4,11 +4,22 @@ import { encodeWith, runToEnd } from "../core/index.ts";
 import { callBytes, decodeResult } from "./calls.ts";
 import type { Json } from "../core/json.ts";
 import { decodeMapChange, encodeMapFilter } from "./map-record.ts";
-import { TableMachine, type TableMachineParts } from "./table.ts";
+import { Table, TableMachine, type TableMachineParts } from "./table.ts";
 import type { VerifierOf } from "../core/cryptography.ts";
 
 /** Time of the first command: 2026-01-01. */
 export const startMs = 1_767_225_600_000;
+
+/** Calls `run` while every table seems to have this many rows. To write them would take too long. */
+export function withRowCount<T>(count: number, run: () => T): T {
+  const size = Object.getOwnPropertyDescriptor(Table.prototype, "size")!;
+  Object.defineProperty(Table.prototype, "size", { get: () => count });
+  try {
+    return run();
+  } finally {
+    Object.defineProperty(Table.prototype, "size", size);
+  }
+}
 
 export class TestTable {
   index = 0;
