@@ -10,6 +10,7 @@ import { ByteWriter, encodeText, limits } from "../core/index.ts";
 import { clientIds, deniedStart } from "./access.ts";
 import { accessMachine, type ClientRole } from "./grants.ts";
 import * as state from "./index.ts";
+import { withRowCount } from "./test-table.ts";
 
 const { callBytes, mapCommands, mapQuestions, TableMachine } = state;
 
@@ -162,6 +163,30 @@ describe("commands", () => {
     expect(ids.map((id) => enqueue(send, "a/own", [id]))).toEqual(["answered", "denied"]);
   });
 
+  it("S36: of a reader may only let a machine notice what has expired", () => {
+    const group = new Group();
+    group.grant("ann", "read", { prefixes: ["a/"] });
+    const send = group.session(ann);
+    expect([
+      send("queues", callBytes("look", { name: "a/q" })),
+      send("queues", callBytes("look", { name: "payroll" })),
+      send("queues", callBytes("leave", { name: "a/q", worker: "bob" })),
+    ]).toEqual(["answered", "denied", "denied"]);
+  });
+
+  it("S36: are judged by the roles of a restored snapshot, not by those from before", () => {
+    const [ahead, behind] = [new Group(), new Group()];
+    const send = behind.session(ann);
+    expect(send("map", put("k"))).toBe("answered");
+    ahead.session(ann)("map", put("k"));
+    ahead.grant("ann", "read");
+    const { revision } = behind.log.state.access;
+    behind.log.state.restore(ahead.log.state.snapshot());
+    expect(send("map", put("k"))).toBe("denied");
+    // Agents check their connections again when it rises (S39).
+    expect(behind.log.state.access.revision).toBeGreaterThan(revision);
+  });
+
   it("S36: that were denied stay without effect for readers of the log, also after a restore", () => {
     const group = new Group();
     group.grant("ann", "read");
@@ -179,6 +204,7 @@ describe("commands", () => {
     ]);
     for (let count = 0; count < limits.denialsMax; count++) send("", forged);
     expect(group.log.state.access.readableFrom).toBe(first + 1);
+    expect(group.log.state.access.wasDenied(first)).toBe(false);
   });
 
   it("S36: that were denied are no decision as an early, repeated or late copy either", () => {
@@ -248,7 +274,10 @@ describe("questions and watches", () => {
       group.mayAsk(ann, "map", mapQuestions.get("a/1")),
       group.mayAsk(ann, "map", mapQuestions.range({ kind: "prefix", prefix: "a/" })),
       group.mayAsk(ann, "map", range("a/1", "a/9")),
+      group.mayAsk(ann, "map", range("a/1", "a/1")),
       group.mayAsk(ann, "map", encodeText("a/"), "filter"),
+      group.mayAsk(ann, "leases", encodeText("a/"), "filter"),
+      group.mayAsk(ann, accessMachine, callBytes("me", {})),
       group.mayAsk(ann, "queues", callBytes("get", { name: "a/q" })),
       group.mayAsk(ann, "", new Uint8Array(0)),
     ];
@@ -266,6 +295,10 @@ describe("questions and watches", () => {
       group.mayAsk(ann, "queues", callBytes("backlog", { name: "a/" })),
       group.mayAsk(ann, accessMachine, callBytes("get", { name: "a/" })),
       group.mayAsk(ann, "", encodeText("a/request")),
+      group.mayAsk(ann, "counter", callBytes("get", { name: "a/" })),
+      group.mayAsk(ann, "counter", encodeText("a/"), "filter"),
+      group.mayAsk(ann, "unknown", encodeText("a/")),
+      group.mayAsk(ann, "", new Uint8Array(0), "filter"),
     ];
     expect([allowed.indexOf(false), denied.indexOf(true)]).toEqual([-1, -1]);
   });
@@ -278,6 +311,16 @@ describe("sessions", () => {
     expect(send("map", put("k"))).toBe("answered");
     group.grant("ann", "none");
     expect(send("map", put("k"))).toBe("sessionExpired");
+  });
+
+  it("S37: have no known client if its id is longer than the limit", () => {
+    const group = new Group();
+    group.grant("ann", "read");
+    const fateAt = (length: number): Fate => group.session(ann.padEnd(length, "n"))("map", put("k"));
+    expect([0, 1].map((more) => fateAt(limits.clientIdBytesMax + more))).toEqual([
+      "answered",
+      "sessionExpired",
+    ]);
   });
 
   it("S9: differ in the digest by their clients, except under the first rules", () => {
@@ -313,6 +356,7 @@ describe("grants", () => {
     ["ann", "admin", { prefixes: ["a"] }],
     ["ann", "read", { prefixes: [] }],
     ["ann", "read", { prefixes: [""] }],
+    ["ann", "read", { prefixes: Array.from("a".repeat(limits.grantPrefixesMax + 1)) }],
     ["ann", "none", { tokenHash: "2" }],
     ["ann", "read", { tokenHash: "1" }],
     ["@locals", "read", {}],
@@ -321,6 +365,23 @@ describe("grants", () => {
     const group = new Group();
     group.grant("bob", "read", { tokenHash: "1" });
     expect(group.grant(name, role, more)).toBe("rejected");
+  });
+
+  it("of new names are rejected in a full table, but roles can still be lowered and revoked", () => {
+    const group = new Group();
+    expect(withRowCount(limits.grantRowsMax - 1, () => group.grant("ann", "write"))).toBe("answered");
+    withRowCount(limits.grantRowsMax, () => {
+      expect(group.grant("bob", "read")).toBe("rejected");
+      const fates = [group.grant("ann", "read"), group.grant("bob", "none"), group.grant("@others", "read")];
+      expect(fates).toEqual(["answered", "answered", "answered"]);
+    });
+  });
+
+  it("S36: of @local do not count for a certificate with that name", () => {
+    const group = new Group();
+    group.grant("@local", "admin");
+    group.grant("@others", "read");
+    expect(group.session(clientIds.certificate("@local"))("map", put("k"))).toBe("denied");
   });
 
   it("forget a token that was replaced or revoked", () => {
@@ -348,6 +409,8 @@ describe("rules of gates", () => {
     for (const call of calls)
       expect([hers("gates", call), group.admin("gates", call)]).toEqual(["denied", "answered"]);
     expect(hers("gates", calls[1]!)).toBe("answered");
+    group.admin("gates", calls[0]!);
+    expect(hers("gates", callBytes("withdraw", { name: "refund:1", claim: "c" }))).toBe("answered");
     expect(hers("gates", callBytes("refuse", { name: "refund:1", reason: "no" }), "bob")).toBe("denied");
   });
 });
@@ -373,6 +436,29 @@ describe("a login", () => {
       "rejected",
     ]);
     expect(group.log.state.access.rightsOf(clientIds.stranger).role).toBe("none");
+  });
+
+  it("S46: is not made for a stand-in of many clients, nor with a token that was replaced", () => {
+    const group = new Group();
+    group.grant("@others", "read");
+    expect(group.admin(accessMachine, invite("@others"))).toBe("rejected");
+    for (const tokenHash of ["old", "new"]) group.grant("ann", "read", { tokenHash });
+    const [stale, current] = [group.session("token old ann"), group.session("token new ann")];
+    for (const call of [invite("ann"), callBytes("signOutAll", { name: "ann" })])
+      expect([stale(accessMachine, call), current(accessMachine, call)]).toEqual(["denied", "answered"]);
+  });
+
+  it("S46: needs the newest code, which a sign-out of all revokes", () => {
+    const group = new Group();
+    group.grant("ann", "write");
+    group.admin(accessMachine, invite("ann"));
+    group.admin(accessMachine, callBytes("invite", { name: "ann", codeHash: "newer" }));
+    group.admin(accessMachine, signIn("replaced"));
+    expect(roleOf(group, "replaced")).toBe("none");
+    group.admin(accessMachine, invite("ann"));
+    group.admin(accessMachine, callBytes("signOutAll", { name: "ann" }));
+    group.admin(accessMachine, signIn("revoked"));
+    expect(roleOf(group, "revoked")).toBe("none");
   });
 
   it("S46: works once, within five minutes", () => {
