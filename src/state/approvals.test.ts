@@ -8,7 +8,7 @@ import { describe, expect, it } from "vitest";
 import { limits, MalformedError } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
 import { clientIds } from "./access.ts";
-import type { GateState } from "./gate-rows.ts";
+import { type GateState, missingAt } from "./gate-rows.ts";
 import { type EnterAnswer, gateParts } from "./gates.ts";
 import { recordQuery } from "./sealed-records.ts";
 import { TestTable } from "./test-table.ts";
@@ -74,6 +74,35 @@ describe("a rule", () => {
       expect(gates.enter("bot", 42, own)).toMatchObject({ approvals: { from: ["ann", "bob"], needed: 2 } });
       expect(gates.approve("eve")).toBe("notAsked");
     }
+  });
+
+  it.each([[["ann", "bob"]], [["ann", "bob", "eve"]]])(
+    "S43: does not let a caller replace its approvers by needing more of %j",
+    (approvers) => {
+      const gates = new Gates().rule("refund:*", ["ann", "bob", "cyd"]);
+      expect(gates.enter("bot", 42, { approvers, needed: 2 })).toMatchObject(askedOf("ann", "bob", "cyd"));
+    },
+  );
+
+  it.each<[Details, Details]>([
+    [{ approvers: ["ann", "bob"], needed: 1 }, { needed: 2 }],
+    [{ approvers: ["ann", "bob"], needed: 2 }, { needed: 1 }],
+    [{ says: "clean", policy: "1 of ann, bob" }, { says: "tested" }],
+    [{ says: "clean", policy: "1 of ann, bob" }, { policy: "2 of ann, bob" }],
+  ])("S43: of %j is replaced by one that differs only in %j", (rule, change) => {
+    const gates = new Gates();
+    for (const more of [{}, change]) gates.call("admin", "setRule", { name, ...rule, ...more });
+    expect(gates.ask("rules", {})).toMatchObject([{ index: 2 }]);
+  });
+
+  it("S43: counts when it is set again after its removal", () => {
+    const gates = new Gates().rule();
+    gates.call("admin", "removeRule", { name: "refund:*" });
+    expect(gates.rule().enter("bot").kind).toBe("asking");
+  });
+
+  it("has a star only at its end", () => {
+    expect(() => new Gates().rule("refund:*:eur")).toThrow("only at its end");
   });
 
   it("S43: does not let a caller hide its request from an approver", () => {
@@ -154,12 +183,12 @@ describe("a rule", () => {
     const digest = gates.digest();
     const wrong = [
       () => gates.rule("one more"),
-      () => gates.rule("refund:*:eur"),
       () => gates.rule("refund:*", ["ann", "ann"], 2),
       () => gates.rule("refund:*", []),
       () => gates.enter("bot", 1, { args: "x".repeat(limits.approvalCharactersMax) }),
       () => gates.enter("ann", 1, { approvers: ["ann", "bob"], needed: 2 }),
       () => gates.send("ann", "refuse", { reason: 5 }),
+      () => gates.send("ann", "refuse", { reason: "x".repeat(limits.rejectionCharactersMax + 1) }),
     ];
     for (const command of wrong) expect(command).toThrow(MalformedError);
     expect(gates.digest()).toBe(digest);
@@ -182,6 +211,57 @@ describe("approvals", () => {
     expect(() => gates.enter("ann")).toThrow("another one has to run it");
     expect(gates.enter("bot").kind).toBe("yours");
     expect(gates.enter("twin", 42, { claim: "bot" }).kind).toBe("running");
+  });
+
+  it("S44: can't be asked for if too few approvers are left without the asker and the runner", () => {
+    const gates = new Gates().rule();
+    gates.enter("ann");
+    expect(() => gates.enter("bob")).toThrow("too few other approvers");
+  });
+
+  it("are missing from all but the asker, until there are enough, or one refuses", () => {
+    const gates = new Gates().rule("refund:*", ["ann", "bob", "cyd", "dan"], 2);
+    gates.enter("ann");
+    gates.approve("bob");
+    expect(missingAt(gates.state)).toEqual(["cyd", "dan"]);
+    gates.approve("cyd");
+    expect(missingAt(gates.state)).toEqual([]);
+    gates.enter("ann", 7, { corrects: true });
+    gates.send("bob", "refuse", { reason: "no" });
+    expect([missingAt(gates.state), gates.unfinished()]).toEqual([[], []]);
+  });
+
+  it("S22: without a rule are for the first arguments and approvers, exactly", () => {
+    const gates = new Gates();
+    gates.enter("bot", 42, { approvers: ["ann", "bob"], needed: 1 });
+    expect(gates.enter("bot", 7, { corrects: true }).kind).toBe("argumentsDiffer");
+    for (const approvers of [["ann"], ["ann", "bob", "cyd"]])
+      expect(gates.enter("bot", 42, { approvers, needed: 1 }).kind).toBe("approversDiffer");
+  });
+
+  it("S45: given while an action runs, or is in doubt, do not count", () => {
+    const gates = new Gates().rule();
+    gates.enter("bot");
+    gates.approve("ann");
+    gates.enter("bot");
+    expect(gates.approve("bob")).toBe("notAsked");
+    gates.send("bot", "doubt", { because: "no reason" });
+    expect([gates.approve("bob"), gates.send("bob", "refuse", { reason: "no" })]).toEqual([
+      "notAsked",
+      false,
+    ]);
+  });
+
+  it("S45: for the next run stay when the holder of the last one withdraws late", () => {
+    const gates = new Gates().rule();
+    gates.enter("bot");
+    gates.approve("ann");
+    gates.enter("bot");
+    gates.timeMs += 1000;
+    gates.settle("ann");
+    gates.approve("bob");
+    gates.send("bot", "withdraw");
+    expect(gates.enter("bot").kind).toBe("yours");
   });
 
   it("S44: are void once the arguments are corrected, and an earlier run can't finish", () => {
@@ -327,6 +407,32 @@ it("S29: version 1 lets a client approve its own request, and has no rules", () 
   expect(gates.approve("ann")).toBe("approved");
   expect(gates.state.approvals).toEqual({ args: 42, from: ["ann"], needed: 1, given: ["ann"] });
   expect(() => gates.rule()).toThrow(MalformedError);
+});
+
+it("S29: version 1 stores the same bytes as the first release", () => {
+  const gates = new Gates(1);
+  gates.client = clientIds.certificate("cyd");
+  gates.enter("bot", 42, { approvers: ["ann"], needed: 1 });
+  gates.approve("ann", 42, { runs: 7 });
+  const { token } = gates.enter("bot") as { token: number };
+  gates.timeMs += 500;
+  expect(gates.enter("twin", 42, { claim: "bot" }).kind).toBe("yours");
+  gates.timeMs += 1000;
+  gates.send("eve", "resolve", { token, receipt: 1 });
+  expect(gates.digest()).toBe("54e3be14288ff1cd41f6a4d43672deb5");
+});
+
+it("a gate has no receipt if it ran without approvals, or with some that version 1 took", () => {
+  const gates = new Gates(1);
+  gates.enter("bot", 42, { approvers: ["ann", "bob"], needed: 2 });
+  gates.approve("ann");
+  gates.follow(2);
+  gates.approve("bob");
+  for (const gate of [name, "unguarded"]) {
+    gates.enter("bot", 42, { name: gate });
+    gates.send("bot", "finish", { name: gate });
+    expect(gates.ask<{ none: string }>(recordQuery, { name: gate }).none).toContain("ran without approvals");
+  }
 });
 
 describe("a new rule for a request that waits", () => {
