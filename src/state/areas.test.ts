@@ -4,9 +4,9 @@
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { limits } from "../core/index.ts";
+import { limits, MalformedError } from "../core/index.ts";
 import { overlap, plainArea } from "./area-names.ts";
-import { type AreaAnswer, type AreaHolder, areaParts } from "./areas.ts";
+import { type AreaAnswer, type AreaHolder, areaParts, areaTopic } from "./areas.ts";
 import { TestTable } from "./test-table.ts";
 import { playsAllSeeds } from "../../test/support/seeds.ts";
 
@@ -83,6 +83,42 @@ describe("requests", () => {
     expect([renew(999), renew(1000)]).toEqual([{ kind: "held" }, { kind: "lost" }]);
   });
 
+  it.each(["acquire", "renew"])("S40: keep their token, and last longer, after another %s", (command) => {
+    const areas = new Areas();
+    const { token } = areas.take("ann", "src") as { token: number };
+    areas.timeMs += 600;
+    areas.call("ann", command, { claim: "ann src", areas: ["src"], ttlMs: 1000, waitMs: 0 });
+    areas.timeMs += 999;
+    expect(areas.take("bob", "src")).toMatchObject({ inTheWay: [{ token, remainingMs: 1 }] });
+  });
+
+  it("S40: are neither shown nor released once their time is over, and watchers hear of the next holder", () => {
+    const areas = new Areas();
+    const { token } = areas.take("ann", "src") as { token: number };
+    areas.take("bob", "src", { waitMs: 2000 });
+    expect(areas.ask("withToken", { token })).toMatchObject([{ holder: "ann" }]);
+    areas.timeMs += 1000;
+    areas.call("bob", "tick", {});
+    expect([areas.held, areas.ask("withToken", { token })]).toEqual([[], []]);
+    expect(areas.call("ann", "release", { claim: "ann src" })).toEqual({ kind: "lost" });
+    expect(areas.news(areaTopic("ann src")).at(-1)).toMatchObject({ ended: true });
+    expect(areas.news(areaTopic("bob src"))).toMatchObject([{ holder: "bob", token: areas.timeMs }]);
+  });
+
+  it("S40: of clients without a name exclude each other", () => {
+    const areas = new Areas();
+    const kinds = ["one", "other"].map(
+      (claim) => areas.take("anyone", "src", { claim, nameless: true }).kind,
+    );
+    expect(kinds).toEqual(["held", "waiting"]);
+  });
+
+  it("S40: can't make a shared claim exclusive", () => {
+    const areas = new Areas();
+    areas.take("ann", "src", { shared: true });
+    expect(() => areas.take("ann", "src")).toThrow("other areas");
+  });
+
   it("S41: wait behind an earlier one that overlaps, though their own areas are free", () => {
     const areas = new Areas();
     areas.take("ann", "src/a", { shared: true });
@@ -122,6 +158,38 @@ describe("requests", () => {
     areas.take("bob", "cyd");
     expect(areas.take("cyd", "ann")).toEqual({ kind: "deadlock", circle: ["cyd", "ann", "bob", "cyd"] });
     expect(areas.all).toHaveLength(5);
+  });
+
+  it("S42: leave the line if a grant has closed a circle and they ask again", () => {
+    const areas = new Areas();
+    areas.take("cyd", "a");
+    areas.take("bob", "b");
+    areas.take("ann", "a");
+    areas.take("bob", "a/1");
+    areas.take("ann", "b");
+    areas.leave("cyd", "a");
+    expect(areas.take("ann", "b").kind).toBe("deadlock");
+    expect(areas.all).toHaveLength(3);
+  });
+
+  it.each([
+    { areas: [] },
+    { areas: "src" },
+    { areas: Array.from("a".repeat(limits.areasPerRequestMax + 1)) },
+    { intent: 7 },
+    { intent: "x".repeat(limits.intentCharactersMax + 1) },
+  ])("S7: are rejected with an invalid field (%#)", (wrong) => {
+    expect(() => new Areas().take("ann", "src", wrong)).toThrow(MalformedError);
+  });
+
+  it("are refused once the most areas are held", () => {
+    const areas = new Areas();
+    const names = Array.from({ length: limits.areasMax }, (_, at) => `f${at}`);
+    while (names.length > 0) {
+      const some = names.splice(0, limits.areasPerRequestMax);
+      expect(areas.take("ann", some[0]!, { areas: some }).kind).toBe("held");
+    }
+    expect(areas.take("bob", "more").kind).toBe("crowded");
   });
 
   it("are refused under a claim for other areas, and beyond the limits", () => {
