@@ -8,8 +8,9 @@ import { hex } from "../../test/support/state-log.ts";
 import { assert, encodeText, limits, MalformedError, Prng } from "../core/index.ts";
 import type { Json } from "../core/json.ts";
 import { digestOf } from "./hash.ts";
-import type { QueueState } from "./queues.ts";
+import { queuesAreFull, type QueueState } from "./queues.ts";
 import { type Claimed, nothing, Queues, ttlMs, waitMs } from "./test-queues.ts";
+import { withRowCount } from "./test-table.ts";
 
 /** Fixed commands of every kind, and a hash of their answers and of the final state. */
 function someWork(queues: Queues): string {
@@ -318,6 +319,38 @@ describe("a queue", () => {
     expect(found).toEqual(ids);
   });
 
+  it("takes no new tasks or queues in a full table, but lets workers empty it", () => {
+    const queues = new Queues();
+    withRowCount(limits.queueRowsMax - 1, () => queues.enqueue("a letter"));
+    withRowCount(limits.queueRowsMax, () => {
+      expect(() => queues.enqueue("one more")).toThrow(queuesAreFull);
+      expect(() => queues.claim("bob", { name: "another" })).toThrow(queuesAreFull);
+      expect(queues.acknowledge(queues.take())).toBe("held");
+    });
+  });
+
+  it("S24: an expired claim is lost, even if the command has too many others to expire first", () => {
+    const queues = new Queues();
+    const tasks = Array.from({ length: limits.tasksDuePerCommandMax + 1 }, () => {
+      queues.enqueue("a letter");
+      return queues.take();
+    });
+    queues.timeMs += ttlMs;
+    queues.call("ann", "tick", {});
+    expect(queues.ask("claimed", { name: "mail" })).toEqual({ tasks: [] });
+    expect(queues.acknowledge(tasks.at(-1)!)).toBe("lost");
+  });
+
+  it("S26: removing a dead letter leaves the claim of the next task of its key alone", () => {
+    const queues = new Queues();
+    const first = queues.enqueue("first", { key: "x", attemptsMax: 1 });
+    queues.enqueue("second", { key: "x" });
+    queues.giveBack(queues.take());
+    const second = queues.take();
+    queues.remove(first);
+    expect([queues.claim("cyd").kind, queues.acknowledge(second)]).toEqual(["empty", "held"]);
+  });
+
   it("S7: rejects invalid commands without any change", () => {
     const queues = new Queues();
     queues.enqueue("a letter");
@@ -327,6 +360,8 @@ describe("a queue", () => {
     const tasks = [{ name: "" }, { key: "a\0b" }, { key: 1 }, { delayMs: -1 }, { attemptsMax: 0 }];
     for (const options of tasks) expect(() => queues.enqueue(0, options)).toThrow(MalformedError);
     expect(() => queues.call("ann", "enqueue", { name: "mail" })).toThrow(MalformedError);
+    const withoutValue = { name: "mail", key: "", delayMs: 0, attemptsMax: 1 };
+    expect(() => queues.call("ann", "enqueue", withoutValue)).toThrow("has a value");
     const claims = [{ worker: "" }, { ttlMs: 0 }, { ttlMs: limits.leaseMsMax + 1 }, { waitMs: 0.5 }];
     for (const options of claims) expect(() => queues.claim("bob", options)).toThrow(MalformedError);
     expect(() => queues.giveBack({ ...task, token: -1 })).toThrow(MalformedError);

@@ -74,6 +74,28 @@ describe("a task that waits for others", () => {
     expect(queues.byteLength).toBeLessThan(new Queues().byteLength + 200);
   });
 
+  it("S35: stays a dead letter, or removed, when the others that it waited for are done", () => {
+    const queues = new Queues();
+    const after = [queues.enqueue("build", { attemptsMax: 1 }), queues.enqueue("test")];
+    const [kept, removed] = [queues.enqueue("deploy", { after }), queues.enqueue("announce", { after })];
+    queues.giveBack(queues.take());
+    queues.remove(after[0]!);
+    queues.remove(removed);
+    expect(placeOf(queues, kept)).toEqual({ id: kept, state: "dead", waitsFor: [] });
+    queues.acknowledge(queues.take());
+    expect(queues.state()).toEqual({ ...nothing, dead: 1 });
+    queues.retry(kept);
+    expect(queues.take().value).toBe("deploy");
+  });
+
+  it("S26: then waits for the first task of its key, and says so", () => {
+    const queues = new Queues();
+    const deploy = queues.enqueue("deploy", { key: "x", after: [queues.enqueue("build")] });
+    const other = queues.enqueue("other", { key: "x" });
+    queues.acknowledge(queues.take());
+    expect(placeOf(queues, deploy)?.waitsFor).toEqual([{ queue: "mail", id: other, state: "ready" }]);
+  });
+
   it("S35: can't be in a cycle: it names only earlier tasks, and blocks no task of its key meanwhile", () => {
     const queues = new Queues();
     const own = queues.index + 1;
@@ -115,6 +137,9 @@ describe("a task that waits for others", () => {
       "the machine has no command or query of that name",
     );
     expect(queues.digest()).toBe(digest);
+    const plain = { name: "other", value: 1, key: "", delayMs: 0, attemptsMax: 1 };
+    queues.call("ann", "enqueue", { ...plain, after: [build] });
+    expect(queues.claim("bob", { name: "other" }).kind).toBe("task");
     // It may wait for tasks from before the upgrade.
     queues.follow(2);
     const deploy = queues.enqueue("deploy", { after: [build] });
