@@ -265,6 +265,38 @@ describe("other rules", () => {
     expect(total(restored.state)).toBe(507);
   });
 
+  it("S29: run each migration once, and none that is still to come", () => {
+    const after = (earlier: Machine): Machine => {
+      const version = earlier.version + 1;
+      return {
+        ...first,
+        version,
+        earlier,
+        migrate: (old) => ({ n: 10 * (old as { n: number }).n + version }),
+      };
+    };
+    const one = log({}, after(after(after(first))));
+    one.open(1);
+    add(one, 1);
+    const totals = [2, 4].map((version) => {
+      follow(one, { number: 2, kinds: kinds(version) });
+      return total(one.state);
+    });
+    expect(totals).toEqual([52, 5234]);
+  });
+
+  it.each([0, 1])(
+    "S30: that end the first ones keep an unnamed kind only if it has data: %i commands",
+    (count) => {
+      const one = log({ rules: 1 });
+      one.open(1);
+      if (count > 0) add(one, 1);
+      one.state.restore([...one.state.snapshot()]);
+      follow(one, { number: 2, kinds: new Map([["", 1]]) });
+      expect(add(one, count + 1)).toBe(count > 0 ? 10 : "unknownMachine");
+    },
+  );
+
   it("stop an agent whose `migrate` fails, and name the machine and the cause", () => {
     const broken = { ...first, version: 3, migrate: () => JSON.parse("{") as unknown };
     const one = log({}, { ...broken, earlier: second });
