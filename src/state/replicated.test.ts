@@ -312,6 +312,12 @@ describe("request ids", () => {
     expect(add(2, 5, { requestId: "r" })).toMatchObject({ kind: "answered", index: 4 });
   });
 
+  it("may be as long as the limit", () => {
+    const { add } = withCounter();
+    const requestId = "r".repeat(limits.requestIdBytesMax);
+    expect(add(1, 5, { requestId }).kind).toBe("answered");
+  });
+
   it("that are not text are rejected", () => {
     const { log, session, add } = withCounter();
     const answer = log.append(

@@ -44,6 +44,7 @@ describe("answers by request id", () => {
     expect(ids.find("r2")).toBeUndefined();
     expect(ids.find("r3")).toBeDefined();
     expect(ids.freeze()[0]?.id).toBe("r3");
+    expect(() => ids.restore(record("one more", 2 * limits.requestIdsMax))).toThrow("too many request ids");
   });
 
   it("S6: are limited in bytes, but the newest is always kept", () => {

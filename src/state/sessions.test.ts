@@ -250,6 +250,14 @@ describe("a frozen table", () => {
     }).toThrow(MalformedError);
   });
 
+  it("S6: is refused if it has more sessions than the limit", () => {
+    const sessions = new Sessions();
+    const restore = (number: number): void =>
+      sessions.restore({ number, nonce: number, client: "", last: 0, lastIndex: number, answers: [] });
+    for (let number = 1; number <= limits.sessionsMax; number++) restore(number);
+    expect(() => restore(limits.sessionsMax + 1)).toThrow("too many sessions");
+  });
+
   it("S11: is rejected if bytes are missing, extra or invalid", () => {
     const bytes = encode(sessionLayout, good);
     expect(decode(sessionLayout, bytes)).toEqual(good);

@@ -134,6 +134,16 @@ describe("a snapshot", () => {
     expect(hex(other.state.digest())).toBe(hex(log.state.digest()));
   });
 
+  it("S11: of another index or digest than expected is rejected", () => {
+    const { state } = sample();
+    const [index, digest] = [state.applied, state.digest()];
+    for (const expected of [
+      { index: index + 1, digest },
+      { index, digest: new Uint8Array(16) },
+    ])
+      expect(() => withMap().state.restore(state.snapshot(), expected)).toThrow("of another state");
+  });
+
   it("S11: with a machine that this group does not have is rejected", () => {
     const state = new ReplicatedState({ other: mapMachine() }, rulesNumberMax);
     expect(() => {
