@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { encodeText } from "../core/index.ts";
 import { emptyHash, HashSum, hashRange } from "./hash.ts";
-import { fixedHashKey } from "./keyed-hash.ts";
+import { fixedHashKey, keyedHash } from "./keyed-hash.ts";
 import { Records, type VersionedRecord } from "./records.ts";
 import { recordOf } from "./test-map.ts";
 
@@ -84,6 +84,14 @@ describe("the records of a map", () => {
       ),
       { numRuns: 50 },
     );
+  });
+
+  it("tell keys with the same hash apart", () => {
+    const [one, other] = [encodeText("132307"), encodeText("138584")];
+    expect(keyedHash(one, 0, 6, fixedHashKey)).toBe(keyedHash(other, 0, 6, fixedHashKey));
+    const records = new Records(fixedHashKey);
+    records.set(recordOf("132307", new Uint8Array(1)), 1);
+    expect([records.get(one)?.version, records.get(other)]).toEqual([1, undefined]);
   });
 
   it("reuse the slots of deleted keys", () => {
