@@ -377,19 +377,77 @@ describe("invalid bytes", () => {
     expect(() => decoded(encoded(long))).toThrow(MalformedError);
   });
 
+  const beat = { kind: "heartbeat", term: 1 as Term, commit: 0 as LogIndex, round: 1 } as const;
+  const ofSize = (size: number): Uint8Array =>
+    encodeCommand(
+      { kind: "command", session: 1, sequence: 1, unsettled: 0 },
+      new Uint8Array(size - plain.length),
+    );
+  const forward = (commands: Uint8Array[]): Word => ({ kind: "forward", term: 1 as Term, commands });
+
+  test.each<[what: string, limit: number, (size: number) => Word]>([
+    [
+      "a digest",
+      limits.digestBytesMax,
+      (size) => ({ ...beat, checkpoint: { index: beat.commit, digest: new Uint8Array(size) } }),
+    ],
+    ["a priority", limits.priorityMax, (nextPriority) => ({ ...beat, nextPriority })],
+    [
+      "the number of commands",
+      limits.batchEntriesMax,
+      (length) => forward(Array.from({ length }, () => plain)),
+    ],
+    ["the size of commands", limits.batchBytesMax, (size) => forward([plain, ofSize(size - plain.length)])],
+    [
+      "the size of entries",
+      limits.batchBytesMax,
+      (size) =>
+        append({
+          term: 1,
+          prevTerm: 0,
+          prevIndex: 0,
+          run: stampedRun(1, [1, 1], [plain, ofSize(size - plain.length)]),
+        }),
+    ],
+  ])("R16: %s may reach its limit, but not exceed it", (_, limit, messageOf) => {
+    expect(() => decoded(encoded(messageOf(limit)))).not.toThrow();
+    expect(() => decoded(encoded(messageOf(limit + 1)))).toThrow(MalformedError);
+  });
+
+  test("R4: an append without entries can't follow an entry of a later term than its leader's", () => {
+    const probe = {
+      kind: "append",
+      term: 5 as Term,
+      prevIndex: 3 as LogIndex,
+      commit: 0 as LogIndex,
+      runs: [],
+    } as const;
+    expect(() => decoded(encoded({ ...probe, prevTerm: 6 as Term }))).toThrow(MalformedError);
+  });
+
+  test("a hard state with a part that this version does not know is malformed", () => {
+    const stored = (parts: number): Uint8Array => new ByteWriter().uint8(2).uint53(7).uint8(parts).finish();
+    expect(logCodec.decodeRecord(stored(0))).toEqual({ kind: "hardState", term: 7 });
+    expect(() => logCodec.decodeRecord(stored(8))).toThrow(MalformedError);
+  });
+
   test("a base record of the first version can still be read", () => {
     const writer = new ByteWriter().uint8(1).uint53(0).uint53(0);
     for (const list of [["a", "b"], [], ["c"]]) {
       writer.uint8(list.length);
       for (const name of list) writer.text(name);
     }
-    expect(logCodec.decodeRecord(writer.finish())).toEqual({
+    const stored = writer.finish();
+    expect(logCodec.decodeRecord(stored)).toEqual({
       kind: "base",
       index: 0,
       term: 0,
       time: 0,
       members: membersOf(["a", "b"] as AgentId[], ["c"] as AgentId[]),
     });
+    expect(() => logCodec.decodeRecord(concatBytes([stored, Uint8Array.of(0)])), "an extra byte").toThrow(
+      MalformedError,
+    );
   });
 
   test("members are encoded as docs/wire.md says, and have at most one key each", () => {
@@ -531,3 +589,26 @@ describe("R22: with a peer of the first version", () => {
     expect(() => decoded(encoded(unknown), 1)).toThrow(MalformedError);
   });
 });
+
+test.each(["append", "suffix"] as const)(
+  "R22: version 2 gets a change of members by %s, but no change of rules",
+  (kind) => {
+    const rules = encodeCommand({ kind: "rules", session: 0, sequence: 0, unsettled: 0 }, new Uint8Array(3));
+    const change = membersEntry(membersOf(["a" as AgentId]));
+    const header = {
+      term: 1 as Term,
+      prevIndex: 0 as LogIndex,
+      prevTerm: 0 as Term,
+      commit: 0 as LogIndex,
+      ticket: 1 as Ticket,
+    };
+    const carrying = (...entries: Uint8Array[]): Word => ({
+      ...header,
+      kind,
+      runs: [stampedRun(1, [1, 1], entries)],
+    });
+    expect(logCodec.encodeMessage(carrying(change), 2)).toBeDefined();
+    expect(logCodec.encodeMessage(carrying(change, rules), 2)).toBeUndefined();
+    expect(() => decoded(encoded(carrying(change, rules), 3), 2)).toThrow(MalformedError);
+  },
+);
