@@ -222,6 +222,13 @@ describe("R44: a lease ends", () => {
     expect(readsByLease(cluster, leader), "the wall clock was set back").toBe(false);
   });
 
+  test("R44: on time by the monotonic clock, even if the wall clock stands still", () => {
+    const { cluster, leader } = leased();
+    const holdsAfter = (micros: number): boolean =>
+      leader.core.holdsLease({ ...cluster.now, monotonic: (cluster.now.monotonic + micros) as Micros });
+    expect([holdsAfter(leaseMs * 1000 - 1), holdsAfter(leaseMs * 1000)]).toEqual([true, false]);
+  });
+
   test("without pledges from a quorum of both sets of a joint configuration", () => {
     const { cluster, leader } = leased();
     const joined = [cluster.join(), cluster.join()];

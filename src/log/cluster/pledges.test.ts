@@ -156,6 +156,7 @@ describe("R43: a pledge survives a restart, which forgets that a leader was hear
       ]);
       one.durable = one.records.length;
     });
+    cluster.tell(voter, "a1", { kind: "heartbeat", term: 1 as Term, commit: 0 as LogIndex, round: 9 });
     cluster.pass(999);
     expect(refuses(cluster, voter, 2)).toBe(true);
     cluster.pass(1);

@@ -1,7 +1,16 @@
 /** Linearizable reads without log entries, at the leader and through followers. */
 import { describe, expect, test } from "vitest";
-import { limits, type LogIndex, type Refusal, type Term, type Ticket } from "../../core/index.ts";
-import { is, TestCluster, type Envelope, type TestAgent } from "./test-cluster.ts";
+import {
+  enterJoint,
+  leaveJoint,
+  limits,
+  type LogIndex,
+  type Refusal,
+  type Term,
+  type Ticket,
+} from "../../core/index.ts";
+import { append, is, runOf, TestCluster, type Envelope, type TestAgent } from "./test-cluster.ts";
+import { planned } from "./test-membership.ts";
 import { voteRequest } from "./test-mechanism.ts";
 
 function ticketOf(result: { kind: "ticket"; ticket: Ticket } | Refusal): Ticket {
@@ -346,6 +355,47 @@ describe("at a follower", () => {
     const gathering = ticketOf(cluster.read(follower));
     cluster.tell(follower, "a3", { kind: "heartbeat", term: 4 as Term, commit: 0 as LogIndex, round: 1 });
     expect(follower.eventsOf("readRefused").map(({ ticket }) => ticket)).toEqual([asked, gathering]);
+  });
+
+  test("R14: a follower that is asked to campaign refuses its open reads", () => {
+    const cluster = new TestCluster().start();
+    const follower = cluster.agent(2);
+    const open = [ticketOf(cluster.read(follower)), ticketOf(cluster.read(follower))];
+    cluster.tell(follower, "a1", { kind: "campaignNow", term: 1 as Term });
+    expect(follower.eventsOf("readRefused").map(({ ticket }) => ticket)).toEqual(open);
+  });
+
+  test.each<[string, (cluster: TestCluster, follower: TestAgent) => void]>([
+    [
+      "starts a pre-vote",
+      (cluster, follower) => cluster.step(follower, (core, out) => core.campaign(cluster.now, out)),
+    ],
+    [
+      "learns of its removal",
+      (cluster, follower) => {
+        const joint = enterJoint(planned(cluster.members, "-a2"));
+        cluster.tell(follower, "a1", append(1, [2, 1], 2, runOf(3, [1, joint], [1, leaveJoint(joint)])));
+      },
+    ],
+  ])("R14: a follower that %s keeps only the reads whose index is committed", (_, losesLeader) => {
+    const cluster = new TestCluster().start();
+    const follower = cluster.agent(2);
+    cluster.tell(follower, "a1", append(1, [1, 1], 2, runOf(2, 1)));
+    const [committed, uncommitted] = [2, 9].map((index) => {
+      const ticket = ticketOf(cluster.read(follower));
+      cluster.tell(follower, "a1", {
+        kind: "readAnswer",
+        ticket,
+        outcome: { kind: "index", index: index as LogIndex },
+      });
+      return ticket;
+    });
+    const open = ticketOf(cluster.read(follower));
+    losesLeader(cluster, follower);
+    expect(follower.eventsOf("readRefused").map(({ ticket }) => ticket)).toEqual([open, uncommitted]);
+    cluster.sync(follower);
+    cluster.apply(follower);
+    expect(readable(follower)).toEqual([committed]);
   });
 
   test("a request from a non-member, or to a follower, is refused with the leader's name", () => {
