@@ -369,6 +369,16 @@ describe("votes", () => {
     }
   });
 
+  test("a pre-candidate that votes for another gives up its pre-vote", () => {
+    const cluster = woken();
+    const agent = cluster.agent(1);
+    cluster.tell(agent, "a2", voteAnswer(3, "refused"));
+    campaign(cluster, agent);
+    cluster.tell(agent, "a2", voteRequest(3));
+    cluster.tell(agent, "a3", preVoteAnswerOf(agent.preVote, "granted", 3));
+    expect(agent.core).toMatchObject({ role: "follower", term: 3, votedFor: "a2" });
+  });
+
   test("a candidate of an old term is told the current one", () => {
     const cluster = woken().start();
     cluster.tell(cluster.agent(2), "a3", voteRequest(0));

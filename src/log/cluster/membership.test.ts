@@ -3,9 +3,18 @@
  * groups, stepped by hand, with crashes at each point.
  */
 import { describe, expect, test } from "vitest";
-import { encodeCommand, enterJoint, leaveJoint, never } from "../../core/index.ts";
+import { encodeCommand, encodeText, enterJoint, leaveJoint, never } from "../../core/index.ts";
 import { decodeAnchor, encodeMembers } from "../fields.ts";
-import { configurations, shown, texts, type TestAgent, append, runOf, type Content } from "./test-cluster.ts";
+import {
+  configurations,
+  shown,
+  texts,
+  type TestAgent,
+  type TestCluster,
+  append,
+  runOf,
+  type Content,
+} from "./test-cluster.ts";
 import {
   accepted,
   cutOff,
@@ -274,6 +283,15 @@ describe("R24: neighbouring majorities share a voter, and one configuration is u
     }
   });
 
+  test("R90: a leader that is to become the only voter still needs the outgoing ones", () => {
+    const cluster = started();
+    const leader = cluster.agent(1);
+    cutOff(cluster, 1);
+    cluster.change(leader, "-a2 -a3");
+    cluster.run(400);
+    expect([inForce(leader), leader.core.role]).toEqual(["a1 | outgoing a1 a2 a3", "follower"]);
+  });
+
   test("pitfall 9: a leader changes no members before its first entry is committed", () => {
     const cluster = started();
     const leader = cluster.agent(3);
@@ -404,5 +422,30 @@ describe("requests", () => {
       }
     }
     expect(cluster.propose(cluster.agent(1), "x")).toMatchObject(accepted);
+  });
+});
+
+describe("a change of rules", () => {
+  const changeRules = (cluster: TestCluster, agent: TestAgent): unknown =>
+    cluster.step(agent, (core, out) => core.changeRules(encodeText("rules"), cluster.now, out));
+
+  test("is replicated at once, and each member reports it once", () => {
+    const cluster = started();
+    expect(changeRules(cluster, cluster.agent(1))).toEqual(accepted);
+    cluster.settle();
+    expect(texts(cluster.agent(2).committed)).toEqual(["rules"]);
+    cluster.change(cluster.agent(1), "~a3");
+    cluster.settle();
+    expect(cluster.agents.map((agent) => agent.eventsOf("rules").length)).toEqual([1, 1, 1]);
+  });
+
+  test("R40: is refused by a follower, during a transfer, and until the leader's first entry is committed", () => {
+    const cluster = started();
+    const [leader, successor] = [cluster.agent(1), cluster.agent(2)];
+    expect(changeRules(cluster, successor)).toEqual({ kind: "notLeader", leader: "a1" });
+    cluster.transfer(leader, 2);
+    expect(changeRules(cluster, leader)).toEqual({ kind: "busy", because: "transfer" });
+    stepUntil(cluster, () => successor.core.role === "leader");
+    expect(changeRules(cluster, successor)).toEqual({ kind: "busy", because: "election" });
   });
 });

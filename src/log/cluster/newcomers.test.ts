@@ -188,6 +188,17 @@ describe("a new member", () => {
     expect(probe?.message).toMatchObject({ kind: "append", prevIndex: leader.core.lastIndex, runs: [] });
   });
 
+  test("R97: keeps the first log end that it is told, and ignores later ones", () => {
+    const cluster = started({ voters: 1 });
+    const newcomer = cluster.join();
+    for (const end of [5, 2, 9]) cluster.tell(newcomer, "a1", append(1, [end, 1], 0));
+    cluster.pass(400);
+    cluster.tell(newcomer, "a9", voteRequest(2, [4, 1]));
+    expect(newcomer.core.votedFor).toBeUndefined();
+    cluster.tell(newcomer, "a9", voteRequest(2, [5, 1]));
+    expect(newcomer.core.votedFor).toBe("a9");
+  });
+
   test("R97: does not lead in an old configuration that had its name, not after a restart either", () => {
     const cluster = started({ voters: 1, limits: { appendBytesMax: 1 } });
     cluster.join();
@@ -228,6 +239,8 @@ describe("a new member", () => {
     cluster.tell(newcomer, "a1", append(1, [0, 0], 0, runOf(1, ...promotion)));
     expect(inForce(newcomer)).toBe("a1 a2");
     expect(newcomer.core.deadline).toBe(never);
+    cluster.tell(newcomer, "a1", { kind: "campaignNow", term: newcomer.core.term });
+    expect(newcomer.core.role, "R97: not on its leader's request either").toBe("follower");
     cluster.tell(newcomer, "a1", append(1, [2, 1], 0, runOf(3, [1, "x"])));
     expect(newcomer.core.deadline).not.toBe(never);
   });

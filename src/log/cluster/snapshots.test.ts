@@ -18,7 +18,7 @@ import {
 import { encodeAnchor } from "../fields.ts";
 import type { LogProtocol, LogRecord } from "../messages.ts";
 import type { ReplicatedLog } from "../replicated-log.ts";
-import { createCore, kindOf, voteAnswer, voteRequest } from "./test-mechanism.ts";
+import { createCore, kindOf, preVoteAnswerOf, voteAnswer, voteRequest } from "./test-mechanism.ts";
 import { append, is, runOf, type Content, type TestAgent, type TestCluster } from "./test-cluster.ts";
 import type { SnapshotFile } from "./test-agent.ts";
 import {
@@ -449,6 +449,18 @@ describe("a snapshot from a peer", () => {
     cluster.crash(left);
     cluster.restart(left);
     expect(left.core).toMatchObject({ term: 4, lastIndex: 7 });
+  });
+
+  test.each(["pre-vote", "candidacy"])("R102: one of an earlier or the same term ends a %s, too", (stage) => {
+    const { cluster, left, file } = snapshotFor();
+    if (stage === "candidacy") cluster.tell(left, "a1", { kind: "campaignNow", term: 1 as Term });
+    else cluster.step(left, (core, out) => core.campaign(cluster.now, out));
+    cluster.snapshots.arrive(left, a1, file);
+    cluster.sync(left);
+    const approval =
+      stage === "candidacy" ? voteAnswer(2, "granted") : preVoteAnswerOf(left.preVote, "granted", 1);
+    cluster.tell(left, "a2", approval);
+    expect(left.core).toMatchObject({ role: "follower", lastIndex: 7 });
   });
 
   test("pitfall 15: R23: its members are in force from then on, and after a restart", () => {

@@ -26,3 +26,16 @@ describe("status", () => {
     expect(cluster.agent(4).core.status()).toMatchObject({ role: "learner", leader: "a1", peers: [] });
   });
 });
+
+test("an agent reports each change of its role, term or leader, once", () => {
+  const cluster = new TestCluster().start();
+  cluster.transfer(cluster.agent(1), 2);
+  cluster.run(60);
+  const reported = (number: number): string[] =>
+    cluster
+      .agent(number)
+      .eventsOf("role")
+      .map(({ role, term, leader }) => `${role} ${term} ${leader ?? "-"}`);
+  expect(reported(2)).toEqual(["follower 1 -", "follower 1 a1", "candidate 2 -", "leader 2 a2"]);
+  expect(reported(1)).toEqual(["candidate 1 -", "leader 1 a1", "follower 2 -", "follower 2 a2"]);
+});

@@ -185,6 +185,23 @@ describe("possible successors", () => {
     expect(cluster.agent(1).core.status().successor).toBe("a4");
   });
 
+  test.each([
+    [[50, 0, 50], "a3"],
+    [[50, 50, 0], "a2"],
+  ])("R42: with priorities %j the default is %s, not the one with priority 0", (priorities, successor) => {
+    const cluster = started({ priorities });
+    cluster.run(60);
+    cluster.transfer(cluster.agent(1));
+    expect(cluster.agent(1).core.status().successor).toBe(successor);
+  });
+
+  test("R40: the default is never a voter that is unavailable", () => {
+    const cluster = started();
+    cluster.tellLink(cluster.agent(1), cluster.agent(2), false);
+    cluster.transfer(cluster.agent(1));
+    expect(cluster.agent(1).core.status().successor).toBe("a3");
+  });
+
   test("if none is available, the refusal names the missing voters", () => {
     const cluster = started();
     for (const gone of [2, 3]) cluster.crash(cluster.agent(gone));
