@@ -8,7 +8,7 @@ import { never, stampEntry, type LogIndex, type Run, type Term, type Ticket } fr
 import type { Append } from "../messages.ts";
 import { append, command, runOf, TestCluster, texts, type TestAgent } from "./test-cluster.ts";
 import { preVoteRequestOf, voteRequest } from "./test-mechanism.ts";
-import { decide, started as startedSmall } from "./test-stories.ts";
+import { anchorOf, decide, started as startedSmall } from "./test-stories.ts";
 
 /** Agent 2 follows a1 and knows that three entries of term 1 are committed. Only the last one stays in memory. */
 function decided(): { readonly cluster: TestCluster; readonly agent: TestAgent } {
@@ -96,6 +96,37 @@ describe("a leader whose log contradicts committed entries", () => {
     expect([agent.core.deadline, agent.core.term]).toEqual([never, 2]);
     cluster.tell(agent, "a3", append(9, [1, 1], 2, runOf(2, 2)));
     expect(words(cluster, agent), "it answers only appends").toMatchObject([{ ...objection, term: 9 }]);
+  });
+
+  test("R99: a stopped member accepts no snapshot, and reports only its first contradiction", () => {
+    const { cluster, agent } = decided();
+    cluster.tell(agent, "a1", append(1, [1, 1], 3, entry(2, 1, "other")));
+    cluster.tell(agent, "a3", append(2, [3, 2], 3));
+    words(cluster, agent);
+    cluster.load(agent);
+    const entries = Array.from({ length: 5 }, () => ({ term: 2, text: "theirs" }));
+    cluster.snapshots.arrive(
+      agent,
+      cluster.agent(3).id,
+      cluster.snapshots.fileOf(entries, anchorOf(cluster, 2)),
+    );
+    expect(agent.eventsOf("contradicted")).toMatchObject([{ contradiction: { from: "a3" } }]);
+    expect([agent.core.lastIndex, words(cluster, agent)]).toEqual([3, []]);
+  });
+
+  test("R99: an entry that is replaced while it is loaded is no contradiction, and later ones are still compared", () => {
+    const { cluster, agent } = decided();
+    cluster.tell(agent, "a1", append(1, [3, 1], 3, runOf(4, 1), runOf(5, 1)));
+    cluster.settle();
+    const repeated = append(1, [3, 1], 3, runOf(4, 1));
+    for (const message of [repeated, repeated]) cluster.tell(agent, "a1", message);
+    expect(agent.loads, "one comparison at a time").toHaveLength(1);
+    cluster.tell(agent, "a3", append(2, [3, 1], 3, runOf(4, 2)));
+    cluster.settle();
+    expect(agent.eventsOf("contradicted")).toEqual([]);
+    cluster.tell(agent, "a3", append(2, [1, 1], 3, entry(2, 1, "other")));
+    cluster.settle();
+    expect(agent.eventsOf("contradicted")).toHaveLength(1);
   });
 
   test("its waiting reads are refused", () => {
@@ -217,6 +248,22 @@ describe("an old copy and a lagging member elect a leader", () => {
     expect(lagging.core.role, "no other agent would acknowledge anything").not.toBe("leader");
   });
 
+  test("R99: after a probe, the leader sends the entry at which the logs matched, also from its journal", () => {
+    const cluster = startedSmall();
+    const [leader, follower] = [cluster.agent(1), cluster.agent(2)];
+    decide(cluster, "a");
+    cluster.isolate(follower);
+    decide(cluster, "bcdef");
+    cluster.heal();
+    const firstSent: number[] = [];
+    cluster.onSent = ({ message }) => {
+      if (message.kind === "append") firstSent.push(...message.runs.map(({ first }) => first));
+    };
+    cluster.tellLink(leader, follower, true);
+    cluster.settle();
+    expect(firstSent.filter((first) => first <= 2)).toEqual([2]);
+  });
+
   test("a late rejection is no objection, even if it names an entry that the leader has compacted", () => {
     const cluster = startedSmall();
     const leader = cluster.agent(1);
@@ -234,11 +281,8 @@ describe("an old copy and a lagging member elect a leader", () => {
     cluster.tell(leader, "a2", { ...late, hintTerm: term });
     cluster.tell(leader, "a2", { ...late, hintIndex: leader.core.lastIndex, hintTerm: term });
     expect(leader.eventsOf("objected")).toEqual([]);
-    cluster.tell(leader, "a2", {
-      ...late,
-      hintIndex: (leader.core.lastIndex + 1) as LogIndex,
-      hintTerm: term,
-    });
+    const beyond = { ...late, hintIndex: (leader.core.lastIndex + 1) as LogIndex, hintTerm: term };
+    for (const message of [beyond, beyond]) cluster.tell(leader, "a2", message);
     expect(leader.eventsOf("objected")).toHaveLength(1);
   });
 });
