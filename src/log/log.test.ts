@@ -426,6 +426,16 @@ describe("durability", () => {
     expect(pending.durableIndex).toBe(8);
   });
 
+  test("R6: a truncation makes nothing durable that still waits for its record", () => {
+    const pending = new PendingRecords(0, index(1));
+    pending.push(record(1), index(2), at(0));
+    pending.push(record(2), index(8), at(0));
+    pending.truncate(index(5));
+    expect(pending.durableIndex).toBe(1);
+    pending.durable(record(1));
+    expect(pending.durableIndex).toBe(2);
+  });
+
   test("R6: truncated entries are no longer durable", () => {
     const pending = new PendingRecords(3, index(9));
     pending.truncate(index(2));

@@ -1,6 +1,6 @@
 /** Too few voters are left, so an operator lets one of them continue alone, with everything on its disk. */
 import { describe, expect, test } from "vitest";
-import { agentId, AssertionError, membersOf, Prng, type RecordNumber } from "../../core/index.ts";
+import { agentId, AssertionError, entryTime, membersOf, Prng, type RecordNumber } from "../../core/index.ts";
 import { forceMembers } from "../force.ts";
 import type { LogOptions } from "../options.ts";
 import { TestCluster, texts, type TestAgent } from "./test-cluster.ts";
@@ -10,14 +10,19 @@ function optionsOf(cluster: TestCluster, agent: TestAgent): LogOptions {
   return { self: agent.id, members, prng: new Prng(3), electionTimeoutMs: [150, 300], heartbeatMs: 50 };
 }
 
-function survivorOf(cluster: TestCluster, number: number): ReturnType<typeof forceMembers> {
+function survivorOf(
+  cluster: TestCluster,
+  number: number,
+  wall = 77,
+  members = membersOf([cluster.agent(number).id]),
+): ReturnType<typeof forceMembers> {
   const agent = cluster.agent(number);
   const records = agent.records.slice(0, agent.durable);
   return forceMembers(
     optionsOf(cluster, agent),
     { records, next: (records.length + 1) as RecordNumber },
-    membersOf([agent.id]),
-    77,
+    members,
+    wall,
   );
 }
 
@@ -49,6 +54,26 @@ describe("forced members", () => {
     const cluster = new TestCluster().start();
     const { before, records } = survivorOf(cluster, 2);
     expect(records[0]).toEqual({ kind: "hardState", term: before.term + 1, votedFor: "a2" });
+  });
+
+  test.each([
+    [77, 5_000_000],
+    [9_000_000, 9_000_000],
+  ])("R37: with the wall clock at %d, logged time continues from %d", (wall, time) => {
+    const record = survivorOf(new TestCluster().start(), 2, wall).records.at(-1);
+    expect(record?.kind === "entries" && entryTime(record.run.bytes, 0)).toBe(time);
+  });
+
+  test("R60, R102: a forced voter with a new key is asked for its vote, and nothing is committed without it", () => {
+    const cluster = new TestCluster().start();
+    const [survivor, other] = [cluster.agent(2), agentId("a4")];
+    const members = { ...membersOf([survivor.id, other]), keys: new Map([[other, new Uint8Array(32)]]) };
+    const { records } = survivorOf(cluster, 2, 77, members);
+    survivor.write(records);
+    cluster.crash(survivor, records.length);
+    cluster.restart(survivor);
+    cluster.step(survivor, (core, out) => core.campaign(cluster.now, out));
+    expect([cluster.wire.map(({ to }) => to), survivor.core.commitIndex]).toEqual([[other], 0]);
   });
 
   test("the survivor is one of the new voters", () => {

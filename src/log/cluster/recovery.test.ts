@@ -16,6 +16,7 @@ import {
 } from "../../core/index.ts";
 import type { BaseRecord, LogEnd, LogProtocol, LogRecord } from "../messages.ts";
 import type { ReplicatedLog } from "../replicated-log.ts";
+import { wholeLog } from "../whole-log.ts";
 import { createCore, grants, voteRequest, type End } from "./test-mechanism.ts";
 import { runOf, TestCluster, texts, append, type Content } from "./test-cluster.ts";
 import { baseOf, index } from "./test-stories.ts";
@@ -431,6 +432,38 @@ describe("recovery from records before the base", () => {
     expect(inForce(run, baseWith(2, members), baseWith(7, newest))).toEqual(newest);
     const later = bringing(6, [2, before]);
     expect(inForce(bringing(5, [2, "t"]), baseWith(2, members), later, baseWith(5, decided))).toEqual(before);
+  });
+
+  test("R23: configurations before the base are not checked against the options, even from the first entry on", () => {
+    const others = membersOf([agentId("x")]);
+    const run = runOf(1, [1, others], 1);
+    const ofOthers = baseOf({ index: 2, term: 1, members: others, hardState: { term: 1 as Term } });
+    expect(coreFrom([{ kind: "entries", run }, ofOthers], 20).status().members).toEqual(others);
+  });
+
+  test("P7: the first configuration in the log may have other quorum sizes than the base, but no later one", () => {
+    const sized = { ...members, quorums: { replicationQuorum: 2, electionQuorum: 3 } };
+    const after = (...contents: Content[]): ReplicatedLog =>
+      coreFrom([base(0, 0, 1), { kind: "entries", run: runOf(1, ...contents) }], 20);
+    expect(after([1, sized]).status().members).toEqual(sized);
+    expect(() => after([1, sized], [1, members])).toThrow("R24");
+  });
+
+  test("tools read exactly the entries after the base, without replaced ones", () => {
+    const records = [entries(5, 2, 2, 2, 2), base(6, 2, 3), entries(8, 3)];
+    const options = {
+      self: agentId("a"),
+      members,
+      prng: new Prng(1),
+      electionTimeoutMs: [150, 300],
+      heartbeatMs: 50,
+    } as const;
+    const { runs, ...rest } = wholeLog(
+      { ...options, limits: { logTailBytesMax: 1 } },
+      { records, next: 20 as RecordNumber },
+    );
+    expect(runs).toEqual([runOf(7, 2), runOf(8, 3)]);
+    expect(rest).toEqual({ base: records[1], last: 8, time: 8 });
   });
 
   test("R4, R30: a base with an earlier term than the entries before it, or behind an earlier base, is rejected", () => {
