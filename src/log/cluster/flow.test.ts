@@ -61,6 +61,24 @@ describe("limits", () => {
     expect(cluster.propose(leader, "4", "5", "6")).toMatchObject({ kind: "accepted" });
   });
 
+  test("R16: uncommitted bytes may reach their limit", () => {
+    const cluster = started({ limits: { uncommittedBytesMax: 2 * 57 } });
+    const kinds = ["1", "2", "3"].map((text) => cluster.propose(cluster.agent(1), text).kind);
+    expect(kinds).toEqual(["accepted", "accepted", "overloaded"]);
+  });
+
+  test.each([
+    ["appendRunsMax", {}, limits.appendRunsMax],
+    ["appendBytesMax", { appendBytesMax: 3 * 57 }, 3],
+  ])("R16: an append is filled up to %s, and no further", (_, given, count) => {
+    const cluster = started({ limits: given });
+    const [leader, follower] = [cluster.agent(1), cluster.agent(2)];
+    cluster.tellLink(leader, follower, false);
+    for (let proposed = 0; proposed <= count; proposed++) cluster.propose(leader, "x");
+    cluster.tellLink(leader, follower, true);
+    expect(cluster.take(to("a2"))).toMatchObject([{ message: { runs: { length: count } } }]);
+  });
+
   test("R16: a batch above the limit is accepted if nothing else is uncommitted", () => {
     const cluster = started({ limits: { uncommittedBytesMax: 60 } });
     expect(cluster.propose(cluster.agent(1), "1", "2")).toMatchObject({ kind: "accepted" });

@@ -50,6 +50,17 @@ describe("an idle group falls asleep", () => {
     expect(kinds(cluster.wire)).toEqual(["heartbeatAnswer to a1"]);
   });
 
+  test("R50: not while a read waits for answers that were lost", () => {
+    const cluster = new TestCluster({ hibernation }).start();
+    const leader = cluster.agent(1);
+    cluster.run(heartbeatMs);
+    cluster.read(leader);
+    cluster.delay(is("heartbeatAnswer"), () => cluster.run(heartbeatMs * 5));
+    expect(cluster.agents.some(sleeps)).toBe(false);
+    cluster.run(heartbeatMs);
+    expect(leader.eventsOf("readable")).toHaveLength(1);
+  });
+
   test("not while anything is in progress", () => {
     const cluster = new TestCluster({ hibernation }).start();
     for (let round = 0; round < 20; round++) {
@@ -327,6 +338,14 @@ describe("R50: a follower sleeps only if it has everything", () => {
     cluster.apply(follower);
     question(cluster, 2);
     expect(sleeps(follower)).toBe(true);
+  });
+
+  test("a late request keeps it awake if it has applied more since", () => {
+    const cluster = new TestCluster({ hibernation }).start();
+    cluster.propose(cluster.agent(1), "x");
+    cluster.settle();
+    question(cluster, 1);
+    expect(sleeps(cluster.agent(2))).toBe(false);
   });
 
   test("an entry that is not durable keeps it awake", () => {

@@ -20,6 +20,8 @@ describe("R53: events that may change something", () => {
       void cluster.step(leader, (core, out) => core.changeMembers({ steps: [] }, cluster.now, out)),
     "a transfer": (cluster, leader) =>
       void cluster.step(leader, (core, out) => core.transferLeadership(leader.id, cluster.now, out)),
+    "a change of rules": (cluster, leader) =>
+      void cluster.step(leader, (core, out) => core.changeRules(new Uint8Array(1), cluster.now, out)),
     "a forwarded command": (cluster, leader) =>
       cluster.tell(leader, "a2", { kind: "forward", term: 1 as Term, commands: [command("x")] }),
     "a follower's read": (cluster, leader) =>
@@ -62,6 +64,13 @@ describe("R53: events that may change something", () => {
       expect(leader.core.term).toBe(1);
     },
   );
+
+  test("R90: a follower that learns of a higher term from a late answer has its election timer again", () => {
+    const cluster = asleep();
+    const follower = cluster.agent(2);
+    cluster.tell(follower, "a3", { kind: "heartbeatAnswer", term: 5 as Term, round: 1 });
+    expect(follower.core.deadline - cluster.now.monotonic).toBeLessThanOrEqual(electionTimeoutMaxMs * 1000);
+  });
 
   test("a leader that is awake for one member stays leader while the others sleep, for any time", () => {
     const cluster = asleep();
