@@ -439,14 +439,16 @@ describe("a new rule for a request that waits", () => {
   const byPolicy = { name: "refund:*", says: "clean", policy: "1 of ann, bob" };
   const both = { approvers: ["ann", "bob"], needed: 2 };
 
-  it("does not get into the receipt of an earlier run that reports late", () => {
+  it.each(["in doubt", "resolved"])("does not get into the late receipt of a run that was %s", (phase) => {
     const gates = new Gates().rule();
     gates.enter("bot");
     gates.approve("ann");
     gates.enter("bot");
     gates.timeMs += 1000;
-    gates.settle("ann");
-    gates.rule(name, ["cyd", "dan"], 2).send("bot", "finish");
+    if (phase === "resolved") gates.settle("ann");
+    gates.rule(name, ["cyd", "dan"], 2);
+    if (phase === "in doubt") gates.settle("ann");
+    gates.send("bot", "finish");
     const predicate = { approvers: ["ann", "bob"], needed: 1, rule: "refund:*", approvals: [{ by: "ann" }] };
     expect(gates.ask(recordQuery, { name })).toMatchObject({ record: { predicate } });
   });

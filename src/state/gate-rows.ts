@@ -101,7 +101,9 @@ export function current(table: Table, name: string, row: GateRow, clock: TableCl
   const rule = ruleFor(table, name);
   const { approvals, ...withoutApprovals } = row;
   if (rule !== undefined && "policy" in rule) return approvals.refused === undefined ? withoutApprovals : row;
-  return { ...row, approvals: underRule(approvals, rule) };
+  const asked = underRule(approvals, rule);
+  const hasEarlierRun = asked !== approvals && "claim" in row.phase;
+  return { ...(hasEarlierRun && { ranUnder: approvals }), ...row, approvals: asked };
 }
 
 /** A holder that is silent for too long may have run the action or not. */
