@@ -8,6 +8,7 @@ import { rulesNumberMax, writeRules } from "../core/rules.ts";
 import { hex, StateLog, value } from "../../test/support/state-log.ts";
 import { ByteWriter, encodeText, limits } from "../core/index.ts";
 import { clientIds, deniedStart } from "./access.ts";
+import { areaParts } from "./areas.ts";
 import { accessMachine, type ClientRole } from "./grants.ts";
 import * as state from "./index.ts";
 import { withRowCount } from "./test-table.ts";
@@ -21,6 +22,7 @@ function machines(): ConstructorParameters<typeof StateLog>[0] {
     gates: new TableMachine(state.gateParts),
     motions: new TableMachine(state.motionParts),
     queues: new TableMachine(state.queueParts),
+    areas: new TableMachine(areaParts),
     counter: state.machineFrom(
       state.defineMachine({ version: 1, initial: () => ({}), commands: { add: () => 1 }, queries: {} }),
     ),
@@ -297,6 +299,7 @@ describe("questions and watches", () => {
       group.mayAsk(ann, "", encodeText("a/request")),
       group.mayAsk(ann, "counter", callBytes("get", { name: "a/" })),
       group.mayAsk(ann, "counter", encodeText("a/"), "filter"),
+      group.mayAsk(ann, "areas", encodeText("a/"), "filter"),
       group.mayAsk(ann, "unknown", encodeText("a/")),
       group.mayAsk(ann, "", new Uint8Array(0), "filter"),
     ];

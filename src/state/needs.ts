@@ -48,8 +48,13 @@ export function needOfQuestion(machine: AnyStateMachine, bytes: Uint8Array): Nee
 
 /** Throws `MalformedError`. */
 export function needOfWatch(machine: AnyStateMachine, prefix: Uint8Array): Need {
-  const isByName = machine instanceof MapMachine || machine instanceof TableMachine;
+  const isByName = machine instanceof MapMachine || (machine instanceof TableMachine && hasNames(machine));
   return { role: "read", names: isByName ? [decodeText(prefix)] : undefined };
+}
+
+/** False for areas: their news is by claim, and shows the areas of any client. */
+function hasNames(machine: TableMachine): boolean {
+  return machine.namesOf({ name: "get", argument: { name: "any" } }) !== undefined;
 }
 
 const personalCalls = ["approve", "refuse", "cast", "attest", "revoke", "addKey"].map((name) =>
