@@ -111,7 +111,7 @@ export function receiveCampaignNow(
   from: AgentId,
   message: CampaignNow,
 ): void {
-  if (message.term !== state.term || !state.isVoter(state.self) || state.isStillJoining) return;
+  if (message.term !== state.term || !state.isVoter(state.self) || !state.canCampaign) return;
   const leader = state.leader;
   if (leader !== undefined && leader !== from) return;
   if (!learnVoterKeys(state)) return;
