@@ -5,11 +5,13 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { equalBytes } from "../core/bytes.ts";
-import { logIndex } from "../core/ids.ts";
+import { crc32 } from "../core/checksum.ts";
+import { groupName, logIndex } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
-import type { FiledSnapshot } from "./snapshot-format.ts";
+import { PieceFormat, type FiledSnapshot } from "./snapshot-format.ts";
 import type { SnapshotReader } from "./snapshot-reader.ts";
 import { allPieces, nameOf, pieceBytes, SnapshotStage, stateBytes } from "../../test/support/snapshots.ts";
+import { watchFiles } from "./test-files.ts";
 
 const index = 7;
 const bytes = stateBytes(1, 8 * pieceBytes + 30);
@@ -62,6 +64,18 @@ describe("an arriving snapshot", () => {
     flipped[50]! ^= 4;
     expect(arrival.add(1, flipped, checksum)).toBe("refused");
     expect(arrival.add(1, second, checksum)).toBe("taken");
+  });
+
+  it.each([
+    [1, pieceBytes + 1],
+    [1, pieceBytes - 1],
+    [8, 0],
+    [9, 0],
+  ])("J23: rejects a piece %i of %i bytes, although it has the right checksum", (number, byteLength) => {
+    const whole = { ...snapshot, byteLength: 9 * pieceBytes };
+    const piece = new Uint8Array(byteLength);
+    const checksum = new PieceFormat(whole, crc32).checksum(number, piece);
+    expect(new SnapshotStage().receive(whole).add(number, piece, checksum)).toBe("refused");
   });
 
   it("J23: is rejected if its pieces are valid but come from two files with equal metadata", () => {
@@ -180,6 +194,21 @@ describe("the pieces on disk", () => {
     expect(stage.receive(snapshot).next).toBe(0);
   });
 
+  it("J26: stay when a snapshot of another group arrives", () => {
+    const stage = new SnapshotStage();
+    stage.feed(stage.receive(snapshot), reader, [0, 1, 2]);
+    stage.kill().receive({ ...snapshot, group: groupName("other"), index: logIndex(9) });
+    expect(stage.receive(snapshot).next).toBe(3);
+  });
+
+  it("J25: are deleted if the disk has no room to write them again", () => {
+    const stage = new SnapshotStage();
+    stage.feed(stage.receive(snapshot), reader, [0, 1, 2]);
+    // The file is opened, and its header and first piece are written.
+    stage.kill().disk.failOperation(stage.disk.operations + 3, "full");
+    expect([stage.receive(snapshot).result?.kind, stage.files(), stage.failures]).toEqual(["full", [], []]);
+  });
+
   it("J26: are deleted when another snapshot arrives, even one of the same index", () => {
     const stage = new SnapshotStage();
     const first = stage.receive(snapshot);
@@ -233,6 +262,34 @@ describe("without free space", () => {
     expect(arrival.result?.kind).toBe("full");
     expect(stage.files()).toEqual([]);
   });
+});
+
+it.each(["close", "remove"] as const)("each file is closed once, whenever all work ends: %s", (how) => {
+  for (let steps = 0; steps < 22; steps++) {
+    const stage = new SnapshotStage();
+    stage.take(nameOf(1), bytes);
+    // The pieces of one arrival can be used, those of the other can't.
+    const foreign = { ...snapshot, group: groupName("other") };
+    stage.feed(stage.receive(snapshot), reader, allPieces(snapshot));
+    stage.receive({ ...foreign, contents: 1 });
+    const problems = watchFiles(stage.kill().disk);
+    stage.reader(1).close();
+    stage.reader(1);
+    stage.begin(nameOf(2), bytes.subarray(0, 10));
+    const arrivals = [snapshot, foreign].map((one) => stage.store.receive(one, () => {})!);
+    for (let step = 0; step < steps; step++) {
+      stage.clock.step();
+      if (arrivals[0]!.isWhole) arrivals[0]!.finish();
+    }
+    if (how !== "close") {
+      for (const arrival of arrivals) arrival.end(how);
+      stage.clock.run();
+    }
+    const closed: string[][] = [];
+    stage.store.close(() => closed.push(problems()));
+    stage.clock.run();
+    expect([closed, stage.failures], `after ${steps} steps`).toEqual([[[]], []]);
+  }
 });
 
 describe("a large snapshot", () => {

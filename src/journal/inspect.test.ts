@@ -3,10 +3,13 @@ import { blocksOf, filler, journalId, JournalStage, segmentBytes } from "../../t
 import { crc32 } from "../core/checksum.ts";
 import { encodeLabel } from "./format.ts";
 import { inspectJournal, type JournalReport } from "./inspect.ts";
+import { watchFiles } from "./test-files.ts";
 
 function inspect(stage: JournalStage): JournalReport {
   const before = stage.disk.list().map((name) => `${name} ${stage.disk.contents(name).join()}`);
+  const problems = watchFiles(stage.disk);
   const report = inspectJournal(stage.disk, journalId, crc32);
+  expect(problems()).toEqual([]);
   // J20: an inspection changes nothing.
   expect(stage.disk.list().map((name) => `${name} ${stage.disk.contents(name).join()}`)).toEqual(before);
   return report;
@@ -87,6 +90,26 @@ describe("inspecting a journal", () => {
       sound: false,
       groups: [{ name: "a", damaged: false }],
     });
+  });
+
+  it("does not call a journal sound while a group is damaged, even without a corrupt block", () => {
+    const stage = new JournalStage({ segmentsKeptMax: 100 }).open();
+    for (let record = 0; record < 20; record++) stage.store("a", filler(`${record}`, 7000));
+    stage.disk.remove(stage.segments()[0]!);
+    const { segments, groups, sound } = inspect(stage);
+    expect(segments.flatMap(({ corruptAt }) => corruptAt)).toEqual([]);
+    expect([groups[0]?.damaged, sound]).toEqual([true, false]);
+  });
+
+  it("does not call a journal sound with a corrupt block in a needed segment, even if no group lost a record", () => {
+    const stage = new JournalStage().open();
+    for (const text of ["1", "2"]) stage.store("a", text);
+    // The start writes the last block again.
+    const { segment, offset } = blocksOf(stage).at(-1)!;
+    stage.kill().disk.flipBit(segment.name, offset + 20, 0);
+    const { segments, groups, sound } = inspect(stage);
+    expect(segments.flatMap(({ corruptAt }) => corruptAt)).toEqual([offset]);
+    expect([groups[0]?.damaged, sound]).toEqual([false, false]);
   });
 
   it("accepts a journal whose segments were recycled out of order", () => {

@@ -5,6 +5,7 @@ import { crc32 } from "../core/checksum.ts";
 import { groupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { segmentSeed, examineBlock } from "./format.ts";
+import { watchFiles } from "./test-files.ts";
 
 describe("appending and flushing", () => {
   it("numbers each group's records 1, 2, 3 …", () => {
@@ -218,6 +219,15 @@ describe("a disk that fails", () => {
     expect(stage.failures).toHaveLength(1);
   });
 
+  it("J13: a sync that succeeds after the failure reports nothing", () => {
+    const stage = new JournalStage({ disk: { syncMicrosMean: 0 } }).open();
+    stage.append("a", "1");
+    // The first sync of the next segment, which begins just before that of the block.
+    stage.disk.failNextSync("error");
+    stage.flush().clock.run();
+    expect([stage.failures.length, stage.reports]).toEqual([1, []]);
+  });
+
   it("a disk that hangs delays reports but loses none", () => {
     const stage = new JournalStage().open();
     stage.append("a", "1");
@@ -283,6 +293,27 @@ describe("closing", () => {
     stage.open();
     expect(stage.disk.list().filter((name) => name.endsWith(".temporary"))).toEqual([]);
   });
+
+  it.each([undefined, "error", "full"] as const)(
+    "J13: closes each file once and calls back once, at any step, with this fault of the disk: %s",
+    (fault) => {
+      for (let at = 1; at <= 18; at++) {
+        const stage = new JournalStage({ segmentBytes: 32 * 1024 });
+        const problems = watchFiles(stage.disk);
+        stage.open().append("a", ...Array.from({ length: 7 }, () => filler("a", 7000)));
+        if (fault !== undefined) stage.disk.failOperation(stage.disk.operations + at, fault);
+        stage.flush();
+        for (let step = 0; step < at / 2; step++) stage.clock.step();
+        const closed: string[][] = [];
+        stage.journal.close(() => closed.push(problems()));
+        stage.clock.run();
+        const { operations } = stage.disk;
+        stage.flush().clock.run();
+        expect([closed, stage.disk.operations], `at ${at}`).toEqual([[[]], operations]);
+        expect(stage.durable.get("a") === 7 || stage.failures.length === 1, `at ${at}`).toBe(true);
+      }
+    },
+  );
 
   it("works after a failure, too", () => {
     const stage = new JournalStage().open();

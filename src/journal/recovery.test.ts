@@ -198,6 +198,20 @@ describe("a block that is corrupt in the middle", () => {
     expect(stage.isDamaged("a")).toBe(true);
   });
 
+  it.each([
+    ["its directory begins in its header", 12, 8],
+    ["its number is beyond 2^53", 20, 0x20_0000],
+    ["its run has no records", 43, 0],
+  ])("J7: may have the right checksum, if %s", (_, at, value) => {
+    const stage = story(new JournalStage().open(), [{ a: ["1"] }, { a: ["2"] }, { a: ["3"] }]);
+    const { segment, offset, header } = blocksOf(stage)[2]!;
+    const bytes = stage.disk.contents(segment.name).slice(offset, offset + header.length);
+    writeUint32(bytes, at, value);
+    writeUint32(bytes, 4, crc32(bytes.subarray(8), segment.seed));
+    stage.disk.tamper(segment.name, offset, bytes);
+    expect(stage.kill().isDamaged("a")).toBe(true);
+  });
+
   it("J7: if a whole segment is missing, the groups with records in it are damaged", () => {
     const stage = new JournalStage({ segmentsKeptMax: 100 }).open();
     story(stage, [{ early: ["1"] }]);

@@ -1,6 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { filler, JournalStage, segmentBytes } from "../../test/support/journal.ts";
+import { filler, journalId, JournalStage, segmentBytes } from "../../test/support/journal.ts";
+import { crc32 } from "../core/checksum.ts";
 import { limits } from "../core/limits.ts";
+import { watchFiles } from "./test-files.ts";
+import { DiskError } from "./disk.ts";
+import { decodeLabel } from "./format.ts";
 
 /** A disk with room for this many segments. */
 const room = (segments: number): { capacityBytes: number } => ({ capacityBytes: segments * segmentBytes });
@@ -191,10 +195,20 @@ describe("a full disk", () => {
     for (let group = 0; group < record; group++) expect(stage.recovered(`idle-${group}`)).toEqual(["vote"]);
   });
 
+  it.each(["ENOSPC", "EDQUOT"])("J14: may refuse to create a file at all, with %s", (code) => {
+    const stage = new JournalStage().open();
+    stage.disk.open = () => {
+      throw new DiskError(code, "no room");
+    };
+    stage.store("a", "1");
+    expect([stage.journal.diskFull, stage.failures, stage.reports]).toEqual([true, [], ["a:1"]]);
+  });
+
   it("at the start is a clear error and leaves no unfinished file", () => {
     const stage = new JournalStage({ disk: { capacityBytes: segmentBytes - 1 } });
+    const problems = watchFiles(stage.disk);
     expect(() => stage.open()).toThrow("The disk has no room for a journal segment.");
-    expect(stage.disk.list()).toEqual([]);
+    expect([stage.disk.list(), problems()]).toEqual([[], []]);
     stage.disk.setCapacity(segmentBytes);
     stage.open();
     expect(stage.segments()).toHaveLength(1);
@@ -220,4 +234,27 @@ describe("a full disk", () => {
     expect(stage.journal.diskFull).toBe(true);
     expect(stage.reports).toEqual(["a:1"]);
   });
+});
+
+it("a start throws an error of the disk at any operation as it is, and a later start succeeds", () => {
+  const clean = new JournalStage({ begun: true });
+  const before = clean.disk.operations;
+  const last = clean.open().disk.operations;
+  for (let operation = before + 1; operation <= last; operation++) {
+    const stage = new JournalStage({ begun: true });
+    stage.disk.failOperation(operation, "error");
+    expect(() => stage.open(), `operation ${operation}`).toThrow(expect.objectContaining({ code: "EIO" }));
+    expect([stage.crash().store("a", "1"), stage.failures]).toEqual([1, []]);
+  }
+});
+
+it("J10: a segment has its label and its length on disk before it gets its name, at a start and later", () => {
+  const named: unknown[] = [];
+  const renamed = (name: string): void => {
+    const bytes = stage.disk.durableContents(name);
+    named.push([decodeLabel(bytes, crc32)?.id, bytes.length]);
+  };
+  const stage: JournalStage = new JournalStage({ disk: { renamed } });
+  stage.open().store("a", filler("1", 8000));
+  expect(named).toEqual([1, 2].map(() => [journalId, segmentBytes]));
 });

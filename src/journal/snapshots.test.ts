@@ -6,17 +6,18 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { AssertionError } from "../core/assert.ts";
 import { MalformedError } from "../core/errors.ts";
-import { groupName, logIndex } from "../core/ids.ts";
+import { groupName, logIndex, type GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { runToEnd } from "../core/steps.ts";
-import type { DiskFile } from "./disk.ts";
+import { DiskError, type DiskFile } from "./disk.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { inspectingSnapshots } from "./inspect-snapshots.ts";
 import { crc32 } from "../core/checksum.ts";
 import { SnapshotStore } from "./snapshots.ts";
-import { snapshotFileName, snapshotOfFile } from "./snapshot-format.ts";
+import { decodeHeader, encodeHeader, snapshotFileName, snapshotOfFile } from "./snapshot-format.ts";
 import type { TakeResult } from "./snapshot-writer.ts";
 import { main, nameOf, pieceBytes, SnapshotStage, stateBytes } from "../../test/support/snapshots.ts";
+import { watchFiles } from "./test-files.ts";
 
 const other = groupName("Main");
 
@@ -272,6 +273,48 @@ describe("damage", () => {
     expect(stage.contents(7)).toEqual(stateBytes(1, 4 * pieceBytes));
   });
 
+  it("J23: pieces of two files with equal metadata are not read as one snapshot", () => {
+    const [stage, twin] = [new SnapshotStage(), new SnapshotStage()];
+    stage.take(nameOf(7), stateBytes(1, 2 * pieceBytes));
+    twin.take(nameOf(7), stateBytes(2, 2 * pieceBytes));
+    const [name = ""] = stage.files();
+    const lastAt = stage.disk.contents(name).length - pieceBytes - 4;
+    stage.disk.tamper(name, lastAt, twin.disk.contents(name).subarray(lastAt));
+    expect(() => stage.contents(7)).toThrow("the pieces do not match");
+  });
+
+  it("J23: the snapshot of another group is rejected, and its file is closed", () => {
+    const stage = new SnapshotStage();
+    stage.take(nameOf(7, other), stateBytes(1, 300));
+    stage.disk.rename(stage.files()[0]!, snapshotFileName(main, logIndex(7), "whole"));
+    const problems = watchFiles(stage.disk);
+    expect([stage.store.read(main, logIndex(7)).kind, problems()]).toEqual(["damaged", []]);
+  });
+
+  it("J23: an unreadable sector is damage, but a file that can't be opened is not missing", () => {
+    const stage = new SnapshotStage();
+    stage.take(nameOf(7), stateBytes(1, 300));
+    const reader = stage.reader(7);
+    reader.file.read = () => {
+      throw new DiskError("EIO", "a bad sector");
+    };
+    expect(() => [...reader.pieces()]).toThrow(MalformedError);
+    stage.disk.failOperation(stage.disk.operations + 1, "error");
+    expect(() => stage.reader(7)).toThrow(DiskError);
+  });
+
+  it.each([
+    ["damaged", { pieceBytes: 0, byteLength: 0 }],
+    ["damaged", { group: "../main" as GroupName }],
+    ["damaged", { digest: new Uint8Array(limits.digestBytesMax + 1) }],
+    ["found", { digest: new Uint8Array(limits.digestBytesMax) }],
+    ["found", { anchor: new Uint8Array(limits.snapshotAnchorBytesMax) }],
+    ["found", { pieceBytes: 1, byteLength: limits.snapshotPiecesMax }],
+  ])("J23: a header with the right checksum must be within the limits: %s, case %#", (kind, part) => {
+    const header = encodeHeader({ ...nameOf(7), pieceBytes, byteLength: 5, contents: 0, ...part }, crc32);
+    expect(decodeHeader((byteLength) => header.subarray(0, byteLength), crc32).kind).toBe(kind);
+  });
+
   it("J23: a file under another name, a truncated one, and one of a later format are rejected", () => {
     const stage = new SnapshotStage();
     stage.take(nameOf(7), stateBytes(1, 300));
@@ -324,6 +367,24 @@ describe("names", () => {
 });
 
 describe("an inspection", () => {
+  it("J20: lists snapshots by group and index, finds surplus bytes, and skips other files", () => {
+    const stage = new SnapshotStage();
+    for (const name of [nameOf(8), nameOf(9, other), nameOf(7)]) stage.take(name, stateBytes(1, 30));
+    const longer = stage.disk.open(snapshotFileName(main, logIndex(8), "whole"), "existing");
+    longer.write(longer.byteLength(), Uint8Array.of(0));
+    for (const name of [".DS_Store", "00000000000007@Main.snapshot", "ffffffffffffff@main.snapshot"])
+      stage.disk.open(name, "create");
+    stage.open().store.keepOnly(groupName("third"), new Set());
+    const problems = watchFiles(stage.disk);
+    const reports = runToEnd(inspectingSnapshots(stage.disk, crc32));
+    expect(reports.map(({ group, index, state }) => `${group} ${index} ${state}`)).toEqual([
+      "Main 9 whole",
+      "main 7 whole",
+      "main 8 damaged",
+    ]);
+    expect([stage.failures, problems()]).toEqual([[], []]);
+  });
+
   it("J20: distinguishes complete, damaged and unfinished snapshots, and changes nothing", () => {
     const stage = new SnapshotStage();
     stage.take(nameOf(7), stateBytes(7, 300));
