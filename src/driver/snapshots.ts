@@ -338,7 +338,7 @@ export class GroupSnapshots {
       const hash = this.#group.options.hashSnapshot?.();
       if (hash === undefined) this.#accept(from, snapshot);
       else if (!this.isLate(snapshot.index))
-        this.#hashing = { from, snapshot, steps: hashOf(this.read(snapshot.index), hash) };
+        this.#hashing = { from, snapshot, steps: hashOf(() => this.read(snapshot.index), hash) };
     });
   }
 
@@ -453,7 +453,9 @@ function* hashed(parts: Iterable<Uint8Array>, hash: RunningHash): Generator<Uint
 }
 
 /** Hashes a file on disk, one piece per step. A step throws `MalformedError` if the file is damaged. */
-function* hashOf(found: SnapshotFound, hash: RunningHash): Steps<Uint8Array | undefined> {
+function* hashOf(open: () => SnapshotFound, hash: RunningHash): Steps<Uint8Array | undefined> {
+  // Open it only here: a generator that is ended before its first step runs no `finally`.
+  const found = open();
   if (found.kind !== "found") return undefined;
   try {
     for (const _ of hashed(found.reader.pieces(), hash)) yield;

@@ -1,9 +1,11 @@
 /** Snapshot transfers, seen from the receiver. */
 import { describe, expect, it } from "vitest";
+import { concatBytes } from "../core/bytes.ts";
 import { groupName, logIndex, type LogIndex, type Micros } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { DiskError, type DiskFile } from "../journal/disk.ts";
 import { MemoryDisk } from "../journal/memory-disk.ts";
+import { watchFiles } from "../journal/test-files.ts";
 import { peer, World } from "./test-world.ts";
 import type { OfferedSnapshot } from "./transfer-messages.ts";
 import {
@@ -222,6 +224,79 @@ describe("a receiver", () => {
 
   it("D36: installs a snapshot that it is hashing, although a member offers one that is not needed", () => {
     expect(offeredWhileHashing(1, { ...offer, index: logIndex(0) }).group.applied).toBe(10);
+  });
+
+  /** An agent for which the hash of a snapshot is all of its bytes. */
+  function hashing(): World {
+    const hashSnapshot = () => {
+      const parts: Uint8Array[] = [];
+      return { add: (part: Uint8Array) => void parts.push(part.slice()), finish: () => concatBytes(parts) };
+    };
+    return receiver({ hashSnapshot, snapshotLogBytes: 1e9 });
+  }
+
+  /** Delivers the whole snapshot, and stops before it is hashed. */
+  function untilStored(world: World): void {
+    for (const message of [offered, ...pieces.slice(0, -1)]) world.hear(message);
+    world.driver.receive(peer, groupName("main"), pieces.at(-1)!);
+    while (!world.told.includes("received 10")) world.turn();
+  }
+
+  it("D36: gives its core the hash of all bytes, as the member that took the snapshot does", () => {
+    const [taker, world] = [hashing(), hashing()];
+    take(taker, 10);
+    world.arrive(taker, 10);
+    const bytes = concatBytes([...taker.state.snapshot()]);
+    expect([taker.core.base?.hash, world.core.base?.hash]).toEqual([bytes, bytes]);
+  });
+
+  it("D36: keeps a snapshot from its core if it is damaged before it is hashed, and receives it again", () => {
+    const world = hashing();
+    untilStored(world);
+    world.snapshots.open(world.files()[0]!, "existing").write(150, new Uint8Array(8));
+    world.settle();
+    expect([arrivedWords(world), world.failures]).toEqual([[], []]);
+    world.arrive(source, 10);
+    expect(arrivedWords(world)).toEqual([`arrived 10 from ${peer}`]);
+  });
+
+  it("leaves no file open if its group is closed while it hashes or restores a snapshot", () => {
+    for (let turns = 0; turns < 16; turns++) {
+      const world = hashing();
+      const problems = watchFiles(world.snapshots);
+      world.state.restoreSteps = 2;
+      untilStored(world);
+      for (let turn = 0; turn < turns; turn++) {
+        world.turn();
+        if (world.core.base !== undefined) world.synced();
+      }
+      world.group.close();
+      expect(problems(), `after ${turns} turns`).toEqual([]);
+    }
+  });
+
+  it("D60: where members may lie, takes pieces only from the peer that has the turn", () => {
+    const world = hashing();
+    world.hear(offered);
+    world.said();
+    world.hear(offered, third);
+    world.hear(pieces[0]!, third);
+    expect(world.said()).toEqual([]);
+    world.hear(pieces[0]!);
+    expect(short(world.said())).toEqual(["ask 10: 4 + 1"]);
+  });
+
+  it("D36: refuses a snapshot that its core does not want", () => {
+    const world = receiver();
+    world.core.wantsSnapshot = () => false;
+    world.hear(offered);
+    expect([short(world.said()), world.files()]).toEqual([["failed 10"], []]);
+  });
+
+  it("D34: does not keep a piece that it has yet to request", () => {
+    const world = receiver();
+    for (const message of [offered, pieces[4]!, ...pieces.slice(0, 4)]) world.hear(message);
+    expect(short(world.said()).at(-1)).toBe("ask 10: 7 + 1");
   });
 
   it("D34: ignores pieces that it did not request, has already, or that are damaged", () => {
