@@ -1,8 +1,8 @@
 /** Closing a driver or a group, and the group's status. */
 import { describe, expect, it } from "vitest";
 import { emptyBytes } from "../core/bytes.ts";
-import { agentId, term, type Micros } from "../core/ids.ts";
-import type { QueryAnswer } from "./hosted.ts";
+import { agentId, logIndex, term, type Micros } from "../core/ids.ts";
+import type { LogEvent, QueryAnswer } from "./hosted.ts";
 import { main, peer, self, World } from "./test-world.ts";
 
 describe("closing", () => {
@@ -31,6 +31,19 @@ describe("closing", () => {
     expect(world.core.heard).toEqual([]);
   });
 
+  it("D10, D17: refuses what a closed group is asked, and reads nothing for it", () => {
+    const world = new World().host();
+    world.apply(1);
+    world.group.close();
+    world.settle();
+    const answers: unknown[] = [];
+    world.group.query(Uint8Array.of(1), "local", (answer) => answers.push(answer));
+    world.group.order({ kind: "transfer", to: peer }, (result) => answers.push(result));
+    expect([answers, world.group.entries(logIndex(1), 1e6)]).toEqual([[], undefined]);
+    world.settle();
+    expect(answers).toEqual([{ kind: "refused", refusal: { kind: "closed" } }, { kind: "closed" }]);
+  });
+
   it("reports a group's status, and how long its leader has been silent", () => {
     const world = new World().host();
     world.settle();
@@ -50,6 +63,24 @@ describe("closing", () => {
     expect(world.group.status().lagMs).toBe(0);
     world.advance(12_000);
     expect(world.group.status().lagMs, "also without a turn").toBe(7);
+  });
+
+  it("passes on alarms, and reports a contradiction as divergence to an observer that does not know those", () => {
+    const contradicted = { kind: "contradicted", contradiction: { decided: { index: 4 } } };
+    const events = [contradicted, { kind: "objected" }, { kind: "lied", accused: peer }];
+    const heard: unknown[] = [];
+    const hear = (what: unknown): number => heard.push(what);
+    const told = [{}, { contradicted: hear, lied: hear }].map((more) => {
+      const world = new World();
+      const { hosting } = world;
+      world.driver.host({ ...hosting, observer: { ...hosting.observer, ...more } });
+      world.core.onReceive = (_, out) => events.forEach((event) => out.events.push(event as LogEvent));
+      world.say("alarm");
+      world.settle();
+      return world.told;
+    });
+    expect(told).toEqual([["diverged 4"], []]);
+    expect(heard).toEqual([events[0], events[1], peer]);
   });
 
   it("starts an election on request, and returns digest and changes of the state", () => {

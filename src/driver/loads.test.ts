@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { concatBytes } from "../core/bytes.ts";
 import type { Run } from "../core/entry.ts";
-import { logIndex, type Ticket } from "../core/ids.ts";
+import { logIndex, recordNumber, type Ticket } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { command, runOf, World } from "./test-world.ts";
 
@@ -62,6 +62,33 @@ describe("entries from the journal", () => {
     // Too large to stay in memory.
     world.apply(2, limits.recentEntriesBytesMax);
     expect(world.group.entries(logIndex(1), 1e9)).toMatchObject({ first: 1, last: 2 });
+  });
+
+  it("a recall returns records up to its byte limit, but at least one, and each is answered", () => {
+    const world = withRecords([runOf(1, 1), runOf(2, 2), runOf(3, 3), runOf(4, 4)]);
+    const recordBytes = world.journal.records[0]!.length;
+    const answers: unknown[] = [];
+    const recalled = (_: Ticket, records: { run: Run }[]) =>
+      answers.push(records.map(({ run }) => run.first));
+    Object.assign(world.core, { recalled });
+    world.core.onReceive = (_, out) => {
+      for (const bytesMax of [1, 2 * recordBytes, 1e6])
+        out.recalls.push({ ticket: 1 as Ticket, from: recordNumber(2), bytesMax });
+    };
+    world.say("recall");
+    world.settle();
+    expect(answers).toEqual([[2], [2, 3], [2, 3, 4]]);
+  });
+
+  it("the record of an entry is returned only if it is applied and holds that entry", () => {
+    const world = withRecords([runOf(3, 4), runOf(5, 6)]);
+    world.core.reported = { first: logIndex(3) };
+    world.core.recordOfIndex.set(2, 1).set(5, 1);
+    world.apply(5);
+    const compacted = { kind: "compacted", earliest: 3 };
+    const [first, second] = [3, 5].map((index) => ({ record: { run: { first: index } } }));
+    const held = [1, 2, 4, 5, 6].map((index) => world.group.recordAt(logIndex(index)));
+    expect(held).toMatchObject([compacted, compacted, first, second, undefined]);
   });
 
   it("readers of the log get only applied entries", () => {

@@ -107,6 +107,22 @@ describe("orders that a member's wire version does not support", () => {
     expect(world.core.heard).toEqual(["transfer to b", "transfer to b"]);
   });
 
+  it("D18: a learner is not chosen, however much of the log it has", () => {
+    const world = leading([b, 1], [c, 2]);
+    world.core.reported = { ...world.core.reported, members: membersOf([a, b], [c]) };
+    const results = given(world, toAnybody);
+    world.settle();
+    expect(results).toEqual([{ kind: "notReady", agents: [b] }]);
+  });
+
+  it("D18: once the log has set the rules, a new member must know such entries", () => {
+    const world = leading([d, 2]);
+    Object.assign(world.state, { rules: { inForce: { number: 2, kinds: new Map() } } });
+    const results = given(world, add);
+    world.settle();
+    expect(results).toEqual([{ kind: "notReady", agents: [d] }]);
+  });
+
   it("D18: without such a member there is no transfer", () => {
     const world = leading([b, 1], [c, 1]);
     const results = given(world, toAnybody);

@@ -81,6 +81,9 @@ describe("proposals", () => {
     expect(last).toBe(6);
     hear((_, out) => out.events.push({ kind: "role", role: "follower", term: term(2) }));
     expect([last, refusals()]).toEqual([6, Array.from({ length: 27 }, () => "refused 7/1 notLeader")]);
+    world.group.propose([command(1)], { onlyAsLeader: false });
+    world.settle();
+    expect(last, "later commands are forwarded again").toBe(7);
   });
 
   it("D8: a refused batch is refused command by command; an accepted part is not", () => {

@@ -1,6 +1,8 @@
 /** Starting from a snapshot, and restoring a later one. */
 import { describe, expect, it } from "vitest";
 import type { Snapshot } from "../core/boundary.ts";
+import { readUint32, writeUint32 } from "../core/bytes.ts";
+import { crc32 } from "../core/checksum.ts";
 import { logIndex } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { SnapshotTaken } from "./hosted.ts";
@@ -35,6 +37,18 @@ describe("a start", () => {
     spoil(before, file(5));
     const world = new World({ snapshots: before.snapshots, base: before.core.base });
     expect(() => world.host()).toThrow(expect.objectContaining({ code: "DATA_CORRUPT" }));
+  });
+
+  it("fails with DATA_VERSION, not as if it were damaged, if a later program wrote the snapshot", () => {
+    const before = worldWithBase(5);
+    const later = before.snapshots.open(file(5), "existing");
+    const bytes = new Uint8Array(later.byteLength());
+    later.read(0, bytes);
+    writeUint32(bytes, 8, 2);
+    writeUint32(bytes, 4, crc32(bytes.subarray(8, readUint32(bytes, 12))));
+    later.write(0, bytes);
+    const world = new World({ snapshots: before.snapshots, base: before.core.base });
+    expect(() => world.host()).toThrow(expect.objectContaining({ code: "DATA_VERSION" }));
   });
 
   it("D13: fails if the snapshot's state is not that of the base record", () => {
@@ -133,6 +147,23 @@ describe("a restore", () => {
     expect(world.state.log).toEqual([1, 2, 3, 30]);
     expect(world.group.applied).toBe(30);
   });
+
+  it.each([
+    [1, 0],
+    [2, 1],
+  ])(
+    "D57: of a state with the rules %i warns the host %i times, as does a start from it",
+    (number, times) => {
+      const rules = { inForce: { number }, known: { number: 2, kinds: new Map() }, all: [] };
+      const world = arrived(20);
+      Object.assign(world.state, { rules });
+      world.sync();
+      const again = new World({ snapshots: world.snapshots, base: world.core.base });
+      Object.assign(again.state, { rules });
+      for (const { told } of [world, again.host()])
+        expect(told.filter((word) => word === "rules are coming")).toHaveLength(times);
+    },
+  );
 
   it("D33: drops commits that are not applied", () => {
     const world = worldOf();

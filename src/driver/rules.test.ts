@@ -22,6 +22,8 @@ interface Program {
   readonly used?: readonly string[];
   /** Members declared lost by an operator. */
   readonly lost?: readonly AgentId[];
+  readonly mayLie?: boolean;
+  readonly namesKinds?: boolean;
 }
 
 const standard = { "": 1, map: 1 };
@@ -79,7 +81,7 @@ class Member {
   constructor(
     world: World,
     self: AgentId,
-    { number, kinds, used = [], lost = [] }: Program,
+    { number, kinds, used = [], lost = [], mayLie = false, namesKinds }: Program,
     begunWith: Rules,
   ) {
     this.inForce = begunWith;
@@ -112,7 +114,8 @@ class Member {
         withoutEffect: () => nothing,
       },
       lost,
-      mayLie: false,
+      mayLie,
+      namesKinds,
       now: () => (world.nowMs * 1000) as Micros,
       status: () => ({ role: "leader", leader: self, members: membersOf(ids) }),
       versionOf: (peer) => world.versions.get(peer),
@@ -217,6 +220,38 @@ describe("newer rules", () => {
     }
   });
 
+  it("D55: wait for a member that is declared lost but answers", () => {
+    const told = { ...today, number: 3, lost: [c] };
+    const answers = new World([told, told, today]);
+    answers.lead(a);
+    answers.letters.reverse();
+    answers.deliver();
+    expect(answers.members.get(a)!.changes).toMatchObject([{ number: 2 }]);
+  });
+
+  it("D55: are not logged on answers from an earlier leadership", () => {
+    const world = new World([today, today, today]);
+    const { rules, changes } = world.members.get(a)!;
+    world.lead(a);
+    world.deliver(({ from }) => from === c);
+    rules.leaderChanged(undefined);
+    world.lead(a);
+    world.deliver(({ from }) => from === b);
+    world.pass(2000);
+    expect([changes, rules.status.waitsFor]).toEqual([[], [b]]);
+  });
+
+  it("D55: are logged again if their entry is not applied: after a while, or at once in a new term", () => {
+    const world = new World([today, today, today]);
+    const { changes } = world.members.get(a)!;
+    const steps = [() => world.lead(a), () => world.lead(a), () => world.pass(10_000)];
+    for (const [before, step] of steps.entries()) {
+      step();
+      world.deliver(({ message }) => before === 2 && message.kind === "rulesKnown");
+      expect(changes).toHaveLength(before + 1);
+    }
+  });
+
   it("D55: are the newest that all members have in common, and are logged despite lost messages", () => {
     const world = new World([{ ...today, number: 3, kinds: { ...standard, map: 2, jobs: 1 } }, today, today]);
     const leader = world.members.get(a)!;
@@ -280,6 +315,36 @@ describe("a command", () => {
     for (const { rules } of world.members.values()) expect(rules.isOpen).toBe(true);
   });
 
+  it("for an unused kind waits for its newest version if all know that, but not for long", () => {
+    const newer = { ...today, kinds: { ...standard, jobs: 2 } };
+    const world = new World([newer, newer, newer], 2);
+    const member = world.members.get(b)!;
+    world.lead(a);
+    world.deliver();
+    expect([member.fate("jobs"), member.fate("map")]).toEqual([{ kind: "notReady", agents: [] }, "taken"]);
+    world.pass(2000);
+    expect(member.fate("jobs")).toBe("taken");
+  });
+
+  it("waits until the log names the kinds of state, if the host asks for that", () => {
+    const world = new World([{ ...today, namesKinds: true }, today, today], 2);
+    const leader = world.members.get(a)!;
+    world.lead(a);
+    world.deliver();
+    expect(leader.fate("map")).toEqual({ kind: "notReady", agents: [] });
+    leader.follow(leader.changes[0]!);
+    expect([leader.fate("map"), leader.changes.length]).toEqual(["taken", 1]);
+  });
+
+  it("D56: for an unused kind waits for a connected member that is slow to answer, but not for long", () => {
+    const world = new World([{ ...today, kinds: { ...standard, jobs: 1 } }, today, today], 2);
+    const leader = world.members.get(a)!;
+    world.lead(a);
+    expect(leader.fate("jobs")).toEqual({ kind: "notReady", agents: [] });
+    world.pass(2000);
+    expect(leader.fate("jobs")).toBe("taken");
+  });
+
   it("D56: for a kind in use is accepted; a member that lacks the kind can't take part", () => {
     const more = { ...today, kinds: { ...standard, jobs: 1 }, used: ["jobs"] };
     const world = new World([more, more, today], 2);
@@ -323,4 +388,15 @@ describe("a standard kind that one member lacks", () => {
       expect.stringContaining("map"),
     );
   });
+});
+
+it.each([
+  ["a member that is not the leader", c, false, 0],
+  ["a leader that may lie", a, true, 0],
+  ["a leader that can be trusted", a, false, 1],
+])("only a trusted leader stops a member by naming state that it lacks: %s", (_, from, mayLie, failures) => {
+  const member = new World([today, { ...today, mayLie }, today], 2).members.get(b)!;
+  member.rules.leaderChanged(a);
+  member.rules.receive(from, { kind: "rulesNews", missing: new Map(), waitsFor: [], inUse: ["jobs"] });
+  expect(member.failures).toHaveLength(failures);
 });

@@ -1,6 +1,7 @@
 /** Goal: liars can't keep a member from getting a snapshot. Method: two of them speak before a correct peer, which sends a piece a second. */
 import { expect, test } from "vitest";
-import { agentId, type Micros } from "../core/ids.ts";
+import { agentId, logIndex, type Micros } from "../core/ids.ts";
+import { SenderTurns } from "./sender-turns.ts";
 import { peer, World } from "./test-world.ts";
 import type { OfferedSnapshot, SnapshotOffer, TransferMessage } from "./transfer-messages.ts";
 
@@ -40,4 +41,28 @@ test.each(["stall", "abort"])("D60: a snapshot arrives although liars %s its tra
     pieces.push(...sender.said());
   }
   expect([receiver.core.base?.index, receiver.failures]).toEqual([10, []]);
+});
+
+/** Who has the turn in each second, if the peers offer in this order. */
+function turnsOf(
+  turns: SenderTurns,
+  from: number,
+  seconds: number,
+  base: number,
+  transfer: "active" | "none",
+): string {
+  return Array.from({ length: seconds }, (_, second) => {
+    const now = ((from + second) * 1e6) as Micros;
+    return ["x", "y", "z"].filter((id) => turns.admits(agentId(id), now, logIndex(base), transfer)).at(-1);
+  }).join("");
+}
+
+test("D60: each peer gets a turn, turns double in each round, and start short again with a new base", () => {
+  const turns = new SenderTurns();
+  expect(turnsOf(turns, 0, 26, 1, "none")).toBe("xxyyzzxxxxyyyyzzzzxxxxxxxx");
+  expect(turnsOf(turns, 26, 6, 2, "none")).toBe("xxyyzz");
+});
+
+test("D60: a turn lasts longer while its transfer is active", () => {
+  expect(turnsOf(new SenderTurns(), 0, 33, 1, "active")).toBe(`${"x".repeat(32)}y`);
 });

@@ -2,6 +2,8 @@
 import { describe, expect, it } from "vitest";
 import { groupName, logIndex } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
+import { DiskError } from "../journal/disk.ts";
+import { watchFiles } from "../journal/test-files.ts";
 import { peer, World } from "./test-world.ts";
 import type { SnapshotOffer } from "./transfer-messages.ts";
 import {
@@ -159,6 +161,48 @@ describe("a sender", () => {
     expect(world.said()).toEqual([]);
   });
 
+  it("has a file open only while a peer receives it", () => {
+    const world = sender();
+    const offer = offerOf(sender());
+    const problems = watchFiles(world.snapshots);
+    const ends = [
+      () =>
+        world.hear({
+          kind: "snapshotEnded",
+          index: offer.index,
+          contents: offer.contents,
+          outcome: "stored",
+        }),
+      () => world.advance(2 * silenceMicros),
+      () => world.transfer(peer, 7),
+      () => world.group.close(),
+    ];
+    world.hear(ask({ ...offer, contents: 1 }, 0, 1));
+    for (const end of ends) {
+      expect(problems()).toEqual([]);
+      world.hear(ask(offer, 0, 1));
+      expect(problems()).toHaveLength(1);
+      end();
+    }
+    expect(problems()).toEqual([]);
+  });
+
+  it("D37: tells its core if the file can't be opened, and continues", () => {
+    const world = sender();
+    world.snapshots.open = () => {
+      throw new DiskError("EMFILE", "too many open files");
+    };
+    world.transfer(peer, 10);
+    expect([sentWords(world), world.failures]).toEqual([[`sent 10 to ${peer}: failed`], []]);
+  });
+
+  it("D36: does not take its base for damaged if a peer asks for a snapshot that it never had", () => {
+    const world = sender();
+    world.hear(ask({ ...offerOf(world), index: logIndex(9) }, 0, 1));
+    world.apply(11);
+    expect(world.core.base?.index).toBe(10);
+  });
+
   it("D37: tells its core if the file is missing", () => {
     const world = sender();
     world.transfer(peer, 7);
@@ -207,5 +251,7 @@ describe("a sender", () => {
     expect(world.core.base?.index).toBe(11);
     world.sync();
     expect(world.files()).toEqual(["0000000000000b@main.snapshot"]);
+    world.apply(12);
+    expect(world.core.base?.index, "one is enough").toBe(11);
   });
 });
