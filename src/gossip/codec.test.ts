@@ -9,6 +9,7 @@ import type { Accusation, Card } from "./claims.ts";
 import { decodeGossip, deltaBytes, encodeGossip, rumourBytes } from "./codec.ts";
 import type { Delta, Entry, Version } from "./ledger.ts";
 import type { AgedDoubt, Exchange, GossipMessage, Rumour } from "./messages.ts";
+import { aCard, accuse } from "./test-members.ts";
 
 const uint32 = fc.integer({ min: 0, max: 0xffff_ffff });
 const uint53 = fc.maxSafeNat();
@@ -235,4 +236,13 @@ test("a message with more rumours than an outbox holds is malformed", () => {
   }).subarray(5);
   const packet = Uint8Array.from([5, 1, 16, 0, 0, ...Array.from({ length: 4097 }, () => [...note]).flat()]);
   expect(() => decodeGossip(packet)).toThrow("longer than its limit");
+});
+
+test.each([
+  [{ ...aCard("a"), member: "a b" as Card["member"] }, "an invalid agent name"],
+  [aCard("b"), "a card belongs to another member"],
+])("a doubt with a wrong card is malformed, case %#", (wrong, why) => {
+  const doubts = [{ doubt: { ...accuse(aCard("a"), "dead", "c"), card: wrong }, ageMs: 0 }];
+  const packet = encodeGossip({ kind: "exchange", from: aCard("c"), wantsAnswer: false, cards: [], doubts });
+  expect(() => decodeGossip(packet)).toThrow(why);
 });

@@ -233,6 +233,23 @@ describe("the state of a peer", () => {
     expect(table.statusOf("a")).toBe("alive");
   });
 
+  test("shows at once that a member has left, but adds none that is due to be forgotten", () => {
+    const [a, b, c] = [aCard("a"), aCard("b"), aCard("c")];
+    const table = new Table([a, b]);
+    const doubts = [a, c].map((card) => ({
+      doubt: { ...accuse(card, "left", card.member), card },
+      ageMs: timings.forgetMs,
+    }));
+    table.merge(b, { doubts });
+    expect([table.statusOf("a"), table.statusOf("c")]).toEqual(["left", undefined]);
+  });
+
+  test("G3: makes this agent refute that it is dead", () => {
+    const [table, me] = [new Table([aCard("b")]), aCard("me")];
+    table.merge(aCard("b"), { doubts: [{ doubt: { ...accuse(me, "dead", "b"), card: me }, ageMs: 0 }] });
+    expect([table.membership.card.incarnation, table.statusOf("me")]).toEqual([1, undefined]);
+  });
+
   test("does not count as a further accuser when it repeats a suspicion", () => {
     const cards = cardsOf(9);
     const [a, ...others] = cards;

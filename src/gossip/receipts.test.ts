@@ -45,6 +45,23 @@ describe("G12: a wait for receipts", () => {
     expect(receipts.settle([b])).toEqual([]);
   });
 
+  test("ends without an event if its caller gives up, and other waits continue", () => {
+    const agent = new SteppedAgent({ known: [aCard("b")] });
+    for (const value of [1, 2]) agent.act((core, now, out) => core.write(keyFor("max/m"), value, now, out));
+    for (const sequence of [1, 2])
+      for (const by of ["all", "majority"] as const)
+        agent.act((core, now, out) => core.awaitReceipts(sequence, by, now, out));
+    agent.core.stopAwaiting(2, "majority");
+    agent.core.stopAwaiting(9, "all");
+    const { generation } = agent.core.values.own!;
+    const seen = (): string[] =>
+      agent.events.flatMap((one) => (one.kind === "seen" ? `${one.sequence} ${one.by}` : []));
+    agent.hear("b", { kind: "receipt", from: b, generation: generation + 1, through: 2 });
+    expect(seen(), "a receipt for the ledger of another life").toEqual([]);
+    agent.hear("b", { kind: "receipt", from: b, generation, through: 2 });
+    expect(seen()).toEqual(["1 all", "1 majority", "2 all"]);
+  });
+
   test("pitfall 65: does not count a member that has restarted since its receipt", () => {
     const agent = new SteppedAgent({ known: [aCard("b")] });
     agent.act((core, now, out) => core.write(keyFor("max/m"), 1, now, out));

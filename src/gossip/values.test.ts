@@ -411,6 +411,18 @@ describe("a value that ends", () => {
     expect(agents.read("b", "last/gpu0")).toBe(0.7);
   });
 
+  test("G13: is due at its own time, whatever ends before or after it", () => {
+    const agents = three();
+    const [values, startMs] = [agents.of("a"), agents.now.wall / 1000];
+    for (const ttlMs of [2000, 1000, 3000])
+      agents.change("a", `last/${ttlMs}`, { kind: "set", value: 1, ttlMs });
+    for (const ttlMs of [1000, 2000, 3000]) {
+      expect(values.nextEndMs).toBe(startMs + ttlMs);
+      agents.nowMs = ttlMs;
+      expect(values.takeTurned(agents.now.wall)).toEqual([keyFor(`last/${ttlMs}`)]);
+    }
+  });
+
   test("G13: is reported as back, even if it arrived while its writer was taken for dead", () => {
     const agents = three();
     agents.change("a", "last/gpu0", bound);
