@@ -85,6 +85,8 @@ export class Driver {
   readonly #snapshots: DriverSnapshots;
   readonly #host: DriverServices;
   readonly #groups = new Map<GroupName, GroupRunner>();
+  /** Closed groups whose last records are not durable yet, with the number of the last one. */
+  readonly #unsynced = new Map<GroupName, number>();
   readonly #deadlines = new DeadlineHeap<GroupRunner>();
   readonly #inputs = new Queue<Input>();
   readonly #linkChanges = new Queue<LinkChange>();
@@ -127,12 +129,15 @@ export class Driver {
 
   /**
    * Loads a group from its snapshot and journal records; blocking. A later turn wakes its core. Throws `DATA_CORRUPT` if
-   * either is damaged, and `DATA_VERSION` if a later program wrote the snapshot. Other groups are not affected.
+   * either is damaged, and `DATA_VERSION` if a later program wrote the snapshot. Other groups are not affected. Throws
+   * `NOT_READY` if the group was closed so recently that its last records are not durable.
    */
   host<P extends LogProtocol>(options: HostOptions<P>): HostedGroup {
     assert(this.#state === "running", "a driver that has ended hosts nothing");
     assert(!this.#groups.has(options.name), "a group is hosted once");
     assert(this.#groups.size < limits.groupsPerAgentMax, "an agent hosts no more groups than its limit");
+    // D3: the new core would take all records before `next` for durable, and might not even be given the last ones.
+    if (this.#unsynced.has(options.name)) throw stillClosing(options.name);
     this.#readClock();
     if (options.anew === true) this.#journal.restart(options.name);
     const recovered = this.#journal.recover(options.name);
@@ -407,6 +412,7 @@ export class Driver {
 
   #durable(name: GroupName, through: RecordNumber): void {
     const group = this.#groups.get(name);
+    if (group === undefined && through >= (this.#unsynced.get(name) ?? 0)) this.#unsynced.delete(name);
     if (this.#state !== "running" || group === undefined) return;
     this.#requestEarlyTurn();
     group.durable(through);
@@ -451,12 +457,21 @@ export class Driver {
       hibernated: (group, before, after) => this.#pulse.replace(group, before, after, this.#now.monotonic),
       removed: (group) => {
         this.#groups.delete(group.name);
+        if (group.pushed > group.durableThrough) this.#unsynced.set(group.name, group.pushed);
         this.#notStarted.delete(group);
         this.#deadlines.remove(group);
       },
       failed: (error) => this.#fail(error),
     };
   }
+}
+
+function stillClosing(group: GroupName): QuorateError {
+  return notDone(
+    "NOT_READY",
+    `The last records of the group ${group} are not on disk yet.`,
+    "Try again in a moment.",
+  );
 }
 
 function* decoded<P extends LogProtocol>(

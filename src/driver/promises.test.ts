@@ -24,6 +24,20 @@ describe("promises", () => {
     expect(world.sent.slice(3)).toEqual(["b: promise 2"]);
   });
 
+  it("D3: a closed group is hosted again only once its last records are durable", () => {
+    const world = new World().host();
+    world.settle();
+    world.core.onReceive = (text, out) => out.records.push({ text });
+    world.say("1");
+    world.say("2");
+    world.turn();
+    world.group.close();
+    world.journal.callbacks.onDurable(main, recordNumber(1));
+    expect(() => world.host()).toThrow("not on disk yet");
+    world.journal.callbacks.onDurable(main, recordNumber(2));
+    expect(() => world.host()).not.toThrow();
+  });
+
   it("that answer a link change leave without waiting for another input", () => {
     const world = new World().host();
     world.settle();
