@@ -1,9 +1,12 @@
-/** Goal: a program may open groups in any role of its replica. Method: a real replica on a database in memory. */
+/** Goal: a replica serves groups and connections as its role allows. Method: a real replica on a database in memory. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MemoryEngine } from "../../test/support/database-place.ts";
+import { TestKeys } from "../../test/support/keys.ts";
 import { freePort, until } from "../../test/support/runtime.ts";
 import { Etcd } from "../database/etcd.ts";
+import { silentLogger } from "../platform/logger.ts";
 import { AgentRuntime } from "./agent.ts";
+import { Relay } from "./relay.ts";
 import { Replica } from "./replica.ts";
 
 test("a group that is opened while the replica steps down is hosted at its next takeover", async () => {
@@ -32,3 +35,22 @@ test("a group that is opened while the replica steps down is hosted at its next 
   expect(open.mock.results).toEqual([{ type: "return", value: undefined }]);
   await until(() => agentAt(1)?.hub("late") !== undefined, "it hosts the group");
 });
+
+test.each([true, false])(
+  "a standby with keys relays only to a replica that has keys: %s",
+  async (hasKeys) => {
+    const names = { writer: "other", replica: "a", address: `127.0.0.1:${await freePort()}`, stopped: "" };
+    const head = { ...names, epoch: 1, number: 1, leaseMs: 60_000, generation: 0, hasKeys };
+    using _ = vi
+      .spyOn(Etcd.prototype, "head")
+      .mockImplementation(async () => ({ ...head, number: ++head.number }));
+    using passTo = vi.spyOn(Relay.prototype, "passTo");
+    const warn = vi.fn<(line: string) => void>();
+    const keys = await (await TestKeys.make()).add("agent_1", { days: 100 });
+    const logger = { ...silentLogger, warn };
+    const replica = await Replica.start({ id: "b", dataDir: "etcd://127.0.0.1:1", keys, logger });
+    onTestFinished(async () => replica.close());
+    expect(passTo.mock.calls.some(([target]) => target !== undefined)).toBe(hasKeys);
+    expect(warn.mock.calls.join().includes("has no keys")).toBe(!hasKeys);
+  },
+);

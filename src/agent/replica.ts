@@ -226,7 +226,7 @@ export class Replica {
     });
   }
 
-  #standBy({ epoch, replica, address }: Head): void {
+  #standBy({ epoch, replica, address, hasKeys }: Head): void {
     const isNew = this.#tell(
       "info",
       address === this.address
@@ -234,11 +234,17 @@ export class Replica {
         : `stands by: ${replica} has epoch ${epoch}${address === "" ? "" : `, and serves at ${address}`}`,
     );
     // If the head has our own address, an earlier process wrote it: don't relay to ourselves.
-    const target =
-      address !== this.address && isReachable(address, this.credentials) ? parseAddress(address) : undefined;
+    const mayDial = address !== this.address && isReachable(address, this.credentials);
+    // A replica without keys trusts every connection as one of its own machine, but with keys our port may be open to all.
+    const wouldExpose = this.credentials !== undefined && !hasKeys;
+    const target = mayDial && !wouldExpose ? parseAddress(address) : undefined;
     this.#relay?.passTo(this.#watch.hasMoved ? target : undefined, epoch);
     if (!isNew || address === "" || address === this.address) return;
-    if (target === undefined || (isLoopback(target.host) && !replica.endsWith(` at ${hostname()}`)))
+    if (wouldExpose)
+      this.#logger.warn(
+        `${replica} has no keys, so this replica passes no connection on to it: stop that one`,
+      );
+    else if (target === undefined || (isLoopback(target.host) && !replica.endsWith(` at ${hostname()}`)))
       this.#logger.warn(
         `${address} can't be reached from here: replicas on several machines need keys, and an address to listen on`,
       );
