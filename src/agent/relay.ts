@@ -3,7 +3,8 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { listenError } from "../files/port-holder.ts";
 import { tcpKeepAliveMs } from "../net/connection.ts";
-import { formatAddress, type HostPort } from "../platform/address.ts";
+import type { Credentials } from "../net/tls/credentials.ts";
+import { formatAddress, type HostPort, requireReach } from "../platform/address.ts";
 
 export class Relay {
   readonly #server: Server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) =>
@@ -14,7 +15,7 @@ export class Relay {
   #epoch = 0;
 
   /** Resolves to the actual port. Rejects with `ADDRESS_IN_USE`, `DENIED` or `BAD_OPTION`. */
-  async listen(at: HostPort): Promise<number> {
+  async listen(at: HostPort, credentials?: Credentials): Promise<number> {
     await once(this.#server.listen({ ...at, exclusive: true }), "listening").catch(
       (cause: NodeJS.ErrnoException) => {
         throw listenError(
@@ -26,7 +27,15 @@ export class Relay {
     );
     // There may be too many open files, for example. Clients try again.
     this.#server.on("error", () => {});
-    return (this.#server.address() as AddressInfo).port;
+    const { address: host, port } = this.#server.address() as AddressInfo;
+    try {
+      // The name of this machine may stand for an address that others reach.
+      requireReach({ host, port }, credentials, "listen address");
+    } catch (error) {
+      await this.close();
+      throw error;
+    }
+    return port;
   }
 
   /** A new epoch closes the existing connections, whose replica may hang. `target` is undefined if no replica is active. */

@@ -86,7 +86,10 @@ export class Replica {
       replica.credentials,
     );
     replica.#relay = new Relay();
-    replica.#listen = { ...places.listen, port: await replica.#relay.listen(places.listen) };
+    replica.#listen = {
+      ...places.listen,
+      port: await replica.#relay.listen(places.listen, replica.credentials),
+    };
     replica.address = reachedAt(places, replica.#listen.port);
     await new Promise<void>((resolve, reject) => {
       replica.#running = replica.#run(resolve, reject);
@@ -148,7 +151,7 @@ export class Replica {
   async #turn(ready: () => void): Promise<void> {
     if (this.#relay === undefined) {
       this.#relay = new Relay();
-      await this.#relay.listen(this.#listen);
+      await this.#relay.listen(this.#listen, this.credentials);
     }
     if (this.#standby?.copy.isLost !== false) {
       this.#standby?.[Symbol.dispose]();
