@@ -1,12 +1,12 @@
 /** Goal: requests about the fleet are answered once there is news. Method: one agent, with a simulated clock. */
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { ManualTime } from "../../../test/support/manual-time.ts";
 import type { Address, AgentId, Micros } from "../../core/ids.ts";
 import { decodeJson, type Json } from "../../core/json.ts";
 import { limits } from "../../core/limits.ts";
 import { encodeText } from "../../core/text.ts";
 import type { Clock } from "../../driver/world.ts";
-import { dotsKind, keyOf, lastKind, type ValueChange } from "../../gossip/index.ts";
+import { dotsKind, keyOf, lastKind, maximumKind, type ValueChange } from "../../gossip/index.ts";
 import { silentLogger } from "../../platform/logger.ts";
 import { Fleet } from "./fleet.ts";
 import { encode } from "../../log/layout.ts";
@@ -129,4 +129,25 @@ test.each([
   fleet.ask(write, () => void (beforeWriter = answers));
   time.pass(0);
   expect([beforeWriter, answers]).toEqual([first, size]);
+});
+
+test("a caller that gives up at once does not end another caller's wait for the same receipts", () => {
+  const fleet = aloneFleet();
+  using stopAwaiting = vi.spyOn(fleet.host.core, "stopAwaiting");
+  using awaitReceipts = vi.spyOn(fleet.host.core, "awaitReceipts").mockReturnValue();
+  const raise = { kind: "raise", to: 5 } as const;
+  const request = {
+    kind: "change",
+    key: keyOf(maximumKind, "s", "k"),
+    change: raise,
+    seenBy: "all",
+  } as const;
+  const cancelFirst = fleet.ask(request, () => {});
+  time.pass(0);
+  // This one changes nothing, so it would wait for the first one's write.
+  fleet.ask(request, () => {})();
+  time.pass(0);
+  expect([awaitReceipts.mock.calls.length, stopAwaiting.mock.calls]).toEqual([1, []]);
+  cancelFirst();
+  expect(stopAwaiting.mock.calls).toEqual([[1, "all"]]);
 });

@@ -230,14 +230,17 @@ export class Fleet implements FleetGateway {
     };
     this.#waiting.add(waiting);
     this.#unseen.set(waiting, { sequence, by: seenBy });
+    let hasAsked = false;
     // Enough members may have it already, and we must not answer synchronously.
     this.#options.scheduler.soon(() => {
       if (!this.#unseen.has(waiting)) return;
+      hasAsked = true;
       this.#host.act((core, now, out) => core.awaitReceipts(sequence, seenBy, now, out));
     });
     return () => {
       this.#waiting.delete(waiting);
-      if (this.#unseen.delete(waiting)) this.#host.core.stopAwaiting(sequence, seenBy);
+      // Another caller may wait for the same sequence: take back only a wait that is ours.
+      if (this.#unseen.delete(waiting) && hasAsked) this.#host.core.stopAwaiting(sequence, seenBy);
     };
   }
 
