@@ -3,7 +3,7 @@
  * group, and clients that write their own commands.
  */
 import { setImmediate as turn } from "node:timers/promises";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { FakeGroup } from "../../test/support/fake-group.ts";
 import { StateLog } from "../../test/support/state-log.ts";
 import { decodeText, encodeCommand, encodeText, entryPayload, type EntryKind } from "../core/index.ts";
@@ -13,8 +13,11 @@ import { LoopScheduler } from "../platform/scheduler.ts";
 import { clientIds } from "../state/access.ts";
 import { accessMachine } from "../state/grants.ts";
 import { callBytes, decodeAnswer } from "../state/index.ts";
+import { ifAllowed } from "./answers.ts";
+import { ClientGuard } from "./client-guard.ts";
 import { whyRequestDenied } from "./group-guard.ts";
 import { GroupHub } from "./group-hub.ts";
+import { LocalGateway } from "./local-gateway.ts";
 
 /** Session 1 is the agent's. Eve may only read, and sends what she likes. */
 function setUp(role = "read") {
@@ -57,7 +60,7 @@ function setUp(role = "read") {
     await turn();
     await turn();
   };
-  return { log, hub, proposed, heard, send };
+  return { log, hub, group, scheduler, proposed, heard, send };
 }
 
 test("S37: the agent writes who opens a session, whatever the client wrote there", async () => {
@@ -106,4 +109,42 @@ test("S39: another group's token can't wait for the log of a group that is under
   const clients = [clientIds.token("0".repeat(64), "eve"), clientIds.certificate("bob"), clientIds.local];
   const denied = clients.map((client) => whyRequestDenied(undefined, client, "entries", 1) !== undefined);
   expect(denied).toEqual([true, false, false]);
+});
+
+test("a request waits for a role that was just granted elsewhere, unless it is cancelled", async () => {
+  const { log, hub } = setUp("none");
+  const events: string[] = [];
+  const ask = (name: string) =>
+    ifAllowed(
+      hub,
+      "certificate eve",
+      "entries",
+      { from: 1 },
+      () => void events.push(name),
+      (why) => events.push(why),
+    );
+  ask("kept");
+  ask("cancelled")?.();
+  log.command(1, 2, callBytes("grant", { name: "eve", role: "read" }), { machine: accessMachine });
+  await turn();
+  expect(events).toEqual(["kept"]);
+});
+
+test("an agent that can't be sure of the roles gives no order for a client", () => {
+  const { hub, group, scheduler } = setUp("admin");
+  group.query = (_question, _at, done) => done({ kind: "refused", refusal: { kind: "notLeader" } });
+  const [order, done] = [vi.spyOn(group, "order"), vi.fn<(result: unknown) => void>()];
+  new LocalGateway(hub, scheduler, "certificate eve").order({ kind: "transfer", to: undefined }, done);
+  expect([order.mock.calls, done.mock.calls]).toEqual([[], [[{ kind: "notLeader" }]]]);
+});
+
+test.each([
+  ["a", true, "a", clientIds.agent],
+  ["a", true, "b", clientIds.local],
+  ["a", true, undefined, clientIds.local],
+  ["a", false, "a", clientIds.certificate("a")],
+  ["stranger", true, "stranger", clientIds.certificate("stranger")],
+])("the certificate of %s (of an agent: %s) that claims to be %s is %s", (name, isAgent, asAgent, client) => {
+  const guard = new ClientGuard({ hubs: () => [], isAgent: (id) => id === "a" || id === "b" });
+  expect(guard.identify({ where: "", party: { name, isAgent } }, { asAgent })).toBe(client);
 });

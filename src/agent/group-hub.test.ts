@@ -357,3 +357,30 @@ describe("the gateway over a hub", () => {
     expect(listener.log).toEqual(["closed CLOSED"]);
   });
 });
+
+test("a replica that may have lost its lease answers no read and opens no backup", async () => {
+  const group = new FakeGroup();
+  const hub = new GroupHub("main" as GroupName, systemClock, scheduler, { isCurrent: () => false });
+  hub.attach(group);
+  const results: unknown[] = [];
+  hub.query(question, "linearizable", (result) => results.push(result));
+  hub.backUp("linearizable", (result) => results.push(result));
+  await turn();
+  const refused = { kind: "refused", refusal: { kind: "notLeader" } };
+  expect([results, group.queries]).toEqual([[refused, refused], []]);
+});
+
+test("a backup that opens after its client has left is closed, and frees its place", () => {
+  const { group, hub } = hosted();
+  let closedCount = 0;
+  const reader = { close: () => (closedCount += 1) };
+  Object.assign(group, {
+    takeSnapshot: (done: (taken: object) => void) => done({ kind: "taken", snapshot: { index: 1 } }),
+    readSnapshot: () => ({ kind: "found", reader }),
+  });
+  for (let count = 0; count <= limits.backupsMax; count++) {
+    hub.backUp("local", () => expect.unreachable())();
+    group.queries.pop()!.done({ kind: "reply", bytes: answer });
+  }
+  expect(closedCount).toBe(limits.backupsMax + 1);
+});
