@@ -36,14 +36,28 @@ test("a group that is opened while the replica steps down is hosted at its next 
   await until(() => agentAt(1)?.hub("late") !== undefined, "it hosts the group");
 });
 
+/** Another replica is active, and renews its lease. */
+async function mockActive(hasKeys: boolean): Promise<Disposable> {
+  const names = { writer: "other", replica: "a", address: `127.0.0.1:${await freePort()}`, stopped: "" };
+  const head = { ...names, epoch: 1, number: 1, leaseMs: 60_000, generation: 0, hasKeys };
+  return vi
+    .spyOn(Etcd.prototype, "head")
+    .mockImplementation(async () => ({ ...head, number: ++head.number }));
+}
+
+test.each([
+  [{ electionTimeoutMs: [5, 10] as const }, "BAD_OPTION"],
+  [{ lost: ["no name"] }, "BAD_NAME"],
+])("a replica refuses %j before it stands by", async (options, code) => {
+  using _ = await mockActive(false);
+  const started = Replica.start({ id: "b", dataDir: "etcd://127.0.0.1:1", ...options });
+  await expect(started.then(async (replica) => replica.close())).rejects.toMatchObject({ code });
+});
+
 test.each([true, false])(
   "a standby with keys relays only to a replica that has keys: %s",
   async (hasKeys) => {
-    const names = { writer: "other", replica: "a", address: `127.0.0.1:${await freePort()}`, stopped: "" };
-    const head = { ...names, epoch: 1, number: 1, leaseMs: 60_000, generation: 0, hasKeys };
-    using _ = vi
-      .spyOn(Etcd.prototype, "head")
-      .mockImplementation(async () => ({ ...head, number: ++head.number }));
+    using _ = await mockActive(hasKeys);
     using passTo = vi.spyOn(Relay.prototype, "passTo");
     const warn = vi.fn<(line: string) => void>();
     const keys = await (await TestKeys.make()).add("agent_1", { days: 100 });

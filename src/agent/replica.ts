@@ -14,6 +14,7 @@ import type { StoredFiles } from "../database/stored-files.ts";
 import { openEngine } from "../database/url.ts";
 import { HeadWatch, restoring } from "../database/watch.ts";
 import { leaseMs, offlineLeaseMs, Writer } from "../database/writer.ts";
+import { checkTuning } from "../driver/group-options.ts";
 import { completeRecovery } from "../files/recover.ts";
 import { unmovedGroups } from "../files/recoveries.ts";
 import { smallJournal } from "../journal/journal.ts";
@@ -79,6 +80,9 @@ export class Replica {
   ): Promise<Replica> {
     if ([...(options.join ?? []), ...(options.peers ?? [])].length > 0 || options.cluster !== undefined)
       throw badOption("Replicas in a database find each other there.", "Leave out join, peers and cluster.");
+    // The agent checks these, too, but only at a takeover. A standby must not fail then.
+    checkTuning(options);
+    for (const lost of options.lost ?? []) agentId(lost);
     const replica = new Replica(options, await openEngine(options.dataDir), groups);
     const places = checkPlaces(
       agentId(memberId),
