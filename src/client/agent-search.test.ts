@@ -3,6 +3,7 @@ import { connect, createServer } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { FakeAgent, fakeCluster, testCluster } from "../../test/support/fake-agent.ts";
 import { freePort, pause, until } from "../../test/support/runtime.ts";
+import { notDone } from "../core/errors.ts";
 import { agentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { Connection } from "../net/connection.ts";
@@ -86,7 +87,7 @@ async function stranger() {
   agent.host().lead("leader", "agent_2", 5);
   const wasLeft = (): boolean => agent.notes.count("another cluster") > 0;
   const visits = (): number => watch.mock.calls.filter(([target]) => target === agent.address).length;
-  return { address: agent.address, guard: agent.guard, wasLeft, visits };
+  return { agent, address: agent.address, guard: agent.guard, wasLeft, visits };
 }
 
 describe("another cluster at a given address", () => {
@@ -151,6 +152,18 @@ describe("another cluster at a given address", () => {
     await until(() => visits() > 1, "it has been there in two rounds");
     await until(() => silent.dials > 2 || gateway.agent !== undefined, "it has decided");
     expect(gateway.agent).toBeUndefined();
+  });
+
+  test("is not used because the client's own agent has too many clients", async () => {
+    const { address, visits } = await stranger();
+    const { agents } = await fakeCluster(1);
+    const full = notDone("OVERLOADED", "It is full.", "Wait.");
+    vi.spyOn(agents[0]!.guard, "identify").mockReturnValue(full);
+    const { pool, gateway } = client({ agents: [agents[0]!.address, address], retryMsMax: 1 });
+    pool.adopt(testCluster);
+    pool.fleet().ask({ kind: "fleet" }, () => {});
+    await until(() => visits() > 6 || pool.isForeign(testCluster), "it has decided");
+    expect([gateway.agent, pool.isForeign(testCluster)]).toEqual([undefined, false]);
   });
 
   test("is not asked for shared values while the client's own cluster answers", async () => {

@@ -182,8 +182,11 @@ export class AgentSearch {
     this.#startAnswerTimer(contact);
     const watcher: LinkWatcher = {
       opened: (link) => this.#opened(contact, link),
-      lost: (error) =>
-        error.message.startsWith(deniedStart) ? this.#user.denied(error) : this.#drop(contact, error),
+      lost: (error) => {
+        if (error.code === "OVERLOADED") this.#cluster.skippedEarly();
+        if (error.message.startsWith(deniedStart)) this.#user.denied(error);
+        else this.#drop(contact, error);
+      },
     };
     contact.leave.push(this.#pool.watch(target, watcher, this.#cluster));
   }

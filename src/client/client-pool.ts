@@ -145,8 +145,11 @@ export class ClientPool {
           },
           (error: QuorateError) => {
             errors.set(at, error);
-            const denial = [...errors.values()].findLast(({ code }) => code === "DENIED");
-            if (errors.size === agents.length) return end(() => reject(denial ?? error));
+            const all = [...errors.values()];
+            const denial = all.findLast(({ code }) => code === "DENIED");
+            // It proves that our own cluster is still there.
+            const overload = wanted.mayChange ? undefined : all.find(({ code }) => code === "OVERLOADED");
+            if (errors.size === agents.length) return end(() => reject(denial ?? overload ?? error));
             if (error.code === "CANNOT_CONNECT") setTimeout(() => ask(at), silenceMs).unref();
             return askNext();
           },

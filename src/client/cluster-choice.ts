@@ -25,7 +25,7 @@ export class ClusterChoice implements WantedCluster {
     return isOwn || this.mayChange;
   }
 
-  /** We have skipped an agent that may only be slow, so this round proves nothing. */
+  /** We have skipped an agent that may only be slow, or has too many clients. So this round proves nothing. */
   skippedEarly(): void {
     this.#isInDoubt = true;
   }

@@ -78,11 +78,11 @@ export class RemoteFleet implements FleetGateway {
     this.#leave = () => void (isOver = true);
     this.#pool.find(wanted).then(
       ({ target }) => isOver || this.#use(target),
-      ({ message: why }: Error) =>
+      ({ code, message: why }: QuorateError) =>
         isOver ||
         (why.startsWith(deniedStart)
           ? this.#end({ kind: "denied", why })
-          : this.#seekLater({ mayChange: true })),
+          : this.#seekLater({ mayChange: wanted.mayChange || code !== "OVERLOADED" })),
     );
   }
 
