@@ -166,6 +166,20 @@ describe("another cluster at a given address", () => {
     expect([gateway.agent, pool.isForeign(testCluster)]).toEqual([undefined, false]);
   });
 
+  test("takes over one group, and the others still fail over in their own cluster", async () => {
+    const { agent, address } = await stranger();
+    const { agents } = await fakeCluster(2);
+    for (const host of [agent, agents[0]!]) host.host("small");
+    const { pool, gateway } = client({ agents: [agents[0]!.address, address] });
+    const small = pool.gateway("small");
+    await until(() => gateway.agent === "agent_1" && small.agent === "agent_1", "both are at their own");
+    agents[0]!.hub("small").close();
+    await until(() => small.agent === "agent_2", "one has moved");
+    await agents[0]!.close();
+    await until(() => gateway.agent === "agent_2", "the other one goes on");
+    expect(gateway.cluster).not.toBe(small.cluster);
+  });
+
   test("is not asked for shared values while the client's own cluster answers", async () => {
     const { address } = await stranger();
     const { agents } = await fakeCluster(1);

@@ -60,6 +60,7 @@ const ownOrNext: WantedCluster = { mayChange: true };
 const defaultConnectTimeoutMs = 5000;
 /** If an agent is silent for this long, we also try the next one. */
 const silenceMs = 200;
+const learntClustersMax = 16;
 
 export class ClientPool {
   readonly pin: boolean;
@@ -174,9 +175,8 @@ export class ClientPool {
     return [...new Set([...agents, ...this.#addressesOf(cluster).values(), ...this.#others])];
   }
 
-  /** That cluster has replaced ours. */
+  /** That cluster has replaced ours. We keep the old addresses: some groups may still be served there. */
   adopt(cluster: Uint8Array): void {
-    if (this.isForeign(cluster)) this.#learnt.delete(clusterIdText(this.#cluster));
     this.#cluster = cluster;
   }
 
@@ -197,7 +197,12 @@ export class ClientPool {
     for (const { id, address } of report.agents) {
       if (isReachable(address, this.#options.credentials)) addresses.set(id, address);
     }
-    this.#learnt.set(clusterIdText(cluster), addresses);
+    // The cluster that has reported last goes last; the first is evicted.
+    const key = clusterIdText(cluster);
+    this.#learnt.delete(key);
+    this.#learnt.set(key, addresses);
+    const [oldest] = this.#learnt.keys();
+    if (this.#learnt.size > learntClustersMax) this.#learnt.delete(oldest!);
   }
 
   #addressesOf(cluster: Uint8Array): Map<string, string> {
