@@ -180,6 +180,22 @@ describe("another cluster at a given address", () => {
     expect(gateway.cluster).not.toBe(small.cluster);
   });
 
+  test("gets no order that a pinned client forwards to the leader of its group", async () => {
+    const { agent, address } = await stranger();
+    const { agents } = await fakeCluster(2);
+    const [near, leader, foreign] = [agents[0]!.host("small"), agents[1]!.host("small"), agent.host("small")];
+    const { pool } = client({ agents: [agents[0]!.address, address], pin: true });
+    const gateway = pool.gateway("small");
+    await until(() => gateway.agent === "agent_1", "it is at its own");
+    pool.adopt(new Uint8Array(16).fill(9));
+    await pool.find({ mayChange: false });
+    gateway.order({ kind: "transfer", to: undefined }, () => {});
+    await until(() => near.orders.length === 1, "it has asked its agent");
+    near.orders[0]!.done({ kind: "notLeader", leader: agents[1]!.id });
+    await until(() => leader.orders.length + foreign.orders.length === 1, "it has forwarded the order");
+    expect(foreign.orders).toEqual([]);
+  });
+
   test("is not asked for shared values while the client's own cluster answers", async () => {
     const { address } = await stranger();
     const { agents } = await fakeCluster(1);

@@ -209,9 +209,9 @@ export class ClientPool {
     return this.#learnt.get(clusterIdText(cluster)) ?? new Map<string, string>();
   }
 
-  /** A new pool with the same options, which starts at that address of our cluster and follows the leader. */
-  at(address: string): ClientPool {
-    return new ClientPool({ ...this.#options, agents: [address], cluster: this.#cluster, pin: false });
+  /** A new pool with the same options, which starts at that address of that cluster and follows the leader. */
+  at(address: string, cluster: Uint8Array = this.#cluster): ClientPool {
+    return new ClientPool({ ...this.#options, agents: [address], cluster, pin: false });
   }
 
   /** A new gateway to a group, closed with the pool. Throws `BAD_NAME`. */

@@ -127,12 +127,14 @@ export class RemoteGateway extends AskingGateway {
     let isOver = false;
     const cancel = super.order(order, (result) => {
       const leader = result.kind === "notLeader" && this.#pool.pin ? result.leader : undefined;
-      const address = leader === undefined ? undefined : this.#pool.addressOf(leader);
+      // The group may be in another cluster than the pool's, whose agents have the same names.
+      const cluster = this.#search.link?.cluster;
+      const address = leader === undefined ? undefined : this.#pool.addressOf(leader, cluster);
       if (address === undefined) {
         done(result);
         return;
       }
-      there = this.#pool.at(address);
+      there = this.#pool.at(address, cluster);
       this.#elsewhere.add(there);
       orderAt(there, this.group, order, (answer) => {
         if (there !== undefined) this.#elsewhere.delete(there);
