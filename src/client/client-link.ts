@@ -30,6 +30,7 @@ import type { Welcome } from "../net/handshake.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
 
 const pingMs = 300;
+const requestNumberMax = 0x8000_0000;
 /**
  * Each overdue link makes its client dial another agent, and hundreds of TLS handshakes would starve this process. So only this many
  * links count as overdue at a time. The others wait for their timeout.
@@ -90,11 +91,16 @@ export class ClientLink implements ConnectionHandler, FrameSource {
   };
   /** The negotiated wire version; the lowest one until the handshake is done. */
   #version: WireVersion = wireVersionMin;
-  #lastRequest = 0;
+  #lastRequest: number;
+  /** Every request number has been issued at least once. */
+  #hasWrapped = false;
   #isOpen = false;
+  #hasClosed = false;
   #flushScheduled = false;
 
-  constructor(options: ClientLinkOptions) {
+  /** `lastRequest`: for tests, which can't wait for the numbers to wrap. */
+  constructor(options: ClientLinkOptions, lastRequest = 0) {
+    this.#lastRequest = lastRequest;
     this.#options = options;
     this.#connection = dial({
       to: options.to,
@@ -222,8 +228,9 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     write: (writer: FrameWriter) => void,
     settle: Settle,
   ): Cancel {
-    if (!hasFrame(this.#version, kind)) {
-      const refusing = setImmediate(() => settle(undefined, emptyBytes, "notInVersion"));
+    if (this.#hasClosed || !hasFrame(this.#version, kind)) {
+      const failure = this.#hasClosed ? undefined : "notInVersion";
+      const refusing = setImmediate(() => settle(undefined, emptyBytes, failure));
       return () => clearImmediate(refusing);
     }
     const number = this.#nextNumber();
@@ -281,6 +288,7 @@ export class ClientLink implements ConnectionHandler, FrameSource {
 
   closed(reason: string): void {
     this.#isOpen = false;
+    this.#hasClosed = true;
     overdueLinks.delete(this);
     this.#writer.take();
     const waiting = this.#requests.toArray();
@@ -302,7 +310,8 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     const request = this.#requests.get(number);
     if (request === undefined) {
       // The request was cancelled before its answer came, unless its number was never issued.
-      if (number > this.#lastRequest) throw new MalformedError("an answer to nothing that was asked");
+      const issuedMax = this.#hasWrapped ? requestNumberMax : this.#lastRequest;
+      if (number > issuedMax) throw new MalformedError("an answer to nothing that was asked");
       return;
     }
     if (frame.kind === "failed") {
@@ -328,8 +337,13 @@ export class ClientLink implements ConnectionHandler, FrameSource {
 
   /** From 1 to 2^31, then wraps. Skips numbers that long polls still use. */
   #nextNumber(): number {
-    do this.#lastRequest = this.#lastRequest >= 0x8000_0000 ? 1 : this.#lastRequest + 1;
-    while (this.#requests.has(this.#lastRequest));
+    do {
+      if (this.#lastRequest >= requestNumberMax) {
+        this.#lastRequest = 0;
+        this.#hasWrapped = true;
+      }
+      this.#lastRequest += 1;
+    } while (this.#requests.has(this.#lastRequest));
     return this.#lastRequest;
   }
 
