@@ -90,7 +90,10 @@ async function queryTransitively(
     for (const { id, address } of next) tried.add(`${id} ${address}`);
     // oxlint-disable-next-line no-await-in-loop -- the first answers name the next agents
     const asked = await Promise.all(next.map(async (place) => queryAgent(place, timeoutMs, group)));
-    for (const view of asked) found.set(view.id, view);
+    for (const view of asked) {
+      // A member that has moved may have been asked at its old address too.
+      if (view.report !== undefined || found.get(view.id)?.report === undefined) found.set(view.id, view);
+    }
     const further = new Map<string, AgentPlace>();
     for (const { report, groups } of asked) {
       const members = membersIn([...groups.values()]);

@@ -1,0 +1,16 @@
+/** Goal: the diagnosis finds members wherever they run. Method: agents with fake groups, which report different addresses. */
+import { expect, test } from "vitest";
+import { fakeCluster } from "../../../test/support/fake-agent.ts";
+import { freePort } from "../../../test/support/runtime.ts";
+import { membersOf } from "../../core/members.ts";
+import { remotePlace } from "./agent-place.ts";
+import { queryAgents } from "./query-agents.ts";
+
+test("a member that has moved counts as running, although another agent still reports its old address", async () => {
+  const { agents, groups } = await fakeCluster(3);
+  for (const group of groups) group.members = membersOf(agents.map(({ id }) => id));
+  agents[1]!.agents = [{ id: agents[2]!.id, address: `127.0.0.1:${await freePort()}` }];
+  const places = agents.slice(0, 2).map(({ id, address }) => remotePlace(id, address, undefined));
+  const views = await queryAgents(places, 5000);
+  expect(views.map(({ report }) => report?.agent)).toEqual(["agent_1", "agent_2", "agent_3"]);
+});
