@@ -453,6 +453,18 @@ describe("closing", () => {
     }
   });
 
+  test.each(["raft", "gossip"])(
+    "%s gives an open handle right after a close that nobody awaits",
+    async (kind) => {
+      const network = new MemoryNetwork();
+      const closing = createConsensus(kind, "a", [], { network }).close();
+      const again = keep(createConsensus(kind, "a", [], { network }));
+      await closing;
+      await again.ready();
+      expect(createConsensus(kind, "a", [], { network })).toBe(again);
+    },
+  );
+
   test("`await using` closes", async () => {
     const network = new MemoryNetwork();
     {
@@ -517,6 +529,16 @@ describe("dataDir", () => {
     expect(await stream).toMatchObject({ done: true });
     const second = keep(createConsensus("raft", "a", ["b"], { network, dataDir }));
     expect(await second.propose(2)).toBe(2);
+  });
+
+  test("a group waits for the one before it, which is still closing its files", async () => {
+    const options = { network: new MemoryNetwork(), dataDir: folder() };
+    const first = createConsensus("raft", "a", [], options);
+    await first.propose("kept", { requestId: "r" });
+    void first.close();
+    await Promise.resolve();
+    const second = keep(createConsensus("raft", "a", [], options));
+    expect(await second.learnDecision("r")).toBe("kept");
   });
 
   test("a member whose folder is gone must not restart with an empty journal", async () => {

@@ -64,7 +64,8 @@ const checkOptions = checker("createConsensus", "{ state: { config: map() } }", 
  * ids of the other members.
  *
  * The first call starts all members. To get the handle of another member, call this again with that member's id, or use
- * `peer(id)`. The group does not keep the process alive, except while a call waits.
+ * `peer(id)`. The group does not keep the process alive, except while a call waits. It ends with its last open
+ * handle: to begin empty, await that handle's `close()` before you call this again.
  *
  * Throws `UNKNOWN_MECHANISM`, `BAD_NAME`, `BAD_OPTION`, and `GROUP_MISMATCH` if one of the members already belongs to a
  * different group, or if the group runs with other options.

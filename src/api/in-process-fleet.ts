@@ -84,9 +84,9 @@ class InProcessFleet {
   }
 
   handle(id: AgentId): GossipHandle {
-    if (this.#isGone) throw closedError();
-    const member = this.#members.get(id) ?? this.#bringBack(id);
-    if (member.isLeaving) {
+    if (this.#isGone && this.#leaving.size === 0) throw closedError();
+    const member = this.#isGone ? undefined : (this.#members.get(id) ?? this.#bringBack(id));
+    if (member === undefined || member.isLeaving) {
       throw new QuorateError("BUSY", `The agent ${id} is just leaving.`, {
         outcome: "notDone",
         hint: "Wait until its `close()` has resolved.",
@@ -150,7 +150,8 @@ class InProcessFleet {
     const isLast = [...this.#members.values()].every(({ handle }) => handle === undefined);
     if (isLast) {
       this.#isGone = true;
-      await Promise.all(this.#leaving);
+      // Otherwise free the names at once: the caller may not await this.
+      if (this.#leaving.size > 0) await Promise.all(this.#leaving);
       this.#stop();
       return;
     }

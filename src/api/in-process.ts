@@ -96,6 +96,8 @@ export function findOrMake<
 }
 
 const groupsOf: GroupsOf<InProcessGroup> = new WeakMap();
+/** Members of groups that are gone, while they still hold their ports and folders. The next member of that name waits for them. */
+const stoppingOf: GroupsOf<Promise<void>> = new WeakMap();
 
 /** Returns the group of these members, or starts it. Throws `GROUP_MISMATCH` and `BAD_OPTION`. */
 export function inProcessGroup(options: InProcessOptions): InProcessGroup {
@@ -126,18 +128,21 @@ interface MemberStorage {
 class Member {
   readonly id: AgentId;
   handle: LogHandle<StateKinds> | undefined = undefined;
+  /** The client of `handle`. */
+  client: GroupClient | undefined = undefined;
   running: RunningMember | undefined = undefined;
   /** The hub of the member's latest run. */
   hub: GroupHub | undefined = undefined;
   /** Settles once the member's last run has closed its files. */
-  stopped: Promise<void> | undefined = undefined;
+  stopped: Promise<void> | undefined;
   /** In-memory storage is kept while the member is stopped, for as long as the group exists. */
   memory: MemberStorage | undefined = undefined;
   /** The member's key, unless its folder has one. */
   readonly signer: Signer = newSigner();
 
-  constructor(id: AgentId) {
+  constructor(id: AgentId, stopped: Promise<void> | undefined) {
     this.id = id;
+    this.stopped = stopped;
   }
 }
 
@@ -146,6 +151,7 @@ class InProcessGroup {
   readonly #options: InProcessOptions;
   readonly #scheduler: LoopScheduler = new LoopScheduler("held");
   readonly #members: ReadonlyMap<AgentId, Member>;
+  readonly #stopping: Map<AgentId, Promise<void>>;
   readonly #onGone: () => void;
   #isGone = false;
 
@@ -153,7 +159,9 @@ class InProcessGroup {
     this.#options = options;
     this.#onGone = onGone;
     this.name = nameOf(options.mechanism, options.members);
-    this.#members = new Map(options.members.map((id) => [id, new Member(id)]));
+    this.#stopping = stoppingOf.get(options.network) ?? new Map<AgentId, Promise<void>>();
+    stoppingOf.set(options.network, this.#stopping);
+    this.#members = new Map(options.members.map((id) => [id, new Member(id, this.#stopping.get(id))]));
     // Check all options before anything is created.
     makeMachines(options.kinds);
     this.#prepareFolders();
@@ -204,8 +212,16 @@ class InProcessGroup {
         `Its members are ${[...this.#members.keys()].join(", ")}.`,
       );
     }
+    if (member.handle !== undefined && member.client?.isClosing === true) this.#retire(member, member.handle);
     member.handle ??= this.#makeHandle(member);
     return member.handle;
+  }
+
+  /** Makes way for a new handle. The member restarts once the old one has given back its leases. */
+  #retire(member: Member, closing: LogHandle<StateKinds>): void {
+    const { running } = member;
+    member.handle = member.client = member.running = undefined;
+    member.stopped = closing.close().then(async () => running?.stop("handOver"));
   }
 
   #makeHandle(member: Member): LogHandle<StateKinds> {
@@ -215,6 +231,7 @@ class InProcessGroup {
       proposer: member.id,
       hold: () => this.#scheduler.hold(),
     });
+    member.client = client;
     return makeLogHandle({
       client,
       name: this.name,
@@ -222,7 +239,7 @@ class InProcessGroup {
       kinds: this.#options.kinds,
       isMember: true,
       peer: (id) => this.handle(id as AgentId),
-      onClose: () => this.#closed(member),
+      onClose: async () => (member.client === client ? this.#closed(member) : undefined),
       proofs: {
         signers: () => rosterOf(anyCluster, this.name, this.#keys ?? new Map()),
         found: () => member.hub?.proofs,
@@ -231,7 +248,7 @@ class InProcessGroup {
   }
 
   async #closed(member: Member): Promise<void> {
-    member.handle = undefined;
+    member.handle = member.client = undefined;
     const others = [...this.#members.values()];
     if (others.some(({ handle }) => handle !== undefined)) await this.#stop(member, "handOver");
     else await this.#stopAll();
@@ -240,8 +257,19 @@ class InProcessGroup {
   async #stopAll(): Promise<void> {
     this.#isGone = true;
     this.#onGone();
-    await Promise.all([...this.#members.values()].map((member) => this.#stop(member, "atOnce")));
+    await Promise.all([...this.#members.values()].map((member) => this.#stopForGood(member)));
     this.#scheduler.close();
+  }
+
+  #stopForGood(member: Member): Promise<void> {
+    const stopped = this.#stop(member, "atOnce");
+    if (member.stopped === undefined) return stopped;
+    const forget = (): void => {
+      if (this.#stopping.get(member.id) === over) this.#stopping.delete(member.id);
+    };
+    const over = stopped.then(forget, forget);
+    this.#stopping.set(member.id, over);
+    return stopped;
   }
 
   async #stop(member: Member, mode: StopMode): Promise<void> {
