@@ -1,10 +1,13 @@
-/** Goal: a failed connection is explained by its real cause. Method: a free port, and a name that resolves to both loopback addresses. */
+/** Goal: a failed connection is explained by its real cause. Method: a free port, a name with both loopback addresses, and wrong welcomes. */
 import { promises } from "node:dns";
+import { createServer } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { TestKeys } from "../../test/support/keys.ts";
 import { freePort } from "../../test/support/runtime.ts";
 import { agentId } from "../core/ids.ts";
 import { anyCluster } from "../files/cluster-id.ts";
+import { encodeFrame } from "./frame.ts";
+import { encodeWelcome } from "./handshake.ts";
 import { identifyPeer } from "./identify-peer.ts";
 import { agentCredentials } from "./tls/credentials.ts";
 
@@ -24,4 +27,26 @@ test("if all addresses of a host refuse, the error says that nothing listens, wi
       message: `No agent answers at localhost:${port}: nothing listens there (ECONNREFUSED).`,
     });
   }
+});
+
+const welcome = { version: 1, cluster: new Uint8Array(16).fill(7), agent: agentId("b") };
+
+test.each([
+  ["of another agent", "welcome", { agent: agentId("c") }, "DENIED"],
+  ["of another cluster", "welcome", { cluster: new Uint8Array(16).fill(9) }, "DENIED"],
+  ["in a version that was not offered", "welcome", { version: 0 }, "PROTOCOL"],
+  ["in another kind of frame", "message", {}, "PROTOCOL"],
+] as const)("a welcome %s is refused", async (_, kind, change, code) => {
+  const { parts } = encodeFrame(kind, "", encodeWelcome({ ...welcome, ...change }));
+  const server = createServer((socket) =>
+    socket
+      .on("error", () => {})
+      .resume()
+      .write(Buffer.concat(parts)),
+  );
+  onTestFinished(() => void server.close());
+  const at = { host: "127.0.0.1", port: await freePort() };
+  await new Promise<void>((resolve) => server.listen(at, resolve));
+  const asker = { self: agentId("a"), cluster: welcome.cluster };
+  expect(await identifyPeer(asker, at, welcome.agent)).toMatchObject({ code });
 });
