@@ -8,7 +8,7 @@ import type { WholeLog } from "../../log/whole-log.ts";
 import type { ReplicatedState } from "../../state/index.ts";
 import { startOf, unreachedIndexOf } from "../cluster-id.ts";
 import { DataFolder } from "../data-folder.ts";
-import type { BackupReport, ReadBackup } from "./backup-file.ts";
+import { type BackupReport, type ReadBackup, stateIn } from "./backup-file.ts";
 import { storedLog, storedState, withJournal } from "./stored-state.ts";
 import { type StockKind, stockKindOf } from "../../platform/stock-machines.ts";
 import type { MachinesByName } from "../kinds-file.ts";
@@ -66,15 +66,21 @@ async function stateAfterLog(
   { report: { snapshot, proven }, state: saved }: ReadBackup,
   machines: MachinesByName,
 ): Promise<ReplicatedState | undefined> {
+  if (log.last < snapshot.index) return undefined;
+  const fit = { needs: "none", isExact: true } as const;
+  // We can't replay the commands of a user's machine, so only the backup has their request ids and answers.
+  const start =
+    proven === "bytes" && log.base.index < snapshot.index
+      ? await stateIn(
+          () => saved.snapshot(),
+          { index: snapshot.index, digest: saved.digest() },
+          machines,
+          fit,
+        )
+      : undefined;
   const isSame = (state: ReplicatedState): boolean =>
     proven !== "state" || state.applied !== snapshot.index || equalBytes(state.digest(), saved.digest());
-  const state = await storedState(folder, snapshot.group, log, {
-    machines,
-    needs: "none",
-    isExact: true,
-    goesOn: isSame,
-  });
-  return state === undefined || state.applied < snapshot.index ? undefined : state;
+  return storedState(folder, snapshot.group, log, { ...fit, machines, start: start?.state, goesOn: isSame });
 }
 
 function notTheSame(path: string, { snapshot }: BackupReport): QuorateError {

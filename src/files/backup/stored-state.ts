@@ -1,7 +1,7 @@
 /** Reads a group's log and state from the data folder of a stopped agent. */
 import { rulesNumberMax } from "../../core/rules.ts";
 import type { Recovered } from "../../core/boundary.ts";
-import { entryLength } from "../../core/entry.ts";
+import { entryIndex, entryLength } from "../../core/entry.ts";
 import type { AgentId, GroupName } from "../../core/ids.ts";
 import { MalformedError, notDone, type QuorateError, unlessMalformed } from "../../core/errors.ts";
 import { membersOf } from "../../core/members.ts";
@@ -23,6 +23,8 @@ import { type Fit, stateIn } from "./backup-file.ts";
 /** How to rebuild a state. With `used`, the machines are all of the group's own. Otherwise the others get stand-ins. */
 export interface Replay extends Fit {
   readonly machines: MachinesByName;
+  /** A state at an entry of the log. The replay goes on from it, instead of from the log's base. */
+  readonly start?: ReplicatedState | undefined;
   /** Called before the first entry and after each one. False ends the replay without a result. */
   readonly goesOn: (state: ReplicatedState, answer?: Uint8Array) => boolean;
 }
@@ -89,14 +91,16 @@ export async function storedState(
   { base, runs }: WholeLog,
   replay: Replay,
 ): Promise<ReplicatedState | undefined> {
-  const { machines, needs, goesOn } = replay;
+  const { machines, needs, start, goesOn } = replay;
   const state =
-    base.snapshot === undefined
+    start ??
+    (base.snapshot === undefined
       ? new ReplicatedState(machines, firstRulesOf(folder.identity.cluster), needs)
-      : await snapshotState(folder, group, base.index, replay);
+      : await snapshotState(folder, group, base.index, replay));
   if (!goesOn(state)) return undefined;
   for (const { bytes } of runs) {
     for (let offset = 0; offset < bytes.length; offset += entryLength(bytes, offset)) {
+      if (entryIndex(bytes, offset) <= (start?.applied ?? 0)) continue;
       if (!goesOn(state, state.apply(bytes, offset))) return undefined;
     }
   }

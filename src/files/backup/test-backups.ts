@@ -33,7 +33,7 @@ export function sample(
   // A kind of state counts as used from its first command on.
   const others = Object.keys(known).filter((name) => name !== "map");
   for (const [at, machine] of others.entries()) {
-    log.command(session, keys + 1 + at, Uint8Array.of(1), { machine });
+    log.command(session, keys + 1 + at, Uint8Array.of(1), { machine, requestId: `request ${machine}` });
   }
   const { state } = log;
   const stage = new SnapshotStage().open(pieceBytes);
