@@ -11,6 +11,7 @@ import { createClusterFolder } from "../../src/cli/cluster/cluster-folder.ts";
 import { agentId } from "../../src/core/ids.ts";
 import { Agent, connect } from "../../src/index.ts";
 import { failure } from "../support/runtime.ts";
+import { openBackup } from "../../src/files/backup/backup-file.ts";
 import { root, Workplace } from "./harness.ts";
 
 const nobody = 65_534;
@@ -62,6 +63,16 @@ test.runIf(await canTry())("a cluster is made behind a link to another user's op
   );
   expect(statSync(join(disk, "a"))).toMatchObject({ uid: nobody, mode: 0o40_700 });
 });
+
+test.runIf(await canTry())(
+  "a backup in a folder that this user can't enter is not called missing",
+  async () => {
+    await using place = new Workplace();
+    chmodSync(place.folder, 0o700);
+    const error = await asNobody(async () => failure(() => openBackup(join(place.folder, "saved"))));
+    expect(error.code).toBe("DENIED");
+  },
+);
 
 test.runIf(await canTry())("every command says that the agents belong to another user", async () => {
   await using place = new Workplace();

@@ -1,5 +1,4 @@
 /** Reads backups. Nothing is created from a backup before every byte of it was checked. */
-import { existsSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import { noVersion, rulesNumberMax } from "../../core/rules.ts";
 import { emptyBytes } from "../../core/bytes.ts";
@@ -12,7 +11,7 @@ import { checksum } from "../../platform/checksum.ts";
 import { stockKindOf } from "../../platform/stock-machines.ts";
 import type { Needs } from "../../state/replicated.ts";
 import type { MachinesByName } from "../kinds-file.ts";
-import { unusable } from "../access.ts";
+import { isPresent, unusable } from "../access.ts";
 import { NodeDisk } from "../node-disk.ts";
 import { inTurns } from "../../platform/turns.ts";
 import { withProgress, noListener, type ProgressListener, type Purpose } from "./progress.ts";
@@ -21,9 +20,9 @@ import { accessMachine } from "../../state/grants.ts";
 /** Opens a backup. Throws `DATA_MISSING`, `DATA_CORRUPT` (not a backup, or truncated), `DATA_VERSION`, `DENIED`. */
 export function openBackup(path: string): SnapshotReader {
   const at = resolve(path);
-  if (!existsSync(at)) throw missing(path);
   let disk: NodeDisk | undefined;
   try {
+    if (!isPresent(at)) throw missing(path);
     disk = new NodeDisk(dirname(at), "read");
     const found = openSnapshotFile(disk, basename(at), checksum, () => disk?.close());
     if (found.kind === "missing") throw missing(path);
