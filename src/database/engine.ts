@@ -44,7 +44,7 @@ export interface Transaction {
   readonly deletes: readonly (readonly [PartKey, PartKey])[];
 }
 
-/** Calls reject with `CANNOT_CONNECT` if a retry may help, and otherwise with `DENIED` or `DISK_FULL`. */
+/** Calls reject with `CANNOT_CONNECT` if a retry may help, and otherwise with `DENIED`, `DISK_FULL` or `DATA_CORRUPT`. */
 export interface Engine {
   /** The URL without its secrets. */
   readonly name: string;

@@ -52,6 +52,20 @@ test("the room is unknown if only root may ask for etcd's size", async () => {
   expect(await engine.room()).toBeUndefined();
 });
 
+/** An answer in which these fields enclose a short value. */
+function answerWith(value: string, ...fields: readonly number[]): ProtobufMessage {
+  const enclose = (bytes: Buffer, field: number) => Buffer.from([8 * field + 2, bytes.length, ...bytes]);
+  return new ProtobufMessage(fields.reduceRight(enclose, Buffer.from(value)));
+}
+
+test.each(["junk", "null", "{}"])("the value %s is refused as a head, and as a part", async (value) => {
+  const call = vi.spyOn(GrpcClient.prototype, "call").mockResolvedValue(answerWith(value, 2, 5));
+  const engine = await openEngine(`etcd://${members}`);
+  await expect(engine.head()).rejects.toHaveProperty("code", "DATA_CORRUPT");
+  call.mockResolvedValue(answerWith(value, 3, 1, 2, 5));
+  await expect(engine.parts([[0, 0]], 1)).rejects.toHaveProperty("code", "DATA_CORRUPT");
+});
+
 test("a client waits for a silent database only as long as it was told to", async () => {
   vi.spyOn(GrpcClient.prototype, "call").mockReturnValue(new Promise(() => {}));
   await expect(Finder.open(`etcd://${members}`, 1)).rejects.toThrow("does not answer");

@@ -84,7 +84,8 @@ export class Etcd implements Engine {
       await this.#read("KV/Range", { [range.key]: `${this.#prefix}head` }),
       answers.kvs,
     );
-    return found && (JSON.parse(found.bytes(keyValue.value).toString()) as Head);
+    if (found === undefined) return undefined;
+    return headIn(found) ?? this.#damaged("its head");
   }
 
   async commit(expected: Head | "none" | "any", { head, puts, deletes }: Transaction): Promise<boolean> {
@@ -126,7 +127,9 @@ export class Etcd implements Engine {
     const answer = await this.#read("KV/Txn", { [txn.success]: ranges }, answerMs.most);
     return this.#within(answer, answers.responses)
       .flatMap((response) => this.#within(response, operation.range))
-      .map((page) => this.#within(page, answers.kvs).map(partIn));
+      .map((page) =>
+        this.#within(page, answers.kvs).map((found) => partIn(found) ?? this.#damaged("a part of a file")),
+      );
   }
 
   /** Old revisions count until etcd compacts them. Some releases tell their size only to the role `root`. */
@@ -145,6 +148,14 @@ export class Etcd implements Engine {
   /** Zero-padded, so that keys sort numerically. */
   #key(key: PartKey): string {
     return `${this.#prefix}parts/${key.map((number) => String(number).padStart(16, "0")).join("/")}`;
+  }
+
+  #damaged(what: string): never {
+    throw notDone(
+      "DATA_CORRUPT",
+      `${this.name}: ${what} under ${this.#prefix} is damaged.`,
+      "Only Quorate may write there. Restore the database, or a backup of the group into another folder.",
+    );
   }
 
   #within(message: ProtobufMessage, field: number): readonly ProtobufMessage[] {
@@ -251,9 +262,23 @@ export class Etcd implements Engine {
   }
 }
 
-function partIn(found: ProtobufMessage): Part {
+/** Undefined if the value is no head. With a missing generation, `recover` would take the folder for empty. */
+function headIn(found: ProtobufMessage): Head | undefined {
+  try {
+    const head = JSON.parse(found.bytes(keyValue.value).toString()) as Head;
+    const { epoch, number, leaseMs, generation, writer, address, stopped } = head;
+    const hasTexts = [writer, address, stopped].every((text) => typeof text === "string");
+    return hasTexts && [epoch, number, leaseMs, generation].every(Number.isFinite) ? head : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Undefined if the value is too short. */
+function partIn(found: ProtobufMessage): Part | undefined {
   const [file = 0, part = 0] = found.bytes(keyValue.key).toString().split("/").slice(-2).map(Number);
   const bytes = found.bytes(keyValue.value);
+  if (bytes.length < headerBytes) return undefined;
   return {
     file,
     part,
