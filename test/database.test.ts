@@ -98,6 +98,23 @@ describe("a writer", () => {
     next.close();
   });
 
+  it("E2: does not take over if the head has changed since it was seen", async () => {
+    const engine = new MemoryEngine();
+    const writer = await take(engine);
+    const seen = engine.stored;
+    await writer.flush();
+    expect([await Writer.take(engine, seen, {}), engine.stored]).toEqual([undefined, writer.head]);
+    writer.close();
+  });
+
+  it("E3: gets no lease from an answer that comes after it was closed, and fails the syncs that wait", async () => {
+    const writer = await take(new MemoryEngine());
+    const flushes = [writer.flush(), writer.flush()];
+    writer.close();
+    const ends = (await Promise.allSettled(flushes)).map(({ status }) => status);
+    expect([ends, writer.holds]).toEqual([["fulfilled", "rejected"], false]);
+  });
+
   it("E3: stops answering before a standby takes over, also if its machine slept", async () => {
     const clock = { ms: 0, sleptMs: 0 };
     vi.spyOn(performance, "now").mockImplementation(() => clock.ms);
