@@ -17,7 +17,7 @@ import { agentId } from "../core/ids.ts";
 import { readClusterFile, writeClusterFile } from "./cluster-file.ts";
 import { clusterIdText, newClusterId } from "./cluster-id.ts";
 import { unusable } from "./access.ts";
-import { createDataFolder, DataFolder, readIdentity } from "./data-folder.ts";
+import { createDataFolder, DataFolder, moveToCluster, readIdentity } from "./data-folder.ts";
 
 describe("a data folder", () => {
   test("is created with identity, journal, and a key that only its owner may read", () => {
@@ -38,6 +38,15 @@ describe("a data folder", () => {
     expect(one.cluster).not.toEqual(other.cluster);
     const same = createDataFolder(join(path, "3"), { agent: "b", cluster: one.cluster });
     expect(same.cluster).toEqual(one.cluster);
+  });
+
+  test("is opened with the cluster that a recovery gave it just before the lock was free", async () => {
+    const [path, cluster] = [join(temporaryFolder(), "a"), newClusterId()];
+    createDataFolder(path, { agent: "a" });
+    const opening = DataFolder.open(path);
+    moveToCluster(path, cluster);
+    using folder = await opening;
+    expect(folder.identity.cluster).toEqual(cluster);
   });
 
   test("is never created over existing files", async () => {

@@ -189,14 +189,16 @@ export class DataFolder {
    * `DATA_VERSION`, `DATA_CORRUPT`, and with `DATA_FOREIGN` if the folder belongs to another agent or cluster than expected.
    */
   static async open(path: string, expected: DataFolderExpectation = {}): Promise<DataFolder> {
-    const identity = readIdentity(path);
-    checkOwner(path, identity, expected);
+    checkOwner(path, readIdentity(path), expected);
     requireJournal(path);
     await rejectCopyInUse(path);
     const lock = await FolderLock.acquire(path).catch((error: unknown) => {
       throw unusable(path, error);
     });
     try {
+      // Read it again: the lock's last owner may have been a recovery, which has left the cluster.
+      const identity = readIdentity(path);
+      checkOwner(path, identity, expected);
       return new DataFolder(resolve(path), identity, readKey(path, identity), lock);
     } catch (error) {
       lock.release();
