@@ -14,6 +14,8 @@ import { describe, expect, test } from "vitest";
 import { failure, temporaryFolder } from "../../test/support/runtime.ts";
 import { QuorateError } from "../core/errors.ts";
 import { agentId } from "../core/ids.ts";
+import { DiskError } from "../journal/disk.ts";
+import { withJournal } from "./backup/stored-state.ts";
 import { readClusterFile, writeClusterFile } from "./cluster-file.ts";
 import { clusterIdText, newClusterId } from "./cluster-id.ts";
 import { unusable } from "./access.ts";
@@ -47,6 +49,14 @@ describe("a data folder", () => {
     moveToCluster(path, cluster);
     using folder = await opening;
     expect(folder.identity.cluster).toEqual(cluster);
+  });
+
+  test("reports a full disk to the commands that work on its journal", async () => {
+    const path = join(temporaryFolder(), "a");
+    createDataFolder(path, { agent: "a" });
+    using folder = await DataFolder.open(path);
+    const working = withJournal(folder, async () => Promise.reject(new DiskError("ENOSPC", "no space left")));
+    await expect(working).rejects.toHaveProperty("code", "DISK_FULL");
   });
 
   test("is never created over existing files", async () => {

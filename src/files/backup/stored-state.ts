@@ -15,6 +15,7 @@ import { logTimings, type LogOptions } from "../../log/options.ts";
 import { wholeLog, type WholeLog } from "../../log/whole-log.ts";
 import { ReplicatedState } from "../../state/replicated.ts";
 import { checksum } from "../../platform/checksum.ts";
+import { unusable } from "../access.ts";
 import { firstRulesOf } from "../cluster-id.ts";
 import type { DataFolder } from "../data-folder.ts";
 import type { MachinesByName } from "../kinds-file.ts";
@@ -29,12 +30,12 @@ export interface Replay extends Fit {
   readonly goesOn: (state: ReplicatedState, answer?: Uint8Array) => boolean;
 }
 
-/** Runs `work`, and waits until the records that it appended are durable. */
+/** Runs `work`, and waits until the records that it appended are durable. Errors of the disk become `DISK_FULL` or `DENIED`. */
 export async function withJournal<T>(
   folder: DataFolder,
   work: (journal: Journal) => T | Promise<T>,
 ): Promise<T> {
-  return new Promise((resolve, reject) => {
+  return new Promise<T>((resolve, reject) => {
     const journal = Journal.open({
       disk: folder.disk,
       id: folder.identity.journal,
@@ -54,6 +55,8 @@ export async function withJournal<T>(
       journal.close(() => resolve(outcome));
     };
     outcome.then(close, close).catch(reject);
+  }).catch((error: unknown) => {
+    throw unusable(folder.path, error);
   });
 }
 
