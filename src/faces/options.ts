@@ -60,6 +60,8 @@ export interface CheckedCall extends CheckedWait {
   readonly overtakes?: true;
   /** Only the call ends at the timeout: the command is sent until it is applied. So ignore the error's `outcome`. */
   readonly outlivesTimeout?: true;
+  /** Nobody waits for it: it does not keep the process alive, and neither times out nor aborts. */
+  readonly isInBackground?: true;
 }
 
 export interface CheckedRead extends CheckedWait {

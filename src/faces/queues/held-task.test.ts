@@ -2,8 +2,8 @@
  * Goal: a task ends as its worker said first, and the worker gets a truthful result. Method: real handles and state in
  * simulated time, with calls that overlap and sessions that expire.
  */
-import { expect, it, vi } from "vitest";
-import { notDone } from "../../core/errors.ts";
+import { describe, expect, it, vi } from "vitest";
+import { notDone, type QuorateError } from "../../core/errors.ts";
 import { queueParts, TableMachine } from "../../state/index.ts";
 import { SmallWorld } from "../test-world.ts";
 import { queueFace } from "./queue-face.ts";
@@ -104,18 +104,40 @@ it("S24: a worker that watches the signal can acknowledge in time", async () => 
   expect(await small.during(100, task.acknowledge())).toBe(true);
 });
 
-it.each([3000, 12_000])(
-  "S25: a claim that timed out uses no attempt after an outage of %i ms",
-  async (ms) => {
+describe("a claim that timed out in an outage", () => {
+  async function timedOut(outageMs: number, problem?: QuorateError) {
     const small = new SmallWorld({ queues: new TableMachine(queueParts) });
     const ann = small.join("ann");
     const queues = queueFace<string>(ann.client, "queues");
     await small.during(100, queues.enqueue("mail", "a letter", { attemptsMax: 1 }));
     ann.connection.cut();
+    vi.spyOn(ann.connection, "problem").mockReturnValue(problem);
     const claiming = queues.claim("mail", { timeoutMs: 1000, ttlMs: 1000 });
-    await expect(small.during(ms, claiming)).rejects.toMatchObject({ outcome: "unknown" });
+    await expect(small.during(outageMs, claiming)).rejects.toMatchObject({ outcome: "unknown" });
+    return { small, ann, queues };
+  }
+
+  it.each([3000, 12_000])("S25: uses no attempt after %i ms without an agent", async (ms) => {
+    const { small, ann, queues } = await timedOut(ms, notDone("CANNOT_CONNECT", "No agent.", ""));
     ann.connection.mend();
-    await small.pass(3000);
+    await small.pass(1500);
     expect(await small.during(100, queues.get("mail"))).toMatchObject({ ready: 1, dead: 0 });
-  },
-);
+  });
+
+  it("soon holds up neither the end of the process nor close", async () => {
+    const { ann } = await timedOut(6500);
+    expect(ann.client.waiters.count).toBe(0);
+    void ann.client.closeGracefully();
+    expect(ann.client.closedBecause).toBeDefined();
+  });
+
+  it("is not asked about for ever if its session has expired", async () => {
+    const { small, ann } = await timedOut(1500);
+    small.closeSessions();
+    ann.connection.mend();
+    await small.pass(200);
+    const { applied } = small.state;
+    await small.pass(500);
+    expect(small.state.applied).toBe(applied);
+  });
+});

@@ -2,10 +2,17 @@
 import type { Cancel } from "../../net/gateway.ts";
 import { type ClaimAnswer, type Json, type QueueState, queueTopic } from "../../state/index.ts";
 import { workerCheckMs } from "../../state/task-queue.ts";
-import { closedError, hasUnknownOutcome, isTemporary } from "../call.ts";
+import { closedError, hasUnknownOutcome } from "../call.ts";
 import { checkTaskTtlMs, type ClaimedTask, HeldTask } from "./held-task.ts";
 import { clockTickMs } from "../keep-alive.ts";
-import { checker, type Checks, checkSignal, checkTimeoutMs, ordinaryCall } from "../options.ts";
+import {
+  type CheckedCall,
+  checker,
+  type Checks,
+  checkSignal,
+  checkTimeoutMs,
+  ordinaryCall,
+} from "../options.ts";
 import { listenToAbort, stopListeningToAbort } from "../../platform/signals.ts";
 import type { TableClient } from "../table-client.ts";
 
@@ -30,7 +37,8 @@ export type OnWait = (stop: () => void) => Cancel;
 /** The group offers no task to a waiting worker that it has not heard from for this long. */
 const waitMsMax = 3 * workerCheckMs;
 const answerTimeoutMsDefault = 1000;
-const askAgainMs = 100;
+
+const ignore = (): void => {};
 
 const checkClaim = checker("claim", "{ timeoutMs: 30_000 }", {
   ttlMs: checkTaskTtlMs,
@@ -149,30 +157,24 @@ export class TaskClaim<V extends Json> {
   async #leave(error?: unknown): Promise<undefined> {
     const { client } = this.#table;
     if (client.closedBecause !== undefined) return undefined;
-    const { name, worker } = this.#argument;
-    const requestId = hasUnknownOutcome(error) ? error.requestId : undefined;
+    const requestId = hasUnknownOutcome(error) ? (error.requestId ?? "") : "";
+    const again = { ...ordinaryCall, requestId };
     try {
-      if (requestId !== undefined) await this.#declineAnswerTo(requestId);
-      await this.#table.command("leave", { name, worker }, ordinaryCall);
+      if (requestId !== "") await this.#declineAnswerTo(again);
     } catch {
-      // Ignored: the claim and the place in line expire soon.
+      // The claim may be applied after an outage of any length (S25). But the process may end, and the client may close.
+      this.#declineAnswerTo({ ...again, isInBackground: true }).then(() => this.#leave(), ignore);
+      return undefined;
     }
+    const { name, worker } = this.#argument;
+    // If this fails, the place in line expires soon.
+    await this.#table.command("leave", { name, worker }, ordinaryCall).catch(ignore);
     return undefined;
   }
 
-  /** The claim may be applied after an outage of any length, so we keep asking (S25). The process may end in each pause. */
-  async #declineAnswerTo(requestId: string): Promise<void> {
-    const { client } = this.#table;
-    const again = { ...ordinaryCall, requestId };
-    for (;;) {
-      const askedAtMs = client.clock.passedMs();
-      try {
-        const { answer } = await this.#table.command<ClaimAnswer>("claim", this.#argument, again);
-        return answer.kind === "task" ? await this.#hold(answer, askedAtMs).decline() : undefined;
-      } catch (error) {
-        if (!isTemporary(error) || client.isClosing) throw error;
-      }
-      await new Promise<void>((resolve) => client.clock.after(askAgainMs, resolve));
-    }
+  async #declineAnswerTo(again: CheckedCall): Promise<void> {
+    const askedAtMs = this.#table.client.clock.passedMs();
+    const { answer } = await this.#table.command<ClaimAnswer>("claim", this.#argument, again);
+    if (answer.kind === "task") await this.#hold(answer, askedAtMs).decline();
   }
 }

@@ -380,19 +380,22 @@ export class SessionClient implements CommandOwner {
     pending.isRepeat = isRepeat;
     pending.overtakes = call.overtakes === true;
     pending.outlivesTimeout = call.outlivesTimeout === true;
-    pending.deadlineMs = nowMs + timeoutMs;
-    this.#waiters.add(pending, nowMs);
-    if (earlier === undefined) {
-      if (call.hasDefaultTimeout === true && timeoutMs === ordinaryCall.timeoutMs)
-        pending.burst = this.#burst ??= { endMs: nowMs };
-      this.#queue.push(pending);
-      this.#flushSoon();
-      const isPart = this.#queue.count >= this.#partSize && this.#gateway.prefersParts === true;
-      if (isPart && this.#session !== 0) this.#leftEarly += this.#send();
-    } else {
-      this.#retry(pending, earlier.session, earlier.sequence);
+    if (call.isInBackground !== true) {
+      pending.deadlineMs = nowMs + timeoutMs;
+      this.#waiters.add(pending, nowMs);
     }
+    if (earlier === undefined) this.#enqueue(pending, call, nowMs);
+    else this.#retry(pending, earlier.session, earlier.sequence);
     return pending;
+  }
+
+  #enqueue(pending: PendingCommand, call: CheckedCall, nowMs: number): void {
+    if (call.hasDefaultTimeout === true && call.timeoutMs === ordinaryCall.timeoutMs)
+      pending.burst = this.#burst ??= { endMs: nowMs };
+    this.#queue.push(pending);
+    this.#flushSoon();
+    const isPart = this.#queue.count >= this.#partSize && this.#gateway.prefersParts === true;
+    if (isPart && this.#session !== 0) this.#leftEarly += this.#send();
   }
 
   #newWindow(): SessionWindow<PendingCommand> {
