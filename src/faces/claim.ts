@@ -7,7 +7,14 @@
  */
 import { asNotDone, closedError, hasUnknownOutcome, unansweredError } from "./call.ts";
 import { checkTtlMs } from "./keep-alive.ts";
-import { checkSignal, checkTimeoutMs, optional, ordinaryCall, type CheckedCall } from "./options.ts";
+import {
+  checkSignal,
+  checkTimeoutMs,
+  optional,
+  ordinaryCall,
+  undoingCall,
+  type CheckedCall,
+} from "./options.ts";
 import type { IndexedAnswer, Details, TableClient } from "./table-client.ts";
 
 interface ClaimChecks {
@@ -33,9 +40,6 @@ type ClaimOptions = { readonly [Name in keyof ClaimChecks]: ReturnType<ClaimChec
 export const silenceMsMax = 60_000;
 
 type GiveUp = "release" | "withdraw";
-
-/** A request with an unknown outcome may be applied after an outage of any length. So the command that undoes it must be, too. */
-const undoingCall: CheckedCall = { ...ordinaryCall, outlivesTimeout: true };
 
 const ignore = (): void => {};
 
@@ -88,7 +92,7 @@ export class Claim {
   }
 
   /** Gives up the claim, held or waiting. If the command is lost, the claim expires by itself. */
-  giveUp(command: GiveUp, call?: CheckedCall): Promise<void> {
+  giveUp(command: GiveUp, call: CheckedCall = undoingCall): Promise<void> {
     return this.send(command, {}, call).then(ignore, ignore);
   }
 
@@ -104,6 +108,7 @@ export class Claim {
       if (client.isClosing) throw closedError();
       return reply;
     } catch (error) {
+      // A caller may fail again and again in an outage. Only keep the commands that may have something to undo.
       const call = hasUnknownOutcome(error) ? undoingCall : ordinaryCall;
       if (client.closedBecause === undefined) await client.waitBriefly(this.giveUp(command, call));
       throw asNotDone(error);

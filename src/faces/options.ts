@@ -130,6 +130,9 @@ export const ordinaryCall: CheckedCall = Object.freeze({
   hasDefaultTimeout: true,
 });
 
+/** A claim outlasts an outage of any length, and a request for one may be applied after it. So must the command that gives it up. */
+export const undoingCall: CheckedCall = Object.freeze({ ...ordinaryCall, outlivesTimeout: true });
+
 const ordinaryRead: CheckedRead = Object.freeze({
   timeoutMs: timeoutMsDefault,
   at: "linearizable",

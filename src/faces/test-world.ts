@@ -148,6 +148,7 @@ export class Participant {
 class Connection extends AskingGateway {
   readonly group = groupName("small");
   isCut = false;
+  #isLeaderless = false;
   readonly #world: SmallWorld;
   readonly #owner: Participant;
   readonly #polls = new Set<Poll>();
@@ -160,6 +161,9 @@ class Connection extends AskingGateway {
 
   propose(commands: readonly Uint8Array[]): void {
     const copies = commands.map((command) => command.slice());
+    if (this.#isLeaderless)
+      for (const command of copies)
+        this.refused(entrySession(command, 0), entrySequence(command, 0), { kind: "notLeader" });
     this.#send(() => {
       for (const command of copies) {
         const answer = this.#world.decide(command);
@@ -203,8 +207,15 @@ class Connection extends AskingGateway {
     this.isCut = true;
   }
 
+  /** Like `cut`, but the agent refuses all commands from now on. */
+  loseLeader(): void {
+    this.isCut = true;
+    this.#isLeaderless = true;
+  }
+
   mend(): void {
     this.isCut = false;
+    this.#isLeaderless = false;
     this.interrupted();
     this.look();
   }

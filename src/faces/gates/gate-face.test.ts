@@ -428,3 +428,16 @@ describe("a caller that is told that nothing was done leaves no doubt", () => {
     expect(await results()).toEqual(["notDone", "ran"]);
   });
 });
+
+it("NothingDone frees the gate after an outage of any length", async () => {
+  const { small, join, during } = world();
+  const ann = join("ann");
+  const failing = ann.gates.once("refund", 1, () => {
+    ann.connection.loseLeader();
+    throw new NothingDone();
+  });
+  await expect(during(5500, failing)).rejects.toThrow(NothingDone);
+  ann.connection.mend();
+  await small.pass(100);
+  expect(await during(100, ann.gates.get("refund"))).toBeUndefined();
+});

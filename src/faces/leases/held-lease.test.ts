@@ -89,3 +89,19 @@ it("S19: tryAcquire does not report a lease that expired while the answer was on
   ann.wake();
   expect(await small.during(100, trying)).toMatchObject({ kind: "busy", holder: "bob" });
 });
+
+it("a holder that gives up regaining its lease in a long outage does not get it afterwards", async () => {
+  const { small, ann, bob, lease, sleep } = await heldByAnn();
+  await sleep(10_500);
+  ann.connection.cut();
+  const stop = new AbortController();
+  const regaining = regain(lease, stop.signal);
+  await small.pass(100);
+  ann.connection.loseLeader();
+  stop.abort();
+  expect(await regaining).toBeUndefined();
+  await small.during(5500, lease.release());
+  ann.connection.mend();
+  await small.pass(100);
+  expect(await small.during(100, bob.tryAcquire("deploy"))).toMatchObject({ kind: "held" });
+});

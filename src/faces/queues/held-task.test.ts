@@ -141,3 +141,20 @@ describe("a claim that timed out in an outage", () => {
     expect(small.state.applied).toBe(applied);
   });
 });
+
+it("S25: a worker that stops while there is no leader uses no attempt", async () => {
+  const small = new SmallWorld({ queues: new TableMachine(queueParts) });
+  const ann = small.join("ann");
+  const queues = queueFace<string>(ann.client, "queues");
+  await small.during(100, queues.enqueue("mail", "a letter", { attemptsMax: 1 }));
+  const stop = new AbortController();
+  const run = (): never => {
+    ann.connection.loseLeader();
+    stop.abort();
+    throw new Error("stopped");
+  };
+  await small.during(5500, queues.work("mail", run, { signal: stop.signal }));
+  ann.connection.mend();
+  await small.pass(100);
+  expect(await small.during(100, queues.get("mail"))).toMatchObject({ ready: 1, claimed: 0 });
+});

@@ -3,7 +3,7 @@ import { badOption, shown } from "../../core/arguments.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import type { ClaimAnswer, HeldAnswer, Json } from "../../state/index.ts";
-import { checker, checkWhole, ordinaryCall, type CheckedCall, type Checks } from "../options.ts";
+import { checker, checkWhole, ordinaryCall, undoingCall, type CheckedCall, type Checks } from "../options.ts";
 import type { Details, TableClient } from "../table-client.ts";
 import { checkTtlMs, KeepAlive } from "../keep-alive.ts";
 
@@ -176,7 +176,7 @@ export class HeldTask<V extends Json> implements Task<V> {
 
   async #leave(command: "decline" | "giveBack", details: Details): Promise<void> {
     // If this does not arrive, the claim expires soon.
-    const leaving = this.#send(command, details, ordinaryCall).catch(() => false);
+    const leaving = this.#send(command, details, undoingCall).catch(() => false);
     this.#ending = leaving.then(() => false);
     const left = this.#table.client.finishBeforeClosing(leaving);
     // Last, because a listener of the signal may close the client.
