@@ -441,3 +441,17 @@ it("NothingDone frees the gate after an outage of any length", async () => {
   await small.pass(100);
   expect(await during(100, ann.gates.get("refund"))).toBeUndefined();
 });
+
+it("a client that closes just as it is let through a gate runs the action or withdraws", async () => {
+  for (let ticks = 0; ticks < 10; ticks += 1) {
+    const { join, during } = world();
+    const [ann, bob] = [join("ann"), join("bob")];
+    const closeSoon = async (): Promise<void> => {
+      await ann.gates.forget("other");
+      for (let tick = 0; tick < ticks; tick += 1) await Promise.resolve();
+      await ann.client.closeGracefully();
+    };
+    await during(200, Promise.allSettled([closeSoon(), ann.gates.once("refund", 1, () => 1)]));
+    expect((await during(150, bob.gates.get("refund")))?.kind, `${ticks} ticks`).not.toBe("running");
+  }
+});

@@ -296,7 +296,13 @@ async function once<A extends Plain<A>, R extends Plain<R> | void>(
   );
   const claim = new Claim(table, name, checked);
   for (;;) {
-    const { answer, askedAtMs } = await enter(claim, ask, whenAsked);
+    // The client may close in the ticks between the end of `enter` and our next line, so cancel this only there.
+    const cancelTask = table.client.beforeClosing(() => claim.giveUp("withdraw"));
+    const { answer, askedAtMs } = await enter(claim, ask, whenAsked).catch((error: unknown) => {
+      cancelTask();
+      throw error;
+    });
+    cancelTask();
     switch (answer.kind) {
       case "yours": {
         const hold = new GateHold(claim, answer.token, askedAtMs);
