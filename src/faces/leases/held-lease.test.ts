@@ -105,3 +105,13 @@ it("a holder that gives up regaining its lease in a long outage does not get it 
   await small.pass(100);
   expect(await small.during(100, bob.tryAcquire("deploy"))).toMatchObject({ kind: "held" });
 });
+
+it("S18: a holder that slept does not go on with another place of a semaphore", async () => {
+  const { small, ann, bob, sleep } = await heldByAnn();
+  const first = await small.during(100, bob.acquire("gpus", { places: 2 }));
+  const second = await small.during(100, leaseFace(ann.client, "leases").acquire("gpus", { places: 2 }));
+  await sleep(10_500);
+  await small.during(100, first.release());
+  expect(await small.during(300, regain(second))).toBeUndefined();
+  expect(await small.during(100, bob.get("gpus"))).toMatchObject({ holders: [] });
+});
