@@ -1,8 +1,8 @@
-import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { rejectionOf } from "../../test/support/rejection-of.ts";
+import { temporaryFolder } from "../../test/support/runtime.ts";
 import { limits } from "../core/limits.ts";
 import { QuorateError } from "../core/errors.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
@@ -12,13 +12,11 @@ import { map } from "../faces/state-kinds.ts";
 import type { Group, Log } from "../faces/types.ts";
 
 const opened = new Set<Group>();
-const folders: string[] = [];
 
 afterEach(async () => {
   const closing = [...opened].map((group) => group.close());
   opened.clear();
   await Promise.all(closing);
-  for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true });
 });
 
 /** A group of members a, b, c in a network of its own, closed after the test. */
@@ -476,14 +474,8 @@ describe("closing", () => {
 });
 
 describe("dataDir", () => {
-  const folder = (): string => {
-    const made = mkdtempSync(join(tmpdir(), "quorate-face-"));
-    folders.push(made);
-    return made;
-  };
-
   test("each member has its own journal folder, and a later group continues from there", async () => {
-    const dataDir = folder();
+    const dataDir = temporaryFolder();
     const options = { dataDir, state: { config: map<string>() } };
     const first = createConsensus("raft", "a", ["b", "c"], { network: new MemoryNetwork(), ...options });
     await first.state.config.put("k", "kept");
@@ -497,7 +489,7 @@ describe("dataDir", () => {
   });
 
   test("a group with other members warns that it starts empty", async () => {
-    const dataDir = folder();
+    const dataDir = temporaryFolder();
     using warn = vi.spyOn(process, "emitWarning").mockReturnValue();
     for (const [peers, warnings] of [
       [["b"], 0],
@@ -511,7 +503,7 @@ describe("dataDir", () => {
   });
 
   test("a folder in use by another group rejects DATA_LOCKED", async () => {
-    const dataDir = folder();
+    const dataDir = temporaryFolder();
     const first = keep(createConsensus("raft", "a", [], { network: new MemoryNetwork(), dataDir }));
     await first.propose(1);
     const second = keep(createConsensus("raft", "a", [], { network: new MemoryNetwork(), dataDir }));
@@ -519,7 +511,7 @@ describe("dataDir", () => {
   });
 
   test("a group closed while it starts rejects calls with CLOSED, ends loops, and frees its folders at once", async () => {
-    const dataDir = folder();
+    const dataDir = temporaryFolder();
     const network = new MemoryNetwork();
     const first = createConsensus("raft", "a", ["b"], { network, dataDir });
     const call = rejectionOf(first.propose(1));
@@ -532,7 +524,7 @@ describe("dataDir", () => {
   });
 
   test("a group waits for the one before it, which is still closing its files", async () => {
-    const options = { network: new MemoryNetwork(), dataDir: folder() };
+    const options = { network: new MemoryNetwork(), dataDir: temporaryFolder() };
     const first = createConsensus("raft", "a", [], options);
     await first.propose("kept", { requestId: "r" });
     void first.close();
@@ -542,7 +534,7 @@ describe("dataDir", () => {
   });
 
   test("a member whose folder is gone must not restart with an empty journal", async () => {
-    const dataDir = folder();
+    const dataDir = temporaryFolder();
     const first = createConsensus("raft", "a", ["b", "c"], { network: new MemoryNetwork(), dataDir });
     await first.propose(1);
     await first.close();
