@@ -3,7 +3,7 @@ import { request } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
 
 import { until } from "../../test/support/runtime.ts";
-import { notDone } from "../core/errors.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
 import { TableClient } from "../faces/table-client.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 
@@ -187,4 +187,33 @@ test("a take that fails after it has claimed a task does not say that nothing wa
     agent.ask("POST", "/v1/queues/mail/take", {}, { "idempotency-key": "one" });
   expect(await take()).toMatchObject({ code: "NO_QUORUM", outcome: "unknown" });
   expect(await take()).toMatchObject({ task: { attempt: 1 } });
+});
+
+test("what a request acquires after it has failed in an outage is given back (S25)", async () => {
+  const agent = await runningAgent();
+  await agent.ask("POST", "/v1/queues/mail/tasks", { value: 1, attemptsMax: 1 });
+  const command = Reflect.get(TableClient.prototype, "command");
+  const commands = vi.spyOn(TableClient.prototype, "command");
+  onTestFinished(() => commands.mockRestore());
+  for (const [method, path, body, granted] of [
+    ["PUT", "/v1/leases/deploy", {}, { status: 200 }],
+    ["PUT", "/v1/areas", { areas: ["src"] }, { status: 200 }],
+    ["POST", "/v1/gates/pay/begin", {}, { kind: "run" }],
+    ["POST", "/v1/queues/mail/take", {}, { task: { attempt: 1 } }],
+  ] as const) {
+    // The outage outlasts every timeout. The first command is applied all the same.
+    commands.mockImplementation(async function (this: TableClient, name, argument, call) {
+      if (call.outlivesTimeout || call.timeoutMs === Infinity)
+        return command.call(this, name, argument, call);
+      throw notDone("NO_QUORUM", "The leader is gone.", "Try again.");
+    });
+    commands.mockImplementationOnce(async function (this: TableClient, name, argument, call) {
+      await command.call(this, name, argument, { ...call, requestId: path });
+      throw new QuorateError("NO_QUORUM", "No answer.", { outcome: "unknown", hint: "", requestId: path });
+    });
+    const failed = await agent.ask(method, `${path}?ttl=10m`, body);
+    commands.mockImplementation(command);
+    expect(await agent.ask(method, `${path}?wait=3s`, body)).toMatchObject(granted);
+    expect([failed["outcome"], failed["requestId"]]).toEqual(["unknown", undefined]);
+  }
 });

@@ -8,6 +8,7 @@ import * as v from "valibot";
 
 import { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
+import { hasUnknownOutcome } from "../faces/call.ts";
 import { clockTickMs, ttlMsMin } from "../faces/keep-alive.ts";
 import { ordinaryCall, type CheckedCall, type CheckedRead } from "../faces/options.ts";
 import type { IndexedAnswer, Details, TableClient } from "../faces/table-client.ts";
@@ -44,6 +45,15 @@ export function newClaim(given: string | undefined): string {
   return given ?? randomUUID();
 }
 
+/** A request with an unknown outcome may be applied after an outage of any length. So the command that undoes it must be, too. */
+export const undoingCall: CheckedCall = { ...ordinaryCall, outlivesTimeout: true };
+
+/** The error of a request that we undo. It has no request id: a retry under that id could get a task that we are about to decline. */
+export function undoneError({ code, message }: QuorateError): QuorateError {
+  const hint = "Ask again. If this request has acquired anything, the agent gives it back.";
+  return new QuorateError(code, message, { outcome: "unknown", hint });
+}
+
 /** If the request fails, its client never learns a claim that we made up. So we release that, held or waiting. */
 export async function releaseOnFailure<T>(
   table: TableClient,
@@ -55,8 +65,10 @@ export async function releaseOnFailure<T>(
   try {
     return await asking;
   } catch (error) {
-    if (given === undefined) table.commandWithClaim(command, own, ordinaryCall).catch(() => {});
-    throw error;
+    if (given !== undefined) throw error;
+    const isUnknown = hasUnknownOutcome(error);
+    table.commandWithClaim(command, own, isUnknown ? undoingCall : ordinaryCall).catch(() => {});
+    throw isUnknown ? undoneError(error) : error;
   }
 }
 

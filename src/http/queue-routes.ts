@@ -2,11 +2,19 @@
 import { createHash } from "node:crypto";
 import * as v from "valibot";
 
-import { abortedError, asUnknownOutcome } from "../faces/call.ts";
+import { abortedError, asUnknownOutcome, hasUnknownOutcome } from "../faces/call.ts";
 import { type CheckedCall, ordinaryCall } from "../faces/options.ts";
 import type { Details, IndexedAnswer, TableClient } from "../faces/table-client.ts";
 import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts";
-import { askUntil, checkedCall, claiming, newClaim, waiterTtlMs } from "./claims.ts";
+import {
+  askUntil,
+  checkedCall,
+  claiming,
+  newClaim,
+  undoingCall,
+  undoneError,
+  waiterTtlMs,
+} from "./claims.ts";
 import { atOf, callOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting, whole } from "./query.ts";
@@ -59,10 +67,22 @@ async function claimOrDecline(
   argument: Details,
   call: CheckedCall,
 ): Promise<IndexedAnswer<ClaimAnswer>> {
-  const claimed = await queues.command<ClaimAnswer>("claim", argument, { ...call, signal: undefined });
-  const { answer } = claimed;
-  if (answer.kind !== "task" || call.signal?.aborted !== true) return claimed;
-  await queues.command("decline", { ...argument, id: answer.id, token: answer.token }, ordinaryCall);
+  const claim = (how: CheckedCall): Promise<IndexedAnswer<ClaimAnswer>> =>
+    queues.command("claim", argument, { ...how, signal: undefined });
+  const decline = async ({ answer }: IndexedAnswer<ClaimAnswer>): Promise<void> => {
+    if (answer.kind === "task")
+      await queues.command("decline", { ...argument, id: answer.id, token: answer.token }, undoingCall);
+  };
+  const claimed = await claim(call).catch((error: unknown) => {
+    if (!hasUnknownOutcome(error) || error.requestId === undefined) throw error;
+    // The claim may be applied after an outage of any length. Its request id gets us that answer (S25).
+    claim({ ...call, requestId: error.requestId, timeoutMs: Number.POSITIVE_INFINITY })
+      .then(decline)
+      .catch(() => {});
+    throw undoneError(error);
+  });
+  if (claimed.answer.kind !== "task" || call.signal?.aborted !== true) return claimed;
+  await decline(claimed);
   throw abortedError("notDone");
 }
 
