@@ -1,5 +1,6 @@
 /** Handles one request: finds its route, validates it, runs it, and writes the response. */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
 
 import type { AgentRuntime } from "../agent/agent.ts";
@@ -12,11 +13,14 @@ import { type CallerGroup, type Callers, checkMember, checkState, type SharedKin
 import { ProgressSender, sendEvents } from "./event-stream.ts";
 import { HttpError, problemOf } from "./problem.ts";
 import { common } from "./query.ts";
-import type { Request, Route } from "./route.ts";
+import type { Event, Request, Route } from "./route.ts";
 import { routes } from "./routes.ts";
 import { deniedError } from "../net/gateway.ts";
 import { type ClientId, clientIds, proofOf } from "../state/access.ts";
 import { endsWithin } from "../platform/ends-within.ts";
+
+/** Short, because the log may grow past an old id once there is a leader. */
+const checkAgainMs = 50;
 
 const table = routes.map((route) => {
   const query = v.strictObject({ ...common, ...route.query });
@@ -84,8 +88,8 @@ export async function answer(
     if (isStream) {
       const progress = new ProgressSender(response);
       const events = route.stream!(Object.assign(call, { onProgress: progress.reached }));
-      await checkResumed(used, lastEvent, timeout);
-      await sendEvents(response, events, signal, progress, () => used && checkMember(agent, used.hub));
+      const resumed = await checkedEvents(events, used, lastEvent, call);
+      await sendEvents(response, resumed, signal, progress, () => used && checkMember(agent, used.hub));
     } else send(response, 200, route.type ?? "application/json", await route.run(call));
   } catch (error) {
     if (!gone.aborted) refuse(response, error);
@@ -94,21 +98,39 @@ export async function answer(
   }
 }
 
-/** An id beyond the log comes from another group, such as an earlier one at this address. The stream would skip all writes up to it. */
+/**
+ * An id beyond the log comes from another group, such as an earlier one at this address. The stream would skip all writes up to it.
+ * Resolves to false if the agent can't tell where the log ends.
+ */
 async function checkResumed(
   group: CallerGroup | undefined,
   lastEvent: unknown,
   timeoutMs = ordinaryCall.timeoutMs,
-): Promise<void> {
-  if (group === undefined) return;
+): Promise<boolean> {
+  if (group === undefined) return true;
   const { hub } = group;
   const isBeyond = (): boolean => Number(lastEvent) > hub.appliedIndex + 1;
-  if (!isBeyond()) return;
-  if ((await hub.catchesUp(timeoutMs)) && isBeyond())
-    throw badOption(
-      `Last-Event-ID is beyond this group's log, which ends at ${hub.appliedIndex}.`,
-      "Read the state anew, and start a stream without it.",
-    );
+  if (!isBeyond()) return true;
+  if (!(await hub.catchesUp(timeoutMs))) return false;
+  if (!isBeyond()) return true;
+  throw badOption(
+    `Last-Event-ID is beyond this group's log, which ends at ${hub.appliedIndex}.`,
+    "Read the state anew, and start a stream without it.",
+  );
+}
+
+/** A new cluster has no leader yet when the first clients reconnect. Their streams begin, but the events wait for the check. */
+async function checkedEvents(
+  events: AsyncIterable<Event>,
+  group: CallerGroup | undefined,
+  lastEvent: unknown,
+  { timeoutMs, signal }: Request,
+): Promise<AsyncIterable<Event>> {
+  if (await checkResumed(group, lastEvent, timeoutMs)) return events;
+  return (async function* () {
+    while (!(await checkResumed(group, lastEvent))) await sleep(checkAgainMs, undefined, { signal });
+    yield* events;
+  })();
 }
 
 function keyOf({ method, ignoresKey }: Route, key: unknown): string | undefined {

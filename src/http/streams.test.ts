@@ -167,6 +167,14 @@ test("a stream resumes after its timeout if the group can't tell where its log e
   expect(status).toBe(200);
 });
 
+test("an id beyond the log ends the stream once the group has a leader", async () => {
+  const leaderless = vi.spyOn(GroupHub.prototype, "catchUp").mockImplementationOnce((done) => done(false));
+  onTestFinished(() => leaderless.mockRestore());
+  const headers = { accept: "text/event-stream", "last-event-id": "1000000" };
+  const response = await fetch(`${agent.url}/v1/map`, { headers, signal: AbortSignal.timeout(3000) });
+  expect(await response.text()).toMatch(/^event: problem\ndata: .*"BAD_OPTION"/);
+});
+
 test("an agent that is not a member is not ready, ends its streams at the next heartbeat, and takes no new ones", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   onTestFinished(() => void vi.useRealTimers());
