@@ -3,7 +3,8 @@ import { notDone, QuorateError } from "../core/errors.ts";
 import { gateTools } from "./decision-tools.ts";
 import { ToolRunner, type McpOptions } from "./server.ts";
 import type { Open } from "./session.ts";
-import type { Tool } from "./tool.ts";
+import type { Tool, ToolContext } from "./tool.ts";
+import { workTools } from "./work-tools.ts";
 
 test("a call that found no agent says to repeat it, once the agent runs again", async () => {
   const open = vi
@@ -37,3 +38,18 @@ test.each(gateTools)(
     expect(await answerTo(error, tool)).toMatch(/Ask the user .* quorate gates$/);
   },
 );
+
+test("take_area reports the areas that it took, even if the group fails right after", async () => {
+  const list = vi
+    .fn<() => Promise<unknown>>()
+    .mockResolvedValueOnce([])
+    .mockRejectedValue(notDone("TIMEOUT", "No answer.", ""));
+  const areas = { list, tryAcquire: async () => ({ kind: "held", lease: {} }) };
+  const context = {
+    session: { state: { areas }, areas: new Map(), areaLine: new Set() },
+    tree: { cleanAmong: async () => new Set() },
+    cancelled: new AbortController().signal,
+  } as unknown as ToolContext;
+  const take = workTools.find(({ name }) => name === "take_area")!;
+  expect(await take.run({ areas: ["db:users"], intent: "Migrate" }, context)).toMatch(/^You have db:users/);
+});

@@ -100,7 +100,9 @@ export const workTools: readonly Tool[] = [
         session.areas.set(key, lease);
         // Calls that wait together get the same lease.
         if (repeated !== lease) await repeated?.release();
-        const elsewhere = inOtherWorktrees(await face.list(), session.name, wanted).slice(0, linesMax);
+        // The areas are taken, so the call must not fail with "Nothing was done".
+        const holders = await face.list().catch(() => []);
+        const elsewhere = inOtherWorktrees(holders, session.name, wanted).slice(0, linesMax);
         return [`You have ${wanted.join(", ")}. Call leave_area when you are done there.`, ...elsewhere].join(
           "\n",
         );
