@@ -10,7 +10,7 @@ import { QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { hasUnknownOutcome } from "../faces/call.ts";
 import { clockTickMs, ttlMsMin } from "../faces/keep-alive.ts";
-import { ordinaryCall, type CheckedCall, type CheckedRead } from "../faces/options.ts";
+import { ordinaryCall, undoingCall, type CheckedCall, type CheckedRead } from "../faces/options.ts";
 import type { IndexedAnswer, Details, TableClient } from "../faces/table-client.ts";
 import type { RenewAnswer } from "../state/index.ts";
 import { optional, time, timeOrNone, withDefault, type QueryParameter } from "./query.ts";
@@ -44,9 +44,6 @@ export const waiterTtlMs = 10_000;
 export function newClaim(given: string | undefined): string {
   return given ?? randomUUID();
 }
-
-/** A request with an unknown outcome may be applied after an outage of any length. So the command that undoes it must be, too. */
-export const undoingCall: CheckedCall = { ...ordinaryCall, outlivesTimeout: true };
 
 /** The error of a request that we undo. It has no request id: a retry under that id could get a task that we are about to decline. */
 export function undoneError({ code, message }: QuorateError): QuorateError {

@@ -3,18 +3,10 @@ import { createHash } from "node:crypto";
 import * as v from "valibot";
 
 import { abortedError, asUnknownOutcome, hasUnknownOutcome } from "../faces/call.ts";
-import { type CheckedCall, ordinaryCall } from "../faces/options.ts";
+import { type CheckedCall, ordinaryCall, undoingCall } from "../faces/options.ts";
 import type { Details, IndexedAnswer, TableClient } from "../faces/table-client.ts";
 import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts";
-import {
-  askUntil,
-  checkedCall,
-  claiming,
-  newClaim,
-  undoingCall,
-  undoneError,
-  waiterTtlMs,
-} from "./claims.ts";
+import { askUntil, checkedCall, claiming, newClaim, undoneError, waiterTtlMs } from "./claims.ts";
 import { atOf, callOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting, whole } from "./query.ts";
