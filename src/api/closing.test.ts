@@ -97,3 +97,12 @@ test.each([
     await expect(late[Symbol.asyncIterator]().next()).rejects.toMatchObject({ code: "CLOSED" });
   await expect(log.state.queues.work("mail", () => {})).rejects.toMatchObject({ code: "CLOSED" });
 });
+
+test("a group in memory starts at once, although the one before it is still closing", async () => {
+  const network = new MemoryNetwork();
+  const closing = createConsensus("raft", "a", ["b"], { network }).close();
+  await Promise.resolve();
+  const next = createConsensus("raft", "a", ["b"], { network });
+  closers.push(async () => Promise.all([closing, next.close()]));
+  expect(next.status().members).toEqual(["a", "b"]);
+});

@@ -262,8 +262,10 @@ class InProcessGroup {
   }
 
   #stopForGood(member: Member): Promise<void> {
+    // A first run in memory frees its port in this call, so the next group need not wait for it.
+    const isFreeAtOnce = this.#options.dataDir === undefined && member.stopped === undefined;
     const stopped = this.#stop(member, "atOnce");
-    if (member.stopped === undefined) return stopped;
+    if (isFreeAtOnce) return stopped;
     const forget = (): void => {
       if (this.#stopping.get(member.id) === over) this.#stopping.delete(member.id);
     };
