@@ -316,6 +316,22 @@ describe("G8: after a restart, an agent", () => {
     expect(isRecorded).toEqual([true, true, true, false]);
   });
 
+  test("keeps only the newest records, so that a crash loop does not fill its ledger", () => {
+    const agents = three();
+    const version = { writer: agentId("a"), generation: 30_001, through: 30_000 };
+    const entries = Array.from({ length: version.through }, (_, at) => ({
+      key: `life:${at + 1}`,
+      sequence: at + 1,
+      content: encodeText("1"),
+    }));
+    agents.of("b").take({ kind: "delta", ...version, floor: 0, from: 0, receiptAt: 0, entries }, agents.now);
+    agents.send("b", "a");
+    agents.pass(1, ["a", "b"]);
+    expect(agents.of("a").own!.byteLength).toBeLessThan(128 * 1024);
+    const isRecorded = (generation: number) => agents.of("b").has({ ...version, generation, through: 1 });
+    expect([1, 30_000, 30_001].map(isRecorded)).toEqual([false, true, true]);
+  });
+
   test("keeps the entries of two earlier lives until it knows how to join them", () => {
     const agents = three();
     const bits: Kind<number> = {

@@ -60,6 +60,8 @@ const copiedAtSuffix = ":at";
  * this life wrote before the ledger came back. The margin is small, because a whole ledger travels in one frame.
  */
 const inheritedBytesMax = limits.ledgerBytesMax + 128 * 1024;
+/** A life copies only the newest records of another. Each takes about 100 bytes, so they fit into that margin. */
+const copiedRecordsMax = 1000;
 /** Within this time, we report a wrong clock once, and only for so many writers. */
 const clockReportMicros = 60_000_000;
 const clockReportsMax = 16;
@@ -393,8 +395,10 @@ export class Values {
    * their withdrawal again, so an agent that restarts daily would keep them for ever.
    */
   #copyRecords(own: Ledger, life: Ledger, now: Micros, wallMs: number): void {
-    for (const { key } of life.entries()) {
-      if (isValue(key) || key.endsWith(copiedAtSuffix)) continue;
+    const records = life
+      .entries()
+      .filter(({ key, content }) => content !== undefined && !isValue(key) && !key.endsWith(copiedAtSuffix));
+    for (const { key } of records.slice(-copiedRecordsMax)) {
       const through = this.#numberIn(life, key) ?? 0;
       const atMs = this.#numberIn(life, key + copiedAtSuffix) ?? wallMs;
       const isOld = wallMs - atMs >= 2 * this.#options.forgetMs;
