@@ -42,6 +42,15 @@ export async function inspectSurvivor(dataDir: string): Promise<Pick<RecoveredBy
   return { agent, groups: await withJournal(folder, (journal) => survivingGroups(agent, journal)) };
 }
 
+/** Whether the journal has no entry, and no damage that could hide one. Rejects like `inspectSurvivor`. */
+export async function hasNoEntries(dataDir: string): Promise<boolean> {
+  using folder = await DataFolder.open(dataDir);
+  return await withJournal(folder, (journal) => {
+    const groups = survivingGroups(folder.identity.agent, journal);
+    return groups.every(({ before }) => before.last === 0) && journal.check().sound;
+  });
+}
+
 /** Makes the agent the only voter of its groups. Repeatable. Rejects like `inspectSurvivor`, and with `DATA_MISSING` without any entry. */
 export async function recoverByForce(dataDir: string, wallMs: number): Promise<RecoveredByForce> {
   using folder = await DataFolder.open(dataDir);

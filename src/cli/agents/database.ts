@@ -4,12 +4,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { AgentOptions } from "../../agent/agent.ts";
 import { Replica } from "../../agent/replica.ts";
+import { QuorateError } from "../../core/errors.ts";
 import { groupDefault, agentId } from "../../core/ids.ts";
 import type { Engine, Head } from "../../database/engine.ts";
 import { LocalCopy, memberId } from "../../database/local-copy.ts";
 import { openEngine } from "../../database/url.ts";
 import { leaseMs, offlineLeaseMs, Writer } from "../../database/writer.ts";
-import { recoverByForce } from "../../files/recover.ts";
+import { hasNoEntries, recoverByForce } from "../../files/recover.ts";
 import { newClusterId } from "../../files/cluster-id.ts";
 import { serveHttp } from "../../http/entry.ts";
 import { stockMachines } from "../../platform/stock-machines.ts";
@@ -81,16 +82,14 @@ export async function recoverDatabase(url: string, force: boolean, context: Comm
     if (head === undefined)
       throw refusal("DATA_MISSING", `${engine.name} has no data folder.`, "Check the URL.");
     const found = `${engine.name} is at transaction ${head.number} of epoch ${head.epoch}${head.stopped === "" ? "" : `, and is stopped: ${head.stopped}`}.`;
-    const isEmpty = !(await hasFiles(engine, head));
+    let isEmpty = !(await hasFiles(engine, head));
     if (force) {
       // If we are interrupted, the parts that we have stored must not count as files.
       await asWriter(engine, head, isEmpty ? { stopped: restoring } : {}, context, async (writer) => {
+        isEmpty ||= !(await recoverEntries(writer));
+        if (!isEmpty) return;
         using copy = await LocalCopy.open(engine);
-        if (isEmpty) copy.create(newClusterId(undefined, true));
-        else {
-          await copy.load(writer);
-          await recoverByForce(copy.path, Date.now());
-        }
+        copy.create(newClusterId(undefined, true));
         await copy.store(writer);
       });
     }
@@ -99,10 +98,25 @@ export async function recoverDatabase(url: string, force: boolean, context: Comm
       : "Nothing was changed. If the database has lost transactions, stop all replicas and repeat this with --force.";
     context.result({ data: engine.name, epoch: head.epoch, stopped: head.stopped, changed: force }, [
       found,
-      ...(isEmpty ? ["It has no files: the group starts empty, and versions start again."] : []),
+      ...(isEmpty ? ["It has no entries: the group starts empty, and versions start again."] : []),
       next,
     ]);
   });
+}
+
+/** Replaces the files by recovered ones. False: they hold no entry, and stay as they are. */
+async function recoverEntries(writer: Writer): Promise<boolean> {
+  using copy = await LocalCopy.open(writer.engine);
+  await copy.load(writer);
+  try {
+    await recoverByForce(copy.path, Date.now());
+  } catch (error) {
+    const isMissing = error instanceof QuorateError && error.code === "DATA_MISSING";
+    if (isMissing && (await hasNoEntries(copy.path))) return false;
+    throw error;
+  }
+  await copy.store(writer);
+  return true;
 }
 
 async function withEngine<T>(
