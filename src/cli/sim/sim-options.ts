@@ -83,9 +83,6 @@ function checkWithoutLog(options: SimOptions): void {
     const hint = `Leave it out, or leave out --mechanism ${options.mechanism}.`;
     throw usageFailure(`--${other} is for raft and paxos.`, hint);
   }
-  const liarsMax = (options.agents ?? limits.votersMax) - 1;
-  if ((options.liars ?? 0) > liarsMax)
-    throw usageFailure("At least one member must be honest.", `Give up to ${counted(liarsMax, "liar")}.`);
   const strange = options.lies?.find((name) => !isLie(name));
   if (strange !== undefined)
     throw usageFailure(`Unknown lie: ${strange}.`, `There are ${lieNames.join(", ")}.`);
@@ -97,6 +94,8 @@ export function warningsFor(options: SimOptions): readonly string[] {
   const warnings: string[] = [];
   if (liars > 0 && agents === undefined)
     warnings.push("A seed that draws a small group has fewer liars: one member stays honest. Add --agents.");
+  if (agents !== undefined && liars >= agents)
+    warnings.push(`One member stays honest, so there is room for ${counted(agents - 1, "liar")}.`);
   const ignored = storedOptions.filter((name) => options[name] !== undefined).map((name) => `--${name}`);
   if (options.replay !== undefined && ignored.length > 0)
     warnings.push(`The file of --replay defines the run. Ignored: ${ignored.join(", ")}.`);

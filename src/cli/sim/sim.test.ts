@@ -86,10 +86,9 @@ describe("quorate sim", () => {
     expect(JSON.parse(again.out)).toMatchObject({ seed: Number(seed), ok: false, members: 4 });
   });
 
-  it("refuses as many liars as members, and says if a seed has room for fewer", async () => {
+  it("says if a group has room for fewer liars than asked for", async () => {
     const pbft = ["--mechanism", "pbft", "--seed", "1"];
-    expect(await sim([...pbft, "--liars", "7"])).toMatchObject({ code: exitCodes.usage });
-    expect((await sim([...pbft, "--liars", "4", "--agents", "4"])).err).toContain("Give up to 3 liars.");
+    expect((await sim([...pbft, "--liars", "4", "--agents", "4"])).err).toContain("room for 3 liars.");
     expect((await sim([...pbft, "--liars", "3"])).err).toContain("Add --agents");
     expect((await sim([...pbft, "--liars", "1", "--agents", "2"])).err).toBe("");
   });
