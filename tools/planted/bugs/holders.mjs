@@ -324,6 +324,16 @@ export const holderBugs = [
   },
   {
     pitfall: 27,
+    bug: "a task's return is dropped while there is no leader",
+    file: "src/faces/queues/held-task.ts",
+    text: "this.#send(command, details, undoingCall)",
+    becomes: "this.#send(command, details, ordinaryCall)",
+    unseen: "simulated clients have their own code for that",
+    test: "src/faces/queues/held-task.test.ts",
+    title: "S25: a worker that stops while there is no leader uses no attempt",
+  },
+  {
+    pitfall: 27,
     bug: "a task that was told to stop is acknowledged",
     file: "src/faces/queues/held-task.ts",
     text: "this.#wasSignalRead = true;",

@@ -231,6 +231,16 @@ export const logBugs = [
   },
   {
     pitfall: 1,
+    bug: "a closed group is hosted again before its records are synced",
+    file: "src/driver/driver.ts",
+    text: "if (this.#unsynced.has(options.name)) throw stillClosing(options.name);",
+    becomes: "",
+    unseen: "simulated groups end only with their agent",
+    test: "src/driver/promises.test.ts",
+    title: "D3: a closed group is hosted again only once its last records are durable",
+  },
+  {
+    pitfall: 1,
     bug: "promises leave at once",
     file: "src/driver/group.ts",
     text: "this.#promises.add(out.sendsOnceDurable.at(at), this.pushed);",
