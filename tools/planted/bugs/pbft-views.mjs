@@ -66,7 +66,7 @@ export const viewBugs = [
     text: "if (before === undefined || proof.view > before.view) newest.set(proof.sequence, proof);",
     becomes: "if (before === undefined || proof.view < before.view) newest.set(proof.sequence, proof);",
     test: "src/pbft/new-views.test.ts",
-    title: "B6: for each number, the batch that was prepared in the highest view",
+    title: "B6: for each number, the batch of the highest view, shown by member 0",
   },
   {
     pitfall: 36,
