@@ -94,16 +94,18 @@ export function statementsIn({
     return Object.assign(word, revoked !== undefined && { revoked: textIn("revoked", revoked) });
   });
   const policies = own === undefined ? [policy] : [policy, readPolicy(own)];
-  const unmetAt = (ms: number) =>
-    policies.map((each) => judge(verifierOf, each, words, ms)).find(({ needed }) => needed > 0);
-  const unmet = unmetAt(asOf.timeMs);
+  const verdictsAt = (ms: number) => policies.map((each) => judge(verifierOf, each, words, ms));
+  const verdicts = verdictsAt(asOf.timeMs);
+  const unmet = verdicts.find(({ needed }) => needed > 0);
   if (unmet !== undefined) throw new MalformedError(`the policy ${unmet.because}`);
-  const { stands, because } = judge(verifierOf, policy, words, asOf.timeMs);
+  const { stands, because } = verdicts[0]!;
   // The verifier's policy may count names that the certificate's policy lacks.
-  const ends = policies
-    .flatMap((each) => judge(verifierOf, each, words, asOf.timeMs).stands)
+  const ends = verdicts
+    .flatMap((verdict) => verdict.stands)
     .flatMap(({ expiresAtMs = 0 }) => (expiresAtMs > asOf.timeMs ? expiresAtMs : []));
-  const untilMs = ends.toSorted((a, b) => a - b).find((ms) => unmetAt(ms) !== undefined);
+  const untilMs = ends
+    .toSorted((a, b) => a - b)
+    .find((ms) => verdictsAt(ms).some(({ needed }) => needed > 0));
   return {
     of: "statements",
     subject,
