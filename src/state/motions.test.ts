@@ -7,8 +7,7 @@ import { describe, expect, it } from "vitest";
 import { limits, MalformedError, type Json } from "../core/index.ts";
 import { motionParts, motionTopic, type CastAnswer, type MotionState, type OpenAnswer } from "./motions.ts";
 import { recordQuery } from "./sealed-records.ts";
-import type { TableCommand } from "./table.ts";
-import { TestTable } from "./test-table.ts";
+import { TestTable, withRowCount } from "./test-table.ts";
 
 const asked = {
   question: "Merge 17?",
@@ -123,12 +122,10 @@ describe("a motion", () => {
   });
 
   it("is refused once the table is full", () => {
-    const open: TableCommand = (table, fields, context) => {
-      Object.defineProperty(table, "size", { value: limits.motionsMax });
-      return motionParts.commands["open"]!(table, fields, context);
-    };
-    const full = new TestTable({ ...motionParts, commands: { open } });
-    expect(() => full.call("ann", "open", { name: "m", closesInMs: 1, ...asked })).toThrow("forget some");
+    const full = new TestTable(motionParts);
+    withRowCount(limits.motionsMax, () => {
+      expect(() => full.call("ann", "open", { name: "m", closesInMs: 1, ...asked })).toThrow("forget some");
+    });
   });
 
   it.each<Json>([{ abstain: true }, { ranking: ["merge", "reject"] }, { ranking: [["merge", "reject"]] }])(

@@ -6,22 +6,16 @@ import { toBase64Url } from "../core/byte-text.ts";
 import { encodeText, limits } from "../core/index.ts";
 import { recordQuery } from "./sealed-records.ts";
 import { type Explanation, statementParts } from "./statements.ts";
-import { type Table, TableMachine } from "./table.ts";
-import { TestTable } from "./test-table.ts";
+import { TableMachine } from "./table.ts";
+import { TestTable, withRowCount } from "./test-table.ts";
 
 const [first, second, third] = [newSigner(), newSigner(), newSigner()];
 const subject = { name: "it", sha256: "ab".repeat(32) };
 const matter = { name: "safe", sha256: subject.sha256, policy: "ann" };
 
-/** Filling the table with real rows would take minutes. */
-function fill(table: Table): null {
-  Object.defineProperty(table, "size", { value: limits.statementRowsMax });
-  return null;
-}
-
 class Statements extends TestTable {
   constructor(verifierOf = nodeVerifier) {
-    super({ ...statementParts, commands: { ...statementParts.commands, fill } }, undefined, verifierOf);
+    super(statementParts, undefined, verifierOf);
   }
 
   attest(by: string, key: SigningKey, changes: JsonObject = {}): { kind: string; id: string } {
@@ -136,10 +130,11 @@ it("a full table takes nothing new, but lets a name replace its statement and it
   table.addKey("ann", first);
   table.attest("ann", first);
   table.attest("cyd", newSigner());
-  table.call("ann", "fill", {});
-  expect(() => table.attest("cyd", third, { number: 2 })).toThrow("statementRowsMax");
-  expect(() => table.attest("bob", third)).toThrow("statementRowsMax");
-  expect(() => table.addKey("bob", third)).toThrow("statementRowsMax");
-  table.addKey("ann", second);
-  expect(table.attest("ann", second, { number: 2, verdict: "deny" }).kind).toBe("stored");
+  withRowCount(limits.statementRowsMax, () => {
+    expect(() => table.attest("cyd", third, { number: 2 })).toThrow("statementRowsMax");
+    expect(() => table.attest("bob", third)).toThrow("statementRowsMax");
+    expect(() => table.addKey("bob", third)).toThrow("statementRowsMax");
+    table.addKey("ann", second);
+    expect(table.attest("ann", second, { number: 2, verdict: "deny" }).kind).toBe("stored");
+  });
 });
