@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from "vitest";
 import { scenarios } from "../../test/support/scenarios.ts";
-import { playsAllSeeds } from "../../test/support/seeds.ts";
+import { playsAllScenarios, playsAllSeeds } from "../../test/support/seeds.ts";
 import type { LogMechanism } from "../log/options.ts";
 import { drawOptions } from "./draw-options.ts";
 import { replayCommand } from "./tracing/report.ts";
@@ -97,7 +97,7 @@ describe("the scenarios", () => {
   ] as const;
 
   // `npm test` plays every third scenario, and alternates between the mechanisms.
-  const chosen = playsAllSeeds ? scenarios : scenarios.filter((_, at) => at % 3 === 0);
+  const chosen = playsAllScenarios ? scenarios : scenarios.filter((_, at) => at % 3 === 0);
   it.each(chosen.map((scenario, at) => [scenario.title, scenario, at] as const))(
     "%s",
     (_title, scenario, at) => {

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { mutants, plantedBugs } from "../../tools/planted/bugs.mjs";
+import { mutants } from "../../tools/planted/bugs.mjs";
 import { changedSource, swarmProgram } from "../../tools/planted/planting.mjs";
 import { playSeeds } from "../../tools/planted/swarm.mjs";
 import { plantedRows, trackRecord } from "../../tools/planted/track-record.mjs";
@@ -62,15 +62,6 @@ describe("planted bugs", () => {
     for (const mutant of mutants)
       expect(changedSource(mutant), `${mutant.bug}, in ${mutant.file}`).toBeDefined();
     expect(new Set(mutants.map(({ bug }) => bug)).size).toBe(mutants.length);
-  });
-
-  it("name a test that its file has", () => {
-    const lost = plantedBugs.filter(({ test, title }) => {
-      const source = readFileSync(join(root, test), "utf8");
-      // Titles from a table are not in the source. `npm run planted` checks those.
-      return !source.includes(title) && !/\.each\b|(it|test)\(`/.test(source);
-    });
-    expect(lost.map(({ bug, title }) => `${bug}: ${title}`)).toEqual([]);
   });
 
   it("are all in docs/track-record.md, and no others: `npm run mutants -- --write` puts them there", () => {

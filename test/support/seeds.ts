@@ -1,8 +1,9 @@
 /**
- * How many seeds randomized tests run. Continuous integration sets `QUORATE_SEEDS=all` unless its machine is slow.
- * `npm test` runs the first quarter of the seeds, to be quick.
+ * How many seeds randomized tests run. Continuous integration sets `QUORATE_SEEDS=all`, or `quarter` if its machine is slow.
+ * Without it, `npm test` runs the first quarter of the seeds and a third of the scenarios, to be quick.
  */
 export const playsAllSeeds: boolean = process.env["QUORATE_SEEDS"] === "all";
+export const playsAllScenarios: boolean = playsAllSeeds || process.env["QUORATE_SEEDS"] === "quarter";
 
 /** All of them, or the first quarter. */
 export function someOf<Seed>(all: readonly Seed[]): readonly Seed[] {
