@@ -31,6 +31,10 @@ class QuorateError(Exception):
         return type(self), (self.code, self.detail, self.hint, self.outcome, self.found)
 
 
+class NothingDone(Exception):
+    """Raise it from the action of `once` if certainly nothing was done. The next caller may then run the action."""
+
+
 class Quorate:
     """
     `url`: addresses of agents, with spaces between them. Default: QUORATE_URL, or the agents of this folder.
@@ -85,22 +89,30 @@ class Quorate:
                 self.ask("DELETE", path, claim=claim)
 
     def once(self, name: str, args: Any, action: Callable[[Any], Any], wait: float = DAY, ttl: float = 30) -> Any:
-        """Returns what `action(args)` returned, now or when it ran before. In doubt if that raises."""
-        path, claim = f"/v1/gates/{quote(name, safe='')}", uuid.uuid4().hex
-        with self._held(wait, ttl, "POST", f"{path}/begin", {"args": args}, claim=claim) as (begun, _):
-            if begun["kind"] == "alreadyRan":
-                return begun["receipt"]
-            receipt = action(args)
-            until = _now() + 60
-            while True:
-                try:
-                    self.ask("POST", f"{path}/finish", {"receipt": receipt}, claim=claim)
-                    return receipt
-                except QuorateError as error:
-                    if error.code not in OUTAGES or _now() >= until:
-                        detail, hint = "The action has run, but its receipt may not be stored.", "See `quorate gates`."
-                        raise QuorateError(error.code, detail, hint, "unknown", {"receipt": receipt}) from error
-                    time.sleep(0.5)
+        """Returns what `action(args)` returned, now or when it ran before. In doubt if that raises, except for `NothingDone`."""
+        path, claim, begun = f"/v1/gates/{quote(name, safe='')}", uuid.uuid4().hex, None
+        try:
+            with self._held(wait, ttl, "POST", f"{path}/begin", {"args": args}, claim=claim) as (begun, _):
+                return begun["receipt"] if begun["kind"] == "alreadyRan" else self._finish(path, claim, action(args))
+        except BaseException as error:
+            # Without an answer, the gate may be ours all the same. It would go into doubt.
+            isUnanswered = begun is None and getattr(error, "outcome", "unknown") == "unknown"
+            if isUnanswered or isinstance(error, NothingDone):
+                with suppress(QuorateError):
+                    self.ask("POST", f"{path}/withdraw", claim=claim, timeout="1s", seconds=2)
+            raise
+
+    def _finish(self, path: str, claim: str, receipt: Any) -> Any:
+        until = _now() + 60
+        while True:
+            try:
+                self.ask("POST", f"{path}/finish", {"receipt": receipt}, claim=claim)
+                return receipt
+            except QuorateError as error:
+                if error.code not in OUTAGES or _now() >= until:
+                    detail, hint = "The action has run, but its receipt may not be stored.", "See `quorate gates`."
+                    raise QuorateError(error.code, detail, hint, "unknown", {"receipt": receipt}) from error
+                time.sleep(0.5)
 
     def add(self, queue: str, value: Any, **options: Any) -> int:
         """Returns the task's id."""

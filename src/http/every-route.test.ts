@@ -98,6 +98,7 @@ test("leases and gates", async () => {
   await call("POST /v1/gates/{name}/begin?claim=one", ["pay"], args);
   await call("GET /v1/gates");
   await call("POST /v1/gates/{name}/finish?claim=one", ["pay"], { receipt: 1 });
+  expect(await call("POST /v1/gates/{name}/withdraw?claim=one", ["pay"])).toMatchObject({ withdrawn: false });
   await call("GET /v1/gates/{name}", ["pay"]);
   await call("GET /v1/gates/{name}/receipt", ["pay"]);
   await call("POST /v1/gates/{name}/resolve", ["pay"], { token: 1 });

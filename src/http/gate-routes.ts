@@ -1,6 +1,7 @@
 /** Gates: actions that run at most once. A client calls begin, runs the action, and calls finish with a receipt. */
 import * as v from "valibot";
 
+import { asUnknownOutcome, isTemporary } from "../faces/call.ts";
 import { entering, isWaiting } from "../faces/gates/gate-entry.ts";
 import { gateTopic, type EnterAnswer, type GateHoldAnswer } from "../state/index.ts";
 import { askUntil, checkedCall, claiming, newClaim, releaseOnFailure } from "./claims.ts";
@@ -179,6 +180,26 @@ export const gateRoutes: readonly Route[] = [
       const hint =
         "Check the name and the claim. If they are right, it was resolved as not run, and another client may have run it.";
       throw new HttpError("CONFLICT", `The gate ${name} is not held under this claim.`, hint);
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/v1/gates/{name}/withdraw",
+    does: "Reports that the action certainly did not run under this claim, so that another client may run it. Never use the claim again: after an outage, the agent delivers this late.",
+    query: { claim },
+    answer: v.object({ name: v.string(), withdrawn: v.boolean() }),
+    run: async (request) => {
+      const table = request.group().gates;
+      const name = table.named(request.path.name);
+      const call = { ...checkedCall(request), signal: undefined, outlivesTimeout: true } as const;
+      const { answer } = await table
+        .commandWithClaim<GateHoldAnswer>("withdraw", { name, claim: request.query.claim }, call)
+        .catch((error: unknown) => {
+          throw isTemporary(error)
+            ? asUnknownOutcome(error, "It may still take effect, and does no harm twice.")
+            : error;
+        });
+      return { name, withdrawn: answer.kind === "done" };
     },
   }),
   route({

@@ -162,6 +162,23 @@ test("an error can be pickled, and an outage at the end of a block never says no
   expect(await outputOf(program)).toBe("unknown");
 });
 
+test("a gate is free again if its action did nothing, or if the answer to begin was lost", async () => {
+  const program = python(
+    "def fail(args): raise NothingDone()",
+    "try: q.once('idle', 1, fail)",
+    "except NothingDone: print(q.once('idle', 1, lambda args: 'ran', wait=0))",
+    "ask = q.ask",
+    "def lossy(*request, **query):",
+    "  q.ask = ask",
+    "  ask(*request, **query)",
+    "  raise QuorateError('TIMEOUT', '', '', 'unknown')",
+    "q.ask = lossy",
+    "try: q.once('lost', 1, print)",
+    "except QuorateError: print(q.once('lost', 1, lambda args: 'ran', wait=0))",
+  );
+  expect(await outputOf(program)).toBe("ran\nran");
+});
+
 test("a linked worktree uses the agents of the main one", async () => {
   const linked = join(temporaryFolder(), "linked");
   const git = (...args: string[]) => execFileSync("git", args, { cwd: place.folder, stdio: "ignore" });
