@@ -147,6 +147,15 @@ describe("snapshots that are not needed", () => {
     expect(stage.indices()).toEqual([5, 9]);
   });
 
+  it("J27: are deleted if they arrived in part, once the group keeps only newer ones", () => {
+    const stage = new SnapshotStage();
+    stage.disk.open(snapshotFileName(main, logIndex(5), "arriving"), "create").close();
+    stage.store.keepOnly(main, new Set([logIndex(3), logIndex(9)]));
+    expect(stage.files("arriving")).toHaveLength(1);
+    stage.store.keepOnly(main, new Set([logIndex(9)]));
+    expect(stage.files("arriving")).toEqual([]);
+  });
+
   it("J27: are deleted at a start if they are unfinished", () => {
     const stage = new SnapshotStage();
     stage.take(nameOf(3), stateBytes(3, 200));

@@ -100,11 +100,12 @@ export class SnapshotStore {
     return found;
   }
 
-  /** Deletes the group's complete snapshots except these. Unfinished ones stay. */
+  /** Deletes the group's complete snapshots except these, and the part of an older one that has arrived. A newer one may still be resumed. */
   keepOnly(group: GroupName, indices: ReadonlySet<LogIndex>): void {
+    const isUnneeded = ({ kind, index }: SnapshotFileName): boolean =>
+      kind === "whole" ? !indices.has(index) : kind === "arriving" && index < Math.min(...indices);
     this.#attempt(
-      () =>
-        this.#removeAll((file) => file.group === group && file.kind === "whole" && !indices.has(file.index)),
+      () => this.#removeAll((file) => file.group === group && isUnneeded(file)),
       (error) => this.#fail(error),
     );
   }
