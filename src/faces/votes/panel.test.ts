@@ -205,6 +205,7 @@ describe("a panel", () => {
     [{ voters: {} }, "a vote needs at least one voter"],
     [{ choices: ["merge"] }, "a vote needs at least two choices"],
     [{ voters: { a: "merge" } }, 'The voter a is "merge"'],
+    [{ otherwise: null }, "The voter otherwise is null"],
     [{ weights: { b: 3 } }, 'There is a weight for "b", which is not a voter'],
     [{ voterTimeoutMs: -1 }, "voterTimeoutMs is -1"],
     [{ rule: "unanimous" }, "the rule is none of"],

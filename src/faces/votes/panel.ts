@@ -102,7 +102,10 @@ export function createPanel(options: PanelOptions): Panel {
   const electorate: Electorate = { weights, quorum, vetoes: new Set() };
   const error = questionError(question) ?? electorateError(electorate);
   if (error !== undefined) throw badOption(`The panel can't vote: ${error}.`, `Give options like ${like}.`);
-  for (const [name, voter] of [...voters, ["otherwise", otherwise ?? String] as const])
+  for (const [name, voter] of [
+    ...voters,
+    ["otherwise", otherwise === undefined ? String : otherwise] as const,
+  ])
     if (typeof voter !== "function")
       throw badOption(`The voter ${name} is ${shown(voter)}.`, "Give a function.");
   const hasOwnQuorum = quorum === checked.quorum;
