@@ -9,9 +9,11 @@ import { agentId } from "../../core/ids.ts";
 import { newClusterId } from "../../files/cluster-id.ts";
 import { keysIn, makeKeys } from "../keys/key-folder.ts";
 import {
+  changePorts,
   clearClusterFolder,
   createAgentFolder,
   createClusterFolder,
+  hasPorts,
   readClusterFolder,
   wasMovedAside,
 } from "./cluster-folder.ts";
@@ -95,6 +97,17 @@ test("a dangling link is explained, and its target is not created", async () => 
   const created = createClusterFolder(link, [{ id: agentId("a"), address: "127.0.0.1:7400" }]);
   await expect(created).rejects.toThrow(`${link} is a link to ${target}, which does not exist.`);
   expect(existsSync(target)).toBe(false);
+});
+
+test("other ports leave the agents' hosts as they are", async () => {
+  const folder = temporaryFolder();
+  await createClusterFolder(folder, [
+    { id: agentId("a"), address: "127.0.0.2:7400" },
+    { id: agentId("b"), address: "[::1]:7401" },
+  ]);
+  expect(hasPorts(readClusterFolder(folder)!, 7400)).toBe(true);
+  changePorts(folder, 7500);
+  expect(readClusterFolder(folder)).toMatchObject([{ address: "127.0.0.2:7500" }, { address: "[::1]:7501" }]);
 });
 
 test("renewed keys keep their host names", async () => {

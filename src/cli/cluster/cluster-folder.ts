@@ -25,7 +25,7 @@ import {
 } from "../../files/cluster-file.ts";
 import { newClusterId } from "../../files/cluster-id.ts";
 import { allowed, isLinkToFolder, isPresent } from "../../files/access.ts";
-import { isLoopback, parseAddress } from "../../platform/address.ts";
+import { formatAddress, isLoopback, parseAddress } from "../../platform/address.ts";
 import { createDataFolder, readIdentity } from "../../files/data-folder.ts";
 import { alreadyThere, isIgnored, isVacant, NewFolder, refuseHalfMade } from "../../files/new-folder.ts";
 import { writeFileDurably } from "../../files/durable-file.ts";
@@ -33,7 +33,6 @@ import { checkQuorums } from "../../driver/group-options.ts";
 import { membersAfterChanges } from "../../files/peer-keys.ts";
 import { recoveriesOf } from "../../files/recoveries.ts";
 import { type CommandFailure, isDataLoss, refusal } from "../failure.ts";
-import { portsFrom } from "./free-ports.ts";
 import { compareNames } from "../name-order.ts";
 
 const clusterFileName = "cluster.json";
@@ -293,22 +292,26 @@ export async function requireChangeablePorts(places: readonly AgentFolder[]): Pr
   }
 }
 
+/** The agents on consecutive ports. Their hosts stay: other machines may reach them there. */
+function withPorts(places: readonly AgentFolder[], firstPort: number): AgentFolder[] {
+  return places.map((place, at) => {
+    const host = place.address === "" ? "127.0.0.1" : parseAddress(place.address).host;
+    return { ...place, address: formatAddress({ host, port: firstPort + at }) };
+  });
+}
+
 /** Whether `changePorts` would leave every file as it is. */
 export function hasPorts(places: readonly AgentFolder[], firstPort: number): boolean {
-  return places.every(({ id }, at) =>
-    places.every(
-      ({ file }) => file === undefined || ["", `127.0.0.1:${firstPort + at}`].includes(addressIn(file, id)),
-    ),
+  return withPorts(places, firstPort).every(({ id, address }) =>
+    places.every(({ file }) => file === undefined || ["", address].includes(addressIn(file, id))),
   );
 }
 
 /** Gives the agents of a folder new ports. None of them may be running. */
 export function changePorts(folder: string, firstPort: number): AgentFolder[] {
-  const places = readClusterFolder(folder) ?? [];
-  const ports = portsFrom(firstPort, places.length);
-  const moved = places.map((place, at) => ({ ...place, address: `127.0.0.1:${ports[at]}` }));
+  const moved = withPorts(readClusterFolder(folder) ?? [], firstPort);
   const addresses = new Map(moved.map(({ id, address }) => [id, address]));
-  for (const { dataFolder, file } of places) {
+  for (const { dataFolder, file } of moved) {
     if (file === undefined) continue;
     const agents = file.agents.map((agent) => ({
       ...agent,

@@ -53,7 +53,7 @@ function outgoingPorts(): PortRange {
   }
 }
 
-export function portsFrom(first: number, count: number): number[] {
+function portsFrom(first: number, count: number): number[] {
   return Array.from({ length: count }, (_, at) => first + at);
 }
 
