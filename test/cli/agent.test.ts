@@ -2,7 +2,7 @@
  * Goal: every problem with an agent's folder or peers gives one clear message, a hint, a non-zero exit code, and no stack trace.
  * Method: folders made by `init`, then damaged by hand.
  */
-import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describe, expect, test } from "vitest";
 
@@ -127,6 +127,14 @@ describe("init and agent", { timeout: 60_000 }, () => {
       1,
       "CANNOT_CONNECT",
     );
+  });
+
+  test("an empty --data, as from an unset variable, does not fill the current folder", async () => {
+    await using place = new Workplace();
+    writeFileSync("key.pem", "mine");
+    for (const words of [["a=127.0.0.1:7400"], ["--id", "a", "--listen", "127.0.0.1:7400"]])
+      expectClear(await place.run(["init", ...words, "--data", ""]), 2, "name is empty");
+    expect([readdirSync("."), readFileSync("key.pem", "utf8")]).toEqual([["key.pem"], "mine"]);
   });
 
   test("an existing folder is not overwritten", async () => {
