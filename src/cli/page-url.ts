@@ -37,15 +37,20 @@ export async function pageUrl(options: PageOptions, last?: string): Promise<stri
   for (const answer of asked) {
     // oxlint-disable-next-line no-await-in-loop -- all are asked at once, and heard in order
     const view = await answer;
-    if (servesPage(view)) return urlOf(view.address, places);
+    if (servesPage(view)) return urlOf(addressOf(view), places);
     views.push(view);
   }
-  return urlOf((views.find(({ report }) => report !== undefined) ?? views[0]!).address, places);
+  return urlOf(addressOf(views.find(({ report }) => report !== undefined) ?? views[0]!), places);
 }
 
 /** An agent that was removed may still run, but decides nothing. */
 export function servesPage({ groups }: AgentView): boolean {
   return [...groups.values()].some(takesPart);
+}
+
+/** An agent that answers through the socket in its folder may have moved since its cluster.json was written. */
+export function addressOf({ id, address, isLocal, report }: AgentView): string {
+  return (isLocal && report?.agents.find((agent) => agent.id === id)?.address) || address;
 }
 
 export function urlOf(address: string, places: readonly AgentPlace[]): string {

@@ -11,7 +11,7 @@ import type { QuorateError } from "../core/errors.ts";
 import type { AgentPlace } from "../client/diagnosis/agent-place.ts";
 import { agentPlaces, startCommand } from "./places.ts";
 import { type AgentView, answerMsMax, queryAgents, findLeader } from "../client/diagnosis/query-agents.ts";
-import { servesPage, urlOf } from "./page-url.ts";
+import { addressOf, servesPage, urlOf } from "./page-url.ts";
 
 interface StatusOptions extends ConnectionOptions {
   readonly watch?: boolean;
@@ -40,7 +40,7 @@ export function statusCommand(context: CommandContext): Command {
     const views = await look(places);
     const answering = views.find(servesPage) ?? views.find(({ groups }) => groups.size > 0);
     if (options.url === true && answering !== undefined) {
-      const url = urlOf(answering.address, places);
+      const url = urlOf(addressOf(answering), places);
       context.result({ url }, [url]);
       return exitCodes.ok;
     }

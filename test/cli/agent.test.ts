@@ -101,6 +101,15 @@ describe("init and agent", { timeout: 60_000 }, () => {
     await allGone(pids);
   });
 
+  test("links lead to where an agent listens now, not to the address in its folder", async () => {
+    await using place = new Workplace();
+    await makeAgent(place, "a");
+    const address = `127.0.0.1:${await freePort()}`;
+    await place.start(["agent", "--data", "a", "--listen", address]).shows(/leads in term/);
+    expect(await place.json(["status", "--url", "--data", "a"])).toEqual({ url: `http://${address}` });
+    expect((await place.json(["login", "ann", "--data", "a"]))["link"]).toContain(`http://${address}/`);
+  });
+
   test("--election-timeout sets the timings of the agent's group", async () => {
     await using place = new Workplace();
     await makeAgent(place, "a");
