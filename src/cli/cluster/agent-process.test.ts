@@ -1,5 +1,5 @@
 /** How long we wait for an agent to start. Method: a process that sends an agent's messages, and fake timers. */
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
@@ -62,4 +62,11 @@ test("an agent that never reports is killed", async () => {
   vi.advanceTimersByTime(longMs);
   await expect(started).rejects.toThrow(/did not start/);
   expect(agent.state).toBe("down");
+});
+
+test("an agent whose log can't be opened says why it is left out", async () => {
+  const { agent } = agentThat("");
+  mkdirSync(agent.logFile);
+  await expect(agent.start()).rejects.toThrow(agent.logFile);
+  expect(agent.leftOut).toMatch(/^agent_1 is not started: .*log/);
 });

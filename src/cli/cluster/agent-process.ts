@@ -138,7 +138,7 @@ export class AgentProcess {
     if (this.#child !== undefined || this.#elsewhere !== undefined) return;
     const { lost, program = mainFile, command = ["agent"], outlives: detached = false } = this.#options;
     if (lost !== undefined) this.#refuse(failureFrom(lost));
-    const log = openSync(this.logFile, "a");
+    const log = this.#openLog();
     const child = spawn(
       process.execPath,
       [...agentNodeFlags, ...process.execArgv, program, ...command, "--data", this.dataFolder],
@@ -211,6 +211,14 @@ export class AgentProcess {
     this.isSilent = agent !== undefined && agent.status === undefined && this.status !== undefined;
     if (!this.isSilent) this.status = agent?.status;
     this.#options.onChange();
+  }
+
+  #openLog(): number {
+    try {
+      return openSync(this.logFile, "a");
+    } catch (error) {
+      return this.#refuse(failureFrom(error));
+    }
   }
 
   #refuse(given: Failure): never {
