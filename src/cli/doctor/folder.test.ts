@@ -66,6 +66,8 @@ describe("an agent that does not run", () => {
     const file = join(place.dataFolder, "cluster.json");
     const text = readFileSync(file, "utf8");
     writeFileSync(file, text.replaceAll(place.id, "agent_9"));
+    // The address comes from that file.
+    place = { ...place, address: "" };
     expect((await found())[0]).toMatch(/^problem: .* does not name agent_1$/);
     writeFileSync(file, text.replace(/"cluster": "../, '"cluster": "00'));
     expect((await found())[0]).toMatch(/^problem: .* belongs to another cluster.*DATA_FOREIGN$/);

@@ -43,7 +43,8 @@ export async function folderFindings(place: FolderPlace, timeoutMs: number): Pro
   checkPermissions(found, dataFolder);
   const credentials = checkCredentials(found, id, dataFolder);
   if (isReadable) await checkDisk(found, dataFolder);
-  await checkProcess(found, place, credentials, timeoutMs);
+  // It has no address if its cluster.json does not name it.
+  if (place.address !== "") await checkProcess(found, place, credentials, timeoutMs);
   return found.list;
 }
 
