@@ -154,6 +154,16 @@ describe("quorate keys", { timeout: 60_000 }, () => {
     expect(await put("old-keys/ann.pem")).toMatchObject({ code: 1 });
   });
 
+  test.each(["--from=nowhere", "--replication-quorum=3"])(
+    "init %s is refused before it makes keys",
+    async (flag) => {
+      await using place = new Workplace();
+      const { code } = await place.run(["init", "a=127.0.0.1:7400", "--data", "d", "--keys", "keys", flag]);
+      expect(code).toBeGreaterThan(0);
+      expect(readdirSync(".")).toEqual([]);
+    },
+  );
+
   test.each([
     [["keys"], "For the keys of the map: quorate list"],
     [["keys", "authority"], "reserved for the authority"],

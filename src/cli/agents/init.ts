@@ -112,13 +112,15 @@ async function initCluster(
   if (from !== undefined) refuseWithPbft("restore", options.mechanism);
   checkAgents(agents);
   requireVacant(data);
+  // Before any keys are made: only the run that makes the authority says to keep it safe.
+  checkQuorums(options.mechanism ?? "raft", agents.length, options);
+  const restored = from === undefined ? undefined : await backupToRestore(from, gatesFrom, context);
   const isBeyond = agents.some(({ address }) => !isLoopback(parseAddress(address).host));
   const keyFolder = options.keys ?? (isBeyond ? "keys" : undefined);
   const names = agents.map((agent) => agent.id);
   const hostsOf = (name: string): string[] =>
     agents.filter((agent) => agent.id === name).map(({ address }) => parseAddress(address).host);
   const made = keyFolder === undefined ? undefined : await makeMissingKeys(keyFolder, names, hostsOf);
-  const restored = from === undefined ? undefined : await backupToRestore(from, gatesFrom, context);
   const places = await createClusterFolder(data, agents, {
     choice: groupChoice(options),
     fill: async (dataFolder, file, agent) => {
