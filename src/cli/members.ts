@@ -1,6 +1,8 @@
 import type { Command } from "commander";
 
+import { badOption } from "../core/arguments.ts";
 import { groupDefault, agentId } from "../core/ids.ts";
+import { limits } from "../core/limits.ts";
 import { dialAddress, formatAddress } from "../platform/address.ts";
 import type { MemberRoles } from "../faces/member-changes.ts";
 import type { Status } from "../faces/types.ts";
@@ -168,6 +170,9 @@ function changing<Given extends readonly unknown[]>(
       // Otherwise we would leave agents running that never become members.
       const denied = whyDenied(await rightsIn(group), { role: "admin" });
       if (denied !== undefined) throw deniedError(denied);
+      const voters = Object.keys(change.members).filter((id) => change.members[id] === "voter");
+      if (new Set([...status.members, ...voters]).size > limits.votersMax)
+        throw badOption(`A group has at most ${limits.votersMax} voters.`, "Add the others with --learner.");
       const at = { folder: clusterFolder(options.data), reach: reachOf(options) };
       const started = await startNewcomers({ ids: here, members: known, ...at }, context);
       addresses = { ...addresses, ...started };

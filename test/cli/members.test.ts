@@ -113,6 +113,14 @@ describe("quorate members", { timeout: 120_000 }, () => {
     expect(refused.stderr).toMatch(/No agent answers/);
   });
 
+  test("no agents are started for more voters than a group can have", async () => {
+    await using place = new Workplace();
+    await place.up();
+    const { code, stderr } = await place.run(["members", "add", "b", "c", "d", "e", "f", "g", "h"]);
+    expect([code, stderr]).toEqual([2, expect.stringContaining("at most 7 voters")]);
+    expect(existsSync(".quorate/b")).toBe(false);
+  });
+
   test("promoting a learner that is gone does not finish, and removing it cancels the change", async () => {
     await using place = new Workplace();
     const first = await freeAddress();
