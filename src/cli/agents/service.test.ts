@@ -75,17 +75,16 @@ test("launchd gets every argument as it is", ({ skip }) => {
 test("under launchd, exit code 1 ends the service, others start it again, and SIGTERM reaches the agent", async ({
   skip,
 }) => {
-  const exitCodeOf = (code: number): number | null | undefined => {
-    const [shell = "", ...rest] = readBack(running("sh", "-c", `exit ${code}`))?.ProgramArguments ?? [];
-    return shell === "" ? undefined : spawnSync(shell, rest).status;
-  };
-  skip(exitCodeOf(0) === undefined, "Python is not there");
+  const [shell = "", ...wrapper] = readBack(running())?.ProgramArguments ?? [];
+  skip(shell === "", "Python is not there");
+  const exitCodeOf = (code: number) => spawnSync(shell, [...wrapper, "sh", "-c", `exit ${code}`]).status;
   expect([0, 1, 2, 3].map(exitCodeOf)).toEqual([0, 0, 2, 3]);
 
   const agent =
     "process.once('SIGTERM', () => process.exit(7)); setInterval(() => {}, 1000); console.log('runs')";
-  const [shell = "", ...rest] = readBack(running(process.execPath, "-e", agent))?.ProgramArguments ?? [];
-  const service = spawn(shell, rest, { stdio: ["ignore", "pipe", "inherit"] });
+  const service = spawn(shell, [...wrapper, process.execPath, "-e", agent], {
+    stdio: ["ignore", "pipe", "inherit"],
+  });
   await once(service.stdout, "data");
   service.kill("SIGTERM");
   expect(await once(service, "exit")).toEqual([7, null]);
