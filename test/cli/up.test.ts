@@ -321,11 +321,13 @@ describe("a member whose data is gone", { timeout: 60_000 }, () => {
     }
   });
 
-  test("is not reported once it was removed from the group", async () => {
+  test("is not needed, and then not reported, once it was removed from the group", async () => {
     await using place = new Workplace();
     const first = await place.up("--agents", "2");
     await place.json(["members", "remove", "agent_2"]);
     await first.up.end();
+    rmSync(join(place.folder, ".quorate/agent_2/cluster.json"));
+    await (await place.up()).up.end();
     rmSync(join(place.folder, ".quorate/agent_2"), { recursive: true });
     const next = await place.up();
     expect(next.pids).toHaveLength(1);

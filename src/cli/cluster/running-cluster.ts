@@ -13,6 +13,7 @@ import { originalOf } from "../../files/copied-folder.ts";
 import { unusable } from "../../files/access.ts";
 import { FolderLock, LockHolder, lockHolder } from "../../files/folder-lock.ts";
 import { isVacant } from "../../files/new-folder.ts";
+import { membersAfterChanges } from "../../files/peer-keys.ts";
 import type { CommandContext } from "../context.ts";
 import { failureFrom, refusal, withHint } from "../failure.ts";
 import { type Tell, withProgress } from "../terminal/progress.ts";
@@ -248,10 +249,13 @@ async function placesToStart(
   return before;
 }
 
-/** How many of these agents must run to elect a leader and to decide. */
+/** How many of these agents must run to elect a leader and to decide. Those that the group has removed don't count. */
 function quorumAmong(places: readonly AgentFolder[]): number {
   const file = foundingFile(places);
-  return neededOf(places.length, file && foundersIn(file).quorums);
+  const intact = places.filter(({ lost }) => lost === undefined).map(({ dataFolder }) => dataFolder);
+  const members = membersAfterChanges(intact, groupDefault);
+  const count = places.filter(({ id }) => members?.has(id) ?? true).length;
+  return neededOf(count, file && foundersIn(file).quorums);
 }
 
 /** The `cluster.json` of a founding member if one is left, else of any agent. Undefined if all are lost. */
