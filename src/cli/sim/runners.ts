@@ -101,7 +101,7 @@ function fileRunner(
     aboutLines: (result) => [
       ...linesOf(result, scenario),
       ...(plan.kept === undefined ? [] : [`random faults that are kept: ${plan.kept.join(", ") || "none"}`]),
-      ...(hash === undefined || hash === result.hash
+      ...(hash === undefined || hash === result.hash || result.counts.steps === stepsMax
         ? []
         : [`the stored hash is ${hash}: the code has changed since, so this run differs`]),
     ],

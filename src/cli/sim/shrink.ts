@@ -32,7 +32,11 @@ export async function shrinkOne(
 ): Promise<ExitCode> {
   const choices = choicesOf(options);
   const first = { options: drawOptions(seed, choices) };
-  const failed = await runPlan(first, { scenario: choices.scenario }, context.interrupts);
+  const failed = await runPlan(
+    first,
+    { scenario: choices.scenario, stepsMax: options.steps },
+    context.interrupts,
+  );
   if (failed === undefined) return exitCodes.interrupted;
   if (failed.failure === undefined) {
     context.result(summaryOf(failed, ""), [`Seed ${seed} finds no failure.`]);

@@ -153,6 +153,12 @@ describe("quorate sim", () => {
     expect(out).toContain("Seed 3 finds no failure.");
   });
 
+  it("does not shrink a failure that comes after --steps", async () => {
+    const scenario = fileWith("title: Fails\nwait 1s\nexpect a1 is down");
+    const args = ["--scenario", scenario, "--seed", "1", "--steps", "3", "--shrink", `${scenario}.json`];
+    expect(await sim(args)).toMatchObject({ code: exitCodes.ok, out: "Seed 1 finds no failure.\n" });
+  });
+
   it("checks where it will write a shrunk run before it searches", async () => {
     const scenario = fileWith("title: Fails\nexpect a1 is down");
     const folder = join(temporaryFolder(), "missing");
@@ -171,6 +177,7 @@ describe("quorate sim", () => {
     expect(code).toBe(exitCodes.ok);
     expect(JSON.parse(out)).toMatchObject({ seed: 3, hash });
     expect((await sim(["--replay", file])).out).not.toContain("the stored hash is");
+    expect((await sim(["--replay", file, "--steps", "3"])).out).not.toContain("the stored hash is");
     writeFileSync(file, planText({ options, kept: [] }, undefined, "of another day"));
     expect((await sim(["--replay", file])).out).toContain("the stored hash is of another day");
     expect((await sim(["--replay", file, "--agents", "5", "--storm"])).err).toContain("--agents, --storm");
