@@ -19,6 +19,9 @@ test.each([
   ["````md\n```\n- example\n```\n````\n- a", ["a"]],
   ["- escape `<!--`\n- b\n- and `-->`", ["escape `<!--`", "b", "and `-->`"]],
   ["- Auth\n  - [x] login\n    - [x] form\n  - [ ] logout", ["Auth: logout"]],
+  ["- a\n  ~~~html\n  <!-- b -->\n  ~~~", ["a\n  ~~~html\n  <!-- b -->\n  ~~~"]],
+  ["- a\n```\n<!--\n```\n- b\n<!--\n```\n- c\n```\n-->\n- d", ["a", "b", "d"]],
+  ["- [ ] \n- [x]\n- a", ["a"]],
   ["No list.", []],
 ])("the tasks in %j", (markdown, tasks) => {
   expect(listItems(markdown)).toEqual(tasks);

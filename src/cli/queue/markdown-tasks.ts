@@ -42,8 +42,9 @@ function itemsIn(markdown: string): readonly Item[] {
   const plain = markdown
     .replaceAll(/\r\n?/g, "\n")
     .replaceAll("\t", "    ")
-    // Drops front matter and comments. Inline code stays, even if it has the start of a comment.
-    .replaceAll(/^---\n\w+:[^]*?\n---\n|(`[^`\n]*`)|<!--[^]*?-->/g, "$1");
+    // Drops front matter and comments. Code stays, fenced or inline, even if it has a comment.
+    .replace(/^---\n\w+:[^]*?\n---\n/, "")
+    .replaceAll(/(^ *(`{3,}(?=[^`\n]*$)|~{3,})[^]*?^ *\2[`~]* *$|`[^`\n]*`)|<!--[^]*?-->/gm, "$1");
   const items: Item[] = [];
   let current: Item | undefined;
   let headings: readonly string[] = [];
@@ -67,7 +68,8 @@ function itemsIn(markdown: string): readonly Item[] {
 
 function itemOf(line: string, headings: readonly string[], before: Item | undefined): Item | undefined {
   const [, blanks = "", box, text] = /^( *)(?:[-*+]|\d+[.)]) +(?:\[([ xX-])\] +)?(\S.*)/.exec(line) ?? [];
-  if (text === undefined || /^[-* ]+$/.test(text)) return undefined;
+  // A horizontal rule is no task, nor is a checkbox without a text.
+  if (text === undefined || /^(?:[-* ]+|\[[ xX-]\] *)$/.test(text)) return undefined;
   let parent = before;
   while (parent !== undefined && parent.indent >= blanks.length) parent = parent.parent;
   return {
