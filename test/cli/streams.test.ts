@@ -1,5 +1,7 @@
 /** Goal: commands lose no work to their standard streams, and take no flags of the programs that they run. Method: real shell pipelines. */
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { Workplace } from "./harness.ts";
 
@@ -32,6 +34,19 @@ test.runIf(process.platform === "linux")(
     for (const task of ["a", "b", "c", "d"]) await place.json(["queue", "enqueue", "unread", task]);
     await shell("queue work unread -- sh -c 'echo >>runs; seq 100000' | true");
     expect(readFileSync("runs", "utf8")).toBe("\n");
+  },
+);
+
+test.runIf(process.platform === "linux").for(["propose --file", "put k --file", "vote worth"])(
+  "%s ends at a signal while its pipe is silent",
+  async (line) => {
+    await using place = new Workplace();
+    execFileSync("mkfifo", ["pipe"]);
+    const reading = place.start([...line.split(" "), "pipe"]);
+    await using pipe = await open("pipe", "w");
+    // More than a pipe holds, so this waits for the reader.
+    await pipe.writeFile("1\n".repeat(100_000));
+    expect(await reading.end("SIGTERM")).toBe(130);
   },
 );
 

@@ -5,7 +5,8 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 import { QuorateError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
-import { type FileDecision, readDecisions, wholeStream } from "./decisions.ts";
+import { type FileDecision, readDecisions } from "./decisions.ts";
+import { wholeStream } from "./input-stream.ts";
 
 let folder: string;
 beforeEach(() => {

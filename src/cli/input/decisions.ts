@@ -2,7 +2,7 @@
  * Reads files of decisions, ideally an `id` and a `value` each. The id becomes the request id, so that a file can be proposed again
  * without deciding anything twice. Any other value is proposed whole; if it has an `id`, that is its request id, too.
  */
-import { closeSync, createReadStream, openSync, readSync } from "node:fs";
+import { closeSync, openSync, readSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { setImmediate as loopTurn } from "node:timers/promises";
 
@@ -14,8 +14,10 @@ import { limits } from "../../core/limits.ts";
 import { utf8Length } from "../../core/text.ts";
 import { encodeCommandEnvelope, encodeProposal, type Json } from "../../state/index.ts";
 import { interruption } from "../failure.ts";
+import { unlessInterrupted } from "../interrupts.ts";
+import { wholeFile } from "./input-stream.ts";
 import { recordsIn } from "./records.ts";
-import { linesOf, tooLong } from "./text-lines.ts";
+import { linesOf } from "./text-lines.ts";
 import { type GivenValue, keptAsText, valueFromText } from "./values.ts";
 
 export interface FileDecision {
@@ -65,8 +67,8 @@ const linesPerTurn = 1000;
  */
 export async function readDecisions(path: string, options: DecisionFileOptions = {}): Promise<DecisionFile> {
   const name = path === "-" ? "stdin" : path;
-  const source = await sourceOf(path, name);
-  const { fromLine = 1 } = options;
+  const { fromLine = 1, signal = new AbortController().signal } = options;
+  const source = await unlessInterrupted(signal, sourceOf(path));
   function* read(): Generator<FileDecision, void, undefined> {
     for (const decision of decisionsIn(linesOf(piecesOf(source), name), name, options))
       if (decision.line >= fromLine) yield decision;
@@ -88,7 +90,7 @@ export async function readDecisions(path: string, options: DecisionFileOptions =
     last = decision;
     // oxlint-disable-next-line no-await-in-loop -- so that Ctrl-C is heard
     if (length % linesPerTurn === 0) await loopTurn();
-    if (options.signal?.aborted === true) {
+    if (signal.aborted) {
       throw interruption("Interrupted before everything was checked.", "Nothing was proposed.");
     }
   }
@@ -128,25 +130,14 @@ function* again(decisions: Iterable<FileDecision>, name: string): Generator<File
 }
 
 /** The path of a regular file, which can be read twice; otherwise the stream's whole content. */
-async function sourceOf(path: string, name: string): Promise<string | Uint8Array> {
+async function sourceOf(path: string): Promise<string | Uint8Array> {
   if (path !== "-") {
     const about = await stat(path);
     // Reading would fail as well, but without naming the file.
     if (about.isDirectory()) throw Object.assign(new Error("it is a folder"), { code: "EISDIR", path });
     if (about.isFile()) return path;
   }
-  return wholeStream(path === "-" ? process.stdin : createReadStream(path), name);
-}
-
-export async function wholeStream(stream: AsyncIterable<Uint8Array>, name: string): Promise<Uint8Array> {
-  const pieces: Uint8Array[] = [];
-  let size = 0;
-  for await (const piece of stream) {
-    size += piece.length;
-    if (size > limits.decisionFileBytesMax) throw tooLong(name);
-    pieces.push(piece);
-  }
-  return Buffer.concat(pieces, size);
+  return wholeFile(path);
 }
 
 function* piecesOf(source: string | Uint8Array): Generator<Uint8Array, void, undefined> {

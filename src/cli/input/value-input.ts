@@ -1,12 +1,11 @@
 /** Reads a value from the command line, a file, or stdin. */
-import { readFile } from "node:fs/promises";
-import { buffer } from "node:stream/consumers";
 import type { Command } from "commander";
 
 import type { CommandContext } from "../context.ts";
 import { usageFailure } from "../failure.ts";
 import { unlessInterrupted } from "../interrupts.ts";
 import { wholeNumber } from "../options.ts";
+import { wholeFile } from "./input-stream.ts";
 import { textsOf } from "./text-lines.ts";
 
 interface InputOptions {
@@ -68,7 +67,6 @@ export function withValue(
 
 /** Drops the last line end, which `quorate get` prints again. `-` is stdin. */
 async function readText(file: string): Promise<string> {
-  const bytes = file === "-" ? await buffer(process.stdin) : await readFile(file);
-  const text = [...textsOf([bytes], file === "-" ? "stdin" : file)].join("");
+  const text = [...textsOf([await wholeFile(file)], file === "-" ? "stdin" : file)].join("");
   return text.replace(/\r?\n$/, "");
 }

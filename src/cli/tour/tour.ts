@@ -105,10 +105,10 @@ function byzantineCommand(context: CommandContext): Command {
 }
 
 /** A tour reads all decisions back from the agents' logs, so they must fit before the first snapshot. */
-async function readForTour(path: string): Promise<FileDecision[]> {
+async function readForTour(path: string, signal: AbortSignal): Promise<FileDecision[]> {
   const decisions: FileDecision[] = [];
   let size = 0;
-  for (const decision of await readDecisions(path)) {
+  for (const decision of await readDecisions(path, { signal })) {
     size += entryHeaderBytes + Buffer.byteLength(JSON.stringify(decision));
     if (size > limits.snapshotLogBytes)
       throw notDone(
@@ -130,7 +130,7 @@ async function guide(
   ending: string,
 ): Promise<ExitCode> {
   const path = file ?? decisionsPath();
-  const decisions = await readForTour(path);
+  const decisions = await readForTour(path, context.interrupts);
   await using running = await runCluster(context, {
     ...cluster,
     agents: agentsOnTour,

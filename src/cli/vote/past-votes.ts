@@ -1,9 +1,7 @@
 /** Reads past votes: a table with a column for each voter, or JSON objects, one per line or in an array. */
-import { readFile } from "node:fs/promises";
-import { buffer } from "node:stream/consumers";
-
 import type { PastVote } from "../../voting/index.ts";
 import { refusal } from "../failure.ts";
+import { wholeFile } from "../input/input-stream.ts";
 import { recordsIn } from "../input/records.ts";
 import { linesOf } from "../input/text-lines.ts";
 
@@ -14,8 +12,7 @@ const otherNames = ["question", "id", "name"];
 
 /** Rejects with what is wrong, and in which line. */
 export async function readPastVotes(file: string): Promise<readonly PastVote[]> {
-  const bytes = file === "-" ? await buffer(process.stdin) : await readFile(file);
-  const records = recordsIn(linesOf([bytes], file), {
+  const records = recordsIn(linesOf([await wholeFile(file)], file), {
     name: file,
     isHeader: (cells) => cells.some(isNamed(rightNames)),
     fail: (line, what) => refusal("BAD_FILE", `Line ${line} ${what}.`, hint),
