@@ -1,9 +1,10 @@
 /** Runs another program while a lease or a task is held, and ends it if that is lost. */
 import { spawn, type ChildProcess } from "node:child_process";
-import { closeSync } from "node:fs";
+import { closeSync, existsSync } from "node:fs";
 import { constants } from "node:os";
 import type { Readable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
+import { getSystemErrorMap } from "node:util";
 import { inputFile, outputPipe } from "./child-streams.ts";
 import { refusal } from "./failure.ts";
 import { killers } from "./interrupts.ts";
@@ -118,15 +119,29 @@ function startChild(
 ): { readonly child: ChildProcess; readonly stdout: Readable | null } {
   const pipe = onOutput && outputPipe();
   const stdin = input === undefined ? "inherit" : (inputFile(input) ?? "pipe");
-  const child = spawn(program, rest, {
-    env: { ...process.env, ...environment },
-    stdio: [stdin, onOutput === undefined ? output.fd : (pipe?.writer ?? "pipe"), "inherit"],
-    detached,
-  });
-  for (const descriptor of [stdin, pipe?.writer]) if (typeof descriptor === "number") closeSync(descriptor);
-  // The program may not read its input.
-  child.stdin?.on("error", () => {}).end(input);
-  return { child, stdout: pipe?.reader ?? child.stdout };
+  try {
+    const child = spawn(program, rest, {
+      env: { ...process.env, ...environment },
+      stdio: [stdin, onOutput === undefined ? output.fd : (pipe?.writer ?? "pipe"), "inherit"],
+      detached,
+    });
+    // The program may not read its input.
+    child.stdin?.on("error", () => {}).end(input);
+    return { child, stdout: pipe?.reader ?? child.stdout };
+  } catch (error) {
+    // Node emits a few errors, and throws all others.
+    throw cannotRun(program, error as NodeJS.ErrnoException);
+  } finally {
+    for (const descriptor of [stdin, pipe?.writer]) if (typeof descriptor === "number") closeSync(descriptor);
+  }
+}
+
+function cannotRun(program: string, { code, errno = 0, message }: NodeJS.ErrnoException): Error {
+  const because = (why: string, hint = "Check its name and its path."): Error =>
+    refusal("NO_SUCH_PROGRAM", `${program} can't be run: ${why}.`, hint);
+  if (code !== "ENOENT") return because(getSystemErrorMap().get(errno)?.[1] ?? message);
+  if (!program.includes("/") || !existsSync(program)) return because("there is no such program");
+  return because("its interpreter is missing", "Check its first line, and that it has no Windows line ends.");
 }
 
 /** Until it is disposed, the program gets our signals, stops and continues with us, and is killed if we exit. */
@@ -171,10 +186,7 @@ function forwardSignals(
 
 function exitCodeOf(child: ChildProcess, program: string): Promise<number> {
   return new Promise((resolve, reject) => {
-    child.once("error", (error: NodeJS.ErrnoException) => {
-      const why = error.code === "ENOENT" ? "there is no such program" : error.message;
-      reject(refusal("NO_SUCH_PROGRAM", `${program} can't be run: ${why}.`, "Check its name and its path."));
-    });
+    child.once("error", (error) => reject(cannotRun(program, error)));
     // "close" would also wait for everything in the background that has inherited a pipe.
     child.once("exit", (code, signal) => {
       resolve(code ?? signalExitCode + (signal === null ? 0 : constants.signals[signal]));

@@ -1,6 +1,6 @@
 /** Goal: commands lose no work to their standard streams, and take no flags of the programs that they run. Method: real shell pipelines. */
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { Workplace } from "./harness.ts";
@@ -49,6 +49,20 @@ test.runIf(process.platform === "linux").for(["propose --file", "put k --file", 
     expect(await reading.end("SIGTERM")).toBe(130);
   },
 );
+
+test("a program that can't be started is certainly not run, and the message says why", async () => {
+  await using place = new Workplace();
+  await place.up("--agents", "1");
+  writeFileSync("windows.sh", "#!/bin/sh\r\n", { mode: 0o755 });
+  symlinkSync("loop", "loop");
+  for (const [program, why] of [
+    ["./windows.sh", "its interpreter is missing"],
+    ["./loop", "too many symbolic links"],
+  ] as const) {
+    const stderr = expect.stringContaining(why) as string;
+    expect(await place.run(["once", "a", "--", program])).toMatchObject({ code: 1, stderr });
+  }
+});
 
 test.each([
   ["lock x cp -v a b", 2],
