@@ -44,8 +44,8 @@ export class Suspender {
 export interface ChildOptions {
   /** The program and its arguments. */
   readonly command: readonly string[];
-  /** Added to this process's environment. */
-  readonly environment: Readonly<Record<string, string>>;
+  /** Added to this process's environment. Undefined removes a variable. */
+  readonly environment: Readonly<Record<string, string | undefined>>;
   /** When the signal aborts, the program gets SIGTERM, and SIGKILL after `graceMs`. */
   readonly until?: { readonly signal: AbortSignal; readonly graceMs: number };
   readonly suspender?: Suspender;

@@ -57,6 +57,15 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     expect(await place.json(["queue"])).toMatchObject({ queues: [{ ready: 1 }] });
   });
 
+  test("a large task is not in QUORATE_TASK, and neither is the task that the worker runs within", async () => {
+    await using place = new Workplace();
+    await place.up();
+    await place.json(["queue", "enqueue", "mail", "x".repeat(70_000)]);
+    const work = ["queue", "work", "mail", "--once", "--", "sh", "-c", 'echo "${QUORATE_TASK:-$(wc -c)}"'];
+    const { stdout } = await place.runProcess(work, "", { QUORATE_TASK: "outer" });
+    expect(stdout.trim()).toBe("70000");
+  });
+
   test("--once fails if its task was lost, although the command ends with 0", async () => {
     await using place = new Workplace();
     await place.up();

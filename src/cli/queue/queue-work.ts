@@ -108,7 +108,8 @@ async function runFor(
   return runChild({
     command,
     environment: {
-      ...(isVariable && { QUORATE_TASK: text }),
+      // A worker that runs within another task must not pass that one on.
+      QUORATE_TASK: isVariable ? text : undefined,
       QUORATE_TASK_ID: String(id),
       QUORATE_ATTEMPT: String(attempt),
       QUORATE_TOKEN: String(token),
