@@ -64,6 +64,16 @@ test("a program that can't be started is certainly not run, and the message says
   }
 });
 
+test("gates --watch does not try its command again after a signal", async () => {
+  await using place = new Workplace();
+  await place.up("--agents", "1");
+  await place.run(["once", "a", "--approver", "ann", "--ask", "--", "true"]);
+  const watcher = place.start(["gates", "--watch", "--", "false"]);
+  await watcher.shows(/attempt 1/);
+  expect(await watcher.end()).toBe(0);
+  expect(watcher.stderr).not.toContain("attempt 2");
+});
+
 test.each([
   ["lock x cp -v a b", 2],
   ["lock -v x -- true", 2],

@@ -74,12 +74,13 @@ async function tell(
   };
   const input = `${context.json ? JSON.stringify({ ...request, link }) : line}\n`;
   for (let attempt = 1; attempt <= attemptsMax && !context.interrupts.aborted; attempt++) {
-    if (attempt > 1) await sleep(retryMs * (attempt - 1));
     const until = { signal: AbortSignal.timeout(commandMsMax), graceMs: retryMs };
     const exitCode = await runChild({ command, environment, input, until, output: process.stderr });
     if (exitCode === 0) return;
     context.printers.err.line(
       `${command[0]} ended with ${exitCode} for ${shownText(name)} (attempt ${attempt} of ${attemptsMax}).`,
     );
+    if (attempt < attemptsMax)
+      await sleep(retryMs * attempt, undefined, { signal: context.interrupts }).catch(() => {});
   }
 }
