@@ -238,6 +238,8 @@ it("a URL is named without its secrets, and refused with the cause", async () =>
     ["postgres://ann:a/secret@db/app", "%2F"],
     ["postgres://ann:a@b/secret@db/app", "%2F"],
     ["postgres://ann:a@b?secret@db/app", "%2F"],
+    ["postgres://ann:9%absecret@db/app", "%25"],
+    ["etcd://ann:9%absecret@db", "%25"],
     ["postgres://db/app&password=secret", "?option"],
     ["postgres:/ann:secret@db", "postgres://"],
     ["host=db password=secret", "postgres://"],

@@ -2,7 +2,7 @@
  * A data folder under `/quorate/FOLDER/` in etcd. We use four of its gRPC calls; the field numbers come from its `rpc.proto`.
  * Through its JSON gateway, a takeover with 100 MB takes 50 % longer.
  */
-import { badOption, reading, thrownMessage } from "../core/arguments.ts";
+import { badOption, thrownMessage } from "../core/arguments.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
 import { canonicalJson } from "../core/json.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
@@ -69,10 +69,7 @@ export class Etcd implements Engine {
     this.#login =
       user === ""
         ? undefined
-        : reading("The user in the URL", () => ({
-            [login.name]: decodeURIComponent(userName),
-            [login.password]: decodeURIComponent(password),
-          }));
+        : { [login.name]: decodeURIComponent(userName), [login.password]: decodeURIComponent(password) };
     const files = Object.entries(tlsOptions).flatMap(([key, option]) =>
       query.getAll(key).map((path) => [option, readKeyFile(key, path)]),
     );

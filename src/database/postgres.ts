@@ -6,7 +6,7 @@
 import pg from "pg";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
-import { type DatabaseUrl, readKeyFile } from "./url.ts";
+import { type DatabaseUrl, escaped, readKeyFile } from "./url.ts";
 import { badOption } from "../core/arguments.ts";
 
 /** `docs/database.md` has the same text, for those who create the tables themselves. */
@@ -72,7 +72,8 @@ export class Postgres implements Engine {
     if (!query.has("uselibpqcompat")) query.set("uselibpqcompat", "true");
     // Without it, a query that we gave up would keep its connection on the server for as long as a table is locked.
     if (!query.has("lock_timeout")) query.set("lock_timeout", String(answerMsMax));
-    this.#address = `postgres://${user === "" ? "" : `${user.replaceAll("#", "%23")}@`}${hosts}${path}`;
+    // With a blank or a stray `%`, node-postgres would encode our options twice. And it needs a path if there is no host.
+    this.#address = `postgres://${user === "" ? "" : `${user}@`}${hosts}${escaped(path) || "/"}`;
     this.#options = query;
     this.#pool = this.#newPool();
   }

@@ -6,7 +6,7 @@ import type { Engine } from "./engine.ts";
 export interface DatabaseUrl {
   /** In lower case. */
   readonly scheme: string;
-  /** `user:password`, as written. */
+  /** `user:password`, with valid percent-encoding. */
   readonly user: string;
   readonly hosts: string;
   readonly path: string;
@@ -58,15 +58,30 @@ export function readKeyFile(option: string, path: string): Buffer {
   }
 }
 
+/** Encodes what people leave unencoded: blanks, `#`, and a `%` that begins no code. */
+export function escaped(text: string): string {
+  return text.replaceAll(/[ #]|%(?![\da-f]{2})/gi, encodeURIComponent);
+}
+
+/** Returns the text, not a boolean: the minifier drops a `decodeURIComponent` whose result is unused. */
+function decoded(text: string): string | undefined {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return undefined;
+  }
+}
+
 function partsOf(text: string): Omit<DatabaseUrl, "folder" | "name"> {
   const bare = text
     .trim()
     .replace(/^(["'])(.*)\1$/s, "$2")
     .replace(/^jdbc:/i, "");
   // `URL` can't parse a list of hosts.
-  const [, given = "", user = "", hosts = "", path = "", search = ""] =
+  const [, given = "", login = "", hosts = "", path = "", search = ""] =
     /^([\w+]+):\/\/(?:([^/?]*)@)?([^/?]*)([^?]*?)\/?(\?.*)?$/s.exec(bare) ?? [];
   const scheme = given.toLowerCase();
+  const user = escaped(login);
   const query = new URLSearchParams(
     [...new URLSearchParams(search)].map(([key, value]): [string, string] => [
       /^folder$/i.test(key) ? "folder" : key,
@@ -76,13 +91,14 @@ function partsOf(text: string): Omit<DatabaseUrl, "folder" | "name"> {
   // We don't show the URL, since a part of its password may be anywhere.
   if (
     scheme === "" ||
+    decoded(user) === undefined ||
     /[@&#=]/.test(hosts + path) ||
     [...query.keys()].some((key) => key.includes("@")) ||
     (search.includes("@") && user === "" && /:\D/.test(hosts))
   )
     throw badOption(
       "The database's URL can't be read.",
-      "Write postgres://user:password@host:5432/database?option=value. In a password, write / ? @ as %2F %3F %40.",
+      "Write postgres://user:password@host:5432/database?option=value. In a password, write / ? @ % as %2F %3F %40 %25.",
     );
   return { scheme, user, hosts, path, query };
 }

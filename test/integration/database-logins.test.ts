@@ -138,6 +138,10 @@ describe.skipIf(missing !== undefined)("a database", { timeout: 120_000 }, () =>
       message: /certificate/,
     });
 
+    for (const password of ["50%off", "a b"])
+      expect(await headAt(checked.replace("@", `:${password}@`) + pem("ann"))).toBeUndefined();
+    expect(await headAt(`postgres://postgres@/?host=127.0.0.1&port=${postgres.port}`)).toBeUndefined();
+
     writeFileSync(join(data, "pg_hba.conf"), "hostssl all all 127.0.0.1/32 trust\n");
     await postgres.query("SELECT pg_reload_conf()");
     await vi.waitFor(
