@@ -249,6 +249,7 @@ it("a URL is named without its secrets, and refused with the cause", async () =>
     ["DATABASE_URL=postgres://ann:secret@db", "postgres://"],
     ["postgresql+psycopg_async://ann:secret@db", "postgres://"],
     ["postgres://a,b/app", "one host"],
+    ["postgres://db/app?ssl=require", "sslmode"],
     ["postgres://db/app?foldr=b", "mean folder"],
     ["postgres://db/app?sslrootcert=/nowhere", "ENOENT"],
     ["etcds://a?cacert=/nowhere", "ENOENT"],

@@ -64,6 +64,13 @@ export class Postgres implements Engine {
       );
     for (const [key, file] of query)
       if (/^ssl(cert|key|rootcert)$/.test(key) && file !== "") readKeyFile(key, file);
+    // node-postgres takes any other word for a yes, and then throws where nobody can catch it.
+    if (query.getAll("ssl").join() === "false") query.set("ssl", "0");
+    if (!query.get("sslmode") && query.getAll("ssl").some((value) => !/^(true|1|0|no-verify|)$/.test(value)))
+      throw badOption(
+        "The database's URL has a wrong value for ssl.",
+        "Use sslmode, as in sslmode=verify-full.",
+      );
     // node-postgres does not know `allow`, and would check the certificate. We keep that check if other options may ask for it.
     const isAllowAlone =
       query.getAll("sslmode").join() === "allow" && !query.has("ssl") && !query.has("sslrootcert");
