@@ -50,7 +50,6 @@ interface Request {
   readonly hosts: readonly string[];
   readonly publicKey: KeyObject;
   readonly signer: webcrypto.CryptoKey;
-  readonly signerKey: KeyObject;
 }
 
 export class Authority {
@@ -78,7 +77,6 @@ export class Authority {
       hosts: [],
       publicKey: KeyObject.from(keys.publicKey),
       signer: keys.privateKey,
-      signerKey: KeyObject.from(keys.publicKey),
     });
     return new Authority(
       pemOf(keys.privateKey) + certificate,
@@ -138,7 +136,6 @@ export class Authority {
       hosts: isAgent ? [...new Set(["localhost", "127.0.0.1", "::1", name, ...hosts])] : [],
       publicKey: KeyObject.from(keys.publicKey),
       signer: this.#key,
-      signerKey: this.#certificate.publicKey,
     });
     return [pemOf(keys.privateKey), certificate, this.certificate, ...others].join("");
   }
@@ -171,7 +168,7 @@ async function signed(request: Request): Promise<string> {
 }
 
 /** Strict verifiers also require the key usage and the key identifiers (RFC 5280, section 4.2.1). */
-async function extensionsOf({ uses, hosts, publicKey, signerKey }: Request): Promise<Extension[]> {
+async function extensionsOf({ uses, hosts, publicKey, issuer }: Request): Promise<Extension[]> {
   const { BitString, OctetString } = await import("asn1js");
   const pki = await import("pkijs");
   const made = (
@@ -181,8 +178,14 @@ async function extensionsOf({ uses, hosts, publicKey, signerKey }: Request): Pro
   ): Extension => new pki.Extension({ extnID, critical, extnValue: value.toBER(false) });
   const constraints = new pki.BasicConstraints(uses === undefined ? { cA: true, pathLenConstraint: 0 } : {});
   const usage = uses === undefined ? keyUsages.signCertificates : keyUsages.signAnything;
+  // Verifiers find the authority by the identifier in its certificate, and other programs compute that differently.
+  const ofIssuer =
+    issuer &&
+    pki.Certificate.fromBER(issuer.raw).extensions?.find(({ extnID }) => extnID === identifiers.subjectKey);
   const signer = new pki.AuthorityKeyIdentifier({
-    keyIdentifier: new OctetString({ valueHex: identifierOf(signerKey) }),
+    keyIdentifier:
+      (ofIssuer?.parsedValue as InstanceType<typeof OctetString> | undefined) ??
+      new OctetString({ valueHex: identifierOf(issuer?.publicKey ?? publicKey) }),
   });
   const extensions = [
     made(identifiers.basicConstraints, constraints.toSchema(), true),

@@ -215,14 +215,19 @@ describe("an authority", () => {
     expect(new Credentials(path).endsAtMs).toBe(endsAtMs);
   });
 
-  test.skipIf(!hasOpenssl)("makes certificates that pass openssl's strict verification", async () => {
-    const authority = await Authority.make();
-    const folder = temporaryFolder();
-    const [trusted, own] = [join(folder, "authority.pem"), join(folder, "a.pem")];
-    writeFileSync(trusted, authority.certificate);
-    writeFileSync(own, await authority.issue({ name: "a", isAgent: true }, Date.now() + 1e9));
-    const words = ["verify", "-x509_strict", "-purpose", "sslserver", "-CAfile", trusted, own];
-    const { stdout, stderr } = spawnSync("openssl", words, { encoding: "utf8" });
-    expect(stdout + stderr).toBe(`${own}: OK\n`);
-  });
+  test.skipIf(!hasOpenssl).each(["us", "openssl"])(
+    "made by %s signs certificates that pass openssl's strict verification",
+    async (maker) => {
+      const folder = temporaryFolder();
+      const foreign = (): string =>
+        new OpensslAuthority(folder, "root").certificate + readFileSync(join(folder, "root.key"), "utf8");
+      const authority = await (maker === "us" ? Authority.make() : Authority.read(foreign()));
+      const [trusted, own] = [join(folder, "authority.pem"), join(folder, "a.pem")];
+      writeFileSync(trusted, authority.certificate);
+      writeFileSync(own, await authority.issue({ name: "a", isAgent: true }, Date.now() + 1e9));
+      const words = ["verify", "-x509_strict", "-purpose", "sslserver", "-CAfile", trusted, own];
+      const { stdout, stderr } = spawnSync("openssl", words, { encoding: "utf8" });
+      expect(stdout + stderr).toBe(`${own}: OK\n`);
+    },
+  );
 });
