@@ -1,15 +1,20 @@
 /** Goal: a replica serves groups and connections as its role allows. Method: a real replica on a database in memory. */
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MemoryEngine } from "../../test/support/database-place.ts";
 import { TestKeys } from "../../test/support/keys.ts";
 import { freePort, until } from "../../test/support/runtime.ts";
+import { notDone } from "../core/errors.ts";
 import { Etcd } from "../database/etcd.ts";
+import { DiskError } from "../journal/disk.ts";
 import { silentLogger } from "../platform/logger.ts";
 import { AgentRuntime } from "./agent.ts";
 import { Relay } from "./relay.ts";
 import { Replica } from "./replica.ts";
 
-test("a group that is opened while the replica steps down is hosted at its next takeover", async () => {
+/** The only replica of a new folder. `agentAt` gives the agent of each of its turns as the active one. */
+async function startActive() {
   onTestFinished(() => void vi.restoreAllMocks());
   const engine = new MemoryEngine();
   Object.assign(engine.limits, { operations: Infinity });
@@ -23,6 +28,11 @@ test("a group that is opened while the replica steps down is hosted at its next 
     listen: `127.0.0.1:${await freePort()}`,
   });
   onTestFinished(async () => replica.close());
+  return { engine, replica, agentAt, start };
+}
+
+test("a group that is opened while the replica steps down is hosted at its next takeover", async () => {
+  const { engine, replica, agentAt } = await startActive();
   const agent = agentAt(0)!;
   const close = agent.close.bind(agent);
   const open = vi.fn<() => void>(() => replica.host("late", () => ({ name: "late", mechanism: "raft" })));
@@ -34,6 +44,18 @@ test("a group that is opened while the replica steps down is hosted at its next 
   await until(() => open.mock.calls.length > 0, "it steps down");
   expect(open.mock.results).toEqual([{ type: "return", value: undefined }]);
   await until(() => agentAt(1)?.hub("late") !== undefined, "it hosts the group");
+});
+
+test.each([
+  ["a file", "journal", new DiskError("ENOENT", "no such file")],
+  ["all", "..", notDone("DATA_MISSING", "The folder was removed.", "")],
+])("an active replica that has lost %s of its copy loads another", async (_what, path, error) => {
+  const { agentAt, start } = await startActive();
+  const [{ dataDir, onFatal }] = start.mock.calls[0]!;
+  rmSync(join(dataDir, path), { recursive: true });
+  // The agent would take up to a second to notice.
+  onFatal!(error);
+  await until(() => agentAt(1) !== undefined, "it is active again");
 });
 
 /** Another replica is active, and renews its lease. */

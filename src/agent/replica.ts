@@ -17,6 +17,7 @@ import { leaseMs, offlineLeaseMs, Writer } from "../database/writer.ts";
 import { checkTuning } from "../driver/group-options.ts";
 import { completeRecovery } from "../files/recover.ts";
 import { unmovedGroups } from "../files/recoveries.ts";
+import { DiskError } from "../journal/disk.ts";
 import { smallJournal } from "../journal/journal.ts";
 import { agentCredentials, type Credentials } from "../net/tls/credentials.ts";
 import { formatAddress, type HostPort, isLoopback, isReachable, parseAddress } from "../platform/address.ts";
@@ -283,7 +284,7 @@ export class Replica {
       // The only member has nobody to send datagrams to.
       gossip: gossip && { ...gossip, datagrams: false },
       storage,
-      onFatal: (error) => this.#end(error.cause instanceof QuorateError ? error.cause : error),
+      onFatal: (error) => this.#agentFailed(error, standby.copy),
     });
     this.#agent = agent;
     for (const [name, make] of this.#groups) this.#hostOn(agent, name, make, standby.take(name));
@@ -301,6 +302,14 @@ export class Replica {
     clearTimeout(later);
     this.#shortenLease = undefined;
     if (error !== undefined) throw error;
+  }
+
+  /** Systems clean their temporary folder. That loses nothing, so we only end this turn, and the next one has a new copy. */
+  #agentFailed(error: Error, copy: LocalCopy): void {
+    if (copy.isLost || (error instanceof DiskError && error.code === "ENOENT")) {
+      this.#tell("warn", `files of its copy in ${copy.path} were removed, so it loads another`);
+      this.#end();
+    } else this.#end(error.cause instanceof QuorateError ? error.cause : error);
   }
 
   /** `quorate recover` lacks the program's machines, so we move their groups to an unused index (E6). True: we have replaced the files. */
