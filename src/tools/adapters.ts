@@ -15,15 +15,24 @@ const swallowedError = "An error occurred while running the tool.";
 
 /** A copy of the tool, whose function goes through `guard`. */
 export function guarded<Tool extends object>(tool: Tool, guard: Guard): Tool {
-  // `execute`: `ai`, and the options of a tool of `@openai/agents`. `_call`: LangChain. `invoke`: `@openai/agents`.
-  const name = ["execute", "_call", "invoke"].find(
-    (each) => isRecord(tool) && typeof tool[each] === "function",
-  );
-  if (name === undefined)
+  const has = (name: string): boolean => isRecord(tool) && typeof tool[name] === "function";
+  // `execute`: `ai`, and the options of a tool of `@openai/agents`. `_call`: LangChain, where a class may have both.
+  const names = ["execute", "_call"].filter(has);
+  // `invoke`: `@openai/agents`. That of a LangChain runnable takes other arguments.
+  if (names.length === 0 && has("invoke") && !("lc_runnable" in tool)) names.push("invoke");
+  if (names.length === 0)
     throw badOption(
       "This is not a tool that runs here.",
-      "Give one of ai, langchain or @openai/agents, or an object with execute().",
+      "Give what tool() of ai, langchain or @openai/agents returns, or an object with execute().",
     );
+  const own = Object.fromEntries(names.map((name) => [name, guardedMethod(tool, name, guard)]));
+  return Object.create(Object.getPrototypeOf(tool) as object, {
+    ...Object.getOwnPropertyDescriptors(tool),
+    ...Object.getOwnPropertyDescriptors(own),
+  }) as Tool;
+}
+
+function guardedMethod(tool: object, name: string, guard: Guard): Method {
   const run = (Reflect.get(tool, name) as Method).bind(tool);
   const direct: Method = async (input, ...more) =>
     guard(input, signalIn(more), async () => resultOf(await run(input, ...more)));
@@ -40,16 +49,7 @@ export function guarded<Tool extends object>(tool: Tool, guard: Guard): Tool {
       return thrownMessage(error);
     }
   };
-  const own = {
-    value: name === "invoke" ? byText : direct,
-    enumerable: true,
-    writable: true,
-    configurable: true,
-  };
-  return Object.create(Object.getPrototypeOf(tool) as object, {
-    ...Object.getOwnPropertyDescriptors(tool),
-    [name]: own,
-  }) as Tool;
+  return name === "invoke" ? byText : direct;
 }
 
 /** `ai` calls it `abortSignal`, the others `signal`. */

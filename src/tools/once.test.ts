@@ -39,6 +39,28 @@ test("other arguments are refused, also if `bind` is asynchronous", async () => 
   await expect(pay.execute(999)).rejects.toThrow("other arguments");
 });
 
+test("a LangChain tool that also has a method `execute` runs once, by either method", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  let runs = 0;
+  const run = async () => (runs += 1);
+  const pay = once({ _call: run, execute: run }, { key: () => "pay", gates: group.state.gates });
+  expect([await pay["_call"](), await pay["_call"](), await pay.execute()]).toEqual([1, 1, 1]);
+});
+
+test("a LangChain runnable is refused, not taken for a tool of @openai/agents", () => {
+  expect(() => once({ lc_runnable: true, invoke: () => {} }, { key: () => "pay" })).toThrow("not a tool");
+});
+
+test("a tool whose result has no JSON is said to have run", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  const response: Record<string, unknown> = {};
+  response["request"] = { response };
+  for (const [key, result] of Object.entries({ response, id: 1n })) {
+    const pay = once({ execute: async () => result }, { key: () => key, gates: group.state.gates });
+    await expect(pay.execute()).rejects.toThrow("has run");
+  }
+});
+
 test.each(["abortSignal", "signal"])(
   "a call stops waiting for approval at the framework's %s",
   async (name) => {

@@ -48,7 +48,7 @@ async function runOnce<Input>(
   const name = key(input);
   const args = asJson(bind === undefined ? input : await bind(input));
   let result: unknown;
-  const outcome = await gates.once(name, args, async () => asJson((result = await act())), {
+  const outcome = await gates.once(name, args, async () => receiptOf((result = await act())), {
     signal,
     look: async () => {
       const found = (await look?.(input)) ?? "unknown";
@@ -62,6 +62,15 @@ async function runOnce<Input>(
       `Not run: ${name} was begun before, and may have taken effect. Don't try again; ask the user to check.`,
     );
   return outcome.kind === "ran" ? result : outcome.receipt;
+}
+
+/** A result without JSON, like a circular one, goes to the gate as it is: its error says that the action has run. */
+function receiptOf(result: unknown): Json {
+  try {
+    return asJson(result);
+  } catch {
+    return result as Json;
+  }
 }
 
 function asJson(value: unknown): Json {
