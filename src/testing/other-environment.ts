@@ -27,24 +27,9 @@ const zone = ownZone === farZone ? otherZone : farZone;
 
 type Callable = (...given: unknown[]) => unknown;
 
-const replaced = localised.map(([on, name, at]) => {
-  const own = Reflect.get(on, name) as Callable;
-  return { on, name, own, foreign: withLocale(own, at) };
-});
-
-/** Finds state machines whose results depend on the locale or the time zone. */
-function inOtherLocale<T>(run: () => T): T {
-  const before = process.env["TZ"];
-  for (const { on, name, foreign } of replaced) Reflect.set(on, name, foreign);
-  process.env["TZ"] = zone;
-  try {
-    return run();
-  } finally {
-    if (before === undefined) delete process.env["TZ"];
-    else process.env["TZ"] = before;
-    for (const { on, name, own } of replaced) Reflect.set(on, name, own);
-  }
-}
+const replaced = localised.map(
+  ([on, name, at]) => [on, name, withLocale(Reflect.get(on, name) as Callable, at)] as const,
+);
 
 function withLocale(method: Callable, at: number): Callable {
   const given = (all: readonly unknown[]): unknown[] =>
@@ -57,28 +42,32 @@ function withLocale(method: Callable, at: number): Callable {
 
 const day = 86_400_000;
 
+/** `Math.random` stays: it gives other numbers anyway. */
 export function inOtherEnvironment<T>(run: () => T): T {
-  const { Date: realDate, performance: realPerformance } = globalThis;
-  const { random } = Math;
-  const origin = realDate.now() - 400 * day;
+  const origin = Date.now() - 400 * day;
   let ticks = 0;
   const now = (): number => origin + (ticks += 7);
-  class OtherDate extends realDate {
-    constructor(...given: unknown[]) {
-      super(...((given.length === 0 ? [now()] : given) as [number]));
-    }
-    static override now(): number {
-      return now();
-    }
-  }
-  globalThis.Date = OtherDate as DateConstructor;
-  globalThis.performance = { now: () => ticks } as typeof realPerformance;
-  Math.random = () => 0.123;
+  // Not a subclass, of which earlier dates would be no instances.
+  const otherDate = new Proxy(Date, {
+    construct: (target, given, newTarget) =>
+      Reflect.construct(target, given.length === 0 ? [now()] : given, newTarget) as object,
+  });
+  const foreign: readonly (readonly [on: object, name: string, value: unknown])[] = [
+    ...replaced,
+    [Date, "now", now],
+    [globalThis, "Date", otherDate],
+    [performance, "now", () => ticks],
+    [process.env, "TZ", zone],
+  ];
+  const own = foreign.map(
+    ([on, name]) => [on, name, Object.hasOwn(on, name), Reflect.get(on, name)] as const,
+  );
+  for (const [on, name, value] of foreign) Reflect.set(on, name, value);
   try {
-    return inOtherLocale(run);
+    return run();
   } finally {
-    globalThis.Date = realDate;
-    globalThis.performance = realPerformance;
-    Math.random = random;
+    for (const [on, name, wasThere, value] of own)
+      if (wasThere) Reflect.set(on, name, value);
+      else Reflect.deleteProperty(on, name);
   }
 }

@@ -181,6 +181,24 @@ describe("a machine over plain data", () => {
   runStateMachineTests(test, { ...ofStock, seeds: 4 });
 });
 
+describe("a machine with numbers that a changed bit only spells differently, a date and a timer", () => {
+  const epoch = new Date(0);
+  const unusual = defineMachine({
+    version: 1,
+    initial: () => ({ amounts: [1.1 * 1.1, ...Array<number>(30).fill(1e21)] }),
+    commands: { check: () => epoch instanceof Date && typeof performance.mark === "function" },
+    queries: { left: () => 0 },
+  });
+  const command = (): MachineCall => ({ name: "check", argument: undefined });
+  runStateMachineTests(test, {
+    ...ofStock,
+    create: () => machineFrom(unusual),
+    command,
+    commands: 1,
+    seeds: 4,
+  });
+});
+
 type Flaw = (machine: PlainMachine) => Partial<PlainMachine>;
 
 const draw: MachineCall = { name: "draw", argument: undefined };
@@ -208,6 +226,16 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
       apply: (command, context) => {
         machine.apply(command, context);
         return new Date(context.time).getHours();
+      },
+    }),
+    "its digest sorts by the local locale": (machine) => ({
+      digest: () => machine.digest().with(0, "öl".localeCompare("oz")),
+    }),
+    "it draws random numbers until one fits": (machine) => ({
+      apply: (command, context) => {
+        let level = 0;
+        while (Math.random() < 0.5) level += 1;
+        return [machine.apply(command, context) ?? null, level];
       },
     }),
     "it reads a clock when the logged time jumps": (machine) => ({
@@ -243,6 +271,18 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
         return { digest, install: () => {} };
       },
     }),
+    "restoring announces another digest": (machine) => ({
+      *restoring(pieces) {
+        return { ...(yield* machine.restoring(pieces)), digest: new Uint8Array(16) };
+      },
+    }),
+    "it lacks what a jump of the logged time has changed": (machine) => {
+      let jumpedAt = 0;
+      return {
+        clockWasSet: (time) => void (jumpedAt = time),
+        apply: (command, context) => [machine.apply(command, context) ?? null, jumpedAt],
+      };
+    },
   },
   "a snapshot does not change after it was taken": {
     "it is created lazily": (machine) => ({
@@ -259,10 +299,19 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
         return restored;
       },
     }),
+    "its digest leaves out a part of the state": (machine) => ({
+      digest: () => new Uint8Array(16),
+      *restoring(pieces) {
+        return { ...(yield* machine.restoring(pieces)), digest: new Uint8Array(16) };
+      },
+    }),
   },
   "every codec decodes what it has encoded": {
     "numbers are halved as they are read": ({ answers }) => ({
       answers: withFlaw(answers, { decode: (bytes) => Math.floor(Number(answers.decode(bytes)) / 2) }),
+    }),
+    "decodeAt ignores where a command ends": ({ commands }) => ({
+      commands: withFlaw(commands, { decodeAt: (bytes, from) => commands.decode(bytes.subarray(from)) }),
     }),
   },
   "invalid bytes are rejected with a MalformedError": {

@@ -107,13 +107,18 @@ class TestReplica {
 
   /** Restores another replica's snapshot. */
   restore(pieces: Iterable<Uint8Array>, from: TestReplica): void {
-    runToEnd(this.machine.restoring(pieces)).install();
+    const restored = runToEnd(this.machine.restoring(pieces));
+    restored.install();
+    demand(
+      equalBytes(restored.digest, this.digest()),
+      "`restoring` gives another digest than the restored state",
+    );
     this.#index = from.#index;
     this.#time = from.#time;
   }
 
   digest(): Uint8Array {
-    return this.machine.digest().slice();
+    return new Uint8Array(this.machine.digest());
   }
 
   /** Returns a function that checks whether the state is still the same, by digest and snapshot. */
@@ -169,25 +174,22 @@ const machineTests: MachineTests = {
     commands,
   ) => {
     const here = new TestReplica(subject);
-    const there = inOtherEnvironment(() => new TestReplica(subject));
-    for (let count = 1; count <= commands; count++) {
-      const command = here.command(prng);
-      const random32 = prng.uint32();
-      here.mayJump(random32);
-      const answer = here.apply(command, random32);
-      const other = inOtherEnvironment(() => {
-        there.mayJump(random32);
-        return there.apply(command.slice(), random32);
-      });
-      demand(isSame(answer, other), `two agents answer command ${count} differently`);
-      demand(equalBytes(here.digest(), there.digest()), `two agents differ in state after command ${count}`);
-    }
+    const inputs = Array.from({ length: commands }, () => [here.command(prng), prng.uint32()] as const);
     const question = here.question(prng);
-    const same = isSame(
-      here.ask(question),
-      inOtherEnvironment(() => there.ask(question)),
-    );
-    demand(same, "two agents in the same state answer a question differently");
+    const runOn = (replica: TestReplica) => ({
+      steps: inputs.map(([command, random32]) => {
+        replica.mayJump(random32);
+        return { answer: replica.apply(command.slice(), random32), digest: replica.digest() };
+      }),
+      reply: replica.ask(question),
+    });
+    const own = runOn(here);
+    const other = inOtherEnvironment(() => runOn(new TestReplica(subject)));
+    for (const [at, { answer, digest }] of other.steps.entries()) {
+      demand(isSame(answer, own.steps[at]!.answer), `two agents answer command ${at + 1} differently`);
+      demand(equalBytes(digest, own.steps[at]!.digest), `two agents differ in state after command ${at + 1}`);
+    }
+    demand(isSame(own.reply, other.reply), "two agents in the same state answer a question differently");
   },
 
   "a refused command changes nothing": (subject, prng, commands) => {
@@ -228,6 +230,7 @@ const machineTests: MachineTests = {
 
   "a snapshot restores the state, however it is cut into pieces": (subject, prng, commands) => {
     const replica = replicaAfter(commands, subject, prng);
+    if (prng.chance(0.5)) replica.mayJump(0);
     const copy = new TestReplica(subject);
     // Restore into a machine that has a state already: none of it may remain.
     copy.apply(copy.command(prng), 0);
@@ -284,11 +287,14 @@ const machineTests: MachineTests = {
         );
       }
       demand(equalBytes(copy.digest(), before), "a snapshot that was only read has changed the state");
-      if (digest !== undefined)
-        demand(
-          !equalBytes(digest, replica.digest()),
-          `a ${isCut ? "cut" : "changed"} snapshot is accepted as intact`,
-        );
+      if (digest === undefined || !equalBytes(digest, replica.digest())) continue;
+      // Other bytes may mean the same state, like another last digit of a fraction.
+      const restored = new TestReplica(subject);
+      restored.restore([damaged], replica);
+      demand(
+        equalBytes(joined(restored.machine.snapshot()), whole),
+        `a ${isCut ? "cut" : "changed"} snapshot is accepted as intact`,
+      );
     }
   },
 
@@ -363,6 +369,10 @@ function isSame(one: Uint8Array | string, other: Uint8Array | string): boolean {
 function isInverse<T>(codec: Codec<T>, bytes: Uint8Array, what: string): void {
   const again = encodeWith(codec, codec.decode(bytes));
   demand(equalBytes(again, bytes), `a ${what} that was written, read and written again has other bytes`);
+  if (codec.decodeAt === undefined) return;
+  const amid = joined([Uint8Array.of(0xff), bytes, Uint8Array.of(0xff)]);
+  const read = encodeWith(codec, codec.decodeAt(amid, 1, 1 + bytes.length));
+  demand(equalBytes(read, bytes), `decodeAt reads another ${what} than decode`);
 }
 
 /** All changes that the machine still has, read in pages. */
