@@ -2,8 +2,14 @@
 import { concatBytes, type Prng } from "../core/index.ts";
 
 export function joined(pieces: Iterable<Uint8Array>): Uint8Array {
-  // Copy each piece: its buffer may be reused for the next one.
-  return concatBytes(Array.from(pieces, (piece) => piece.slice()));
+  // Copy each piece: its buffer may be reused for the next one. The `slice` of a `Buffer` would not copy.
+  return concatBytes(Array.from(pieces, (piece) => new Uint8Array(piece)));
+}
+
+/** Copies of up to three parts, none of them empty. A message or record has a part for each run of entries. */
+export function inParts(bytes: Uint8Array): Uint8Array[] {
+  const size = Math.ceil(bytes.length / 3);
+  return [0, 1, 2].map((at) => bytes.slice(at * size, (at + 1) * size)).filter(({ length }) => length > 0);
 }
 
 /** Cuts the bytes into random pieces, none of them empty. */

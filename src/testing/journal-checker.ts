@@ -2,6 +2,7 @@
 import { equalBytes, type GroupName, groupName, present, type RecordNumber } from "../core/index.ts";
 import type { DriverJournal, JournalCallbacks } from "../driver/index.ts";
 import { demand, eventually } from "./cases.ts";
+import { inParts } from "./damage.ts";
 
 /** A place that holds one journal: a folder, a device, a bucket. */
 export interface JournalPlace {
@@ -96,12 +97,10 @@ export class JournalChecker {
     const kept = this.of(group);
     // Append in parts, like a record of many entries, and overwrite the buffers right after: the journal must copy
     // them.
-    const cut = bytes.length >> 1;
-    const head = bytes.slice(0, cut);
-    const tail = [bytes.slice(cut)];
+    const head = bytes.slice(0, bytes.length >> 1);
+    const tail = inParts(bytes.subarray(head.length));
     const number = this.#call(() => this.journal.append(group, { head, tail }));
-    head.fill(0xee);
-    tail[0]?.fill(0xee);
+    for (const part of [head, ...tail]) part.fill(0xee);
     demand(number === kept.next, `the record behind ${kept.next - 1} has the number ${number}`);
     kept.appended.set(number, bytes);
     kept.next += 1;
@@ -150,7 +149,7 @@ export class JournalChecker {
   #recover(group: GroupName): void {
     const { records, next, damaged } = this.journal.recover(group);
     demand(!damaged, `after a crash ${group} is reported as damaged, though no byte was changed`);
-    const found = Array.from(records, (record) => record.slice());
+    const found = Array.from(records, (record) => new Uint8Array(record));
     const kept = this.of(group);
     kept.found = found.length;
     const first = next - found.length;

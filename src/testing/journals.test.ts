@@ -96,8 +96,18 @@ async function failedBy(flaw: Flaw): Promise<string[]> {
 }
 
 describe("a journal with a flaw fails the test for that flaw", () => {
-  it("none without a flaw", async () => {
-    expect(await failedBy(() => ({}))).toEqual([]);
+  it("none without a flaw, though it recovers all records through one Buffer", async () => {
+    const buffer = Buffer.alloc(2000);
+    function* reusing(records: Iterable<Uint8Array>): Generator<Uint8Array> {
+      for (const record of records) yield buffer.subarray(0, Buffer.from(record).copy(buffer));
+    }
+    const failed = await failedBy((journal) => ({
+      recover: (group) => {
+        const { records, ...rest } = journal.recover(group);
+        return { ...rest, records: reusing(records) };
+      },
+    }));
+    expect(failed).toEqual([]);
   });
 
   it.each(Object.entries(flaws))("%s", async (title, flaw) => {
@@ -109,6 +119,13 @@ describe("a journal with a flaw fails the test for that flaw", () => {
       recover: (group) => ({ ...journal.recover(group), records: [] }),
     }));
     expect(failed).toContain("records that were reported durable survive every crash");
+  });
+
+  it("a journal that writes only the first part of a tail fails", async () => {
+    const flaw: Flaw = (journal) => ({
+      append: (group, { head, tail }) => journal.append(group, { head, tail: tail.slice(0, 1) }),
+    });
+    expect(await failedBy(flaw)).toContain("records come back as they were, in order");
   });
 
   it("each test of the suite has a flaw that fails it", () => {

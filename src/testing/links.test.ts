@@ -5,7 +5,7 @@ import { describe, expect, it, test } from "vitest";
 import { FakeAgent } from "../../test/support/fake-agent.ts";
 import { freePort } from "../../test/support/runtime.ts";
 import { skipTime } from "../../test/support/skip-time.ts";
-import type { AgentId } from "../core/index.ts";
+import { type AgentId, concatBytes, type Encoded, wireVersionMax } from "../core/index.ts";
 import type { Network } from "../driver/index.ts";
 import { LoopScheduler, MemoryNetwork, type NetworkEvents } from "../runtime/index.ts";
 import { type LinkEnd, type LinkSubject, runLinkTests } from "./links.ts";
@@ -142,6 +142,41 @@ describe("a link with a flaw fails the test for that flaw", () => {
     // With this flaw the suite runs into its timeout of ten seconds.
     if (flaw.closing !== undefined) skipTime(3000, 3000, 3000);
     expect(await failedBy(flaw)).toContain(title);
+  });
+
+  const memory = new Uint8Array(1000);
+  it.each<[string, (encoded: Encoded, from: AgentId) => Uint8Array]>([
+    ["only the first part of a tail", ({ tail }) => concatBytes(tail.slice(0, 1))],
+    [
+      "a tail only from the agent that dialled",
+      ({ tail }, from) => concatBytes(from === "agent_1" ? tail : []),
+    ],
+    [
+      "tails in memory that they use again",
+      ({ tail }) => {
+        memory.set(concatBytes(tail));
+        return memory.subarray(0, concatBytes(tail).length);
+      },
+    ],
+  ])("links that deliver %s", async (_, tailOf) => {
+    const connect: LinkSubject["connect"] = async (agents) =>
+      inMemory.connect(
+        agents.map(({ codec, events, ...agent }) => {
+          const receive: NetworkEvents["receive"] = (from, group, message) => {
+            const encoded = codec.encodeMessage(message as never, wireVersionMax)!;
+            events.receive(
+              from,
+              group,
+              codec.decodeMessage(encoded.head, tailOf(encoded, from), wireVersionMax),
+            );
+          };
+          return { ...agent, codec, events: withFlaw(events, { receive }) };
+        }),
+      );
+    const failed = await failures((collect) =>
+      runLinkTests((title, run) => title.includes("unchanged") && collect(title, run), { connect }),
+    );
+    expect(failed).toHaveLength(1);
   });
 
   it("each test of the suite has a flaw that fails it", () => {

@@ -1,6 +1,7 @@
 /**
  * Acceptance tests for links between agents. Links may lose and delay messages: the protocols tolerate that.
  * They must not repeat a message, change it or its sender, or deliver it while an agent is inside a call that sends.
+ * Agents keep the bytes that they get, so links must not use that memory again.
  */
 import {
   type AgentId,
@@ -16,7 +17,7 @@ import {
 import type { MessageCodec, Network } from "../driver/index.ts";
 import type { NetworkEvents } from "../runtime/index.ts";
 import { demand, eventually, forSeeds, pause, type TestFunction } from "./cases.ts";
-import { noise } from "./damage.ts";
+import { inParts, noise } from "./damage.ts";
 
 /** An agent to connect with the others. */
 export interface LinkedAgent {
@@ -58,13 +59,14 @@ const channels: readonly Channel[] = ["urgent", "stream", "bulk"];
 const codec: MessageCodec = {
   encodeMessage: (message) => {
     const { number, bytes } = message as TestMessage;
-    return { head: new ByteWriter().uint32(number).finish(), tail: [bytes] };
+    return { head: new ByteWriter().uint32(number).finish(), tail: inParts(bytes) };
   },
   decodeMessage: (head, tail): TestMessage => {
     const reader = new ByteReader(head);
     const number = reader.uint32();
     reader.end();
-    return { number, bytes: tail.slice() };
+    // Like the codecs of the mechanisms, it keeps the tail without a copy.
+    return { number, bytes: tail };
   },
 };
 
@@ -94,7 +96,7 @@ class TestAgent implements LinkedAgent {
     receive: (from, to, message) => {
       this.calledInsideSend ||= this.#sending.yes;
       const { number, bytes } = message as TestMessage;
-      if (to === group) this.received.push({ from, number, bytes: bytes.slice() });
+      if (to === group) this.received.push({ from, number, bytes });
     },
     linkChanged: (peer, up) => {
       this.calledInsideSend ||= this.#sending.yes;
@@ -186,13 +188,15 @@ export function runLinkTests(test: TestFunction, subject: LinkSubject): void {
 const linkTests: Readonly<Record<string, (net: TestNetwork, prng: Prng) => Promise<void>>> = {
   "a message arrives unchanged, with its sender, and only where it was sent": async (net, prng) => {
     const [one, other, third] = threeOf(net);
-    for (const [at, channel] of channels.entries()) {
-      const message = { number: at, bytes: noise(prng, 1000) };
-      const before = message.bytes.slice();
-      await net.arrives(one, other, message, channel);
-      const arrived = other.received.find(({ number }) => number === at);
-      const isSame = arrived !== undefined && arrived.from === one.id && equalBytes(arrived.bytes, before);
-      demand(isSame, `a message on ${channel} arrives changed, or with another sender`);
+    const sent: (readonly [from: TestAgent, to: TestAgent, channel: Channel, bytes: Uint8Array])[] = [];
+    for (const channel of channels)
+      sent.push([one, other, channel, noise(prng, 1000)], [other, one, channel, noise(prng, 1000)]);
+    for (const [number, [from, to, channel, bytes]] of sent.entries())
+      await net.arrives(from, to, { number, bytes: bytes.slice() }, channel);
+    for (const [at, [from, to, channel, bytes]] of sent.entries()) {
+      const arrived = to.received.find(({ number }) => number === at);
+      const isSame = arrived !== undefined && arrived.from === from.id && equalBytes(arrived.bytes, bytes);
+      demand(isSame, `a message on ${channel} arrives changed, changes later, or has another sender`);
     }
     demand(third.received.length === 0, "a message reaches an agent to which it was not sent");
   },
