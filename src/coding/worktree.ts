@@ -1,6 +1,6 @@
 /** One checkout of a project: the areas of its files, and what git says has changed. */
 import { execFile } from "node:child_process";
-import { existsSync, realpathSync } from "node:fs";
+import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { lstat } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import { promisify } from "node:util";
@@ -101,7 +101,17 @@ function outerProjectAt(folder: string): Project {
     return { ...project, root: nearest(folder, dataFolderName) ?? project.root };
   const isTop = project.main !== undefined || dirname(project.root) === project.root;
   const outer = isTop ? undefined : nearest(dirname(project.root), ".gitmodules");
-  return outer === undefined ? project : outerProjectAt(outer);
+  return outer !== undefined && submodulesOf(outer).includes(project.root) ? outerProjectAt(outer) : project;
+}
+
+/** Their folders. Not every repository below is one: a home folder may be a repository, too. */
+function submodulesOf(root: string): readonly string[] {
+  try {
+    const paths = readFileSync(join(root, ".gitmodules"), "utf8").matchAll(/^\s*path\s*=\s*"?(.+?)"?\s*$/gm);
+    return Array.from(paths, ([, path]) => realPath(resolve(root, path!)));
+  } catch {
+    return [];
+  }
 }
 
 /** The area without its worktree prefix. */

@@ -270,6 +270,18 @@ test(
   },
 );
 
+test("a project below another repository with submodules, like a home folder, is its own", slow, async () => {
+  await using place = new Workplace();
+  const session = await project(place);
+  await place.up("--agents", "1");
+  git("-c", "protocol.file.allow=always", "submodule", "add", place.folder, "sub");
+  git("clone", "-q", ".", "app");
+  const cwd = join(place.folder, "app");
+  await using server = await host(cwd);
+  await server.call("take_area", { areas: ["a.ts"], intent: "x" });
+  expect(await session("ann", { cwd }).edit("a.ts")).toContain('"deny"');
+});
+
 test("an agent that was removed refuses hooks at once, so that a member answers", slow, async () => {
   await using place = new Workplace();
   await place.up("--agents", "3");
