@@ -83,10 +83,7 @@ function person() {
     body: html`<label>Your name<input name="name" required /></label>
       <p>This agent takes names at their word. <code>quorate gates rule</code> changes that.</p>`,
     yes: "Use this name",
-    act: async (/** @type {FormData} */ form) => {
-      takeName(field(form, "name"));
-      return "";
-    },
+    act: async (/** @type {FormData} */ form) => takeName(field(form, "name")),
   };
   return html`${label}<button onClick=${() => ask(question)}>
       ${name ? "Change name" : "Say who you are"}

@@ -69,9 +69,11 @@ export function ownName() {
   return state.overview?.me.name ?? localStorage.getItem(nameKey) ?? undefined;
 }
 
-/** @param {string} name */
-export function takeName(name) {
+/** Asks the agent first: under a name that it refuses, the page could not even offer to change it. @param {string} name */
+export async function takeName(name) {
+  await request("overview", { as: name, rows: "0" }, undefined);
   localStorage.setItem(nameKey, name);
+  return "";
 }
 
 /**
@@ -134,13 +136,14 @@ export async function refresh() {
     if (own === refreshes) set({ overview, heardAtMs: Date.now(), problem: undefined });
   } catch (error) {
     const problem = /** @type {Problem} */ (error);
-    if (own === refreshes) set({ problem, ...(isSignedOut(problem) && { overview: undefined }) });
+    if (own === refreshes)
+      set({ problem, ...([401, 403].includes(problem.status) && { overview: undefined }) });
   }
 }
 
-/** @param {Problem | undefined} problem */
+/** With a valid token, 403 only says that its role does not allow something. @param {Problem | undefined} problem */
 export function isSignedOut(problem) {
-  return problem?.status === 401 || problem?.status === 403;
+  return problem?.status === 401 || (problem?.status === 403 && token() === undefined);
 }
 
 /** @param {Question} question */

@@ -166,6 +166,9 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await page.getByText("has it").first().waitFor({ state: "hidden" });
     await shows(page, "1 ready");
     expect(await page.getByRole("listitem").count()).toBe(1);
+    await page.goto(`${page.url()}#gate=hidden`);
+    await shows(page, "ann may only use what begins with");
+    expect(await page.getByText("You are not signed in").count()).toBe(0);
   });
 
   test("does only what a person saw and meant, and says when it did nothing", async () => {
@@ -244,6 +247,11 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     const { url } = (await place.json(["status", "--url"])) as { url: string };
     await using bot = await connect({ name: "bot" });
     const page = await open(await newContext(), url);
+    await press(page, "Say who you are");
+    await page.getByLabel("Your name").fill("王".repeat(90));
+    await press(page, "Use this name");
+    await page.getByRole("dialog").getByText("at most 255 bytes").waitFor();
+    await page.reload();
     await press(page, "Say who you are");
     await typeAndEnter(page, "ann");
     for (const name of ["..", "."]) {
