@@ -241,7 +241,7 @@ const machineTests: MachineTests = {
       const random32 = prng.uint32();
       demand(
         isSame(replica.apply(command, random32), copy.apply(command, random32)),
-        `a restored state answers the ${count}th command after it differently`,
+        `a restored state answers command ${count} after it differently`,
       );
     }
     demand(equalBytes(copy.digest(), replica.digest()), "a restored state differs after the same commands");
