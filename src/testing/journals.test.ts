@@ -78,7 +78,7 @@ const flaws: Readonly<Record<string, Flaw>> = {
 };
 
 /** Titles of the tests that our journal fails with that flaw in it. */
-async function failedBy(flaw: Flaw): Promise<string[]> {
+async function failedBy(flaw: Flaw, only?: string): Promise<string[]> {
   const subject: JournalSubject = {
     seeds: 1,
     createPlace: async () => {
@@ -92,7 +92,7 @@ async function failedBy(flaw: Flaw): Promise<string[]> {
       };
     },
   };
-  return failures((collect) => runJournalTests(collect, subject));
+  return failures((collect) => runJournalTests(collect, subject), only);
 }
 
 describe("a journal with a flaw fails the test for that flaw", () => {
@@ -111,7 +111,7 @@ describe("a journal with a flaw fails the test for that flaw", () => {
   });
 
   it.each(Object.entries(flaws))("%s", async (title, flaw) => {
-    expect(await failedBy(flaw)).toContain(title);
+    expect(await failedBy(flaw, title)).toContain(title);
   });
 
   it("a journal that recovers no records fails the test of crashes", async () => {

@@ -113,7 +113,7 @@ const flaws: Readonly<Record<string, Flaw>> = {
   },
 };
 
-async function failedBy({ events, network, closing }: Flaw): Promise<string[]> {
+async function failedBy({ events, network, closing }: Flaw, only?: string): Promise<string[]> {
   const subject: LinkSubject = {
     connect: async (agents) => {
       const flawed = agents.map((agent) => ({
@@ -130,7 +130,7 @@ async function failedBy({ events, network, closing }: Flaw): Promise<string[]> {
       }));
     },
   };
-  return failures((collect) => runLinkTests(collect, subject));
+  return failures((collect) => runLinkTests(collect, subject), only);
 }
 
 describe("a link with a flaw fails the test for that flaw", () => {
@@ -140,8 +140,8 @@ describe("a link with a flaw fails the test for that flaw", () => {
 
   it.each(Object.entries(flaws))("%s", async (title, flaw) => {
     // With this flaw the suite runs into its timeout of ten seconds.
-    if (flaw.closing !== undefined) skipTime(3000, 3000, 3000);
-    expect(await failedBy(flaw)).toContain(title);
+    if (flaw.closing !== undefined) skipTime(10_000, 10_000, 10_000);
+    expect(await failedBy(flaw, title)).toContain(title);
   });
 
   const memory = new Uint8Array(1000);
@@ -163,7 +163,7 @@ describe("a link with a flaw fails the test for that flaw", () => {
       inMemory.connect(
         agents.map(({ codec, events, ...agent }) => {
           const receive: NetworkEvents["receive"] = (from, group, message) => {
-            const encoded = codec.encodeMessage(message as never, wireVersionMax)!;
+            const encoded = codec.encodeMessage(message, wireVersionMax)!;
             events.receive(
               from,
               group,

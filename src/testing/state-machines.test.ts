@@ -337,12 +337,15 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
 };
 
 /** Titles of the tests that a machine with that flaw fails. */
-async function failedBy(flaw: Flaw): Promise<string[]> {
+async function failedBy(flaw: Flaw, only?: string): Promise<string[]> {
   const create = (): PlainMachine => {
     const machine = machineFrom(stock);
     return withFlaw(machine, flaw(machine));
   };
-  return failures((collect) => runStateMachineTests(collect, { ...ofStock, create, commands: 60, seeds: 2 }));
+  return failures(
+    (collect) => runStateMachineTests(collect, { ...ofStock, create, commands: 60, seeds: 2 }),
+    only,
+  );
 }
 
 describe("a machine with a flaw fails the test for that flaw", () => {
@@ -353,7 +356,7 @@ describe("a machine with a flaw fails the test for that flaw", () => {
   for (const [title, ofTest] of Object.entries(flaws)) {
     for (const [what, flaw] of Object.entries(ofTest)) {
       it(`${title}: ${what}`, async () => {
-        expect(await failedBy(flaw)).toContain(title);
+        expect(await failedBy(flaw, title)).toContain(title);
       });
     }
   }
