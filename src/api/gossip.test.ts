@@ -317,3 +317,23 @@ test.each([{ gpu: shared(), "gpu/a100": shared() }, { "gpu/max": merged({ zero: 
     expect(() => createConsensus("gossip", "a", [], options)).toThrow("would lose or mix values");
   },
 );
+
+test.each([
+  ["gossip", counters()],
+  ["raft", leases()],
+] as const)("with %s, a state may be named __proto__", async (mechanism, kind) => {
+  const network = new MemoryNetwork();
+  const open = (id: string, name: string) =>
+    createConsensus(
+      mechanism,
+      id,
+      ["a", "b"].filter((other) => other !== id),
+      { network, state: { [name]: kind } } as never,
+    );
+  {
+    await using group = open("a", "__proto__");
+    expect(Object.keys(group.state)).toEqual(["__proto__"]);
+  }
+  await using _other = open("a", "other");
+  expect(() => open("b", "__proto__")).toThrow(expect.objectContaining({ code: "GROUP_MISMATCH" }));
+});

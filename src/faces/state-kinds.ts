@@ -1,6 +1,7 @@
 /** The kinds of state machines that users can give under `state`, and the handle of each kind. */
 import { badOption, isRecord, reading, shown } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
+import { setOwn } from "../core/json.ts";
 import { utf8Length } from "../core/text.ts";
 import { checkMachine, type Json, type Machine, type Plain } from "../state/index.ts";
 import type { StockKind } from "../platform/stock-machines.ts";
@@ -255,7 +256,7 @@ function checkFits(mechanism: Mechanism, name: string, kind: StateKind): StateKi
 export function makeFaces<S>(client: GroupClient, kinds: KindsOf<S>): Faces<S> {
   const faces: Record<string, unknown> = {};
   for (const [name, kind] of Object.entries<StateKind>(kinds)) {
-    if (!isSharedKind(kind)) faces[name] = makeFace(client, name, kind);
+    if (!isSharedKind(kind)) setOwn(faces, name, makeFace(client, name, kind));
   }
   // The compiler can't see that the loop made a handle of the right type for each name.
   return Object.freeze(faces) as Faces<S>;
@@ -265,12 +266,12 @@ export function makeFaces<S>(client: GroupClient, kinds: KindsOf<S>): Faces<S> {
 export function sameKinds(a: StateKinds, b: StateKinds): boolean {
   const names = Object.keys(a);
   return (
-    names.length === Object.keys(b).length && names.every((name) => describe(a[name]) === describe(b[name]))
+    names.length === Object.keys(b).length &&
+    names.every((name) => Object.hasOwn(b, name) && describe(a[name]!) === describe(b[name]!))
   );
 }
 
-function describe(kind: StateKind | undefined): string {
-  if (kind === undefined) return "";
+function describe(kind: StateKind): string {
   if (isStock(kind) || isSharedKind(kind)) return kind.kind;
   const names = [...Object.keys(kind.commands), ...Object.keys(kind.queries)];
   return `machine of version ${kind.version}: ${names.toSorted().join(", ")}`;

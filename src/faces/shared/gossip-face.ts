@@ -1,6 +1,6 @@
 /** The handle of a gossip group: the status of its agents, and shared values. Nothing here waits for a quorum. */
 import { badOption } from "../../core/arguments.ts";
-import type { Json, Plain } from "../../core/json.ts";
+import { setOwn, type Json, type Plain } from "../../core/json.ts";
 import type { FleetReport } from "../../net/fleet-wire.ts";
 import type { FleetClient } from "./fleet-client.ts";
 import { checkCall, checkSignal, type Call } from "../options.ts";
@@ -44,7 +44,8 @@ export class GossipHandle<S = StateKinds> implements Gossip<S> {
     this.#plain = sharedFace(options.client, shared(), options.name) as SharedFace;
     const faces: Record<string, object> = {};
     for (const [name, kind] of Object.entries<object>(options.kinds)) {
-      if (isSharedKind(kind)) faces[name] = sharedFace(options.client, kind, spaceOf(options.name, name));
+      if (isSharedKind(kind))
+        setOwn(faces, name, sharedFace(options.client, kind, spaceOf(options.name, name)));
     }
     this.state = Object.freeze(faces) as SharedFaces<S>;
   }
