@@ -91,9 +91,7 @@ export class SerfAgent {
       heard: (message) => serf.#receive(message),
       membersChanged: (changes) => serf.#handleMembers(changes),
       state: () => broadcasts.state(),
-      merge: (state) => {
-        for (const event of broadcasts.merge(state)) serf.#handleUserEvent(event);
-      },
+      merge: (state) => serf.#merge(state),
     });
     const serf = new SerfAgent(options, broadcasts, agent);
     agent.tell(broadcasts.announce("join"));
@@ -205,6 +203,12 @@ export class SerfAgent {
     if (message?.kind === "query") this.#handleQuery(message);
     if (message?.kind === "answer" && !message.isReceipt)
       this.#openQueries.get(keyOf(message))?.hear(message);
+  }
+
+  #merge(state: Uint8Array): void {
+    for (const event of this.#broadcasts.merge(state)) this.#handleUserEvent(event);
+    const join = this.#broadcasts.refute(state);
+    if (join !== undefined) this.#agent.tell(join);
   }
 
   #handleMembers(changes: readonly MemberChange[]): void {

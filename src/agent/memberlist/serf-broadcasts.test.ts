@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { agentId, type Address } from "../../core/ids.ts";
 import { encodeText } from "../../core/text.ts";
 import type { Note } from "../../gossip/messages.ts";
+import { bodyOf } from "./memberlist.ts";
 import { encodeSerf, type Query, type UserEvent } from "./serf.ts";
 import { SerfBroadcasts } from "./serf-broadcasts.ts";
 
@@ -70,6 +71,18 @@ describe("one agent", () => {
     expect(answer?.bytes).toEqual(encodeSerf({ kind: "join", time: 8, member: agentId("me") }));
     me.announce("leave");
     expect(me.hear(leave(20, "me")).forward).toBeUndefined();
+  });
+
+  test("outdates the leave of its earlier life that a peer's state shows, once", () => {
+    const me = talk();
+    const state = (time: number) => bodyOf(2, { StatusLTimes: { me: time, b: 50 } });
+    me.announce("join");
+    expect(me.refute(state(1))).toBeUndefined();
+    // Serf repeats that leave with the time 8.
+    expect(me.refute(state(7))?.bytes).toEqual(encodeSerf({ kind: "join", time: 9, member: agentId("me") }));
+    expect(me.refute(state(9))).toBeUndefined();
+    me.announce("leave");
+    expect(me.refute(state(20))).toBeUndefined();
   });
 
   test("passes on only the latest claim that a member joined or left", () => {

@@ -15,6 +15,7 @@ import {
   decodeState,
   encodeSerf,
   encodeState,
+  intentTimeIn,
   type Answer,
   type Filter,
   type Intent,
@@ -176,6 +177,17 @@ export class SerfBroadcasts {
     return events
       .map((event) => ({ kind: "event" as const, ...event }))
       .filter((event) => this.#hearEvent(event));
+  }
+
+  /**
+   * Announces our join again if a peer's state has a later claim about us, as from an earlier life. Serf takes a leave that
+   * any peer remembers for a new one, a tick later, and would list us as leaving for good. Throws `MalformedError`.
+   */
+  refute(state: Uint8Array): Note | undefined {
+    const time = intentTimeIn(state, this.#self);
+    if (this.#isLeaving || time <= (this.#intents.get(this.#self)?.time ?? 0)) return undefined;
+    this.#clock.witness(time + 1);
+    return this.announce("join");
   }
 
   #hearEvent(event: UserEvent): boolean {

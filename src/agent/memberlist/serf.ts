@@ -220,6 +220,11 @@ export function decodeState(bytes: Uint8Array): SerfState {
   };
 }
 
+/** The time of the member's last join or leave in a peer's state; 0 if there is none. Throws {@link MalformedError}. */
+export function intentTimeIn(state: Uint8Array, member: AgentId): number {
+  return new Unpacker(state, 1).fields().fields("StatusLTimes").number(member);
+}
+
 // ── tags ──
 
 export type Tags = Readonly<Record<string, string>>;
