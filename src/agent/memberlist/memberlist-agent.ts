@@ -1,5 +1,4 @@
 /** An agent in a fleet of Go's memberlist, as in serf or alertmanager: our gossip core with their wire format. */
-import { isIP } from "node:net";
 import { badOption, shown } from "../../core/arguments.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { utf8Length } from "../../core/text.ts";
@@ -15,12 +14,13 @@ import {
   type Status,
 } from "../../gossip/index.ts";
 import { checkGossip } from "../gossip/tuning.ts";
+import { addressOf } from "./endpoint.ts";
 import { Envelope, labelBytesMax } from "./envelope.ts";
 import { metadataOf, newsBytes, noteBytesMax, noteOf, tagsOf, type ProtocolVersions } from "./memberlist.ts";
 import { isKey, Keyring } from "./seal.ts";
 import type { FullState } from "./tcp-messages.ts";
 import type { Note } from "../../gossip/messages.ts";
-import { formatAddress, parseAddress } from "../../platform/address.ts";
+import { formatAddress, ipBytes, isEverywhere, parseAddress } from "../../platform/address.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { GossipHost } from "../gossip/gossip-host.ts";
 import { silentLogger, type Logger } from "../../platform/logger.ts";
@@ -133,10 +133,7 @@ export class MemberlistAgent {
     const listening = await wire.listen(at);
     const host: GossipHost = new GossipHost({
       self,
-      address: formatAddress({
-        ...(advertised ?? listening),
-        port: advertised?.port || listening.port,
-      }) as Address,
+      address: ownAddress((advertised ?? listening).host, advertised?.port || listening.port),
       // memberlist has only the incarnation. After a restart, peers tell the agent which one it has to exceed.
       generation: 0,
       metadata: metadataOf(program.versions, program.tags),
@@ -245,8 +242,7 @@ function readSettings(options: MemberlistOptions) {
   }
   const at = parseAddress(listen);
   const advertised = advertise === undefined ? undefined : parseAddress(advertise);
-  const isEverywhere = at.host === "0.0.0.0" || at.host === "::";
-  if (advertised === undefined ? isEverywhere : isIP(advertised.host) === 0) {
+  if (advertised === undefined ? isEverywhere(at) : ipBytes(advertised.host) === undefined) {
     throw badOption(
       "Peers can't reach this agent at that address.",
       "Give an IP address and port that they can reach as `advertise`.",
@@ -254,6 +250,12 @@ function readSettings(options: MemberlistOptions) {
   }
   const seeds = join.map((seed) => formatAddress(parseAddress(seed)) as Address);
   return { self: name, keys, label, at, advertised, seeds };
+}
+
+/** As peers repeat it. In any other spelling, it would seem to be that of another member with our name. */
+function ownAddress(host: string, port: number): Address {
+  const bytes = ipBytes(host);
+  return bytes === undefined ? (formatAddress({ host, port }) as Address) : addressOf({ host: bytes, port });
 }
 
 function stateOf({ core }: GossipHost, program: MemberlistProgram): Omit<FullState, "kind"> {

@@ -1,7 +1,7 @@
 /** The sockets of a memberlist agent, one port for UDP and TCP. A TCP connection carries one request and one answer. */
 import { createSocket, type Socket as PacketSocket } from "node:dgram";
 import { once } from "node:events";
-import { connect, createServer, isIPv6, type Server, type Socket } from "node:net";
+import { connect, createServer, isIPv4, isIPv6, type Server, type Socket } from "node:net";
 import type { Channel } from "../../core/boundary.ts";
 import { MalformedError, notDone } from "../../core/errors.ts";
 import type { Address, AgentId } from "../../core/ids.ts";
@@ -46,6 +46,7 @@ export class MemberlistWire implements GossipWire {
   /** Connections that wait for an answer, by remote address. */
   readonly #requesters = new Map<Address, Socket>();
   #packets: PacketSocket | undefined;
+  #isIPv6 = false;
 
   constructor(options: MemberlistWireOptions) {
     this.#options = options;
@@ -80,12 +81,14 @@ export class MemberlistWire implements GossipWire {
 
   /** Messages are handled only after this resolves, when there is an agent to answer them. */
   async #listenOnce(host: string, wanted: number): Promise<HostPort> {
+    this.#isIPv6 = isIPv6(host);
     // Ignore errors such as an unreachable port: probes will find out.
-    const packets = createSocket(isIPv6(host) ? "udp6" : "udp4").on("error", () => {});
+    const packets = createSocket(this.#isIPv6 ? "udp6" : "udp4").on("error", () => {});
     this.#packets = packets;
     await once(packets.bind({ address: host, port: wanted, exclusive: true }), "listening");
     const { address: ip, port } = packets.address();
-    await once(this.#server.listen(port, host), "listening");
+    // Not `host`: for TCP, a name may resolve to the other family.
+    await once(this.#server.listen(port, ip), "listening");
     packets.on("message", (bytes, { address, port: from }) => {
       this.#receivePacket(formatAddress({ host: address, port: from }) as Address, bytes);
     });
@@ -121,9 +124,11 @@ export class MemberlistWire implements GossipWire {
     const { host, port } = parseAddress(to);
     // A datagram may come from port 0, and Node throws if we send there.
     if (port === 0) return;
+    // A socket on `[::]` reaches IPv4 peers only at their mapped address.
+    const ip = this.#isIPv6 && isIPv4(host) ? `::ffff:${host}` : host;
     for (const body of packetsOf(message, this.bodyBytesMax, cardOf)) {
       this.counts.sent += 1;
-      if (isLost?.() !== true) this.#packets?.send(envelope.packet(body), port, host, () => {});
+      if (isLost?.() !== true) this.#packets?.send(envelope.packet(body), port, ip, () => {});
     }
   }
 

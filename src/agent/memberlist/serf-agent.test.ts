@@ -3,8 +3,9 @@
  * over loopback, and sockets that send malformed messages. test/integration/memberlist.test.ts uses the real programs.
  */
 import { createSocket } from "node:dgram";
+import dns from "node:dns";
 import { connect } from "node:net";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { freePort } from "../../../test/support/ports.ts";
 import { failure, Notes, until } from "../../../test/support/runtime.ts";
 import { bodyOf, kinds } from "./memberlist.ts";
@@ -174,6 +175,32 @@ describe("two agents", () => {
   });
 });
 
+test("an agent advertises its address as peers spell it", async () => {
+  const agent = await start("agent", { advertise: "[0:0:0:0:0:0:0:1]:7946" });
+  expect(agent.address).toBe("[::1]:7946");
+});
+
+test("an agent with an IPv6 socket sends datagrams to IPv4 peers", async ({ skip }) => {
+  const first = await start("first");
+  const options = { listen: "[::ffff:127.0.0.1]:0", advertise: "127.0.0.1:0", join: [first.address] };
+  await start("second", { ...options, onQuery: () => "well" }).catch(() => skip("no IPv6"));
+  await first.joined();
+  expect(await first.ask("how", "", { names: ["second"], timeoutMs: 3000 })).toHaveLength(1);
+});
+
+test("an agent listens on one address, although its name has two", async () => {
+  const { lookup } = dns;
+  // UDP asks for a family, TCP takes the first address.
+  const ipv6First = (host: string, ...rest: [unknown, unknown?]): void => {
+    const done = rest.at(-1) as (...found: unknown[]) => void;
+    if (host !== "localhost" || rest[0] === 4) Reflect.apply(lookup, dns, [host, ...rest]);
+    else done(null, rest.length === 1 ? "::1" : [{ address: "::1", family: 6 }], 6);
+  };
+  const spy = vi.spyOn(dns, "lookup").mockImplementation(ipv6First);
+  const first = await start("first", { listen: "localhost:0" }).finally(() => spy.mockRestore());
+  await (await start("second", { join: [first.address] })).joined(3000);
+});
+
 test("malformed messages are counted, and close only their own connection", async () => {
   const agent = await start("agent");
   const port = Number(agent.address.split(":")[1]);
@@ -211,6 +238,7 @@ describe("an agent does not start", () => {
     ["with a label that takes too much of each datagram", { label: "x".repeat(65) }],
     ["on every interface without `advertise`", { listen: "0.0.0.0:0" }],
     ["with an unknown profile", { profile: "WAN" as "wan" }],
+    ["with a zone in `advertise`", { advertise: "[::1%lo]:7946" }],
     ["with a host name in `advertise`", { advertise: "example:7946" }],
   ])("%s", async (_, options) => {
     expect(await failure(async () => start("agent", options))).toMatchObject({ code: "BAD_OPTION" });
