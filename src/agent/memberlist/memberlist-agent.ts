@@ -23,7 +23,7 @@ import type { Note } from "../../gossip/messages.ts";
 import { formatAddress, ipBytes, isEverywhere, parseAddress } from "../../platform/address.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { GossipHost } from "../gossip/gossip-host.ts";
-import { silentLogger, type Logger } from "../../platform/logger.ts";
+import { silentLogger, withoutErrors, type Logger } from "../../platform/logger.ts";
 import { LoopScheduler } from "../../platform/scheduler.ts";
 import { MemberlistWire, type MemberlistCounts } from "./memberlist-wire.ts";
 
@@ -117,7 +117,7 @@ export class MemberlistAgent {
     const { self, keys, label, at, advertised, seeds } = readSettings(options);
     const keyring = keys.length > 0 ? new Keyring(keys) : undefined;
     const scheduler = new LoopScheduler();
-    const { logger = silentLogger } = options;
+    const logger = withoutErrors(options.logger ?? silentLogger);
     const wire = new MemberlistWire({
       envelope: new Envelope(label, keyring),
       isLost: options.isLost,

@@ -75,6 +75,18 @@ describe("two agents", () => {
     expect(statusOf(second, "first")).toBe("alive");
   });
 
+  test("keep running if the logger throws", async () => {
+    const fail = vi.fn<() => never>(() => {
+      throw new Error("a bug");
+    });
+    const first = await start("first", { logger: { info: fail, warn: fail, error: fail }, onMembers: fail });
+    const second = await start("second", { join: [first.address] });
+    await second.joined();
+    void second.ask("_serf_conflict", "first");
+    const isLogged = (part: string) => fail.mock.calls.join().includes(part);
+    await until(() => isLogged("not handled") && isLogged("another member"), "both are logged");
+  });
+
   test("log an answer that is neither text nor bytes", async () => {
     const logger = new Notes();
     const first = await start("first", { logger, onQuery: () => null as never });

@@ -19,7 +19,7 @@ import {
   type Tags,
   type UserEvent,
 } from "./serf.ts";
-import { describeError } from "../../platform/logger.ts";
+import { describeError, silentLogger, withoutErrors } from "../../platform/logger.ts";
 import { Timer } from "../../platform/timer.ts";
 import { MemberlistAgent, type MemberlistOptions } from "./memberlist-agent.ts";
 import type { MemberlistCounts } from "./memberlist-wire.ts";
@@ -240,7 +240,8 @@ export class SerfAgent {
     try {
       await action();
     } catch (error) {
-      this.#options.logger?.error(`serf: ${about} was not handled: ${describeError(error)}`);
+      const logger = withoutErrors(this.#options.logger ?? silentLogger);
+      logger.error(`serf: ${about} was not handled: ${describeError(error)}`);
     }
   }
 
