@@ -1,6 +1,6 @@
 /** Agent addresses: `host:port`, with an IPv6 host in brackets. People may also give the URL `http://host:port`. */
 import { isIP } from "node:net";
-import { badOption } from "../core/arguments.ts";
+import { badOption, shown } from "../core/arguments.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 
@@ -11,6 +11,8 @@ export interface HostPort {
 
 /** Throws `BAD_OPTION`. Port 0 means any free port, and is valid only for listening. */
 export function parseAddress(address: string, what = "address"): HostPort {
+  if (typeof address !== "string")
+    throw badOption(`The ${what} is ${shown(address)}.`, "Give host:port, like 127.0.0.1:7400.");
   if (Buffer.byteLength(address) > limits.addressBytesMax)
     throw badOption(
       `The ${what} is longer than ${limits.addressBytesMax} bytes.`,

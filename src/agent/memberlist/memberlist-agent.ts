@@ -1,6 +1,6 @@
 /** An agent in a fleet of Go's memberlist, as in serf or alertmanager: our gossip core with their wire format. */
-import { badOption, shown } from "../../core/arguments.ts";
-import { QuorateError } from "../../core/errors.ts";
+import { badOption, isList, shown } from "../../core/arguments.ts";
+import { notDone, QuorateError } from "../../core/errors.ts";
 import { utf8Length } from "../../core/text.ts";
 import { isAgentId, type Address, type AgentId } from "../../core/ids.ts";
 import {
@@ -16,7 +16,15 @@ import {
 import { checkGossip } from "../gossip/tuning.ts";
 import { addressOf } from "./endpoint.ts";
 import { Envelope, labelBytesMax } from "./envelope.ts";
-import { metadataOf, newsBytes, noteBytesMax, noteOf, tagsOf, type ProtocolVersions } from "./memberlist.ts";
+import {
+  metadataOf,
+  newsBytes,
+  noteBytesMax,
+  noteOf,
+  tagsBytesMax,
+  tagsOf,
+  type ProtocolVersions,
+} from "./memberlist.ts";
 import { isKey, Keyring } from "./seal.ts";
 import type { FullState } from "./tcp-messages.ts";
 import type { Note } from "../../gossip/messages.ts";
@@ -109,12 +117,13 @@ export class MemberlistAgent {
     this.#logger = parts.logger;
   }
 
-  /** Resolves once the agent listens; see also {@link joined}. Throws `BAD_OPTION` and `ADDRESS_IN_USE`. */
+  /** Resolves once the agent listens; see also {@link joined}. Throws `BAD_OPTION`, `TOO_LARGE` and `ADDRESS_IN_USE`. */
   static async start(
     options: MemberlistOptions,
     program: MemberlistProgram = noProgram,
   ): Promise<MemberlistAgent> {
     const { self, keys, label, at, advertised, seeds } = readSettings(options);
+    const metadata = checkedMetadata(program.versions, program.tags);
     const keyring = keys.length > 0 ? new Keyring(keys) : undefined;
     const scheduler = new LoopScheduler();
     const logger = withoutErrors(options.logger ?? silentLogger);
@@ -136,7 +145,7 @@ export class MemberlistAgent {
       address: ownAddress((advertised ?? listening).host, advertised?.port || listening.port),
       // memberlist has only the incarnation. After a restart, peers tell the agent which one it has to exceed.
       generation: 0,
-      metadata: metadataOf(program.versions, program.tags),
+      metadata,
       timings: gossipProfiles[options.profile ?? "lan"],
       seeds,
       bytesOf: newsBytes,
@@ -186,9 +195,9 @@ export class MemberlistAgent {
       this.#logger.error(`a message to ${to} is dropped: ${bytes.length} bytes are too long for a datagram`);
   }
 
-  /** Replaces this agent's metadata, of at most `tagsBytesMax` bytes. */
+  /** Replaces this agent's metadata, of at most `tagsBytesMax` bytes. Throws `TOO_LARGE`. */
   describe(tags: Uint8Array): void {
-    const metadata = metadataOf(this.#program.versions, tags);
+    const metadata = checkedMetadata(this.#program.versions, tags);
     this.#host.act((core, now, out) => core.describe(metadata, now, out));
   }
 
@@ -231,8 +240,14 @@ function readSettings(options: MemberlistOptions) {
   if (!isAgentId(name)) {
     throw badOption(`No agent can be called ${shown(name)}.`, "Use 1 to 64 letters, digits, dots, - and _.");
   }
-  if (utf8Length(label) > labelBytesMax) {
-    throw badOption("The fleet's label is too long.", `Give at most ${labelBytesMax} bytes.`);
+  if (typeof label !== "string" || utf8Length(label) > labelBytesMax) {
+    throw badOption(
+      `The fleet's label is ${shown(label)}.`,
+      `Give a text of at most ${labelBytesMax} bytes.`,
+    );
+  }
+  for (const [option, list] of Object.entries({ keys, join })) {
+    if (!isList(list)) throw badOption(`${option} is not a list.`, "Give an array, also for a single one.");
   }
   if (!keys.every((key) => key instanceof Uint8Array && isKey(key))) {
     throw badOption(
@@ -250,6 +265,19 @@ function readSettings(options: MemberlistOptions) {
   }
   const seeds = join.map((seed) => formatAddress(parseAddress(seed)) as Address);
   return { self: name, keys, label, at, advertised, seeds };
+}
+
+function checkedMetadata(versions: ProtocolVersions, tags: Uint8Array): Uint8Array {
+  if (tags.length > tagsBytesMax) throw tooLarge("The tags of a member", tagsBytesMax);
+  return metadataOf(versions, tags);
+}
+
+export function tooLarge(what: string, bytesMax: number): QuorateError {
+  return notDone(
+    "TOO_LARGE",
+    `${what} takes more than ${bytesMax} bytes.`,
+    "Send less, or a reference to the data.",
+  );
 }
 
 /** As peers repeat it. In any other spelling, it would seem to be that of another member with our name. */

@@ -9,6 +9,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { freePort } from "../../../test/support/ports.ts";
 import { failure, Notes, until } from "../../../test/support/runtime.ts";
 import { bodyOf, kinds } from "./memberlist.ts";
+import { MemberlistAgent } from "./memberlist-agent.ts";
 import { Unpacker } from "./msgpack.ts";
 import { SerfAgent, type SerfAnswer, type SerfOptions } from "./serf-agent.ts";
 
@@ -251,6 +252,11 @@ describe("an agent does not start", () => {
     ["on every interface without `advertise`", { listen: "0.0.0.0:0" }],
     ["with an unknown profile", { profile: "WAN" as "wan" }],
     ["with a zone in `advertise`", { advertise: "[::1%lo]:7946" }],
+    ["without `listen`", { listen: undefined as never }],
+    ["with one address in place of a list", { join: "127.0.0.1:7946" as never }],
+    ["with a text in place of keys", { keys: "secret" as never }],
+    ["with a label that is no text", { label: 1 as never }],
+    ["with a tag that is a list", { tags: { roles: ["web"] as never } }],
     ["with a host name in `advertise`", { advertise: "example:7946" }],
   ])("%s", async (_, options) => {
     expect(await failure(async () => start("agent", options))).toMatchObject({ code: "BAD_OPTION" });
@@ -265,6 +271,14 @@ describe("an agent does not start", () => {
     expect(await failure(() => agent.event("long", long))).toMatchObject({ code: "TOO_LARGE" });
     expect(await failure(() => agent.describe({ long }))).toMatchObject({ code: "TOO_LARGE" });
     expect(await failure(async () => agent.ask("long", long))).toMatchObject({ code: "TOO_LARGE" });
+  });
+
+  test("with a program whose tags are too long, and takes no port", async () => {
+    const listen = `127.0.0.1:${await freePort()}`;
+    const program = { versions: [1, 5, 2, 0, 0, 0], tags: new Uint8Array(600) } as never;
+    const error = await failure(async () => MemberlistAgent.start({ name: "agent", listen }, program));
+    expect(error).toMatchObject({ code: "TOO_LARGE" });
+    await start("agent", { listen });
   });
 
   test("if its port is taken", async () => {
@@ -284,4 +298,24 @@ test("a payload that is an object and a timeout that is no number are refused", 
 test("a tag that is a number is sent as a text, beside the others", async () => {
   const agent = await start("agent", { tags: { role: "web", port: 8080 as unknown as string } });
   expect(agent.members[0]?.tags).toEqual({ role: "web", port: "8080" });
+});
+
+test("names and filters that members could not read are refused", async () => {
+  const agent = await start("agent");
+  const refused = { code: "BAD_OPTION" };
+  expect(await failure(() => agent.event(42 as never))).toMatchObject(refused);
+  for (const options of [{ names: "web" }, { names: [1] }, { tags: { role: /web/ } }]) {
+    const ask = async () => agent.ask("load", "", { timeoutMs: 0, ...options } as never);
+    expect(await failure(ask)).toMatchObject(refused);
+  }
+});
+
+test("a filter may be a number, and meets the tags as they were given", async () => {
+  const tags = { port: "80" };
+  const first = await start("first", { tags, onQuery: () => "here" });
+  tags.port = "changed";
+  const second = await start("second", { join: [first.address] });
+  await second.joined();
+  const options = { names: ["first"], tags: { port: 80 as never }, timeoutMs: 3000 };
+  expect(await second.ask("who", "", options)).toHaveLength(1);
 });

@@ -1,11 +1,10 @@
 /** An agent in a fleet of serf agents, with tags, user events and queries. */
-import { badOption, shown } from "../../core/arguments.ts";
-import { notDone, type QuorateError } from "../../core/errors.ts";
+import { badOption, isList, readEntries, shown } from "../../core/arguments.ts";
 import { decodeText, encodeText } from "../../core/text.ts";
 import type { Address, AgentId } from "../../core/ids.ts";
 import type { MemberChange, Status } from "../../gossip/index.ts";
 import type { Note } from "../../gossip/messages.ts";
-import { noteBytesMax, tagsBytesMax } from "./memberlist.ts";
+import { noteBytesMax } from "./memberlist.ts";
 import { SerfBroadcasts } from "./serf-broadcasts.ts";
 import {
   decodeTags,
@@ -21,7 +20,7 @@ import {
 } from "./serf.ts";
 import { describeError, silentLogger, withoutErrors } from "../../platform/logger.ts";
 import { Timer } from "../../platform/timer.ts";
-import { MemberlistAgent, type MemberlistOptions } from "./memberlist-agent.ts";
+import { MemberlistAgent, tooLarge, type MemberlistOptions } from "./memberlist-agent.ts";
 import type { MemberlistCounts } from "./memberlist-wire.ts";
 
 export type SerfReply = Uint8Array | string | undefined;
@@ -83,11 +82,11 @@ export class SerfAgent {
 
   /** Resolves once the agent listens. Throws `BAD_OPTION` and `ADDRESS_IN_USE`. */
   static async start(options: SerfOptions): Promise<SerfAgent> {
-    const { name, tags = {} } = options;
-    const broadcasts = new SerfBroadcasts(name as AgentId, tags);
+    const tags = checkTags(options.tags);
+    const broadcasts = new SerfBroadcasts(options.name as AgentId, tags);
     const agent = await MemberlistAgent.start(options, {
       versions: serfVersions,
-      tags: encodedTags(tags),
+      tags: encodeTags(tags),
       heard: (message) => serf.#receive(message),
       membersChanged: (changes) => serf.#handleMembers(changes),
       state: () => broadcasts.state(),
@@ -121,7 +120,7 @@ export class SerfAgent {
 
   /** Sends a user event to all members. Throws `TOO_LARGE`. */
   event(name: string, payload: Uint8Array | string = ""): void {
-    this.#tell(this.#broadcasts.event(name, bytesOf(payload)));
+    this.#tell(this.#broadcasts.event(checkName(name), bytesOf(payload)));
   }
 
   /** Sends a query to all other members, and returns the answers that arrive in time. Throws `TOO_LARGE`. */
@@ -130,7 +129,10 @@ export class SerfAgent {
     payload: Uint8Array | string = "",
     options: AskOptions = {},
   ): Promise<readonly SerfAnswer[]> {
-    const { names, tags = {} } = options;
+    const { names } = options;
+    if (names !== undefined && !isList(names))
+      throw badOption("names is not a list.", 'Give one like ["web-1"].');
+    const tags = checkTags(options.tags);
     const memberCount = this.#agent.members.length;
     const timeoutMs = options.timeoutMs ?? askMs * Math.ceil(Math.log10(memberCount + 1));
     if (!(timeoutMs >= 0))
@@ -139,12 +141,12 @@ export class SerfAgent {
       id: Math.floor(Math.random() * uint32Range),
       asker: this.address as Address,
       filters: [
-        ...(names === undefined ? [] : [{ by: "name" as const, names }]),
+        ...(names === undefined ? [] : [{ by: "name" as const, names: names.map(checkName) }]),
         ...Object.entries(tags).map(([tag, expression]) => ({ by: "tag" as const, tag, expression })),
       ],
       wantsReceipt: false,
       timeoutMs,
-      name,
+      name: checkName(name),
       payload: bytesOf(payload),
     });
     this.#tell(note);
@@ -171,9 +173,9 @@ export class SerfAgent {
 
   /** Replaces this agent's tags. Throws `TOO_LARGE`. */
   describe(tags: Tags): void {
-    const encoded = encodedTags(tags);
-    this.#broadcasts.tags = tags;
-    this.#agent.describe(encoded);
+    const texts = checkTags(tags);
+    this.#agent.describe(encodeTags(texts));
+    this.#broadcasts.tags = texts;
   }
 
   /** Announces that this agent leaves, and stops it. */
@@ -280,16 +282,18 @@ function bytesOf(payload: Uint8Array | string): Uint8Array {
   );
 }
 
-function encodedTags(tags: Tags): Uint8Array {
-  const bytes = encodeTags(tags);
-  if (bytes === undefined) throw tooLarge("The tags of a member", tagsBytesMax);
-  return bytes;
+/** Members can't read a message or a state that has another type in place of a text. */
+function checkName(name: unknown): string {
+  if (typeof name === "string") return name;
+  throw badOption(`A name is a text, not ${shown(name)}.`, 'Give one like "deploy".');
 }
 
-function tooLarge(what: string, bytesMax: number): QuorateError {
-  return notDone(
-    "TOO_LARGE",
-    `${what} takes more than ${bytesMax} bytes.`,
-    "Send less, or a reference to the data.",
-  );
+/** A copy with texts. Members drop all tags, or a whole query, if one is not a text, such as `port: 8080` from JavaScript. */
+function checkTags(tags: unknown = {}): Tags {
+  const texts = readEntries("The tags", tags, '{ role: "web" }').map(([name, value = ""]) => {
+    if (typeof value === "string" || typeof value === "number" || typeof value === "boolean")
+      return [name, String(value)] as const;
+    throw badOption(`The tag ${shown(name)} is ${shown(value)}.`, "Give a text.");
+  });
+  return Object.fromEntries(texts);
 }

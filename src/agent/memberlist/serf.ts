@@ -4,7 +4,7 @@ import type { Address, AgentId } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import { decodeText } from "../../core/text.ts";
 import { addressOf, endpointOf } from "./endpoint.ts";
-import { bodyOf, nameOf, tagsBytesMax, type ProtocolVersions } from "./memberlist.ts";
+import { bodyOf, nameOf, type ProtocolVersions } from "./memberlist.ts";
 import { asBytes, asFields, uint32Max, Unpacker, type GoStruct, type Packed } from "./msgpack.ts";
 
 /** The first byte of each message on the wire. */
@@ -229,15 +229,8 @@ export function intentTimeIn(state: Uint8Array, member: AgentId): number {
 
 export type Tags = Readonly<Record<string, string>>;
 
-/** Undefined if they are too long for a member's metadata. */
-export function encodeTags(tags: Tags): Uint8Array | undefined {
-  // Members drop all our tags if one is not a text, such as `port: 8080` from JavaScript.
-  const texts = Object.entries<string | number | boolean>(tags).map(
-    ([name, value]) =>
-      [name, typeof value === "number" || typeof value === "boolean" ? String(value) : value] as const,
-  );
-  const bytes = bodyOf(tagsMark, Object.fromEntries(texts));
-  return bytes.length <= tagsBytesMax ? bytes : undefined;
+export function encodeTags(tags: Tags): Uint8Array {
+  return bodyOf(tagsMark, tags);
 }
 
 /** Empty if the metadata holds no tags. */
