@@ -115,10 +115,10 @@ describe("cryptography of Node, and the portable one", () => {
   });
 
   test("pitfall 68: B18: reject keys of small order, for which anybody can sign", () => {
-    for (const key of smallKeys) {
-      for (let s = 1n; s <= 50n; s++) {
-        // Without a secret key: at least one in eight is valid.
-        const signature = Uint8Array.of(...Point.BASE.multiply(s).toBytes(), ...bytesOf(s));
+    for (let s = 1n; s <= 50n; s++) {
+      // Without a secret key: at least one in eight is valid.
+      const signature = Uint8Array.of(...Point.BASE.multiply(s).toBytes(), ...bytesOf(s));
+      for (const key of smallKeys) {
         expect([Buffer.from(key).toString("hex"), ...judged(key, signature)]).toEqual([
           expect.anything(),
           false,
