@@ -70,6 +70,8 @@ describe("a data folder", () => {
     expect((await failure(() => createDataFolder(join(path, "full"), { agent: "b" }))).code).toBe(
       "DATA_EXISTS",
     );
+    const detour = `${path}/full/missing/..`;
+    expect((await failure(() => createDataFolder(detour, { agent: "b" }))).code).toBe("DATA_EXISTS");
     expect(readdirSync(path).toSorted()).toEqual(["a", "full"]);
   });
 

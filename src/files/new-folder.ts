@@ -35,7 +35,9 @@ export function isIgnored(name: string): boolean {
 
 /** Whether there is nothing at `path`, or an empty folder. */
 export function isVacant(path: string): boolean {
-  return !isPresent(path) || (statSync(path).isDirectory() && namesIn(path).length === 0);
+  // We write to the resolved path. For the system, "" and "missing/.." don't exist.
+  const place = resolve(path);
+  return !isPresent(place) || (statSync(place).isDirectory() && namesIn(place).length === 0);
 }
 
 /** Throws `DATA_EXISTS` unless a folder can be created at `path`. */
