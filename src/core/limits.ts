@@ -386,7 +386,7 @@ const declared = {
   waitingCallsMax: 65_536,
   /** Answers kept for callers that had given up before they arrived. */
   lateAnswersMax: 1024,
-  /** agent: Decisions from stdin or a pipe. More: `TOO_LARGE`. A file with one decision a line or row may have any size. */
+  /** agent: Input that a command reads whole: a value, past votes, or decisions from stdin or a pipe. More: `TOO_LARGE`. A file with one decision a line or row may have any size. */
   decisionFileBytesMax: 268_435_456, // 256 MiB
   /** agent: A repeated id in a file of decisions is refused if at most this many ids lie between. Otherwise both lines may be decided. */
   decisionIdsMax: 1_048_576,
