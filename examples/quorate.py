@@ -34,6 +34,9 @@ class QuorateError(Exception):
 class NothingDone(Exception):
     """Raise it from the action of `once` if certainly nothing was done. The next caller may then run the action."""
 
+    # It frees only the first gate that it passes: an action around that gate may have done something before.
+    _isSpent = False
+
 
 class Quorate:
     """
@@ -97,7 +100,10 @@ class Quorate:
         except BaseException as error:
             # Without an answer, the gate may be ours all the same. It would go into doubt.
             isUnanswered = begun is None and getattr(error, "outcome", "unknown") == "unknown"
-            if isUnanswered or isinstance(error, NothingDone):
+            isIdle = isinstance(error, NothingDone) and not error._isSpent
+            if isIdle:
+                error._isSpent = True
+            if isUnanswered or isIdle:
                 with suppress(QuorateError):
                     self.ask("POST", f"{path}/withdraw", claim=claim, timeout="1s", seconds=2)
             raise

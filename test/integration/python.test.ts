@@ -179,6 +179,17 @@ test("a gate is free again if its action did nothing, or if the answer to begin 
   expect(await outputOf(program)).toBe("ran\nran");
 });
 
+test("NothingDone of an inner gate does not free the outer one, whose action has begun", async () => {
+  const program = python(
+    "def fail(args): raise NothingDone()",
+    "try: q.once('outer', 1, lambda args: q.once('inner', 1, fail))",
+    "except NothingDone: print(q.once('inner', 1, lambda args: 'ran', wait=0))",
+    "try: q.once('outer', 1, lambda args: print('twice'), wait=0)",
+    "except QuorateError as error: print(error.code)",
+  );
+  expect(await outputOf(program)).toBe("ran\nCONFLICT");
+});
+
 test("a linked worktree uses the agents of the main one", async () => {
   const linked = join(temporaryFolder(), "linked");
   const git = (...args: string[]) => execFileSync("git", args, { cwd: place.folder, stdio: "ignore" });
