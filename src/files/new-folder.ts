@@ -18,6 +18,7 @@ import {
   statSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { badOption } from "../core/arguments.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
 import { allowed, isLinkToFolder, isPresent, unusable } from "./access.ts";
@@ -40,10 +41,15 @@ export function isVacant(path: string): boolean {
   return !isPresent(place) || (statSync(place).isDirectory() && namesIn(place).length === 0);
 }
 
-/** Throws `DATA_EXISTS` unless a folder can be created at `path`. */
+/** Throws `DATA_EXISTS` or `BAD_OPTION` unless a folder can be created at `path`. */
 export function requireVacant(path: string): void {
   refuseHalfMade(path);
-  if (!isVacant(path)) throw alreadyThere(path);
+  if (!isVacant(path)) throw path === "" ? emptyName() : alreadyThere(path);
+}
+
+/** An unset variable in a script, which would stand for the current folder. */
+export function emptyName(): QuorateError {
+  return badOption("The folder's name is empty.", "Name it with --data.");
 }
 
 /** Throws `DATA_EXISTS` if entries of a draft have yet to move up. */

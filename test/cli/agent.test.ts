@@ -143,7 +143,12 @@ describe("init and agent", { timeout: 60_000 }, () => {
     writeFileSync("key.pem", "mine");
     for (const words of [["a=127.0.0.1:7400"], ["--id", "a", "--listen", "127.0.0.1:7400"]])
       expectClear(await place.run(["init", ...words, "--data", ""]), 2, "name is empty");
+    expectClear(await place.run(["up", "--fresh", "--yes", "--data", ""]), 2, "name is empty");
     expect([readdirSync("."), readFileSync("key.pem", "utf8")]).toEqual([["key.pem"], "mine"]);
+    // The first release filled an empty one.
+    rmSync("key.pem");
+    await place.json(["init", "a=127.0.0.1:7400", "--data", ""]);
+    expect(existsSync("a")).toBe(true);
   });
 
   test("an existing folder is not overwritten", async () => {

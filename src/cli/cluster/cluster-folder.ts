@@ -32,7 +32,7 @@ import { writeFileDurably } from "../../files/durable-file.ts";
 import { checkQuorums } from "../../driver/group-options.ts";
 import { membersAfterChanges } from "../../files/peer-keys.ts";
 import { recoveriesOf } from "../../files/recoveries.ts";
-import { type CommandFailure, isDataLoss, refusal, usageFailure } from "../failure.ts";
+import { type CommandFailure, isDataLoss, refusal } from "../failure.ts";
 import { compareNames } from "../name-order.ts";
 
 const clusterFileName = "cluster.json";
@@ -413,8 +413,6 @@ async function createAtomically(
   mode: number | undefined,
   fill: (temporary: string) => Promise<void>,
 ): Promise<void> {
-  // An unset variable in a script. We would fill the current folder, and replace its files.
-  if (path === "") throw usageFailure("The folder's name is empty.", "Name it with --data.");
   const folder = new NewFolder(path);
   try {
     folder.begin(mode);
