@@ -48,6 +48,7 @@ test("a group that is opened while the replica steps down is hosted at its next 
 
 test.each([
   ["a file", "journal", new DiskError("ENOENT", "no such file")],
+  ["the data folder", ".", notDone("DATA_MISSING", "The folder was removed.", "")],
   ["all", "..", notDone("DATA_MISSING", "The folder was removed.", "")],
 ])("an active replica that has lost %s of its copy loads another", async (_what, path, error) => {
   const { agentAt, start } = await startActive();

@@ -2,7 +2,9 @@
  * One of several processes that share a data folder in a database. The active one runs the agent on a local copy. The others watch the
  * folder's head, keep a copy of its files and state, pass connections on, and take over when its lease is over.
  */
+import { existsSync } from "node:fs";
 import { hostname } from "node:os";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { badOption } from "../core/arguments.ts";
 import { notDone, QuorateError } from "../core/errors.ts";
@@ -306,7 +308,8 @@ export class Replica {
 
   /** Systems clean their temporary folder. That loses nothing, so we only end this turn, and the next one has a new copy. */
   #agentFailed(error: Error, copy: LocalCopy): void {
-    if (copy.isLost || (error instanceof DiskError && error.code === "ENOENT")) {
+    const isCleaned = copy.isLost || !existsSync(join(copy.path, "identity.json"));
+    if (isCleaned || (error instanceof DiskError && error.code === "ENOENT")) {
       this.#tell("warn", `files of its copy in ${copy.path} were removed, so it loads another`);
       this.#end();
     } else this.#end(error.cause instanceof QuorateError ? error.cause : error);
