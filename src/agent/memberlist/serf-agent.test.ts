@@ -300,6 +300,14 @@ test("a tag that is a number is sent as a text, beside the others", async () => 
   expect(agent.members[0]?.tags).toEqual({ role: "web", port: "8080" });
 });
 
+test("a tag or a name may be bytes, as from a file, and `false` means no tags", async () => {
+  const agent = await start("agent", { tags: { commit: Buffer.from("3f1c") as never } });
+  expect(agent.members[0]?.tags).toEqual({ commit: "3f1c" });
+  agent.event(Buffer.from("deploy") as never);
+  agent.describe(false as never);
+  expect(agent.members[0]?.tags).toEqual({});
+});
+
 test("names and filters that members could not read are refused", async () => {
   const agent = await start("agent");
   const refused = { code: "BAD_OPTION" };

@@ -285,14 +285,16 @@ function bytesOf(payload: Uint8Array | string): Uint8Array {
 /** Members can't read a message or a state that has another type in place of a text. */
 function checkName(name: unknown): string {
   if (typeof name === "string") return name;
+  if (name instanceof Uint8Array) return Buffer.from(name).toString();
   throw badOption(`A name is a text, not ${shown(name)}.`, 'Give one like "deploy".');
 }
 
 /** A copy with texts. Members drop all tags, or a whole query, if one is not a text, such as `port: 8080` from JavaScript. */
-function checkTags(tags: unknown = {}): Tags {
-  const texts = readEntries("The tags", tags, '{ role: "web" }').map(([name, value = ""]) => {
+function checkTags(tags: unknown): Tags {
+  const texts = readEntries("The tags", tags || {}, '{ role: "web" }').map(([name, value = ""]) => {
     if (typeof value === "string" || typeof value === "number" || typeof value === "boolean")
       return [name, String(value)] as const;
+    if (value instanceof Uint8Array) return [name, Buffer.from(value).toString()] as const;
     throw badOption(`The tag ${shown(name)} is ${shown(value)}.`, "Give a text.");
   });
   return Object.fromEntries(texts);
