@@ -21,6 +21,8 @@ test.each([
   ["- Auth\n  - [x] login\n    - [x] form\n  - [ ] logout", ["Auth: logout"]],
   ["- a\n  ~~~html\n  <!-- b -->\n  ~~~", ["a\n  ~~~html\n  <!-- b -->\n  ~~~"]],
   ["- a\n```\n<!--\n```\n- b\n<!--\n```\n- c\n```\n-->\n- d", ["a", "b", "d"]],
+  ["```\nx\n``` <!-- y -->\n- a\n```\nz\n```", ["a"]],
+  ["- a\n  ```\n  <!-- b -->", ["a\n  ```\n  <!-- b -->"]],
   ["- [ ] \n- [x]\n- a", ["a"]],
   ["No list.", []],
 ])("the tasks in %j", (markdown, tasks) => {

@@ -42,9 +42,12 @@ function itemsIn(markdown: string): readonly Item[] {
   const plain = markdown
     .replaceAll(/\r\n?/g, "\n")
     .replaceAll("\t", "    ")
-    // Drops front matter and comments. Code stays, fenced or inline, even if it has a comment.
+    // Drops front matter and comments. Code stays, fenced or inline, even if it has a comment. An open fence lasts to the end.
     .replace(/^---\n\w+:[^]*?\n---\n/, "")
-    .replaceAll(/(^ *(`{3,}(?=[^`\n]*$)|~{3,})[^]*?^ *\2[`~]* *$|`[^`\n]*`)|<!--[^]*?-->/gm, "$1");
+    .replaceAll(
+      /(^ *(`{3,}(?=[^`\n]*$)|~{3,})[^]*?(?:^ *\2[`~]* *(?=$|<!--)|(?![^]))|`[^`\n]*`)|<!--[^]*?-->/gm,
+      "$1",
+    );
   const items: Item[] = [];
   let current: Item | undefined;
   let headings: readonly string[] = [];
