@@ -66,7 +66,8 @@ export class Postgres implements Engine {
       if (/^ssl(cert|key|rootcert)$/.test(key) && file !== "") readKeyFile(key, file);
     // node-postgres takes any other word for a yes, and then throws where nobody can catch it.
     if (query.getAll("ssl").join() === "false") query.set("ssl", "0");
-    if (!query.get("sslmode") && query.getAll("ssl").some((value) => !/^(true|1|0|no-verify|)$/.test(value)))
+    const isOverridden = ["sslmode", "sslcert", "sslkey", "sslrootcert"].some((key) => query.get(key));
+    if (!isOverridden && query.getAll("ssl").some((value) => !/^(true|1|0|no-verify|)$/.test(value)))
       throw badOption(
         "The database's URL has a wrong value for ssl.",
         "Use sslmode, as in sslmode=verify-full.",

@@ -139,6 +139,7 @@ describe.skipIf(missing !== undefined)("a database", { timeout: 120_000 }, () =>
     });
 
     expect(await headAt(`${postgres.url}?ssl=false`)).toBeUndefined();
+    expect(await headAt(`${postgres.url}?ssl=require&sslrootcert=${pem("ann")}`)).toBeUndefined();
     for (const password of ["50%off", "a b"])
       expect(await headAt(checked.replace("@", `:${password}@`) + pem("ann"))).toBeUndefined();
     expect(await headAt(`postgres://postgres@/?host=127.0.0.1&port=${postgres.port}`)).toBeUndefined();
