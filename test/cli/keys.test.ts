@@ -14,7 +14,7 @@ import {
   mkdirSync,
 } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 
 import { freePort, until } from "../support/runtime.ts";
 import { root, Workplace } from "./harness.ts";
@@ -122,6 +122,25 @@ describe("quorate keys", { timeout: 60_000 }, () => {
     expect((await place.run(["keys", "b"])).stderr).toMatch(/no longer trusted in keys.authority\.crt\. /);
     expect((await place.run(renew)).stderr).toMatch(/no longer trusted in keys.a\.pem\. .*--trust/);
     expect(await place.run(renew)).toMatchObject({ code: 0, stderr: "" });
+  });
+
+  test("expired keys are neither made nor given to an agent, and a note says if renewing gains nothing", async () => {
+    await using place = new Workplace();
+    const makeAgo = async (days: number, ...words: string[]): Promise<void> => {
+      using _clock = vi.spyOn(Date, "now").mockReturnValue(new Date().getTime() - days * 86_400_000);
+      await place.json(["keys", "a", ...words]);
+    };
+    await makeAgo(3651, "--in", "over");
+    const before = readFileSync("over/a.pem", "utf8");
+    const refused = await place.run(["keys", "a", "--force", "--in", "over"]);
+    expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining("has expired")]);
+    expect(readFileSync("over/a.pem", "utf8")).toBe(before);
+
+    await makeAgo(3640, "--days", "1");
+    const init = ["init", "a=127.0.0.1:7400", "--keys", "keys", "--data", "fleet"];
+    expect((await place.run(init)).stderr).toContain("a.pem has expired");
+    expect((await place.run(["keys", "a", "--force"])).stderr).toContain("The authority expires soon");
+    expect(await place.run(init)).toMatchObject({ code: 0 });
   });
 
   test("the guide's commands replace one authority by another", async () => {

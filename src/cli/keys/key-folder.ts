@@ -36,12 +36,19 @@ export interface NewKeys {
   readonly newAuthority: string | undefined;
   /** The replaced files that trusted an authority which they no longer do. */
   readonly narrowedFiles: readonly string[];
+  /** No key lasts longer than the authority. */
+  readonly authorityDaysLeft: number;
 }
 
 const authorityName = "authority";
 const dayMs = 24 * 60 * 60 * 1000;
 
-/** Rejects with `DATA_EXISTS` if such a key exists, and `DATA_MISSING` if the authority is missing. Then nothing is changed. */
+export const howToReplaceAuthority = "Replace the authority: docs/guides/several-machines.md says how.";
+
+/**
+ * Rejects with `DATA_EXISTS` if such a key exists, `DATA_MISSING` if the authority is missing, and `BAD_OPTION` if it has expired. Then
+ * nothing is changed.
+ */
 export async function makeKeys(
   folder: string,
   { names, isAgent, days, alsoTrusted, hostsOf, replace }: KeyRequest,
@@ -64,6 +71,14 @@ export async function makeKeys(
     );
   }
   const authority = await authorityIn(folder);
+  const authorityDaysLeft = (authority.endsAtMs - Date.now()) / dayMs;
+  if (authorityDaysLeft < 0) {
+    throw refusal(
+      "BAD_OPTION",
+      `The authority in ${pathOf(folder, authorityName)} has expired, and so have all keys that it signs.`,
+      howToReplaceAuthority,
+    );
+  }
   const trusted = [...new Set([authority.certificate, ...others])];
   const publicFile = publicFileIn(folder);
   const narrowedFiles = [...names.map((name) => pathOf(folder, name)), publicFile].filter((path) =>
@@ -83,6 +98,7 @@ export async function makeKeys(
     files: names.map((name) => describe(folder, name)),
     newAuthority: isNew ? pathOf(folder, authorityName) : undefined,
     narrowedFiles,
+    authorityDaysLeft,
   };
 }
 
@@ -104,8 +120,15 @@ export async function makeMissingKeys(
   });
 }
 
-/** Copies an agent's keys into its data folder, where it looks for them. */
-export function copyKeys({ path }: Credentials, dataFolder: string): void {
+/** Copies an agent's keys into its data folder, where it looks for them. Throws `BAD_OPTION` if they have expired. */
+export function copyKeys({ path, party, daysLeft }: Credentials, dataFolder: string): void {
+  if (daysLeft < 0) {
+    throw refusal(
+      "BAD_OPTION",
+      `The certificate in ${path} has expired.`,
+      `Make another one: quorate keys ${party.name} --force`,
+    );
+  }
   writeFileDurably(join(dataFolder, credentialsFileName), readFileSync(path, "utf8"), 0o600);
 }
 

@@ -5,12 +5,12 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { present } from "../../core/assert.ts";
 import { agentId } from "../../core/ids.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
-import { credentialsFileName } from "../../net/tls/credentials.ts";
+import { credentialsFileName, warningDays } from "../../net/tls/credentials.ts";
 import type { CommandContext } from "../context.ts";
 import { usageFailure } from "../failure.ts";
 import { newCommand, timeIn } from "../options.ts";
 import { tableLines } from "../terminal/table.ts";
-import { type KeyFile, keysIn, makeKeys } from "./key-folder.ts";
+import { howToReplaceAuthority, type KeyFile, keysIn, makeKeys } from "./key-folder.ts";
 
 interface KeysOptions {
   readonly in: string;
@@ -58,7 +58,7 @@ export function keysCommand(context: CommandContext): Command {
       context.result({ folder, files }, linesOf(files, context));
       return;
     }
-    const { files, newAuthority, narrowedFiles } = await makeKeys(folder, {
+    const { files, newAuthority, narrowedFiles, authorityDaysLeft } = await makeKeys(folder, {
       names: names.map((name) => agentId(name)),
       isAgent: options.client !== true,
       days: options.days,
@@ -70,6 +70,8 @@ export function keysCommand(context: CommandContext): Command {
       context.note(
         `Another authority is no longer trusted in ${narrowedFiles.join(", ")}. To keep it, repeat this with --force --trust <its authority.pem>.`,
       );
+    if (authorityDaysLeft < warningDays)
+      context.note(`The authority expires soon, and no key lasts longer. ${howToReplaceAuthority}`);
     const { file, name } = present(files[0], "at least one name was given");
     const use =
       options.client === true
