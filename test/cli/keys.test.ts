@@ -148,7 +148,7 @@ describe("quorate keys", { timeout: 60_000 }, () => {
     const guide = readFileSync(join(root, "docs/guides/several-machines.md"), "utf8");
     const [, commands = ""] = /```sh\n(mv keys [^`]+)```/.exec(guide) ?? [];
     const [address = ""] = await addresses(1);
-    await place.run(["keys", "a", "b", "c"]);
+    await place.run(["keys", "a", "b", "c", "--host", "agents.example.com"]);
     await place.run(["init", "--id", "a", "--listen", address, "--keys", "keys/a.pem", "--data", "a"]);
     const agent = place.start(["agent", "--data", "a"]);
     await agent.shows(/a listens on/);
@@ -165,6 +165,7 @@ describe("quorate keys", { timeout: 60_000 }, () => {
         `step ${step}`,
       );
     }
+    expect(new X509Certificate(readFileSync("a/keys.pem")).subjectAltName).toContain("agents.example.com");
     await place.run(["keys", "--client", "ann"]);
     await place.run(["keys", "--client", "ann", "--in", "old-keys"]);
     const put = async (keys: string): Promise<unknown> =>

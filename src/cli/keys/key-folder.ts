@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { isIPv6, SocketAddress } from "node:net";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 
 import { refuseExisting } from "../../files/backup/backup-writer.ts";
 import { makeFolderDurably, writeFileDurably } from "../../files/durable-file.ts";
@@ -85,9 +85,11 @@ export async function makeKeys(
     trustsBeyond(path, trusted),
   );
   const endsAtMs = days === undefined ? authority.endsAtMs : Date.now() + days * dayMs;
+  // While one authority replaces another, the keys in use lie beside the other one.
+  const folders = alsoTrusted === undefined ? [folder] : [folder, dirname(alsoTrusted)];
   for (const name of names) {
     const given = hostsOf?.(name) ?? [];
-    const hosts = given.length > 0 ? given : hostsIn(pathOf(folder, name));
+    const hosts = given.length > 0 ? given : folders.flatMap((one) => hostsIn(pathOf(one, name)));
     // oxlint-disable-next-line no-await-in-loop -- one file after the other
     const pem = await authority.issue({ name, isAgent }, endsAtMs, trusted.slice(1), hosts);
     writeFileDurably(pathOf(folder, name), pem, 0o600);
@@ -190,7 +192,12 @@ function trustsBeyond(path: string, trusted: readonly string[]): boolean {
 
 /** The host names and addresses of existing keys. HTTPS clients may use any of them. */
 function hostsIn(path: string): readonly string[] {
-  const names = existsSync(path) ? new X509Certificate(readFileSync(path)).subjectAltName : undefined;
+  let names: string | undefined;
+  try {
+    names = new X509Certificate(readFileSync(path)).subjectAltName;
+  } catch {
+    // A missing or damaged file names no host.
+  }
   return Array.from((names ?? "").matchAll(/(?:DNS|IP Address):([\w.:*-]+)/g), ([, host = ""]) =>
     // In its short form, like those that every agent gets.
     isIPv6(host) ? new SocketAddress({ address: host, family: "ipv6" }).address : host,
