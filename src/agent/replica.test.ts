@@ -1,5 +1,5 @@
 /** Goal: a replica serves groups and connections as its role allows. Method: a real replica on a database in memory. */
-import { rmSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MemoryEngine } from "../../test/support/database-place.ts";
@@ -9,12 +9,12 @@ import { notDone } from "../core/errors.ts";
 import { Etcd } from "../database/etcd.ts";
 import { DiskError } from "../journal/disk.ts";
 import { silentLogger } from "../platform/logger.ts";
-import { AgentRuntime } from "./agent.ts";
+import { type AgentOptions, AgentRuntime } from "./agent.ts";
 import { Relay } from "./relay.ts";
 import { Replica } from "./replica.ts";
 
 /** The only replica of a new folder. `agentAt` gives the agent of each of its turns as the active one. */
-async function startActive() {
+async function startActive(options: Partial<AgentOptions> = {}) {
   onTestFinished(() => void vi.restoreAllMocks());
   const engine = new MemoryEngine();
   Object.assign(engine.limits, { operations: Infinity });
@@ -26,6 +26,7 @@ async function startActive() {
     id: "a",
     dataDir: "etcd://127.0.0.1:1",
     listen: `127.0.0.1:${await freePort()}`,
+    ...options,
   });
   onTestFinished(async () => replica.close());
   return { engine, replica, agentAt, start };
@@ -57,6 +58,21 @@ test.each([
   // The agent would take up to a second to notice.
   onFatal!(error);
   await until(() => agentAt(1) !== undefined, "it is active again");
+});
+
+test("a standby reports a keys file that became unusable, and takes over with the keys that work", async () => {
+  const keys = await (await TestKeys.make()).add("agent_1", { days: 100 });
+  const error = vi.fn<(line: string) => void>();
+  const { engine, replica, agentAt, start } = await startActive({ keys, logger: { ...silentLogger, error } });
+  start.mock.calls[0]![0].onFatal!(notDone("DATA_LOCKED", "Another replica has taken over.", ""));
+  const other = { ...engine.stored!, epoch: 2, number: 100, writer: "other", leaseMs: 60_000 };
+  engine.stored = other;
+  await until(() => !replica.isActive, "it stands by");
+
+  writeFileSync(keys, "");
+  await until(() => error.mock.calls.join().includes("the old keys are still in use"), "it says so");
+  engine.stored = { ...other, number: 101, leaseMs: 0 };
+  await until(() => agentAt(1) !== undefined, "it takes over");
 });
 
 /** Another replica is active, and renews its lease. */

@@ -21,7 +21,7 @@ import { completeRecovery } from "../files/recover.ts";
 import { unmovedGroups } from "../files/recoveries.ts";
 import { DiskError } from "../journal/disk.ts";
 import { smallJournal } from "../journal/journal.ts";
-import { agentCredentials, type Credentials } from "../net/tls/credentials.ts";
+import { agentCredentials, type Credentials, type KeyOptions } from "../net/tls/credentials.ts";
 import { formatAddress, type HostPort, isLoopback, isReachable, parseAddress } from "../platform/address.ts";
 import { type Logger, silentLogger, withoutErrors } from "../platform/logger.ts";
 import { checkPlaces, reachedAt } from "./agent-places.ts";
@@ -156,6 +156,7 @@ export class Replica {
   }
 
   async #turn(ready: () => void): Promise<void> {
+    this.credentials?.refresh();
     if (this.#relay === undefined) {
       this.#relay = new Relay();
       await this.#relay.listen(this.#listen, this.credentials);
@@ -203,13 +204,18 @@ export class Replica {
       this.#relay.passTo(undefined);
       await this.#serve(writer, standby, ready);
     } finally {
-      // Forget it first: `host` must not use an agent that is closing.
-      const agent = this.#agent;
-      this.#agent = undefined;
-      await agent?.close();
-      await writer.release();
-      this.#watch.remember(writer.head);
+      await this.#stepDown(writer);
     }
+  }
+
+  async #stepDown(writer: Writer): Promise<void> {
+    // Forget it first: `host` must not use an agent that is closing.
+    const agent = this.#agent;
+    this.#agent = undefined;
+    await agent?.close();
+    this.credentials?.forgetListeners();
+    await writer.release();
+    this.#watch.remember(writer.head);
   }
 
   async #check(): Promise<Head | undefined> {
@@ -277,8 +283,9 @@ export class Replica {
     await this.#relay?.close();
     this.#relay = undefined;
     const { gossip = {} } = this.#options;
-    const agent = await AgentRuntime.start({
+    const options: AgentOptions & KeyOptions = {
       ...this.#options,
+      loadedKeys: this.credentials,
       id: memberId,
       dataDir: standby.copy.path,
       listen: formatAddress(this.#listen),
@@ -287,7 +294,8 @@ export class Replica {
       gossip: gossip && { ...gossip, datagrams: false },
       storage,
       onFatal: (error) => this.#agentFailed(error, standby.copy),
-    });
+    };
+    const agent = await AgentRuntime.start(options);
     this.#agent = agent;
     for (const [name, make] of this.#groups) this.#hostOn(agent, name, make, standby.take(name));
     // A program opens its groups right after it starts, so at the first takeover they are loaded later: keep the long lease.

@@ -105,6 +105,11 @@ export class Credentials {
     this.#renewed.push(renewed);
   }
 
+  /** For keys that outlive the agent which used them. */
+  forgetListeners(): void {
+    this.#renewed.length = 0;
+  }
+
   /**
    * Reads the file again after it was replaced, so that nobody has to restart the agent. If the new file is unusable, we keep the old keys.
    */
@@ -168,12 +173,20 @@ export function agentCredentials(path: string, agent: string, logger?: Logger): 
   );
 }
 
+export interface KeyOptions {
+  readonly keys?: string | undefined;
+  readonly dataDir: string;
+  /** Keys that are loaded already. They still work if their file no longer does. */
+  readonly loadedKeys?: Credentials | undefined;
+}
+
 /** The keys that an agent's options name, or those in its data folder, if there are any. Throws `BAD_OPTION`. */
 export function ownCredentials(
   agent: string,
-  { keys, dataDir }: { readonly keys?: string | undefined; readonly dataDir: string },
+  { keys, dataDir, loadedKeys }: KeyOptions,
   logger?: Logger,
 ): Credentials | undefined {
+  if (loadedKeys !== undefined) return loadedKeys;
   const path = join(dataDir, credentialsFileName);
   if (keys === undefined && !existsSync(path)) return undefined;
   return agentCredentials(keys ?? path, agent, logger);
