@@ -70,10 +70,16 @@ export class Etcd implements Engine {
       user === ""
         ? undefined
         : { [login.name]: decodeURIComponent(userName), [login.password]: decodeURIComponent(password) };
-    const files = Object.entries(tlsOptions).flatMap(([key, option]) =>
-      query.getAll(key).map((path) => [option, readKeyFile(key, path)]),
-    );
-    this.#client = new GrpcClient(Object.fromEntries(files) as object);
+    let files = tlsFilesOf(query);
+    // Certificates are renewed while we run.
+    this.#client = new GrpcClient(() => {
+      try {
+        files = tlsFilesOf(query);
+      } catch {
+        // The ones that we have may still work.
+      }
+      return files;
+    });
   }
 
   async head(): Promise<Head | undefined> {
@@ -257,6 +263,14 @@ export class Etcd implements Engine {
     if (endedToken.test(why)) this.#token = undefined;
     throw error;
   }
+}
+
+/** Throws `BAD_OPTION`. */
+function tlsFilesOf(query: URLSearchParams): object {
+  const files = Object.entries(tlsOptions).flatMap(([key, option]) =>
+    query.getAll(key).map((path) => [option, readKeyFile(key, path)]),
+  );
+  return Object.fromEntries(files) as object;
 }
 
 /** Undefined if the value is no head. With a missing generation, `recover` would take the folder for empty. */

@@ -23,7 +23,7 @@ async function silentServer(): Promise<
 describe("a gRPC call", () => {
   it.each(["http", "https"])("closes its %s connection on timeout", async (protocol) => {
     using server = await silentServer();
-    const call = new GrpcClient({}).call(
+    const call = new GrpcClient(() => ({})).call(
       `${protocol}://${server.at}`,
       "/a/b",
       {},
@@ -35,7 +35,7 @@ describe("a gRPC call", () => {
 
   it("can be aborted while it connects", async () => {
     using server = await silentServer();
-    const client = new GrpcClient({});
+    const client = new GrpcClient(() => ({}));
     const call = client.call(`http://${server.at}`, "/a/b", {}, { timeoutMs: 60_000, metadata: {} });
     await new Promise((resolve) => process.nextTick(resolve));
     client.close();

@@ -54,11 +54,12 @@ interface Use {
 
 /** Each call has a connection to itself. So none waits behind a large answer, and a failure ends only that call. */
 export class GrpcClient {
-  readonly #tls: SecureClientSessionOptions;
+  readonly #tls: () => SecureClientSessionOptions;
   readonly #sessions = new Map<ClientHttp2Session, Use>();
   #isClosed = false;
 
-  constructor(tls: SecureClientSessionOptions) {
+  /** Calls `tls` for each new connection. */
+  constructor(tls: () => SecureClientSessionOptions) {
     this.#tls = tls;
   }
 
@@ -121,7 +122,7 @@ export class GrpcClient {
       return session;
     }
     const cut = new AbortController();
-    const options = { ...this.#tls, signal: cut.signal, settings: { initialWindowSize: windowBytes } };
+    const options = { ...this.#tls(), signal: cut.signal, settings: { initialWindowSize: windowBytes } };
     const session = connect(origin, options);
     this.#sessions.set(session, { origin, cut, isBusy: true });
     // Node emits `connect` even if the session was destroyed meanwhile.

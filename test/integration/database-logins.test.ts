@@ -112,6 +112,14 @@ describe.skipIf(missing !== undefined)("a database", { timeout: 120_000 }, () =>
     expect(warnings.filter((line) => line.includes("token"))).toEqual([]);
     const files = `cacert=${pem("ann")}&cert=${pem("ann")}&key=${pem("ann")}`;
     expect(await headAt(`etcds://${secure}?${files}`)).toMatchObject({ replica: /^a at/ });
+
+    copyFileSync(pem("foreign/ann"), pem("renewed"));
+    const engine = await openEngine(`etcds://${secure}?${files.replaceAll(pem("ann"), pem("renewed"))}`);
+    await using _open = { [Symbol.asyncDispose]: async () => engine.close() };
+    rmSync(pem("renewed"));
+    await expect(engine.head()).rejects.toMatchObject({ code: "CANNOT_CONNECT" });
+    copyFileSync(pem("ann"), pem("renewed"));
+    expect(await engine.head()).toBeDefined();
   });
 
   test("Postgres has its certificate checked only with sslmode=verify-full, as psql does", async () => {
