@@ -37,6 +37,9 @@ const repairedAs: Readonly<Record<Part, string>> = {
   removed: "was no member, and stays out until `quorate members add`",
 };
 
+/** A call waits without end for a member that answers. After this time we say so. */
+const unansweredMs = 5000;
+
 export class Repair {
   readonly #options: RepairOptions;
   readonly #pool: ClientPool;
@@ -79,8 +82,15 @@ export class Repair {
 
   /** Asks the leader for our part, because our own log is unreadable and that of a follower may be old. */
   #notePart(ifUnknown: Part, then: () => void): void {
-    const { self, group, file } = this.#options;
+    const { self, group, file, logger } = this.#options;
+    this.#retry = setTimeout(() => {
+      const problem = this.#gateway.problem()?.message ?? "";
+      logger.warn(
+        `${group}: this agent reaches no member that could repair it. If addresses have changed, start it with --join. ${problem}`,
+      );
+    }, unansweredMs);
     this.#cancel = this.#gateway.refreshStatus((result) => {
+      clearTimeout(this.#retry);
       if (this.#closed) return;
       if (result.kind !== "status" || result.status.role !== "leader") {
         if (result.kind === "status" && result.status.leader === undefined)
