@@ -192,6 +192,7 @@ test("a first rule fails if nobody reads the admin's token, and a repeat demotes
   await using place = new Workplace();
   await place.up("--agents", "1");
   const rule = ["gates", "rule", "refund:*", "--of", "ann"];
+  expect(await place.run(["gates", "rule", "--says", "clean"])).toMatchObject({ code: 2, stdout: "" });
   const unread = place.start(rule);
   unread.child.stdout?.destroy();
   expect(await unread.exited).toBe(3);

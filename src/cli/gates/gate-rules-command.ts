@@ -53,7 +53,7 @@ export function ruleCommand(context: CommandContext): Command {
     const { log, call } = group;
     const approvers = [...new Set(options.of)];
     const { needs: needed = approvers.length, remove, says, policy } = options;
-    if (gates === undefined && (approvers.length + needed > 0 || remove || policy))
+    if (gates === undefined && (approvers.length + needed > 0 || remove || policy || says))
       throw usageFailure("Say for which gates.", "Like this: quorate gates rule 'refund:*' --of ann,bob");
     if (gates === undefined) {
       const rules = await log.state.gates.rules(call);
