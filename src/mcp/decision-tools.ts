@@ -4,7 +4,7 @@ import * as v from "valibot";
 import { badOption } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
 import type { AskedOutcome, GateOutcome } from "../faces/gates/gate-face.ts";
-import { NothingDone } from "../faces/gates/gate-hold.ts";
+import { NothingDone, unconfirmed } from "../faces/gates/gate-hold.ts";
 import type { MotionState } from "../faces/votes/motion-face.ts";
 import { typedBallot } from "../faces/votes/typed-ballot.ts";
 import type { Json } from "../state/index.ts";
@@ -95,6 +95,8 @@ export const gateTools: readonly Tool[] = [
       await gate.end(outcome === "done" ? { receipt: receipt ?? null } : failure);
       if (outcome === "unsure")
         return `${name} is in doubt, and nobody runs it again. Ask the user to check.`;
+      if (unconfirmed.has(failure))
+        return `Quorate has not confirmed that, so ${name} may be in doubt. Tell the user that nothing was done.`;
       return outcome === "done" ? `${name} is recorded as done.` : `${name} may be tried again.`;
     },
   }),

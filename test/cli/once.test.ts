@@ -101,6 +101,13 @@ describe("quorate once", { timeout: 60_000 }, () => {
     expect(await place.run(["once", "refund:17", "--", "true"])).toMatchObject({ code: 0 });
   });
 
+  test("does not promise another run if no agent has heard that nothing was done", async () => {
+    await using place = new Workplace();
+    const { up, pids } = await place.up("--agents", "1");
+    const nothing = await place.run(["once", "a", "--", "sh", "-c", `kill -9 ${up.pid} ${pids[0]}; exit 75`]);
+    expect(nothing).toMatchObject({ code: 75, stderr: /may be in doubt[^]*gates resolve a \d+ --not-run/ });
+  });
+
   test("waits for approvals, and says whose are missing", async () => {
     await using place = new Workplace();
     await place.up();

@@ -3,7 +3,7 @@ import { type Command, Option } from "commander";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import type { AskedOutcome, GateFace, GateOutcome } from "../../faces/gates/gate-face.ts";
 import type { Lease } from "../../faces/leases/held-lease.ts";
-import { NothingDone } from "../../faces/gates/gate-hold.ts";
+import { NothingDone, unconfirmed } from "../../faces/gates/gate-hold.ts";
 import type { Call } from "../../faces/options.ts";
 import type { Json } from "../../state/index.ts";
 import { type Output, runChild, tokensAbove, within } from "../child.ts";
@@ -93,11 +93,13 @@ export function onceCommand(context: CommandContext): Command {
         if (error instanceof NothingDone && error.cause instanceof Error) throw error.cause;
         if (run.exitCode === undefined || run.exitCode === 0) throw error;
         const isInDoubt = run.exitCode !== nothingDoneExitCode;
-        const became = isInDoubt ? "The gate is in doubt." : "Nothing was done: it may run again.";
+        const [became, hint] = isInDoubt
+          ? ["The gate is in doubt.", resolveHint(name, run.token)]
+          : afterNothingDone(name, run.token, error as Error);
         const failure = {
           code: "PROGRAM_FAILED",
           message: `${program[0] ?? ""} ended with ${run.exitCode}. ${became}`,
-          hint: isInDoubt ? resolveHint(name, run.token) : "",
+          hint,
           outcome: isInDoubt ? "unknown" : "notDone",
           exitCode: run.exitCode,
         } as const;
@@ -251,6 +253,18 @@ function printed(receipt: Json): string | Buffer {
   const { output, encoding } = Object(receipt) as { readonly output?: Json; readonly encoding?: Json };
   if (typeof output === "string" && encoding === "base64") return Buffer.from(output, encoding);
   return output === undefined ? `${textFromValue(receipt)}\n` : textFromValue(output);
+}
+
+function afterNothingDone(
+  name: string,
+  token: number,
+  error: Error,
+): readonly [became: string, hint: string] {
+  if (!unconfirmed.has(error)) return ["Nothing was done: it may run again.", ""];
+  return [
+    "Nothing was done, but no agent has confirmed that, so the gate may be in doubt.",
+    `If it is, run: quorate gates resolve ${shellQuoted(name)} ${token} --not-run`,
+  ];
 }
 
 function resolveHint(name: string, token: number): string {

@@ -5,7 +5,7 @@ import { checkedJson, type GateHoldAnswer, type Json, type Plain } from "../../s
 import { asUnknownOutcome } from "../call.ts";
 import type { Claim } from "../claim.ts";
 import type { Lease } from "../leases/held-lease.ts";
-import { ordinaryCall, type CheckedCall } from "../options.ts";
+import { ordinaryCall, undoingCall, type CheckedCall } from "../options.ts";
 import { KeepAlive } from "../keep-alive.ts";
 import type { Details } from "../table-client.ts";
 
@@ -13,6 +13,9 @@ import type { Details } from "../table-client.ts";
 export class NothingDone extends Error {
   override readonly name = "NothingDone";
 }
+
+/** The errors whose report the group has not confirmed. Their gates go into doubt, unless the report still arrives. */
+export const unconfirmed: WeakSet<Error> = new WeakSet();
 
 interface Ran<R> {
   readonly kind: "ran";
@@ -77,7 +80,7 @@ export class GateHold {
     } catch (error) {
       this.#keepAlive.end("is given up: its action failed");
       if (error instanceof NothingDone) {
-        await this.#claim.giveUp("withdraw");
+        await this.#report("withdraw", {}, undoingCall).catch(() => unconfirmed.add(error));
         throw error;
       }
       await this.#reportDoubt(error);
@@ -134,7 +137,7 @@ export class GateHold {
 
   /** Sends a command about this run. Resolves to false if the gate no longer belongs to it. */
   async #report(
-    command: "doubt" | "finish" | "renew",
+    command: "doubt" | "finish" | "renew" | "withdraw",
     details: Details,
     call: CheckedCall,
   ): Promise<boolean> {
