@@ -2,7 +2,6 @@
 import { Writable } from "node:stream";
 import type { Command } from "commander";
 
-import { projectAt } from "../client/project.ts";
 import { Worktree } from "../coding/worktree.ts";
 import { notDone } from "../core/errors.ts";
 import { agentId } from "../core/ids.ts";
@@ -42,10 +41,11 @@ export function mcpCommand(context: CommandContext): Command {
     .addOption(timeOption("--wait <time>", "how long one tool call may wait", "20s"));
   return context.act(withConnection(command), async (options: McpOptions) => {
     const { serveMcp } = await import("../mcp/server.ts");
+    const tree = new Worktree(process.cwd());
     await serveMcp({
-      open: async (name) => openOrStart({ ...options, as: name }, context),
+      open: async (name) => openOrStart({ ...options, as: name }, tree, context),
       kind: options.as,
-      tree: new Worktree(process.cwd()),
+      tree,
       hasVotes: options.votes === true,
       waitMs: options.wait,
       idleMs: options.idle,
@@ -54,9 +54,13 @@ export function mcpCommand(context: CommandContext): Command {
   });
 }
 
-async function openOrStart(options: McpOptions, context: CommandContext): Promise<OpenLog> {
+async function openOrStart(options: McpOptions, tree: Worktree, context: CommandContext): Promise<OpenLog> {
+  // By the project's root, so that sessions in its subfolders and submodules find each other.
+  const folder = (): string => upFolder(options.data, tree.root);
+  const open = async () =>
+    openLog(options.agent.length > 0 ? options : { ...options, data: folder() }, context);
   try {
-    return await openLog(options, context);
+    return await open();
   } catch (error) {
     const { code, message, hint } = failureFrom(error);
     if (options.agent.length > 0 || (code !== "CANNOT_CONNECT" && code !== "DATA_MISSING"))
@@ -68,15 +72,13 @@ async function openOrStart(options: McpOptions, context: CommandContext): Promis
     { ...context.io, out: new Writable({ write: (_bytes, _encoding, done) => done() }) },
     context.interrupts,
   );
-  // In the project's root, so that sessions in its subfolders find each other.
-  const folder = upFolder(options.data, projectAt(process.cwd()).root);
   await upDetached(silent, {
-    folder,
+    folder: folder(),
     agents: undefined,
     firstPort: undefined,
     fresh: false,
     choice: {},
     needed: "quorum",
   });
-  return openLog(options, context);
+  return open();
 }

@@ -330,3 +330,15 @@ test(
     expect([both.includes("has z1"), both.includes("has z2")]).toEqual([false, true]);
   },
 );
+
+test("a session in a submodule starts the agent of the repository around it", slow, async () => {
+  await using place = new Workplace();
+  git("init", "-q");
+  git("commit", "-q", "--allow-empty", "-m", "first");
+  git("-c", "protocol.file.allow=always", "submodule", "add", place.folder, "sub");
+  await using server = await host(join(place.folder, "sub"));
+  await server.call("take_area", { areas: ["sub/a.ts"], intent: "x" });
+  // If it has started an agent of its own, that must not outlive the test.
+  await place.run(["down", "--data", "sub/.quorate"]);
+  expect((await place.runProcess(["who"])).stdout).toContain("claude-1 has sub/a.ts");
+});
