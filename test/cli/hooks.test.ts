@@ -342,3 +342,14 @@ test("a session in a submodule starts the agent of the repository around it", sl
   await place.run(["down", "--data", "sub/.quorate"]);
   expect((await place.runProcess(["who"])).stdout).toContain("claude-1 has sub/a.ts");
 });
+
+test("the hooks of a worktree find an agent in the same subfolder of the main one", slow, async () => {
+  await using place = new Workplace();
+  const session = await project(place);
+  git("worktree", "add", "-q", "trees/one");
+  const cwd = join(place.folder, "trees/one/app/src");
+  mkdirSync(cwd, { recursive: true });
+  await place.up("--agents", "1", "--data", "app/.quorate");
+  await session("ann", { cwd }).edit("a.ts");
+  expect(await session("bob", { cwd }).edit("a.ts")).toContain('"deny"');
+});

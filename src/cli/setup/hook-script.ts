@@ -35,12 +35,18 @@ case $QUORATE_DATA in *://*)
 esac
 why=
 [ -n "$QUORATE_DATA" ] && ask "$(cd "$QUORATE_DATA" 2>/dev/null && pwd)"
-folder=$(pwd -P)
+start=$(pwd -P)
+folder=$start
 while [ -n "$folder" ]; do
   ask "$folder/.quorate"
   if [ -f "$folder/.git" ]; then
     # A linked worktree uses the agent of the main one.
     common=$(cd "$folder" && cd "$(git rev-parse --git-common-dir 2>/dev/null)" && pwd)
+    below=\${start#"$folder"}
+    while [ -n "$below" ]; do
+      ask "\${common%/*}$below/.quorate"
+      below=\${below%/*}
+    done
     ask "\${common%/*}/.quorate"
     ask "$common/.quorate"
   fi
