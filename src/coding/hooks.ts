@@ -47,7 +47,8 @@ export class Hooks {
           const answer = await reserveArea(call.areasAs(key).face, area, {
             intent,
             ttlMs: nameMs,
-            claim: `${key} ${area}`,
+            // A renewal keeps the first intent, so each process has its own claim.
+            claim: `${key} ${area} ${pid}`,
           });
           return answer.kind === "held" ? answer.token : undefined;
         },

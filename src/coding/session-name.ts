@@ -7,6 +7,7 @@ import { hostname } from "node:os";
 
 import { notDone } from "../core/errors.ts";
 import { sessionAreas } from "../faces/who.ts";
+import { processExists } from "../platform/process-exists.ts";
 import type { AreaHolder } from "../state/areas.ts";
 
 const attemptsMax = 100;
@@ -37,8 +38,14 @@ export async function takeName<Held>(
   taker: NameTaker<Held>,
 ): Promise<{ readonly name: string; readonly held: Held }> {
   const { kind, side, pid } = session;
-  const intentOf = (of: SessionId["side"]): string =>
-    pid === undefined ? of : `${of} of ${hostname()}:${pid}`;
+  const startOf = (of: SessionId["side"]): string => `${of} of ${hostname()}:`;
+  const intentOf = (of: SessionId["side"]): string => (pid === undefined ? of : startOf(of) + pid);
+  // A session may be resumed in a second terminal while its first process goes on.
+  const isOfOtherProcess = ({ intent = "" }: AreaHolder): boolean =>
+    pid !== undefined &&
+    intent !== intentOf(side) &&
+    intent.startsWith(startOf(side)) &&
+    processExists(Number(intent.slice(startOf(side).length)));
   // Hooks and the MCP server of one process share a name. Two servers don't: one process may run those of several sessions.
   const links =
     pid === undefined ? [] : [intentOf("hooks"), ...(side === "hooks" ? [intentOf("server")] : [])];
@@ -46,7 +53,10 @@ export async function takeName<Held>(
   for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
     // oxlint-disable-next-line no-await-in-loop -- another session was faster
     const named = (await taker.list()).filter(({ areas }) => areas[0]!.startsWith(prefix));
-    const own = named.find(({ holder, intent = "" }) => holder === key || links.includes(intent));
+    const others = new Set(named.filter(isOfOtherProcess).map(({ areas }) => areas[0]));
+    const own =
+      named.find(({ intent = "" }) => links.includes(intent)) ??
+      named.find(({ holder, areas }) => holder === key && !others.has(areas[0]));
     let number = 1;
     while (named.some(({ areas }) => areas[0] === `${prefix}${number}`)) number += 1;
     const area = own?.areas[0] ?? `${prefix}${number}`;
