@@ -91,8 +91,8 @@ export class ChangeWatch {
     return notes;
   }
 
-  #changeOf(path: string, { changedMs }: FileStamp, isFirstLook: boolean): AreaEdit | undefined {
-    const area = this.tree.areaOf(path);
+  #changeOf(path: string, { changedMs, isLink }: FileStamp, isFirstLook: boolean): AreaEdit | undefined {
+    const area = isLink ? this.tree.areaOfLink(path) : this.tree.areaOf(path);
     const calls = [...this.#calls.values()];
     if (area === undefined || calls.some(({ areas }) => areas?.includes(area))) return undefined;
     const ranThen = ({ sinceMs }: ToolCall): boolean =>

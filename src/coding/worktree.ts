@@ -22,6 +22,7 @@ const linked = /^worktree:[^/]+\/?/;
 export interface FileStamp {
   readonly size: number;
   readonly changedMs: number;
+  readonly isLink: boolean;
 }
 
 export class Worktree {
@@ -46,10 +47,18 @@ export class Worktree {
   areaOf(path: string): string | undefined {
     const file = realPath(resolve(this.root, path.replaceAll("\\", "/")));
     const around = new Worktree(file);
-    const owner = around.main === this.main ? around : this;
-    const within = relative(owner.root, file);
+    return (around.main === this.main ? around : this).#areaAt(file);
+  }
+
+  /** The area of a symbolic link itself, given by its path from the root. */
+  areaOfLink(path: string): string | undefined {
+    return this.#areaAt(resolve(this.root, path.replaceAll("\\", "/")));
+  }
+
+  #areaAt(file: string): string | undefined {
+    const within = relative(this.root, file);
     const isOutside = within === ".." || within.startsWith(`..${sep}`) || isAbsolute(within);
-    const area = owner.#prefix + within;
+    const area = this.#prefix + within;
     return isOutside || area.includes("*") || Buffer.byteLength(area) > limits.nameBytesMax
       ? undefined
       : plainArea(area);
@@ -86,7 +95,8 @@ export class Worktree {
       .filter((path) => !path.endsWith("/"))
       .map(async (path): Promise<[string, FileStamp]> => {
         const found = await lstat(join(this.root, path)).catch(() => undefined);
-        return [path, { size: found?.size ?? -1, changedMs: found?.ctimeMs ?? -1 }];
+        const isLink = found?.isSymbolicLink() === true;
+        return [path, { size: found?.size ?? -1, changedMs: found?.ctimeMs ?? -1, isLink }];
       });
     return new Map(await Promise.all(stamps));
   }

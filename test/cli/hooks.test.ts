@@ -3,7 +3,16 @@
  * settings, run as Claude Code 2.1 and Codex 0.177 run them, with the events that these send, on a real repository.
  */
 import { execFileSync, spawn } from "node:child_process";
-import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
@@ -352,4 +361,14 @@ test("the hooks of a worktree find an agent in the same subfolder of the main on
   await place.up("--agents", "1", "--data", "app/.quorate");
   await session("ann", { cwd }).edit("a.ts");
   expect(await session("bob", { cwd }).edit("a.ts")).toContain('"deny"');
+});
+
+test("a shell that makes a link has not changed its target", slow, async () => {
+  await using place = new Workplace();
+  const session = await project(place);
+  await place.up("--agents", "1");
+  const [ann, bob] = [session("ann"), session("bob")];
+  await ann.edit("a.ts");
+  expect(await bob.shell(() => symlinkSync(".", "link"))).toBe("");
+  expect(await bob.edit("link/a.ts")).toContain('"deny"');
 });
