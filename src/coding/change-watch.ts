@@ -63,7 +63,7 @@ export class ChangeWatch {
         return;
       }
       this.#looksBegun += 1;
-      const [before, now] = [this.#seen, await this.tree.changes()];
+      const [before, now] = [this.#seen, await this.tree.changes(this.#seen)];
       this.#seen = now;
       for (const [id, { sinceMs }] of this.#calls)
         if (sinceMs > 0 && Date.now() - sinceMs > editMs) this.#calls.delete(id);
@@ -91,7 +91,11 @@ export class ChangeWatch {
     return notes;
   }
 
-  #changeOf(path: string, { changedMs, isLink }: FileStamp, isFirstLook: boolean): AreaEdit | undefined {
+  #changeOf(
+    path: string,
+    { changedMs, isLink, isClean }: FileStamp,
+    isFirstLook: boolean,
+  ): AreaEdit | undefined {
     const area = isLink ? this.tree.areaOfLink(path) : this.tree.areaOf(path);
     const calls = [...this.#calls.values()];
     if (area === undefined || calls.some(({ areas }) => areas?.includes(area))) return undefined;
@@ -101,6 +105,6 @@ export class ChangeWatch {
       calls.filter((call) => call.areas === undefined && ranThen(call)).map(({ session }) => session),
     );
     if (shells.size === 1) return { area, by: [...shells][0] };
-    return shells.size === 0 && isFirstLook ? undefined : { area, by: undefined };
+    return shells.size === 0 && (isFirstLook || isClean) ? undefined : { area, by: undefined };
   }
 }

@@ -23,6 +23,8 @@ export interface FileStamp {
   readonly size: number;
   readonly changedMs: number;
   readonly isLink: boolean;
+  /** It no longer differs from the last commit. A commit leaves its size and time as they were; undoing a change does not. */
+  readonly isClean: boolean;
 }
 
 export class Worktree {
@@ -86,17 +88,23 @@ export class Worktree {
     return clean;
   }
 
-  /** The files that differ from the last commit, by their paths from the root. Undefined if git can't say. */
-  async changes(): Promise<ReadonlyMap<string, FileStamp> | undefined> {
+  /** The files that differ from the last commit, or did so `before`, by their paths from the root. Undefined if git can't say. */
+  async changes(
+    before: ReadonlyMap<string, FileStamp> = new Map(),
+  ): Promise<ReadonlyMap<string, FileStamp> | undefined> {
     const paths = await gitStatus(this.root, ["--ignore-submodules"]);
     if (paths === undefined || paths.length > changesMax) return undefined;
+    const differing = new Set(paths);
+    const cleaned = [...before].flatMap(([path, { isClean }]) =>
+      isClean || differing.has(path) ? [] : path,
+    );
     // Git lists a folder only if it is a nested repository.
-    const stamps = paths
+    const stamps = [...paths, ...cleaned]
       .filter((path) => !path.endsWith("/"))
       .map(async (path): Promise<[string, FileStamp]> => {
         const found = await lstat(join(this.root, path)).catch(() => undefined);
-        const isLink = found?.isSymbolicLink() === true;
-        return [path, { size: found?.size ?? -1, changedMs: found?.ctimeMs ?? -1, isLink }];
+        const [isLink, isClean] = [found?.isSymbolicLink() === true, !differing.has(path)];
+        return [path, { size: found?.size ?? -1, changedMs: found?.ctimeMs ?? -1, isLink, isClean }];
       });
     return new Map(await Promise.all(stamps));
   }

@@ -372,3 +372,20 @@ test("a shell that makes a link has not changed its target", slow, async () => {
   expect(await bob.shell(() => symlinkSync(".", "link"))).toBe("");
   expect(await bob.edit("link/a.ts")).toContain('"deny"');
 });
+
+test(
+  "both are told if a shell undoes another session's edits, but not if it commits them",
+  slow,
+  async () => {
+    await using place = new Workplace();
+    const session = await project(place);
+    await place.up("--agents", "1");
+    const [ann, bob] = [session("ann"), session("bob")];
+    for (const file of ["a.ts", "b.ts", "new.ts"]) await ann.edit(file);
+    expect(await bob.shell(() => git("commit", "-qm", "b", "b.ts"))).toBe("");
+    expect(await bob.shell(() => git("stash", "-u"))).toMatch(
+      /have changed a.ts, but.*have changed new.ts, but/,
+    );
+    expect(await ann.shell(() => {})).toMatch(/claude-2 has changed a.ts.*claude-2 has changed new.ts/);
+  },
+);
