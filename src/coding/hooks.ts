@@ -1,7 +1,8 @@
 /** Answers the hooks of coding agents: refuses an edit in another session's area, and takes the files that a session edits. */
 import { randomUUID } from "node:crypto";
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 
+import { withParents } from "../client/project.ts";
 import { type AreaFace, reserveArea } from "../faces/leases/area-face.ts";
 import { checkRead } from "../faces/options.ts";
 import type { TableClient } from "../faces/table-client.ts";
@@ -21,7 +22,8 @@ const nameMs = 3_600_000;
 /** Maximum number of files held for one tool call. The others are only checked. */
 const filesMax = 100;
 const filesShownMax = 10;
-const worktreesMax = 100;
+/** Maximum number of worktrees, and of sessions, that we remember. */
+const rememberedMax = 100;
 
 export interface HookCall {
   readonly event: HookEvent;
@@ -36,6 +38,8 @@ export interface HookCall {
 export class Hooks {
   /** By worktree root. Kept only in memory: after a restart, the first look has nothing to compare with. */
   readonly #watches = new Map<string, ChangeWatch>();
+  /** Where each session works, by its id. */
+  readonly #trees = new Map<string, Worktree>();
 
   async answer(call: HookCall): Promise<object> {
     const { event, kind, pid } = call;
@@ -54,7 +58,7 @@ export class Hooks {
         },
       },
     );
-    const session = new HookSession(name, call, this.#watchOf(new Worktree(event.cwd)), this.#watches);
+    const session = new HookSession(name, call, this.#watchOf(event), this.#watches);
     switch (event.hook_event_name) {
       case "PreToolUse":
         return session.beforeTool();
@@ -72,14 +76,23 @@ export class Hooks {
     }
   }
 
-  #watchOf(tree: Worktree): ChangeWatch {
-    const watch = this.#watches.get(tree.root) ?? new ChangeWatch(tree);
-    this.#watches.delete(tree.root);
-    this.#watches.set(tree.root, watch);
-    const [oldest = ""] = this.#watches.keys();
-    if (this.#watches.size > worktreesMax) this.#watches.delete(oldest);
-    return watch;
+  #watchOf({ session_id: id, cwd }: HookEvent): ChangeWatch {
+    const [here, last] = [new Worktree(cwd), this.#trees.get(id)];
+    // After a `cd` into another repository within its project, a session must name files as before.
+    const isNested =
+      last !== undefined && last.main !== here.main && withParents(dirname(here.root)).includes(last.root);
+    const tree = remember(this.#trees, id, isNested ? last : here);
+    return remember(this.#watches, tree.root, this.#watches.get(tree.root) ?? new ChangeWatch(tree));
   }
+}
+
+/** Drops the entry that was set longest ago, if there are too many. */
+function remember<Value>(all: Map<string, Value>, key: string, value: Value): Value {
+  all.delete(key);
+  all.set(key, value);
+  const [oldest = ""] = all.keys();
+  if (all.size > rememberedMax) all.delete(oldest);
+  return value;
 }
 
 /** What one hook of one session does. */

@@ -289,6 +289,11 @@ test("a project below another repository with submodules, like a home folder, is
   await using server = await host(cwd);
   await server.call("take_area", { areas: ["a.ts"], intent: "x" });
   expect(await session("ann", { cwd }).edit("a.ts")).toContain('"deny"');
+
+  // A session that only changes into it stays in its own project.
+  await session("bob").edit("b.ts");
+  await session("cyd").send("SessionStart");
+  expect(await session("cyd", { cwd }).edit("../b.ts")).toContain('"deny"');
 });
 
 test("an agent that was removed refuses hooks at once, so that a member answers", slow, async () => {
