@@ -159,12 +159,12 @@ class HookSession {
       );
     const shells = new Set(changes.flatMap(({ by }) => by ?? []));
     await Promise.all(
-      Array.from(shells, async (name) =>
-        this.#holdEdited(
-          name,
-          changes.filter(({ by }) => by === name).map(({ area }) => area),
-        ),
-      ),
+      Array.from(shells, async (name) => {
+        const files = changes.filter(({ by }) => by === name).map(({ area }) => area);
+        const elsewhere = inOtherWorktrees(await this.#holders(), name, files).slice(0, filesShownMax);
+        if (elsewhere.length > 0) this.#watch.tell(elsewhere.join("\n"), name);
+        await this.#holdEdited(name, files);
+      }),
     );
   }
 

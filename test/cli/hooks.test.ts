@@ -177,6 +177,8 @@ test.for(["tell", "refuse"])("the same file in two worktrees: %s", slow, async (
   expect(answer.includes('"deny"')).toBe(what === "refuse");
   await session("bob", { cwd }).edit("b.ts");
   expect(await session("ann").edit("trees/one/b.ts")).toMatch(/"deny".*claude-2 has worktree:one\/b.ts/);
+  const bob = session("bob", { cwd });
+  expect(await bob.shell(() => bob.write("a.ts"))).toContain("In another worktree, claude-1 has a.ts");
 });
 
 test("a session's hooks and its server are one holder, also after /clear", slow, async () => {
