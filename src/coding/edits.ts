@@ -53,6 +53,21 @@ export function inOtherWorktrees(
     .map((other) => `In another worktree, ${holderLine(other, oneLine)}`);
 }
 
+/** Like `inOtherWorktrees`, without those that came after this client took the file's area: or else each would block the other. */
+export const earlierInOtherWorktrees: typeof inOtherWorktrees = (holders, name, files) => {
+  const taken = holders.filter(
+    ({ holder, token, shared, intent }) =>
+      holder === name && token > 0 && !shared && intent !== editing && intent !== edited,
+  );
+  return files.flatMap((file) => {
+    const first = Math.min(
+      ...taken.filter(({ areas }) => anyOverlap(areas, [file])).map(({ token }) => token),
+    );
+    const earlier = holders.filter(({ token }) => token < first);
+    return inOtherWorktrees(earlier, name, [file]);
+  });
+};
+
 /** Like `activityIn`, but a path stands for that path in every worktree. */
 export const activityInWorktrees: typeof activityIn = async (state, area, call) => {
   if (area === undefined) return activityIn(state, area, call);

@@ -11,7 +11,15 @@ import { oneLine } from "../platform/one-line.ts";
 import { anyOverlap } from "../state/area-names.ts";
 import type { AreaAnswer, AreaHolder } from "../state/areas.ts";
 import { type AreaEdit, ChangeWatch } from "./change-watch.ts";
-import { edited, editing, editMs, endCleanEdits, inOtherWorktrees, surplusEdits } from "./edits.ts";
+import {
+  earlierInOtherWorktrees,
+  edited,
+  editing,
+  editMs,
+  endCleanEdits,
+  inOtherWorktrees,
+  surplusEdits,
+} from "./edits.ts";
 import { editedFiles, type HookEvent, notesFor, refusal } from "./hook-event.ts";
 import { takeName } from "./session-name.ts";
 import { Worktree } from "./worktree.ts";
@@ -128,11 +136,12 @@ class HookSession {
       return {};
     }
     const answers = await this.#take(files, editing, this.#name);
-    const elsewhere = inOtherWorktrees(await this.#holders(), this.#name, files);
-    const reasons = [...answers.flatMap(linesOf), ...(this.#call.isStrict ? elsewhere : [])];
+    const holders = await this.#holders();
+    const earlier = this.#call.isStrict ? earlierInOtherWorktrees(holders, this.#name, files) : [];
+    const reasons = [...answers.flatMap(linesOf), ...earlier];
     if (reasons.length === 0) {
       this.#watch.begin(this.#callId, this.#name, files);
-      return notesFor(this.#call.event, elsewhere.slice(0, filesShownMax));
+      return notesFor(this.#call.event, inOtherWorktrees(holders, this.#name, files).slice(0, filesShownMax));
     }
     await this.#evict(answers.flatMap((answer) => (answer.kind === "held" ? [answer] : [])));
     const advice = "Don't change it in another way. Tell the user who has it, and work on something else.";

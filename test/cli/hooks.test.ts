@@ -396,3 +396,20 @@ test(
     expect(await ann.shell(() => {})).toMatch(/claude-2 has changed a.ts.*claude-2 has changed new.ts/);
   },
 );
+
+test(
+  "of two sessions that have taken an area in two worktrees, only the later one is refused",
+  slow,
+  async () => {
+    await using place = new Workplace();
+    const session = await project(place, "--worktrees", "refuse");
+    await place.up("--agents", "1");
+    git("worktree", "add", "-q", "trees/one");
+    const cwd = join(place.folder, "trees/one");
+    await using ann = await host(place.folder, [], "legacy", { CLAUDE_CODE_SESSION_ID: "ann" });
+    await using bob = await host(cwd, [], "legacy", { CLAUDE_CODE_SESSION_ID: "bob" });
+    for (const server of [ann, bob]) await server.call("take_area", { areas: ["a.ts"], intent: "x" });
+    expect(await session("bob", { cwd }).edit("a.ts")).toContain('"deny"');
+    expect(await session("ann").edit("a.ts")).toMatch(/"additionalContext":"In another worktree, claude-2/);
+  },
+);
