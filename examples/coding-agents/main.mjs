@@ -18,8 +18,8 @@ const folder = mkdtempSync(join(tmpdir(), "quorate-repository-"));
 process.on("exit", () => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }));
 process.on("SIGINT", () => process.exit(130));
 process.chdir(folder);
-// Your own settings might sign commits, or name another repository.
-for (const name of Object.keys(process.env)) if (name.startsWith("GIT_")) delete process.env[name];
+// Your own settings might sign commits, name another repository, or hold a token for other agents.
+for (const name of Object.keys(process.env)) if (/^(GIT|QUORATE)_/.test(name)) delete process.env[name];
 process.env["GIT_CONFIG_GLOBAL"] = devNull;
 /** @param {string[]} words */
 const git = (...words) => execFileSync("git", words, { encoding: "utf8" });
@@ -46,6 +46,7 @@ console.log(
 async function start(name) {
   const worker = fork(new URL("worker.mjs", import.meta.url), [name, agent.address]);
   worker.on("message", (text) => console.log(`  ${name}: ${/** @type {string} */ (text)}`));
+  worker.on("exit", (code) => code && process.exit(1));
   await once(worker, "message");
   return worker;
 }

@@ -35,8 +35,12 @@ await queues.work(
       await sleep(100);
       writeFileSync(file, `${before}// ${what}\n`);
       const lock = await leases.acquire("commit", { ttlMs });
-      execFileSync("git", ["commit", "-q", "-m", what, file]);
-      await lock.release();
+      try {
+        execFileSync("git", ["commit", "-q", "-m", what, file]);
+      } finally {
+        // A lease renews itself while its process lives, also after an error.
+        await lock.release();
+      }
     } finally {
       await area.release();
     }
