@@ -1,6 +1,6 @@
 // One agent in the background, five processes that share a lock, a queue and an action that must run once. While they work, the one agent
 // becomes three, and the first is stopped: the five notice nothing, and their code (`worker`) knows nothing of it.
-import { execFile, spawn } from "node:child_process";
+import { execFile, spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -28,8 +28,11 @@ async function worker(name) {
     const number = Number(task.value);
     await map.put(`square/${number}`, number ** 2);
     const lease = await leases.acquire("report");
-    writeReport(`${await map.size()} squares`, lease.token);
-    await lease.release();
+    try {
+      writeReport(`${await map.size()} squares`, lease.token);
+    } finally {
+      await lease.release();
+    }
   });
 }
 
@@ -38,20 +41,36 @@ if (process.argv[2] === "worker") {
 } else {
   const folder = mkdtempSync(join(tmpdir(), "quorate-laptop-"));
   process.chdir(folder);
+  // Otherwise the commands below could find agents of yours, and change and stop them.
+  process.env["QUORATE_DATA"] = join(folder, ".quorate");
+  delete process.env["QUORATE_ACCESS_TOKEN"];
   const program = fileURLToPath(new URL("../dist/cli/quorate.cjs", import.meta.url));
+  /** @type {import("node:child_process").ChildProcess[]} */
+  const children = [];
   /** @param {string[]} words */
   const quorate = async (...words) => {
     console.log(`$ quorate ${words.join(" ")}`);
-    return promisify(execFile)(process.execPath, [program, ...words]);
+    const running = promisify(execFile)(process.execPath, [program, ...words]);
+    children.push(running.child);
+    return running;
   };
+  // Agents in the background outlive this program, so we stop them after an error or Ctrl-C, too.
+  process.on("exit", () => {
+    for (const child of children) child.kill();
+    spawnSync(process.execPath, [program, "down"]);
+    rmSync(folder, { recursive: true, maxRetries: 3 });
+  });
+  process.on("SIGINT", () => process.exit(130));
+  process.on("SIGTERM", () => process.exit(143));
 
   await quorate("up", "--detach");
   const agents = await connect();
   const { queues } = agents.group().state;
   for (let number = 1; number <= tasks; number++) void queues.enqueue("squares", number);
-  const workers = ["ann", "bob", "cyd", "dan", "eve"].map((name) =>
-    spawn(process.execPath, [fileURLToPath(import.meta.url), "worker", name], { stdio: "inherit" }),
-  );
+  for (const name of ["ann", "bob", "cyd", "dan", "eve"])
+    children.push(
+      spawn(process.execPath, [fileURLToPath(import.meta.url), "worker", name], { stdio: "inherit" }),
+    );
 
   await quorate("members", "add", "agent_2", "agent_3");
   await quorate("down", "agent_1");
@@ -61,8 +80,6 @@ if (process.argv[2] === "worker") {
   }
   console.log(`The newest report says: ${readFileSync(reports().sort().at(-1) ?? "", "utf8")}`);
 
-  for (const process of workers) process.kill();
   await agents.close();
-  await quorate("down");
-  rmSync(folder, { recursive: true });
+  process.exit();
 }
