@@ -44,11 +44,12 @@ export async function startServer(options) {
   await once(http.listen(options.port, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (http.address()).port}`;
 
-  /** A call that finds no quorum is repeated in the next turn. Other errors are bugs. @param {number} ms @param {() => Promise<void>} task */
+  /** A call that finds no quorum is repeated in the next turn. A bad value stays bad, and other errors are bugs. @param {number} ms @param {() => Promise<void>} task */
   async function every(ms, task) {
     while (!signal.aborted) {
       await task().catch((/** @type {unknown} */ error) => {
-        if (!(error instanceof QuorateError) && !signal.aborted) throw error;
+        const mayPass = error instanceof QuorateError && error.code !== "BAD_VALUE";
+        if (!mayPass && !signal.aborted) throw error;
       });
       await sleep(ms);
     }

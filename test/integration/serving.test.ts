@@ -1,6 +1,7 @@
 /** `examples/serving` with the `openai` client: as processes with real models, and in this process while its network is cut. */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
 import { createServer, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -12,6 +13,7 @@ import { forward, sendJson } from "../../examples/serving/forward.mjs";
 import { startServer, state } from "../../examples/serving/server.mjs";
 import { ensureBuilt, root } from "../cli/harness.ts";
 import { environmentOfUser } from "../support/environment.ts";
+import { temporaryFolder } from "../support/runtime.ts";
 import { loadLlama } from "../../examples/serving/llama.mjs";
 
 test.runIf(process.platform === "linux" && process.arch === "x64")(
@@ -34,6 +36,15 @@ test.runIf(process.platform === "linux" && process.arch === "x64")(
   },
   160_000,
 );
+
+test("an agent whose memory is no number ends with an error", () => {
+  ensureBuilt();
+  const cwd = temporaryFolder();
+  writeFileSync(join(cwd, "models.json"), "[]");
+  const words = [join(root, "examples/serving/agent.mjs"), "--models", "models.json", "--bytes", "8GB"];
+  const { status, stderr } = spawnSync(process.execPath, words, { cwd, encoding: "utf8", timeout: 20_000 });
+  expect([status, stderr]).toEqual([1, expect.stringContaining("BAD_VALUE")]);
+}, 30_000);
 
 test("passes a request on to another server, also without a quorum", async () => {
   const other = createServer((request, response) => sendJson(response, 200, { model: request.url }));
