@@ -185,7 +185,7 @@ function samplingOf(body) {
   };
   const unsupported = Object.entries({
     n: (body["n"] ?? 1) !== 1,
-    tools: [body["tools"] ?? []].flat().length > 0,
+    tools: [body["tools"] ?? body["functions"] ?? []].flat().length > 0,
     response_format: (fieldsOf(body["response_format"])["type"] ?? "text") !== "text",
     logprobs: Boolean(body["logprobs"]),
     echo: body["echo"] === true,
