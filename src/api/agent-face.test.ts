@@ -8,7 +8,7 @@ import { freePort } from "../../test/support/runtime.ts";
 import { QuorateError } from "../core/errors.ts";
 import { defineMachine } from "../state/index.ts";
 import { Agent, connect, type Host, type RunningAgent } from "./agent-face.ts";
-import { map } from "../faces/state-kinds.ts";
+import { leases, map, queues } from "../faces/state-kinds.ts";
 import type { Log } from "../faces/types.ts";
 
 const folders: string[] = [];
@@ -54,6 +54,13 @@ async function oneAgent({ within = folder(), listen = "127.0.0.1:0" } = {}): Pro
 }
 
 describe("an agent in this process", () => {
+  test("does not call itself too old for a queue that is a state of another kind", async () => {
+    const { agent } = await oneAgent();
+    agent.group("other", { mechanism: "raft", members: ["a"], state: { jobs: leases() } });
+    const { jobs } = agent.group("other", { mechanism: "raft", state: { jobs: queues() } }).state;
+    expect(await rejectionOf(jobs.enqueue("mail", 1))).toMatchObject({ code: "REJECTED" });
+  });
+
   test("refuses a group beyond its limit, and keeps serving the others", { timeout: 60_000 }, async () => {
     const { agent, main } = await oneAgent();
     const host = (name: string): unknown => agent.group(name, { mechanism: "raft", members: ["a"] });

@@ -190,7 +190,7 @@ async function enqueue(
     return id;
   } catch (error) {
     const isUnknown = error instanceof QuorateError && error.message === noSuchCall;
-    throw isUnknown ? tooOldError("agent", "to let tasks wait for others") : error;
+    throw isUnknown && after.length > 0 ? tooOldError("agent", "to let tasks wait for others") : error;
   }
 }
 
