@@ -50,7 +50,10 @@ export interface GroupSpec<M extends Mechanism = Mechanism, S = StateKinds> exte
    * then learns the members from the others. Default false.
    */
   readonly joining?: boolean | undefined;
-  /** Replicated state machines by name. Give the same to every member and client. */
+  /**
+   * Replicated state machines by name. Give the same to every member and client. On an agent, only the first call for a group
+   * starts them: later calls get handles, and add none.
+   */
   readonly state?: S | undefined;
 }
 
