@@ -6,6 +6,7 @@ import {
   encodeMapFilter,
   type Json,
   leaseParts,
+  type Machine,
   machineFrom,
   type MachineCall,
   type MapCommand,
@@ -204,6 +205,9 @@ type Flaw = (machine: PlainMachine) => Partial<PlainMachine>;
 const draw: MachineCall = { name: "draw", argument: undefined };
 const anyContext = { index: 1, proposer: "ann", time: 0, random: () => 0.5 };
 
+const versionsOf = (parts: Partial<Machine>): PlainMachine =>
+  withFlaw(machineFrom({ ...stock, version: 2, earlier: stock, ...parts }), {});
+
 /** For each test of the suite, the flaw that must fail it. */
 const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
   "answers depend only on commands, not on clocks, random numbers or the machine": {
@@ -243,6 +247,12 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
         machine.apply(draw, { ...anyContext, time: new Date().getFullYear() });
       },
     }),
+  },
+  "older versions, and the change to the newest, give every agent the same state": {
+    "its migration reads a clock": () =>
+      versionsOf({ migrate: () => ({ items: {}, taken: new Date().getTime() }) }),
+    "its earlier version uses Math.random": () =>
+      versionsOf({ earlier: { ...stock, initial: () => ({ items: {}, taken: Math.random() }) } }),
   },
   "a refused command changes nothing": {
     "it throws after it has changed the state": (machine) => ({
@@ -360,6 +370,24 @@ describe("a machine with a flaw fails the test for that flaw", () => {
       });
     }
   }
+
+  it("none with an earlier version and a sound migration", async () => {
+    const title = Object.keys(flaws).find((each) => each.startsWith("older versions"));
+    expect(await failedBy(() => versionsOf({ migrate: (old) => old }), title)).toEqual([]);
+  });
+
+  it("a map that keeps its history after `moveTo` fails", async () => {
+    const create = () => withFlaw(mapMachine(), { moveTo: () => {} });
+    const subject = {
+      create,
+      command: mapCommand,
+      question: mapQuestion,
+      filter: encodeMapFilter("k"),
+      seeds: 1,
+    };
+    const title = "after `moveTo`, earlier changes are reported as compacted";
+    expect(await failures((collect) => runStateMachineTests(collect, subject), title)).toEqual([title]);
+  });
 
   it("each test of the suite has a flaw that fails it", () => {
     const titles: string[] = [];

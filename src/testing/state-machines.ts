@@ -15,6 +15,7 @@ import {
   shown,
   type StateMachine,
 } from "../core/index.ts";
+import { rangeOf } from "../state/machines.ts";
 import { inOtherEnvironment } from "./other-environment.ts";
 import { demand, forSeeds, type Seeds, type TestFunction } from "./cases.ts";
 import { flipped, joined, noise, recut } from "./damage.ts";
@@ -192,6 +193,34 @@ const machineTests: MachineTests = {
     demand(isSame(own.reply, other.reply), "two agents in the same state answer a question differently");
   },
 
+  "older versions, and the change to the newest, give every agent the same state": (
+    subject,
+    prng,
+    commands,
+  ) => {
+    const here = new TestReplica(subject);
+    const { oldest, newest } = rangeOf(here.machine);
+    if (oldest === newest) return;
+    demand(here.machine.follow !== undefined, "the machine has `versionAt`, but no `follow`");
+    const inputs = Array.from({ length: commands }, () => [here.command(prng), prng.uint32()] as const);
+    const runOn = (replica: TestReplica): readonly [before: Uint8Array, after: Uint8Array | string] => {
+      replica.machine.follow?.(oldest);
+      for (const [command, random32] of inputs) replica.apply(command.slice(), random32);
+      const before = replica.digest();
+      try {
+        replica.machine.follow?.(newest);
+        return [before, replica.digest()];
+      } catch {
+        // The commands are meant for the newest version, so the oldest may have made a state that can't be migrated.
+        return [before, "failed"];
+      }
+    };
+    const own = runOn(here);
+    const other = inOtherEnvironment(() => runOn(new TestReplica(subject)));
+    demand(isSame(own[0], other[0]), `two agents differ in state under version ${oldest}`);
+    demand(isSame(own[1], other[1]), `two agents differ in state after the change to version ${newest}`);
+  },
+
   "a refused command changes nothing": (subject, prng, commands) => {
     const replica = new TestReplica(subject);
     for (let count = 1; count <= commands; count++) {
@@ -353,6 +382,15 @@ function changesTest(filter: Uint8Array): MachineTests {
           again.every((change, at) => equalBytes(change.bytes, all[at]!.bytes));
         demand(isSameAgain, `reading ${few} changes at a time gives others than reading all at once`);
       }
+    },
+
+    "after `moveTo`, earlier changes are reported as compacted": (subject, prng) => {
+      const { machine, index } = replicaAfter(10, subject, prng);
+      if (machine.moveTo === undefined) return;
+      const later = index + prng.between(1, 1000);
+      machine.moveTo(later);
+      const result = machine.changes?.(filter, later, 1);
+      demand(result?.kind === "compacted", "`changes` continues from an index before `moveTo`");
     },
   };
 }
