@@ -1,6 +1,6 @@
 /** Finds the agents that a command talks to: those given by address, or those whose data is in a folder. */
-import { existsSync } from "node:fs";
-import { basename, dirname, relative, resolve } from "node:path";
+import { existsSync, statSync } from "node:fs";
+import { basename, dirname, relative } from "node:path";
 
 import { QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
@@ -11,6 +11,7 @@ import {
   dataFolderName,
   findDataFolder,
   folderOfEnvironment,
+  isNearest,
   newDataFolder,
 } from "../client/find-socket.ts";
 import { Credentials } from "../net/tls/credentials.ts";
@@ -50,8 +51,8 @@ export interface ReachOptions {
 
 /** Throws `DATA_MISSING` without agents or a folder, `BAD_OPTION` for an invalid address, `DENIED` for another machine without keys. */
 export function agentPlaces(options: ReachOptions): AgentPlace[] {
+  if (options.agent.length > 0) return namedPlaces(options);
   const folder = options.data ?? findDataFolder();
-  if (options.agent.length > 0) return namedPlaces(options, folder);
   const credentials = credentialsFor(options.keys, folder);
   const agents = folder === undefined ? undefined : readAgents(folder);
   const [first] = agents ?? [];
@@ -70,10 +71,13 @@ export function agentPlaces(options: ReachOptions): AgentPlace[] {
 }
 
 /** An agent on this machine may not belong to the nearest folder, so that folder's keys are used only for other machines. */
-function namedPlaces({ agent, keys }: ReachOptions, folder: string | undefined): AgentPlace[] {
+function namedPlaces({ agent, keys, data }: ReachOptions): AgentPlace[] {
   const named = agent.map((address) => dialAddress(address, "address of an agent"));
   const isBeyond = named.some(({ host }) => !isLoopback(host));
-  const credentials = credentialsFor(keys, isBeyond ? folder : undefined);
+  const credentials = credentialsFor(
+    keys,
+    isBeyond && keys === undefined ? (data ?? findDataFolder()) : undefined,
+  );
   for (const at of named) requireReach(at, credentials, "address of an agent");
   return named.map((at) => remotePlace(undefined, formatAddress(at), credentials));
 }
@@ -115,7 +119,7 @@ export function upFolder(data: string | undefined, root?: string): string {
 
 /** The option that makes a command find the same agents from here; empty for the nearest folder. */
 export function dataHint(folder: string): string {
-  return resolve(folder) === findDataFolder() ? "" : ` --data ${shellQuoted(folder)}`;
+  return isNearest(folder) ? "" : ` --data ${shellQuoted(folder)}`;
 }
 
 /** The command that starts these agents. `up` finds only agents whose folder is named after them. */
@@ -126,16 +130,25 @@ export function startCommand(agents: readonly Pick<AgentPlace, "id" | "dataFolde
   return `quorate up --detach${dataHint(dirname(dataFolder))}`;
 }
 
+/** The relative path, unless the current folder was removed or the way out of it is closed, as under `sudo -u`. */
 function fromHere(folder: string): string {
-  return relative("", folder) || ".";
+  try {
+    statSync(relative("", "/") || ".");
+    return relative("", folder) || ".";
+  } catch {
+    return folder;
+  }
 }
 
 function noAgents(data: string | undefined, hint: string): CommandFailure {
   const folder = data ?? findDataFolder();
-  const here = `There are no agents here: no ${dataFolderName} folder in ${process.cwd()} or above.`;
+  if (folder === undefined) {
+    const here = `There are no agents here: no ${dataFolderName} folder in ${process.cwd()} or above.`;
+    return refusal("DATA_MISSING", here, hint);
+  }
   const isByVariable = data === undefined && folderOfEnvironment() !== undefined;
   const there = `There are no agents in ${folder}${isByVariable ? ", which QUORATE_DATA names" : ""}.`;
-  return refusal("DATA_MISSING", folder === undefined ? here : there, hint);
+  return refusal("DATA_MISSING", there, hint);
 }
 
 /** The agents that seem to run. Throws `CANNOT_CONNECT` if there are none. */

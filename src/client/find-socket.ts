@@ -1,7 +1,7 @@
 /** Finds the agents of this machine without being told where they are: by `QUORATE_DATA`, or the nearest `.quorate/`. */
 import { existsSync, readdirSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
-import { QuorateError } from "../core/errors.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
 import { allowed, isLinkToFolder, isPresent } from "../files/access.ts";
 import { isIgnored } from "../files/new-folder.ts";
@@ -20,13 +20,32 @@ export function folderOfEnvironment(): string | undefined {
 
 /**
  * The folder that `QUORATE_DATA` names. If that is unset or `from` is given: the nearest `.quorate/` in that folder or above,
- * or undefined. A git worktree without one uses the main worktree's. Throws `DENIED` if this user may not read a folder.
+ * or undefined. A git worktree without one uses the main worktree's. Throws `DENIED` if this user may not read a folder,
+ * and `DATA_MISSING` if the current one was removed.
  */
 export function findDataFolder(from?: string): string | undefined {
   const named = from === undefined ? folderOfEnvironment() : undefined;
   if (named !== undefined) return named;
-  const { folders } = projectAt(from ?? process.cwd());
+  const { folders } = projectAt(from ?? currentFolder());
   return folders.map((folder) => join(folder, dataFolderName)).find(isPresent);
+}
+
+function currentFolder(): string {
+  try {
+    return process.cwd();
+  } catch (cause) {
+    const hint = "Change to another one, or name the agents' folder with QUORATE_DATA.";
+    throw notDone("DATA_MISSING", "The current folder was removed.", hint, cause);
+  }
+}
+
+/** Whether {@link findDataFolder} finds this folder. Never throws: it is for hints, which must not fail a command. */
+export function isNearest(folder: string, from?: string): boolean {
+  try {
+    return resolve(folder) === findDataFolder(from);
+  } catch {
+    return false;
+  }
 }
 
 /** Like {@link findDataFolder}, but falls back to where a new data folder belongs. */
@@ -76,7 +95,7 @@ export function runningSocketsIn(folder: string | undefined, from: string = ""):
   }
   allowed(folder, () => readdirSync(folder));
   for (const place of placesIn(folder)) isPresent(join(place, agentSocketName));
-  const there = folder === findDataFolder(from) ? "" : ` --data ${shellQuoted(folder)}`;
+  const there = isNearest(folder, from) ? "" : ` --data ${shellQuoted(folder)}`;
   throw new QuorateError("CANNOT_CONNECT", `No agent is running in ${folder}.`, {
     outcome: "notDone",
     hint: `Start one with \`quorate up --detach${there}\`.`,

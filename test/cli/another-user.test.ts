@@ -3,14 +3,14 @@
  * runs as root and becomes `nobody` for a while, so it is skipped elsewhere.
  */
 import { spawnSync } from "node:child_process";
-import { chmodSync, mkdirSync, statSync, symlinkSync } from "node:fs";
+import { chmodSync, mkdirSync, rmdirSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 
 import { createClusterFolder } from "../../src/cli/cluster/cluster-folder.ts";
 import { agentId } from "../../src/core/ids.ts";
 import { Agent, connect } from "../../src/index.ts";
-import { failure } from "../support/runtime.ts";
+import { failure, freePort } from "../support/runtime.ts";
 import { openBackup } from "../../src/files/backup/backup-file.ts";
 import { root, Workplace } from "./harness.ts";
 
@@ -71,6 +71,26 @@ test.runIf(await canTry())(
     chmodSync(place.folder, 0o700);
     const error = await asNobody(async () => failure(() => openBackup(join(place.folder, "saved"))));
     expect(error.code).toBe("DENIED");
+  },
+);
+
+test.runIf(await canTry()).each(["closed", "removed"])(
+  "commands that are given their agents work from a %s folder",
+  async (how) => {
+    await using place = new Workplace();
+    chmodSync(place.folder, 0o777);
+    const [data, here] = [join(place.folder, "data"), join(place.folder, "here")];
+    await asNobody(async () => createClusterFolder(data, [{ id: agentId("a"), address: "127.0.0.1:1" }]));
+    mkdirSync(here, 0o700);
+    process.chdir(here);
+    if (how === "removed") rmdirSync(here);
+    const run = async (...words: readonly string[]) => asNobody(async () => place.run(words));
+    expect(await run("down", "--data", data)).toMatchObject({ code: 0 });
+    expect((await run("get", "k", "--data", data)).stderr).toContain(`quorate up --detach --data ${data}`);
+    expect((await run("get", "k", "--agent", `127.0.0.1:${await freePort()}`)).stderr).toContain(
+      "CANNOT_CONNECT",
+    );
+    expect((await run("get", "k")).stderr).toMatch(/here belongs to root|current folder was removed/);
   },
 );
 
