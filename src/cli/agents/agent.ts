@@ -1,13 +1,13 @@
 import { type Command, Option } from "commander";
 
-import { groupDefault } from "../../core/ids.ts";
+import { agentId, groupDefault } from "../../core/ids.ts";
 import { serveHttp } from "../../http/entry.ts";
 import { limits } from "../../core/limits.ts";
 import { wireVersionMax, wireVersionMin } from "../../core/wire-version.ts";
 import type { GroupOptions, GroupTimings } from "../../driver/group-options.ts";
 import { gossipProfiles, type GossipProfile } from "../../gossip/index.ts";
 import { isEverywhere, parseAddress } from "../../platform/address.ts";
-import type { PlaceOptions } from "../../agent/agent-places.ts";
+import { checkPlaces, type PlaceOptions } from "../../agent/agent-places.ts";
 import { type AgentOptions as RuntimeOptions, AgentRuntime } from "../../agent/agent.ts";
 import { type AgentAddress, type ClusterFile, keysIn } from "../../files/cluster-file.ts";
 import { stockMachines } from "../../platform/stock-machines.ts";
@@ -142,9 +142,7 @@ async function runFor(parent: Parent, options: AgentOptions, context: CommandCon
     ).runReplica({ ...tuned, dataDir: options.database, logger }, context);
     return exitCodes.ok;
   }
-  const { id, file } = readAgentFolder(options.data);
-  if (options.electionPriority !== undefined) refuseWithPbft("electionPriority", file.mechanism);
-  if (options.leaseReads === true) refuseWithPbft("leaseReads", file.mechanism);
+  const { id, file } = checkedAgent(options);
   const logger = await loggerOf(id, options);
   // Loading a large state takes a while, so log that it has begun.
   logger.info(`agent ${id} loads ${options.data}`);
@@ -183,6 +181,17 @@ async function runFor(parent: Parent, options: AgentOptions, context: CommandCon
   if (fatal !== undefined) throw fatal;
   logger.info(`agent ${id} has stopped`);
   return exitCodes.ok;
+}
+
+/** Reads the agent's folder, and throws for options with which it can never start. */
+export function checkedAgent(options: AgentOptions): ReturnType<typeof readAgentFolder> {
+  const { id, file } = readAgentFolder(options.data);
+  if (options.electionPriority !== undefined) refuseWithPbft("electionPriority", file.mechanism);
+  if (options.leaseReads === true) refuseWithPbft("leaseReads", file.mechanism);
+  for (const lost of options.lost ?? []) agentId(lost);
+  // As if it had keys: they may be put there later, and the start checks again.
+  checkPlaces(agentId(id), placesOf(options, id, file.agents), {});
+  return { id, file };
 }
 
 /** The default timings, scaled to this shortest election timeout. */

@@ -55,6 +55,15 @@ test.skipIf(process.platform === "win32")(
   },
 );
 
+test.skipIf(process.platform === "win32").each([
+  ["--join nope", "is not host:port"],
+  ["--advertise 0.0.0.0:7400", "every interface"],
+  ["--lost a/b", "not a name"],
+  ["--keys=", "name is empty"],
+])("there is no unit for %s, with which the agent would be restarted for ever", async (options, why) => {
+  expect(await printedWith(options)).toEqual({ out: "", err: expect.stringContaining(why) as string });
+});
+
 /** The property list as launchd sees it; undefined if Python is not there. */
 function readBack(service: Service): { readonly ProgramArguments: readonly string[] } | undefined {
   const read = "import json, plistlib, sys; print(json.dumps(plistlib.loads(sys.stdin.buffer.read())))";

@@ -8,12 +8,12 @@ import type { Command } from "commander";
 import { writeFileDurably } from "../../files/durable-file.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
-import { agentCommand } from "./agent.ts";
+import { agentCommand, type AgentOptions, checkedAgent } from "./agent.ts";
 import { agentNodeFlags } from "../cluster/agent-process.ts";
 import { readAgentFolder } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
 import { exitCodes, refusal, usageFailure } from "../failure.ts";
-import { dataOption, newCommand } from "../options.ts";
+import { dataOption, newCommand, refuseEmptyPaths } from "../options.ts";
 import { mainFile } from "../package-root.ts";
 import { dataFolders } from "../places.ts";
 
@@ -60,7 +60,7 @@ export function serviceCommand(context: CommandContext): Command {
       const all = [dataFolder, ...others].join(", ");
       throw usageFailure("There are several agents, and each is a service.", `Name one with --data: ${all}`);
     }
-    const options = agentOptions(given, context);
+    const options = agentOptions(given, dataFolder, context);
     const { file, text, commands, log } = installationOf(serviceOf(dataFolder, options));
     const again = ["quorate", "service", "--data", dataFolder, ...(given.length > 0 ? ["--", ...given] : [])];
     const pipe = `${again.map(shellQuoted).join(" ")} | sudo tee ${file}`;
@@ -84,7 +84,7 @@ export function serviceCommand(context: CommandContext): Command {
 }
 
 /** Checks the options now, because a service that ends at once is harder to notice. */
-function agentOptions(given: readonly string[], context: CommandContext): readonly string[] {
+function agentOptions(given: readonly string[], data: string, context: CommandContext): readonly string[] {
   const agent = agentCommand(context)
     .exitOverride()
     .configureOutput({ outputError: () => {} });
@@ -94,6 +94,8 @@ function agentOptions(given: readonly string[], context: CommandContext): readon
     throw usageFailure(`${wrong} is not an option of quorate agent.`, "See quorate agent --help.");
   if (agent.getOptionValueSource("data") === "cli")
     throw usageFailure("The service sets --data itself.", "Name the data folder before the two dashes.");
+  refuseEmptyPaths(agent);
+  checkedAgent({ ...agent.opts<AgentOptions>(), data });
   // A service runs in another folder.
   return given
     .flatMap((text) => /^(--keys)=(.*)$/s.exec(text)?.slice(1) ?? text)
