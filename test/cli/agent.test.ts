@@ -151,6 +151,17 @@ describe("init and agent", { timeout: 60_000 }, () => {
     expect(existsSync("a")).toBe(true);
   });
 
+  test.runIf(existsSync("/dev/full"))(
+    "an agent starts and stops although the disk of its log is full",
+    async () => {
+      await using place = new Workplace();
+      await makeAgent(place, "a");
+      const agent = place.start(["agent", "--data", "a"], {}, ["sh", "-c", 'exec "$@" 2>/dev/full', "sh"]);
+      await agent.shows(/listens on/);
+      expect(await agent.end("SIGTERM")).toBe(0);
+    },
+  );
+
   test("an existing folder is not overwritten", async () => {
     await using place = new Workplace();
     await makeAgent(place, "a");

@@ -18,7 +18,7 @@ import { failureFrom, showStack, type ExitCode, exitCodes } from "../failure.ts"
 import { untilInterrupted } from "../interrupts.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
 import { addressFrom, collected, newCommand, timeUpTo, wholeNumber } from "../options.ts";
-import type { Logger } from "../../platform/logger.ts";
+import { type Logger, withoutErrors } from "../../platform/logger.ts";
 import { withDatabaseDefault } from "./in-database.ts";
 import { setAgentFlags } from "../start/engine-flags.ts";
 import { keepTicksFast } from "../start/fast-ticks.ts";
@@ -211,7 +211,8 @@ async function loggerOf(id: string, options: AgentOptions): Promise<Logger> {
     // Synchronously, so that the last lines before a crash are not lost.
     pino.destination({ dest: 2, sync: true }),
   );
-  return logger;
+  // The disk of the log may be full.
+  return withoutErrors(logger);
 }
 
 function mainGroup(file: ClusterFile): GroupOptions {
