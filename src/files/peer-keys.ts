@@ -26,6 +26,8 @@ interface KnownGroup {
   readonly index: number;
   /** The key that each member was added with; undefined for founders, which show their key to each agent themselves. */
   readonly members: ReadonlyMap<AgentId, Uint8Array | undefined>;
+  /** The members that don't vote, or are about to stop. Empty in files of earlier programs. */
+  readonly learners: readonly AgentId[];
 }
 
 export interface PeerKeysOptions {
@@ -111,9 +113,11 @@ export class PeerKeys {
     const before = this.#groups.get(group);
     if (before !== undefined && before.index >= index) return;
     const now = new Map([...allMembers(members)].map((id) => [id, members.keys.get(id)]));
-    this.#groups.set(group, { index, members: now });
+    const learners = [...now.keys()].filter((id) => !members.voters.includes(id));
+    this.#groups.set(group, { index, members: now, learners });
     if (before === undefined && members.keys.size === 0) return this.#founded(now.size);
-    if (before !== undefined && areSame(before.members, now)) return;
+    if (before !== undefined && areSame(before.members, now) && before.learners.join() === learners.join())
+      return;
     for (const id of new Set([...(before?.members.keys() ?? []), ...now.keys()])) this.#recheck(id);
     this.#isStale = true;
     if (this.#isScheduled) return;
@@ -223,27 +227,45 @@ export function membersAfterChanges(
   dataFolders: readonly string[],
   group: string,
 ): ReadonlySet<string> | undefined {
-  const known = dataFolders.flatMap((path) => readPeers(join(path, fileName)).groups.get(group) ?? []);
-  const [newest] = known.toSorted((a, b) => b.index - a.index);
+  const newest = newestKnown(dataFolders, group);
   return newest && new Set(newest.members.keys());
+}
+
+/** Like {@link membersAfterChanges}, without the learners. */
+export function votersAfterChanges(
+  dataFolders: readonly string[],
+  group: string,
+): ReadonlySet<string> | undefined {
+  const newest = newestKnown(dataFolders, group);
+  return newest && new Set([...newest.members.keys()].filter((id) => !newest.learners.includes(id)));
+}
+
+function newestKnown(dataFolders: readonly string[], group: string): KnownGroup | undefined {
+  const known = dataFolders.flatMap((path) => readPeers(join(path, fileName)).groups.get(group) ?? []);
+  return known.toSorted((a, b) => b.index - a.index)[0];
 }
 
 /** The format in the file: founders have null instead of a key. */
 interface WrittenGroup {
   readonly index: number;
   readonly members: Readonly<Record<string, string | null>>;
+  readonly learners?: readonly AgentId[];
 }
 
-function written({ index, members }: KnownGroup): WrittenGroup {
+function written({ index, members, learners }: KnownGroup): WrittenGroup {
   const entries = [...members].map(([id, key]) => [id, key === undefined ? null : textOf(key)]);
-  return { index, members: Object.fromEntries(entries) as WrittenGroup["members"] };
+  return {
+    index,
+    members: Object.fromEntries(entries) as WrittenGroup["members"],
+    ...(learners.length > 0 && { learners }),
+  };
 }
 
-function read({ index, members }: WrittenGroup): KnownGroup {
+function read({ index, members, learners = [] }: WrittenGroup): KnownGroup {
   const entries = Object.entries(members).map(
     ([id, key]) => [id as AgentId, key === null ? undefined : bytesOf(key)] as const,
   );
-  return { index, members: new Map(entries) };
+  return { index, members: new Map(entries), learners: [...learners] };
 }
 
 const textOf = (key: Uint8Array): string => Buffer.from(key).toString("base64url");

@@ -1,6 +1,15 @@
 /** Goal: `up` starts usable agents, and leaves nothing behind, however it ends. Method: real processes in a temporary folder; checks processes, sockets and locks. */
 import { spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
@@ -333,6 +342,19 @@ describe("a member whose data is gone", { timeout: 60_000 }, () => {
     expect(next.pids).toHaveLength(1);
     expect(next.up.stdout).not.toContain("agent_2");
     expect(await next.up.end()).toBe(0);
+  });
+
+  test("is not needed if it is a learner, and no learner stands in for a voter", async () => {
+    await using place = new Workplace();
+    const first = await place.up("--agents", "2");
+    await place.json(["members", "demote", "agent_2"]);
+    await first.up.end();
+    const file = join(place.folder, ".quorate/agent_1/cluster.json");
+    renameSync(file, "kept");
+    expect((await place.run(["up"])).stderr).toContain("0 of 1 agents run, but 1 is needed. agent_1: ");
+    renameSync("kept", file);
+    rmSync(join(place.folder, ".quorate/agent_2/cluster.json"));
+    expect(await (await place.up()).up.end()).toBe(0);
   });
 
   test("stops up if the others are not a majority, with their number and what to do", async () => {

@@ -11,8 +11,8 @@ export interface ClusterStart {
   readonly commandOf?: (id: string) => readonly string[] | undefined;
 }
 
-/** How many agents must start. */
-export type AgentsNeeded = "all" | number;
+/** Which agents must start: all, or so many of these voters. */
+export type AgentsNeeded = "all" | { readonly count: number; readonly voters: readonly string[] };
 
 export class Cluster {
   readonly #agents = new Map<string, AgentProcess>();
@@ -44,7 +44,7 @@ export class Cluster {
 
   /**
    * Resolves once all agents listen; agents that run elsewhere are left alone. If one fails, or after Ctrl-C, it stops the others and rejects.
-   * If `needed` is a number, agents that fail just stay down as long as enough others start.
+   * Unless all are needed, agents that fail just stay down as long as enough others start.
    */
   async start(needed: AgentsNeeded, interrupts: AbortSignal): Promise<void> {
     // An agent that does not listen yet can be killed without harm.
@@ -67,9 +67,15 @@ export class Cluster {
       result.status === "rejected" ? [result.reason] : [],
     );
     const isAnyUp = all.some((agent) => agent.state === "running" && !agent.isElsewhere);
-    if (needed !== "all" && isAnyUp && all.length - failures.length >= needed) return;
+    const { count, voters } = needed === "all" ? { count: Infinity, voters: [] } : needed;
+    const up = all.filter(({ id }, at) => voters.includes(id) && started[at]?.status === "fulfilled").length;
+    if (isAnyUp && up >= count) return;
     await this.stop();
-    throw needed === "all" || all.length === 1 ? failures[0] : tooFew(failures, all.length, needed);
+    if (needed === "all" || all.length === 1) throw failures[0];
+    throw tooFew(
+      failures,
+      `${up} of ${voters.length} agents run, but ${count} ${count === 1 ? "is" : "are"} needed.`,
+    );
   }
 
   /** Stops all agents; resolves once no process is left. */
@@ -96,11 +102,11 @@ export class Cluster {
 }
 
 /** Lists every agent's failure, with the hint of the first. */
-function tooFew(errors: readonly unknown[], all: number, needed: number): CommandFailure {
+function tooFew(errors: readonly unknown[], summary: string): CommandFailure {
   const failures = errors.map(failureFrom);
   const each = failures.map(({ message }) => message).join(" ");
   return new CommandFailure({
     ...(failures[0] ?? failureFrom(undefined)),
-    message: `${all - errors.length} of ${all} agents run, but ${needed} are needed. ${each}`,
+    message: `${summary} ${each}`,
   });
 }

@@ -13,7 +13,7 @@ import { originalOf } from "../../files/copied-folder.ts";
 import { unusable } from "../../files/access.ts";
 import { FolderLock, LockHolder, lockHolder } from "../../files/folder-lock.ts";
 import { emptyName, isVacant } from "../../files/new-folder.ts";
-import { membersAfterChanges } from "../../files/peer-keys.ts";
+import { votersAfterChanges } from "../../files/peer-keys.ts";
 import type { CommandContext } from "../context.ts";
 import { failureFrom, refusal, withHint } from "../failure.ts";
 import { type Tell, withProgress } from "../terminal/progress.ts";
@@ -32,7 +32,7 @@ import {
   requireSameAddresses,
 } from "./cluster-folder.ts";
 import { localAgents, otherPorts } from "./free-ports.ts";
-import { Cluster, type ClusterStart } from "./cluster.ts";
+import { type AgentsNeeded, Cluster, type ClusterStart } from "./cluster.ts";
 import { removeLeftovers } from "./leftovers.ts";
 import { lookAt } from "./running-agents.ts";
 
@@ -250,13 +250,15 @@ async function placesToStart(
   return before;
 }
 
-/** How many of these agents must run to elect a leader and to decide. Those that the group has removed don't count. */
-function quorumAmong(places: readonly AgentFolder[]): number {
+/** How many of these agents must run to elect a leader and to decide. Learners and removed ones don't count. */
+function quorumAmong(places: readonly AgentFolder[]): AgentsNeeded {
   const file = foundingFile(places);
   const intact = places.filter(({ lost }) => lost === undefined).map(({ dataFolder }) => dataFolder);
-  const members = membersAfterChanges(intact, groupDefault);
-  const count = places.filter(({ id }) => members?.has(id) ?? true).length;
-  return neededOf(count, file && foundersIn(file).quorums);
+  const known = votersAfterChanges(intact, groupDefault);
+  const voters = places.map(({ id }) => id).filter((id) => known?.has(id) ?? true);
+  // Learners alone get their quorum from other machines.
+  const count = voters.length === 0 ? 0 : neededOf(voters.length, file && foundersIn(file).quorums);
+  return { count, voters };
 }
 
 /** The `cluster.json` of a founding member if one is left, else of any agent. Undefined if all are lost. */
