@@ -4,7 +4,7 @@
  */
 import { existsSync, lstatSync, readFileSync, statSync } from "node:fs";
 import { userInfo } from "node:os";
-import { basename, dirname, join, resolve, sep } from "node:path";
+import { dirname, join, resolve, sep } from "node:path";
 import { notDone, QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
 
@@ -53,7 +53,8 @@ export function denied(path: string, cause: unknown): QuorateError {
     return notDone("DENIED", message, hint, cause);
   }
   // An agent that was started as another user owns its cluster's whole folder.
-  const whole = basename(dirname(closed)) === ".quorate" ? dirname(closed) : closed;
+  const parts = closed.split(sep);
+  const whole = parts.slice(0, parts.lastIndexOf(".quorate") + 1).join(sep) || closed;
   const hint =
     owner === self
       ? `Give yourself the right to: chmod -R u+rwX ${shellQuoted(whole)}`

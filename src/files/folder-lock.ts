@@ -211,7 +211,7 @@ export class LockHolder {
       const isHeld = owner !== undefined && (await isHeldBy(folder, number, owner, quickCheckMs));
       return isHeld ? new LockHolder(folder, number, owner) : undefined;
     } catch (error) {
-      throw isDenial(error) ? denied(folder, error) : error;
+      throw isDenial(error) ? denied((error as NodeJS.ErrnoException).path ?? folder, error) : error;
     }
   }
 

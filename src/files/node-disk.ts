@@ -233,5 +233,6 @@ function attempt<T>(action: () => T): T {
 
 function diskError(cause: unknown): DiskError {
   const error = cause as NodeJS.ErrnoException;
-  return new DiskError(error.code ?? "EIO", error.message, { cause });
+  // With the path, a denial names the file's owner instead of the folder's.
+  return Object.assign(new DiskError(error.code ?? "EIO", error.message, { cause }), { path: error.path });
 }

@@ -3,7 +3,7 @@
  * runs as root and becomes `nobody` for a while, so it is skipped elsewhere.
  */
 import { spawnSync } from "node:child_process";
-import { chmodSync, mkdirSync, rmdirSync, statSync, symlinkSync } from "node:fs";
+import { chmodSync, chownSync, mkdirSync, readdirSync, rmdirSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 
@@ -93,6 +93,18 @@ test.runIf(await canTry()).each(["closed", "removed"])(
     expect((await run("get", "k")).stderr).toMatch(/here belongs to root|current folder was removed/);
   },
 );
+
+test.runIf(await canTry())("a journal's file that sudo has left is named with its owner", async () => {
+  await using place = new Workplace();
+  chmodSync(place.folder, 0o777);
+  const data = join(place.folder, ".quorate");
+  await asNobody(async () => createClusterFolder(data, [{ id: agentId("a"), address: "127.0.0.1:1" }]));
+  const journal = join(data, "a/journal");
+  for (const name of readdirSync(journal)) chownSync(join(journal, name), 0, 0);
+  const { stdout } = await asNobody(async () => place.run(["journal", "check"]));
+  expect(stdout).toMatch(/NOT READ: .*\.segment belongs to root/);
+  expect(stdout).toContain(`sudo chown -R nobody ${data}\n`);
+});
 
 test.runIf(await canTry())("every command says that the agents belong to another user", async () => {
   await using place = new Workplace();

@@ -17,7 +17,7 @@ import { NodeDisk } from "../../files/node-disk.ts";
 import { inTurns } from "../../platform/turns.ts";
 import { type AgentFolder, agentFoldersIn, isAgentFolder, readAgents } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
-import { type Failure, failureFrom, refusal, exitCodes, usageFailure } from "../failure.ts";
+import { type Failure, failureFrom, isDataLoss, refusal, exitCodes, usageFailure } from "../failure.ts";
 import { unlessInterrupted } from "../interrupts.ts";
 import { newCommand, dataOption } from "../options.ts";
 import { upFolder } from "../places.ts";
@@ -148,7 +148,7 @@ const replaceIt =
 
 function linesOfLost({ agent, data, error }: Lost): string[] {
   // A folder that is not here may have been moved, and be intact.
-  const what = existsSync(data) ? "LOST" : "NOT HERE";
+  const what = existsSync(data) ? (isDataLoss(error) ? "LOST" : "NOT READ") : "NOT HERE";
   return [`✖ ${agent}  ${data}  ${what}: ${error.message}  ${error.code}`, `  What to do: ${error.hint}`];
 }
 
