@@ -131,10 +131,13 @@ export class NewFolder {
   }
 }
 
-/** We can't make another user's empty folder private, so we replace it if its parent lets us. A link must stay. */
+/** We can't make another user's empty folder private, so we replace it if its parent lets us. A link or mount point must stay. */
 function isReplaced(folder: string): boolean {
   const user = process.geteuid?.() ?? 0;
-  if (user === 0 || statSync(folder).uid === user || isLinkToFolder(folder)) return false;
+  const [own, parent] = [statSync(folder), statSync(dirname(folder))];
+  if (user === 0 || own.uid === user || isLinkToFolder(folder) || own.dev !== parent.dev) return false;
+  // In a sticky folder like /tmp, only owners may replace an entry.
+  if ((parent.mode & 0o1000) !== 0 && parent.uid !== user) return false;
   try {
     accessSync(dirname(folder), constants.W_OK);
     return true;

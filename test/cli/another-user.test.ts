@@ -65,6 +65,18 @@ test.runIf(await canTry())("a cluster is made behind a link to another user's op
 });
 
 test.runIf(await canTry())(
+  "a cluster is made in another user's open folder that can't be replaced",
+  async () => {
+    await using place = new Workplace();
+    const disk = join(place.folder, "disk");
+    mkdirSync(disk);
+    for (const folder of [place.folder, disk]) chmodSync(folder, 0o1777);
+    await asNobody(async () => createClusterFolder(disk, [{ id: agentId("a"), address: "127.0.0.1:1" }]));
+    expect(statSync(join(disk, "a"))).toMatchObject({ uid: nobody, mode: 0o40_700 });
+  },
+);
+
+test.runIf(await canTry())(
   "a backup in a folder that this user can't enter is not called missing",
   async () => {
     await using place = new Workplace();
