@@ -1,6 +1,6 @@
 /** The file with which a client signs statements and ballots: an Ed25519 private key, as PEM. */
 import { createPrivateKey, createPublicKey, generateKeyPairSync, sign } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
+import { closeSync, fsyncSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { badOption } from "../core/arguments.ts";
 import { rawPublicKey, type Signer } from "../platform/cryptography.ts";
 
@@ -27,5 +27,15 @@ export function readSigningKey(path: string): Signer {
 /** Fails if the file exists. */
 export function createSigningKey(path: string): void {
   const pem = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
-  writeFileSync(path, pem, { mode: 0o600, flag: "wx", flush: true });
+  const file = openSync(path, "wx", 0o600);
+  try {
+    writeFileSync(file, pem);
+    fsyncSync(file);
+  } catch (error) {
+    // On a full disk. The next attempt would take the empty file for a damaged key.
+    rmSync(path);
+    throw error;
+  } finally {
+    closeSync(file);
+  }
 }

@@ -162,6 +162,16 @@ describe("init and agent", { timeout: 60_000 }, () => {
     },
   );
 
+  test.skipIf(process.platform === "win32")(
+    "a signing key that can't be written leaves no empty file",
+    async () => {
+      await using place = new Workplace();
+      const limited = ["sh", "-c", 'ulimit -f 0; exec "$@"', "sh"];
+      expect((await place.runProcess(["attest", "key", "k.pem"], "", {}, limited)).stderr).toContain("EFBIG");
+      expect(readdirSync(".")).toEqual([]);
+    },
+  );
+
   test("an existing folder is not overwritten", async () => {
     await using place = new Workplace();
     await makeAgent(place, "a");
