@@ -1,7 +1,8 @@
 /** The hint of a `DENIED` error has commands that users paste into a shell. */
+import { symlinkSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../test/support/runtime.ts";
-import { denied } from "./access.ts";
+import { denied, isPresent } from "./access.ts";
 
 test.runIf(process.platform !== "win32")("chown gets a plain uid for a user that /etc/passwd lacks", () => {
   const folder = temporaryFolder();
@@ -18,5 +19,15 @@ test.runIf(process.platform !== "win32")(
     vi.spyOn(process as { geteuid(): number }, "geteuid").mockReturnValue(54_321);
     onTestFinished(() => void vi.restoreAllMocks());
     expect(denied(path, undefined).hint).not.toContain(" -R ");
+  },
+);
+
+test.runIf(process.platform !== "win32")(
+  "a link to itself and too long a name are no internal errors",
+  () => {
+    const loop = `${temporaryFolder()}/loop`;
+    symlinkSync("loop", loop);
+    for (const path of [loop, loop.padEnd(400, "p")])
+      expect(() => isPresent(path)).toThrow(expect.objectContaining({ code: "DENIED", outcome: "notDone" }));
   },
 );

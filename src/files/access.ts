@@ -16,6 +16,7 @@ export function isPresent(path: string): boolean {
   } catch (error) {
     const { code = "" } = error as NodeJS.ErrnoException;
     if (code === "ENOENT" || code === "ENOTDIR") return false;
+    if (code === "ELOOP" || code === "ENAMETOOLONG") throw unusable(path, error);
     throw isDenial(error) ? denied(path, error) : error;
   }
 }
@@ -62,6 +63,13 @@ export function denied(path: string, cause: unknown): QuorateError {
   return notDone("DENIED", message, hint, cause);
 }
 
+const hints: Readonly<Record<string, string>> = {
+  ELOOP: "A link on that path leads back to itself: correct it.",
+  ENAMETOOLONG: "Choose a shorter name.",
+  EFBIG: "Raise the limit on the size of files (ulimit -f).",
+  EMFILE: "Raise the limit on open files (ulimit -n).",
+};
+
 /** Translates an error of the operating system for users. Returns other errors unchanged. */
 export function unusable(path: string, cause: unknown): unknown {
   const error = cause as NodeJS.ErrnoException;
@@ -78,7 +86,7 @@ export function unusable(path: string, cause: unknown): unknown {
   return notDone(
     "DENIED",
     `${path} can't be used: ${error.message}.`,
-    "Check that it is on a local disk, who owns it, and what its permissions are.",
+    hints[error.code] ?? "Check that it is on a local disk, who owns it, and what its permissions are.",
     cause,
   );
 }

@@ -70,3 +70,12 @@ test("an agent whose log can't be opened says why it is left out", async () => {
   await expect(agent.start()).rejects.toThrow(agent.logFile);
   expect(agent.leftOut).toMatch(/^agent_1 is not started: .*log/);
 });
+
+test("an agent whose process can't be started has the system's error, and no hint at its empty log", async () => {
+  const { agent } = agentThat("");
+  const { execPath } = process;
+  process.execPath = `${execPath}-gone`;
+  const started = agent.start();
+  process.execPath = execPath;
+  await expect(started).rejects.toMatchObject({ failure: { code: "ENOENT" } });
+});

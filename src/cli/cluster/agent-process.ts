@@ -156,6 +156,10 @@ export class AgentProcess {
         resolve();
       });
       child.once("error", (error) => {
+        const { code = "INTERNAL" } = error as NodeJS.ErrnoException;
+        const hint = "Check the limits on processes and open files (ulimit -u, ulimit -n).";
+        if (child.pid === undefined)
+          this.failure = refusal(code, `Its process can't be started: ${error.message}.`, hint).failure;
         this.#ended(error.message);
         resolve();
       });
