@@ -144,6 +144,13 @@ describe("init and agent", { timeout: 60_000 }, () => {
     for (const words of [["a=127.0.0.1:7400"], ["--id", "a", "--listen", "127.0.0.1:7400"]])
       expectClear(await place.run(["init", ...words, "--data", ""]), 2, "name is empty");
     expectClear(await place.run(["up", "--fresh", "--yes", "--data", ""]), 2, "name is empty");
+    expectClear(
+      await place.run(["init", "a=127.0.0.1:7400", "--keys", "keys", "--data", ""]),
+      2,
+      "name is empty",
+    );
+    expectClear(await place.run(["backup", "", "--keep", "2"]), 2, "name is empty");
+    expectClear(await place.run(["keys", "a", "--in", "k".repeat(300)]), 1, "too long");
     expect([readdirSync("."), readFileSync("key.pem", "utf8")]).toEqual([["key.pem"], "mine"]);
     // The first release filled an empty one.
     rmSync("key.pem");

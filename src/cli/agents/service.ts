@@ -13,7 +13,7 @@ import { agentNodeFlags } from "../cluster/agent-process.ts";
 import { readAgentFolder } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
 import { exitCodes, refusal, usageFailure } from "../failure.ts";
-import { dataOption, newCommand, refuseEmptyPaths } from "../options.ts";
+import { dataOption, newCommand } from "../options.ts";
 import { mainFile } from "../package-root.ts";
 import { dataFolders } from "../places.ts";
 
@@ -94,7 +94,8 @@ function agentOptions(given: readonly string[], data: string, context: CommandCo
     throw usageFailure(`${wrong} is not an option of quorate agent.`, "See quorate agent --help.");
   if (agent.getOptionValueSource("data") === "cli")
     throw usageFailure("The service sets --data itself.", "Name the data folder before the two dashes.");
-  refuseEmptyPaths(agent);
+  if (agent.getOptionValue("keys") === "")
+    throw usageFailure("--keys: the name is empty.", "Name a file of keys.");
   checkedAgent({ ...agent.opts<AgentOptions>(), data });
   // A service runs in another folder.
   return given

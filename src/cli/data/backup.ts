@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 
+import { badOption } from "../../core/arguments.ts";
 import { groupDefault } from "../../core/ids.ts";
 import { timeFrom } from "../../core/time-text.ts";
 import { decodeAnchor } from "../../log/fields.ts";
@@ -47,6 +48,8 @@ export function backupCommand(context: CommandContext): Command {
   return context.act(withConnection(command), async (path: string, options: BackupOptions) => {
     const tell = (file: string, report: BackupReport): void =>
       context.result({ file, ...factsOf(report) }, [`${file}: ${described(report)}`]);
+    // An unset variable in a script, which would stand for the current folder.
+    if (path === "") throw badOption("The backup's name is empty.", "Name a file, or with --keep a folder.");
     const { every: everyMs, keep } = options;
     if (everyMs === undefined && keep === undefined) {
       const take = async (): Promise<BackupReport> => (await sourceOf(options, context)).backUpTo(path);
