@@ -9,8 +9,9 @@ import { root } from "./planting.mjs";
 
 const known = new Set();
 for (const file of process.argv.slice(2)) {
-  /** @type {import("vitest/node").JsonTestResults} */
-  const { testResults } = JSON.parse(readFileSync(file, "utf8"));
+  const { testResults } = /** @type {import("vitest/node").JsonTestResults} */ (
+    JSON.parse(readFileSync(file, "utf8"))
+  );
   for (const { name, assertionResults } of testResults)
     for (const { title } of assertionResults) known.add(`${relative(root, name)}: ${title}`);
 }
