@@ -126,8 +126,11 @@ function appendMembers(state: LogState, leading: LeaderState, members: Members):
   );
   assert(commitIndex >= configurations.newestIndex, "R24: one configuration is uncommitted at a time");
   const before = state.members;
+  const absent = [...state.absent];
   appendOwn(state, leading, "members", encodeMembers(members));
   updatePeers(state, leading, before);
+  // A new agent of that name may be waiting for the removal, and get our messages before its link is reported as up.
+  for (const id of absent) resetRemovedPeer(state, leading, id);
   replicate(state, leading);
 }
 

@@ -235,6 +235,19 @@ describe("R26: removed voters", () => {
     expect(peersOf(leader), "it is still dropped on time").toBe("a2");
   });
 
+  test("R95: it also forgets them if the link was down at the removal, since messages may pass before the link is up", () => {
+    const cluster = started();
+    const leader = cluster.agent(1);
+    cluster.propose(leader, "x");
+    cluster.settle();
+    cluster.cut.add("a1>a3").add("a3>a1");
+    cluster.tellLink(leader, cluster.agent(3), false);
+    cluster.change(leader, "-a3");
+    cluster.run(100);
+    expect(inForce(leader)).toBe("a1 a2");
+    expect(leader.core.status().peers.find(({ id }) => id === "a3")?.matched).toBe(0);
+  });
+
   test("R25: a member that was just removed and returns starts as a learner, however much it had", () => {
     const cluster = started();
     cluster.change(cluster.agent(1), "-a3");
