@@ -203,7 +203,10 @@ export class AgentRuntime {
     });
     this.#peers.start(join);
     const place = { listensOn: this.#listensOn, address: this.#address };
-    await this.#gossip?.start(place, nextGeneration(folder.path, Date.now()), [...join, ...peers.values()]);
+    // The groups may have decided newer addresses than those that we were given.
+    const decided = this.#peers.network.peers.map(({ address }) => parseAddress(address));
+    const seeds = [...join, ...peers.values(), ...decided];
+    await this.#gossip?.start(place, nextGeneration(folder.path, Date.now()), seeds);
   }
 
   /** Where others reach it, with the actual port. */

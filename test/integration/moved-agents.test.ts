@@ -89,6 +89,21 @@ test.each(ways)("%s move at once and find each other %s", { timeout: 60_000 }, a
   await until(() => agents.every(knows), "all know all addresses");
 });
 
+test("gossip begins at the addresses that the group has stored", { timeout: 60_000 }, async () => {
+  const { parent, places } = await clusterWith("before");
+  const now = await freePlaces();
+  const moved = await run(parent, now, places, { join: [now.b] });
+  {
+    await using host = await connect({ agents: [now.a], timeoutMs: 20_000 });
+    await host.group().changeMembers({ a: "voter" }, { addresses: { a: now.a }, timeoutMs: 20_000 });
+  }
+  const appliedAt = (agent: AgentRuntime): number => agent.hub("main")!.appliedIndex;
+  await until(() => new Set(moved.map(appliedAt)).size === 1, "all have the addresses");
+  await Promise.all(moved.map(async (agent) => agent.close()));
+  const agents = await run(parent, now, places);
+  await until(() => agents.every(({ fleet }) => fleet?.thereCount === 3), "all are one fleet");
+});
+
 test("an agent with another key is not taken for one that has moved", { timeout: 60_000 }, async () => {
   const { parent, places } = await clusterWith("before");
   const impostor = temporaryFolder();

@@ -73,7 +73,7 @@ export class AgentFleet {
       address: (this.#hasDatagrams ? address : `${address}${streamsOnly}`) as Address,
       generation,
       timings: timingsOf(tuning, isLoopback(parseAddress(address).host) ? "local" : "lan"),
-      seeds: seeds.map((seed) => formatAddress(seed) as Address),
+      seeds: [...new Set(seeds.map((seed) => formatAddress(seed) as Address))],
       clock,
       scheduler,
       logger,
