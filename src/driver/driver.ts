@@ -482,17 +482,26 @@ function* decoded<P extends LogProtocol>(
     try {
       yield options.codec.decodeRecord(record);
     } catch (error) {
-      if (error instanceof MalformedError) throw corrupt(options.name, error);
+      if (error instanceof MalformedError) throw unreadable(options, error);
       throw error;
     }
   }
 }
 
-function corrupt(group: GroupName, cause?: Error): QuorateError {
+/** The record's checksum is right, so damage is not the likely cause. */
+function unreadable({ name, mechanism }: { name: GroupName; mechanism: string }, cause: Error): QuorateError {
+  return notDone(
+    "DATA_CORRUPT",
+    `The journal of the group ${name} has a record that ${mechanism} can't read.`,
+    "Give the group the mechanism with which it was created. If it has that, `quorate journal check` says more.",
+    cause,
+  );
+}
+
+function corrupt(group: GroupName): QuorateError {
   return notDone(
     "DATA_CORRUPT",
     `The journal of the group ${group} is damaged in the middle.`,
     "If there are other members, they go on while they are a majority. If not, restore a backup. `quorate journal check` shows the damage.",
-    cause,
   );
 }

@@ -40,6 +40,13 @@ describe("the journal", () => {
     expect(() => world.host()).toThrow(expect.objectContaining({ code: "DATA_CORRUPT" }));
   });
 
+  it("D13: an intact record that the mechanism can't read is not called damage", () => {
+    const world = new World({
+      prepare: (journal) => void journal.records.push(new TextEncoder().encode("e?")),
+    });
+    expect(() => world.host()).toThrow("has a record that scripted can't read");
+  });
+
   it("pitfall 24: D38: a damaged group starts empty on request: its core recovers no records", () => {
     const world = new World({
       prepare: (journal) => {
