@@ -99,6 +99,8 @@ const commonUses = [
   ["cli/agents/agent"],
   ["cli/agents/up"],
   ["cli/gates/gates"],
+  // A program that others bundle as CommonJS can't load commander, so the HTTP API must share no file with the commands.
+  ["http/server"],
 ];
 
 /** Stack traces still name functions and classes. */

@@ -100,6 +100,22 @@ buildSync({
   logLevel: "error",
 });
 
+const server = `import { Agent } from "quorate";
+Agent.init({ id: "a", dataDir: "bundled" });
+Agent.start({ id: "a", dataDir: "bundled", listen: "127.0.0.1:0" }).then(async (agent) => {
+  const { status } = await fetch("http://" + agent.address + "/v1/openapi.json");
+  await agent.close();
+  if (status !== 200) throw new Error("HTTP " + status);
+});`;
+buildSync({
+  stdin: { contents: server, resolveDir: stranger },
+  bundle: true,
+  platform: "node",
+  outfile: join(stranger, "bundled.cjs"),
+  logLevel: "error",
+});
+step("an agent in a CommonJS bundle", process.execPath, ["bundled.cjs"], stranger);
+
 const compiler = join(modules, "typescript/bin/tsc");
 /** TypeScript 7 no longer resolves modules as Node 10 did. The one that attw brings does. */
 const olderCompiler = createRequire(join(modules, "@arethetypeswrong/core/package.json")).resolve(
