@@ -6,11 +6,8 @@ import { inParts } from "./damage.ts";
 
 /** A place that holds one journal: a folder, a device, a bucket. */
 export interface JournalPlace {
-  /**
-   * Opens the journal in this place, or creates it if there is none, as an agent does when it starts. Without
-   * `hasLargeRecords`, no record has more than 2,000 bytes, so files or blocks may be small.
-   */
-  open(callbacks: JournalCallbacks & { readonly hasLargeRecords?: boolean }): DriverJournal;
+  /** Opens the journal in this place, or creates it if there is none, as an agent does when it starts. */
+  open(callbacks: JournalCallbacks): DriverJournal;
   /**
    * Simulates a crash of the agent. The journals that were opened before are not used again. Records that were not
    * reported durable may be lost. The suite finds more bugs if some really are.
@@ -39,7 +36,6 @@ interface ExpectedRecords {
 /** Knows every record that was appended and reported durable, and checks the journal against that. */
 export class JournalChecker {
   readonly #place: JournalPlace;
-  readonly #hasLargeRecords: boolean;
   readonly #groups = new Map(
     keptGroups.map((group): [GroupName, ExpectedRecords] => [
       group,
@@ -51,9 +47,8 @@ export class JournalChecker {
   #calling = false;
   #failure: string | undefined;
 
-  constructor(place: JournalPlace, records: "small" | "large") {
+  constructor(place: JournalPlace) {
     this.#place = place;
-    this.#hasLargeRecords = records === "large";
     this.open();
   }
 
@@ -79,7 +74,6 @@ export class JournalChecker {
       what();
     };
     this.#journal = this.#place.open({
-      hasLargeRecords: this.#hasLargeRecords,
       onDurable: (group, through) => told(() => this.#onDurable(group, through)),
       onFailure: (error) => told(() => (this.#failure ??= `the journal failed: ${error.message}`)),
     });

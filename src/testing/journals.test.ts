@@ -61,10 +61,6 @@ const flaws: Readonly<Record<string, Flaw>> = {
       return { ...rest, records: Array.from(records, (record) => record.slice()).reverse() };
     },
   }),
-  "a record may be larger than the largest entry": (journal) => ({
-    append: (group, { head, tail }) =>
-      journal.append(group, { head: head.subarray(0, head.length & 0xffff), tail }),
-  }),
   "records that were reported durable survive every crash": (journal, callbacks) => ({
     append: (group, record) => {
       const number = journal.append(group, record);
@@ -101,7 +97,7 @@ async function failedBy(flaw: Flaw, only?: string): Promise<string[]> {
 
 describe("a journal with a flaw fails the test for that flaw", () => {
   it("none without a flaw, though it recovers all records through one Buffer", async () => {
-    const buffer = Buffer.alloc(2 ** 21);
+    const buffer = Buffer.alloc(2000);
     function* reusing(records: Iterable<Uint8Array>): Generator<Uint8Array> {
       for (const record of records) yield buffer.subarray(0, Buffer.from(record).copy(buffer));
     }

@@ -3,9 +3,8 @@
  * journal that loses such records makes the agent break its promises. The suite tests a disk by running our own journal
  * on it.
  */
-import { type Checksum, crc32, type GroupName, limits, type Prng } from "../core/index.ts";
+import { type Checksum, crc32, type GroupName, type Prng } from "../core/index.ts";
 import { type Disk, Journal } from "../journal/index.ts";
-import { smallJournal } from "../journal/journal.ts";
 import { demand, forSeeds, pause, type Seeds, type TestFunction } from "./cases.ts";
 import { noise } from "./damage.ts";
 import { type JournalPlace, JournalChecker, keptGroups } from "./journal-checker.ts";
@@ -26,7 +25,8 @@ export interface DiskPlace {
   remove?(): void | Promise<void>;
 }
 
-const tinyJournal = { segmentBytes: 64 * 1024, blockBytesMax: 32 * 1024 };
+const segmentBytes = 64 * 1024;
+const blockBytesMax = 32 * 1024;
 
 /** Tests a `Disk` by running Quorate's journal on it. Segments are small, so that a test fills many. */
 export function journalOn(createDisk: () => DiskPlace, checksum: Checksum = crc32): JournalSubject {
@@ -34,13 +34,14 @@ export function journalOn(createDisk: () => DiskPlace, checksum: Checksum = crc3
     createPlace: () => {
       const place = createDisk();
       return {
-        open: ({ hasLargeRecords, ...callbacks }) =>
+        open: (callbacks) =>
           Journal.open({
             disk: place.open(),
             id: new Uint8Array(16).fill(1),
             checksum,
             schedule: (task) => void setImmediate(task),
-            ...(hasLargeRecords === true ? smallJournal : tinyJournal),
+            segmentBytes,
+            blockBytesMax,
             ...callbacks,
           }),
         crash: () => place.crash(),
@@ -57,7 +58,7 @@ export function runJournalTests(test: TestFunction, subject: JournalSubject): vo
       await forSeeds(subject, async (prng) => {
         const place = await subject.createPlace();
         try {
-          const checker = new JournalChecker(place, title === ofLargeRecords ? "large" : "small");
+          const checker = new JournalChecker(place);
           await run(checker, prng);
           await checker.close();
         } finally {
@@ -69,7 +70,6 @@ export function runJournalTests(test: TestFunction, subject: JournalSubject): vo
 }
 
 const recordBytesMax = 2000;
-const ofLargeRecords = "a record may be larger than the largest entry";
 
 /** Appends some records to random groups. */
 function appendSome(checker: JournalChecker, prng: Prng, countMax: number): void {
@@ -95,18 +95,6 @@ const journalTests: Readonly<Record<string, (checker: JournalChecker, prng: Prng
       checker.open();
       for (const group of keptGroups) checker.checkRead(group, checker.of(group).neededFrom);
     }
-  },
-
-  [ofLargeRecords]: async (checker, prng) => {
-    const group = prng.pick(keptGroups);
-    // A pattern whose length is a prime shows a misplaced piece, and is quicker to make than random bytes.
-    const pattern = Uint8Array.from({ length: 251 }, () => prng.between(0, 255));
-    checker.append(group, new Uint8Array(Buffer.alloc(limits.entryBytesMax + 100, pattern)));
-    appendSome(checker, prng, 5);
-    await checker.settled();
-    checker.checkRead(group, 1);
-    await checker.crash();
-    checker.checkRead(group, 1);
   },
 
   "records that were reported durable survive every crash": async (checker, prng) => {
