@@ -201,6 +201,8 @@ export interface LogCore<P extends Protocol> extends JournaledCore<P> {
   ): { kind: "accepted"; count: number; first?: LogIndex } | Refusal;
   /** Starts an election at once, on an operator's request. No effect on a leader. */
   campaign(now: Now, out: Outbox<P>): void;
+  /** Called in each turn. A leader with a full disk can only refuse proposals, so such a member should not be made one. */
+  noteDisk?(room: "full" | "free"): void;
   /** Undefined while the core is awake. Any input may end hibernation. */
   readonly hibernation: Hibernation | undefined;
   /**

@@ -270,6 +270,7 @@ export class GroupRunner implements HostedGroup, Timed {
 
   /** Work that peers and disk wait for: newly durable records, orders, proposals, new reads. */
   step(): void {
+    this.core.noteDisk?.(this.host.journal.diskFull ? "full" : "free");
     this.#reportDurable();
     if (this.#campaigns) {
       this.#campaigns = false;

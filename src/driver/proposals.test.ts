@@ -131,6 +131,18 @@ describe("proposals", () => {
     expect(world.core.heard).toEqual([]);
   });
 
+  it("a core hears that the disk is full, so that it can avoid leading", () => {
+    const world = new World().host();
+    const rooms: string[] = [];
+    Object.assign(world.core, { noteDisk: (room: string) => rooms.push(room) });
+    for (const isFull of [true, false]) {
+      world.journal.diskFull = isFull;
+      world.say("a heartbeat");
+      world.settle();
+      expect(rooms.at(-1)).toBe(isFull ? "full" : "free");
+    }
+  });
+
   it("the refusal of a forwarded command is passed on", () => {
     const world = new World().host();
     world.settle();

@@ -133,8 +133,9 @@ export function receiveHeartbeat(state: LogState, from: AgentId, message: Heartb
 }
 
 export function answerHeartbeat(state: LogState, to: AgentId, round: number, pledge?: Micros): void {
-  const { term, priority } = state;
-  state.send(to, { kind: "heartbeatAnswer", term, round, priority, pledge });
+  // With a full disk we would only hand the leadership on again (R42).
+  const priority = state.isDiskFull ? 0 : state.priority;
+  state.send(to, { kind: "heartbeatAnswer", term: state.term, round, priority, pledge });
 }
 
 export function receiveCommit(state: LogState, from: AgentId, message: Commit): void {

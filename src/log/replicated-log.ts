@@ -369,6 +369,10 @@ export class ReplicatedLog implements LogCore<LogProtocol> {
     return result;
   }
 
+  noteDisk(room: "full" | "free"): void {
+    this.#state.isDiskFull = room === "full";
+  }
+
   campaign(now: Now, out: Outbox<LogProtocol>): void {
     const state = this.#state.begin(now, out);
     if (!state.woken) return;

@@ -269,6 +269,7 @@ export class LogState extends MemberState<LogProtocol> {
   electionTimeout = 0 as Micros;
   /** The priority of the voter that should lead next, as the leader last told. */
   nextPriority = 0;
+  isDiskFull = false;
   /** The log after this index is kept for lagging members, as the leader last told. Until then, all of it is kept. */
   retainedAfter = 0 as LogIndex;
   readonly #publicKey: Uint8Array | undefined;

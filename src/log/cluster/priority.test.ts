@@ -107,6 +107,16 @@ describe("when a preferred voter returns", () => {
     expect([leads(cluster.agent(3)), cluster.agent(3).core.term], "and keeps it").toEqual([true, term]);
   });
 
+  test("R42: it does not get the leadership while its disk is full", () => {
+    const cluster = started([50, 50, 100]);
+    cluster.agent(3).core.noteDisk("full");
+    cluster.run(2 * settledMs);
+    expect(leads(cluster.agent(1))).toBe(true);
+    cluster.agent(3).core.noteDisk("free");
+    cluster.run(settledMs + 300);
+    expect(leads(cluster.agent(3))).toBe(true);
+  });
+
   test("R42: it gets the leadership even if the leader's heartbeats are sometimes late", () => {
     const cluster = started([50, 50, 100]);
     for (let passed = 0; passed < settledMs; passed += 500) {
