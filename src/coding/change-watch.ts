@@ -18,6 +18,8 @@ export interface AreaEdit {
   readonly area: string;
   /** Undefined unless exactly one session ran a shell at that time. */
   readonly by: string | undefined;
+  /** The file is back at its last commit, or was new and is gone. */
+  readonly isUndone: boolean;
 }
 
 export class ChangeWatch {
@@ -27,6 +29,7 @@ export class ChangeWatch {
   /** For each session in this worktree: the notes that it gets after its next tool call. */
   readonly #notes = new Map<string, readonly string[]>();
   #seen: ReadonlyMap<string, FileStamp> | undefined;
+  #seenAtMs = 0;
   #looksBegun = 0;
   #looking: Promise<unknown> = Promise.resolve();
 
@@ -63,15 +66,22 @@ export class ChangeWatch {
         return;
       }
       this.#looksBegun += 1;
-      const [before, now] = [this.#seen, await this.tree.changes(this.#seen)];
+      const [before, beforeMs] = [this.#seen, this.#seenAtMs];
+      this.#seenAtMs = Date.now();
+      const now = await this.tree.changes(before);
       this.#seen = now;
       for (const [id, { sinceMs }] of this.#calls)
         if (sinceMs > 0 && Date.now() - sinceMs > editMs) this.#calls.delete(id);
-      const changes = [...(now ?? [])].flatMap(([path, stamp]) => {
+      const touched = [...(now ?? [])].filter(([path, stamp]) => {
         const old = before?.get(path);
-        if (old?.size === stamp.size && old.changedMs === stamp.changedMs) return [];
-        return this.#changeOf(path, stamp, before === undefined) ?? [];
+        return old?.size !== stamp.size || old.changedMs !== stamp.changedMs;
       });
+      // A checkout or rebase after a commit rewrites files, but undoes nothing.
+      const isAnyClean = touched.some(([, { isClean }]) => isClean);
+      const committed = isAnyClean ? await this.tree.committedAfter(beforeMs) : undefined;
+      const changes = touched
+        .filter(([path, { isClean }]) => !isClean || !committed?.has(path))
+        .flatMap(([path, stamp]) => this.#changeOf(path, stamp, before === undefined) ?? []);
       this.#calls.delete(ended);
       await handle(changes);
     });
@@ -99,12 +109,13 @@ export class ChangeWatch {
     const area = isLink ? this.tree.areaOfLink(path) : this.tree.areaOf(path);
     const calls = [...this.#calls.values()];
     if (area === undefined || calls.some(({ areas }) => areas?.includes(area))) return undefined;
+    const latestMs = changedMs < 0 ? this.tree.deletedByMs(path) : changedMs;
     const ranThen = ({ sinceMs }: ToolCall): boolean =>
-      changedMs < 0 || sinceMs === 0 ? !isFirstLook : changedMs >= sinceMs - clockLagMs;
+      isFirstLook && (changedMs < 0 || sinceMs === 0) ? false : latestMs >= sinceMs - clockLagMs;
     const shells = new Set(
       calls.filter((call) => call.areas === undefined && ranThen(call)).map(({ session }) => session),
     );
-    if (shells.size === 1) return { area, by: [...shells][0] };
-    return shells.size === 0 && (isFirstLook || isClean) ? undefined : { area, by: undefined };
+    if (shells.size === 0 && (isFirstLook || isClean)) return undefined;
+    return { area, by: shells.size === 1 ? [...shells][0] : undefined, isUndone: isClean };
   }
 }

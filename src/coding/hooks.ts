@@ -160,7 +160,14 @@ class HookSession {
     return notesFor(this.#call.event, watch.takeNotes(this.#name));
   }
 
-  async #handleChanges(changes: readonly AreaEdit[]): Promise<void> {
+  async #handleChanges(all: readonly AreaEdit[]): Promise<void> {
+    // An undone file has nothing left to protect, so it matters only if another session has it.
+    const holders = all.some(({ isUndone }) => isUndone) ? await this.#holders() : [];
+    const changes = all.filter(
+      ({ area, by, isUndone }) =>
+        !isUndone ||
+        holders.some(({ holder, token, areas }) => holder !== by && token > 0 && anyOverlap(areas, [area])),
+    );
     const unknown = changes.filter(({ by }) => by === undefined).map(({ area }) => area);
     if (unknown.length > 0)
       this.#watch.tell(

@@ -1,6 +1,6 @@
 /** One checkout of a project: the areas of its files, and what git says has changed. */
 import { execFile } from "node:child_process";
-import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { lstat } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import { promisify } from "node:util";
@@ -108,6 +108,22 @@ export class Worktree {
       });
     return new Map(await Promise.all(stamps));
   }
+
+  /** The files of the commits that were made here after that time. Git counts whole seconds. */
+  async committedAfter(timeMs: number): Promise<ReadonlySet<string>> {
+    const commits = ["log", "-g", "--grep-reflog=^commit", `--since=@${Math.ceil(timeMs / 1000)}`];
+    const files = ["--format=", "--name-only", "-z", "--no-renames", "--no-show-signature"];
+    return new Set(await git(this.root, [...commits, ...files]));
+  }
+
+  /** The latest time at which a missing file can have been deleted: that changes the folder around it. */
+  deletedByMs(path: string): number {
+    try {
+      return statSync(withParents(join(this.root, path)).find(existsSync)!).ctimeMs;
+    } catch {
+      return Infinity;
+    }
+  }
 }
 
 /** All sessions must name a file alike. So a submodule belongs to the repository around it, and without git the data folder marks the root. */
@@ -138,21 +154,23 @@ export function inAnyWorktree(area: string): string {
 }
 
 async function gitStatus(cwd: string, more: readonly string[]): Promise<readonly string[] | undefined> {
+  const status = ["status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"];
+  return (await git(cwd, [...status, ...more]))?.map((line) => line.slice(3));
+}
+
+/** The lines of a command with `-z`. Undefined if it fails. */
+async function git(cwd: string, words: readonly string[]): Promise<readonly string[] | undefined> {
   // Take no lock, which could make a commit fail, and start no file system monitor.
   const quiet = ["--no-optional-locks", "--literal-pathspecs", "-c", "core.fsmonitor=false"];
-  const status = ["status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"];
   // If a git hook has started this process, these would name its repository.
   const env = { ...process.env, GIT_DIR: undefined, GIT_WORK_TREE: undefined, GIT_INDEX_FILE: undefined };
   try {
-    const { stdout } = await promisify(execFile)("git", [...quiet, ...status, ...more], {
+    const { stdout } = await promisify(execFile)("git", [...quiet, ...words], {
       cwd,
       env,
       timeout: gitMsMax,
     });
-    return stdout
-      .split("\0")
-      .slice(0, -1)
-      .map((line) => line.slice(3));
+    return stdout.split("\0").slice(0, -1);
   } catch {
     return undefined;
   }

@@ -15,7 +15,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 
 import { allGone, Running, Workplace } from "./harness.ts";
 import { host } from "./mcp-client.ts";
@@ -413,3 +413,27 @@ test(
     expect(await session("ann").edit("a.ts")).toMatch(/"additionalContext":"In another worktree, claude-2/);
   },
 );
+
+test("a checkout after a commit undoes nothing, and no shell is blamed for a person", slow, async () => {
+  await using place = new Workplace();
+  const session = await project(place);
+  await place.up("--agents", "1");
+  const [ann, bob] = [session("ann"), session("bob")];
+  await ann.edit("new.ts");
+  rmSync("new.ts");
+  // More than the lag of the file system's clock.
+  await sleep(20);
+  expect(await bob.shell(() => {})).toBe("");
+
+  writeFileSync("b.ts", "a person's");
+  await bob.shell(() => {});
+  await bob.shell(() => git("checkout", "b.ts"));
+  expect((await place.runProcess(["who", "b.ts"])).stdout).not.toContain("claude-2");
+
+  await ann.edit("a.ts");
+  // Git counts whole seconds.
+  vi.stubEnv("GIT_COMMITTER_DATE", new Date(Date.now() + 2000).toISOString());
+  git("commit", "-qam", "a");
+  vi.stubEnv("GIT_COMMITTER_DATE", undefined);
+  expect(await bob.shell(() => git("checkout", "HEAD~"))).toBe("");
+});
