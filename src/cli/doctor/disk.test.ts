@@ -1,10 +1,14 @@
 /** The disk of a data folder: measurements are plausible and leave no files, and each problem is named. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { EventEmitter } from "node:events";
 import { readdirSync } from "node:fs";
 import { describe, expect, test, vi } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { diskFindings, probeDisk, type DiskProbe } from "./disk.ts";
 import { probeSyncs } from "./sync-probe.ts";
 import { issuesIn } from "./test-views.ts";
+
+vi.mock("node:child_process", { spy: true });
 
 const mebibyte = 1024 * 1024;
 const good: DiskProbe = {
@@ -32,6 +36,15 @@ test("a disk that hangs does not block the command, and no file is left either",
   vi.runAllTimers().useRealTimers();
   expect(await probed).toEqual({ kind: "hangs", ms: 5000 });
   expect(readdirSync(folder)).toEqual([]);
+});
+
+test("a probe that can't start for lack of files fails with the system's error", async () => {
+  // Node then returns a child without pipes.
+  const child = new EventEmitter();
+  vi.mocked(spawn).mockReturnValueOnce(child as ChildProcess);
+  const probed = probeSyncs(temporaryFolder());
+  child.emit("error", new Error("spawn EMFILE"));
+  await expect(probed).rejects.toThrow("spawn EMFILE");
 });
 
 test.runIf(process.platform === "linux")("a folder that is not writable is reported", async () => {

@@ -33,6 +33,9 @@ export async function probeSyncs(folder: string): Promise<SyncProbeResult> {
     windowsHide: true,
   });
   return new Promise((resolve, reject) => {
+    child.once("error", reject);
+    // It could not be started, and may have no pipe. The error follows.
+    if (child.pid === undefined) return;
     let text = "";
     child.stdout.setEncoding("utf8").on("data", (part: string) => (text += part));
     const late = setTimeout(() => {
@@ -41,7 +44,6 @@ export async function probeSyncs(folder: string): Promise<SyncProbeResult> {
       child.unref();
       resolve({ kind: "hangs", ms: timeoutMs });
     }, timeoutMs);
-    child.once("error", reject);
     child.once("close", () => {
       clearTimeout(late);
       resolve(probedFrom(text));
