@@ -19,8 +19,13 @@ async function freeAddress(): Promise<string> {
 }
 
 /** Starts another agent that joins through `at`, and waits to be added. */
-async function joins(place: Workplace, id: string, at: string): Promise<{ address: string; agent: Running }> {
-  const address = await freeAddress();
+async function joins(
+  place: Workplace,
+  id: string,
+  at: string,
+  listen?: string,
+): Promise<{ address: string; agent: Running }> {
+  const address = listen ?? (await freeAddress());
   await place.json(["init", "--id", id, "--listen", address, "--join", at, "--data", id]);
   const agent = place.start(["agent", "--data", id, ...steady]);
   await agent.shows(/waits to be made a member/);
@@ -111,6 +116,34 @@ describe("quorate members", { timeout: 120_000 }, () => {
     ]);
     expect(refused.code).toBe(1);
     expect(refused.stderr).toMatch(/No agent answers/);
+  });
+
+  test("a replacement can take the address of a dead member, but not that of a running one", async () => {
+    await using place = new Workplace();
+    const first = await freeAddress();
+    await place.json(["init", "--id", "a", "--listen", first, "--data", "a"]);
+    const a = place.start(["agent", "--data", "a", ...steady]);
+    await a.shows(/leads in term/);
+    const b = await joins(place, "b", first);
+    await place.json(["members", "add", `b=${b.address}`, "--learner", "--agent", first]);
+    const early = await place.run([
+      "init",
+      "--id",
+      "d",
+      "--listen",
+      b.address,
+      "--join",
+      first,
+      "--data",
+      "d",
+    ]);
+    expect([early.code, early.stderr]).toEqual([1, expect.stringContaining("The agent b runs at")]);
+    await b.agent.end("SIGKILL");
+    await a.shows(/the link to b is down/);
+    await joins(place, "d", first, b.address);
+    await place.json(["members", "replace", "b", `d=${b.address}`, "--agent", first]);
+    // The others still report b at that address.
+    await joins(place, "e", first);
   });
 
   test("no agents are started for more voters than a group can have", async () => {

@@ -6,12 +6,14 @@ import type { AgentAddress, ClusterFile } from "../../files/cluster-file.ts";
 import { hostedMechanisms } from "../../driver/group-options.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
 import { clusterIdFrom } from "../../files/cluster-id.ts";
+import type { StatusReport } from "../../net/client-wire.ts";
+import { type GroupStatus, takesPart } from "../../net/gateway.ts";
 import type { CommandContext } from "../context.ts";
 import { refusal, withHint } from "../failure.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
 import type { Reach } from "../../client/diagnosis/agent-place.ts";
 import { withProgress } from "../terminal/progress.ts";
-import { queryFirst } from "../../client/diagnosis/query-agents.ts";
+import { linkedAgents, queryFirst } from "../../client/diagnosis/query-agents.ts";
 import { createAgentFolder, isAgentFolder, readClusterFolder, writeAgentFile } from "./cluster-folder.ts";
 import { freeAddresses } from "./free-ports.ts";
 import { Cluster } from "./cluster.ts";
@@ -36,9 +38,6 @@ export async function fileToJoin(reach: Reach, newcomers: readonly AgentAddress[
   if (report.cluster === undefined) {
     throw refusal("PROTOCOL", `The agent ${report.agent} is too old to be joined.`, "Upgrade it first.");
   }
-  // An agent whose disk was lost may join again under its old name, after the group has removed it.
-  const others = report.agents.filter(({ id }) => newcomers.every((newcomer) => newcomer.id !== id));
-  const agents = [...others, ...newcomers].toSorted((a, b) => (a.id < b.id ? -1 : 1));
   const mechanism = hostedMechanisms.find((name) => name === status?.mechanism);
   // With the wrong mechanism it would count as a member but never agree to anything.
   if (mechanism === undefined) {
@@ -51,7 +50,33 @@ export async function fileToJoin(reach: Reach, newcomers: readonly AgentAddress[
     );
   }
   refuseWithPbft("join", mechanism);
+  const agents = agentsWith(newcomers, report, status);
   return { cluster: clusterIdFrom(report.cluster), agents, joining: true, mechanism };
+}
+
+/** Names each agent and each address once, or the newcomers would not start. Throws if a running agent has the address of one. */
+function agentsWith(
+  newcomers: readonly AgentAddress[],
+  report: StatusReport,
+  status: GroupStatus | undefined,
+): AgentAddress[] {
+  // An agent whose disk was lost may join again under its old name, after the group has removed it.
+  const others = report.agents.filter(({ id }) => newcomers.every((newcomer) => newcomer.id !== id));
+  const running = others.filter(({ id }) => id === report.agent || linkedAgents(report).includes(id));
+  const holder = running.find(({ address }) => newcomers.some((newcomer) => newcomer.address === address));
+  if (holder !== undefined) {
+    throw refusal(
+      "ADDRESS_IN_USE",
+      `The agent ${holder.id} runs at ${holder.address}.`,
+      `Choose another address. If ${holder.id} has just stopped, try again in a few seconds.`,
+    );
+  }
+  // Agents still report one that was replaced, at the address of its successor. The last one for an address stays.
+  const members = others.filter(({ id }) => status !== undefined && takesPart({ ...status, self: id }));
+  const byAddress = new Map(
+    [...others, ...members, ...running, ...newcomers].map((agent) => [agent.address, agent]),
+  );
+  return [...byAddress.values()].toSorted((a, b) => (a.id < b.id ? -1 : 1));
 }
 
 /**
