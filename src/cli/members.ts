@@ -4,6 +4,9 @@ import { badOption } from "../core/arguments.ts";
 import { groupDefault, agentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { dialAddress, formatAddress } from "../platform/address.ts";
+import { remotePlace } from "../client/diagnosis/agent-place.ts";
+import { aboutMadeAnew } from "../client/diagnosis/group-findings.ts";
+import { answerMsMax, queryAgents, votersMadeAnew } from "../client/diagnosis/query-agents.ts";
 import type { MemberRoles } from "../faces/member-changes.ts";
 import type { Status } from "../faces/types.ts";
 import { startNewcomers } from "./cluster/newcomers.ts";
@@ -13,7 +16,7 @@ import { refusal, usageFailure } from "./failure.ts";
 import { showFleet } from "./gossip.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
 import { withCommands, type ConnectionOptions, namedAddress, newCommand, withConnection } from "./options.ts";
-import { clusterFolder, dataHint, reachOf } from "./places.ts";
+import { agentPlaces, clusterFolder, dataHint, reachOf } from "./places.ts";
 import { withProgress } from "./terminal/progress.ts";
 import { count } from "../platform/numbers.ts";
 import { tableLines } from "./terminal/table.ts";
@@ -185,12 +188,30 @@ function changing<Given extends readonly unknown[]>(
       const ifRepeated = mayBeDone ? " If an earlier removal timed out, it has finished." : "";
       throw refusal("BAD_OPTION", what, `Its members are: ${known.join(", ")}.${ifRepeated}`);
     }
+    await refuseMadeAnew(status, addresses, options);
     await withProgress(context, async (tell) => {
       tell(() => progressOf(group.log.status(), ids));
       await group.log.changeMembers(change.members, { ...group.call, addresses });
     });
     show(await statusOf(group), context, change);
   });
+}
+
+/** The leader asks only newcomers for their keys. So it would accept the change, and go on refusing such an agent. */
+async function refuseMadeAnew(
+  { members }: Status,
+  addresses: MembersRequest["addresses"],
+  options: ConnectionOptions,
+): Promise<void> {
+  const voters = Object.entries(addresses).filter(([id]) => members.includes(id));
+  if (voters.length === 0) return;
+  const places = agentPlaces(options);
+  const given = voters.map(([id, address]) => remotePlace(id, address, places[0]?.credentials));
+  const views = await queryAgents([...places, ...given], answerMsMax, { group: groupDefault });
+  const anew = votersMadeAnew(views, groupDefault).find(({ id }) => Object.hasOwn(addresses, id));
+  if (anew === undefined) return;
+  const [what, toDo] = aboutMadeAnew(anew);
+  throw refusal("DENIED", `${what}.`, toDo);
 }
 
 function progressOf(status: Status, ids: readonly string[]): string {

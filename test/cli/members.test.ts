@@ -216,11 +216,16 @@ describe("quorate members", { timeout: 120_000 }, () => {
     await running[1]?.shows(/agent_3 has another key than before/);
     await wiped.end("SIGKILL");
 
-    // The correct way back: remove it, then add it again.
-    await place.json(["members", "remove", "agent_3", "--agent", one]);
+    // Made to join, it is still refused as long as the group has not removed it.
     rmSync(folder, { recursive: true });
     await place.json(["init", "--id", "agent_3", "--listen", three, "--join", one, "--data", folder]);
-    place.start(["agent", "--data", folder]);
+    await place.start(["agent", "--data", folder]).shows(/waits to be made a member/);
+    const early = await place.run(["members", "add", `agent_3=${three}`, "--agent", one]);
+    expect([early.code, early.stderr]).toEqual([1, expect.stringContaining("members remove agent_3")]);
+    expect((await place.run(["doctor", "--data", folder])).stdout).toContain("folder was made anew");
+
+    // The correct way back: remove it, then add it again.
+    await place.json(["members", "remove", "agent_3", "--agent", one]);
     await place.json(["members", "add", `agent_3=${three}`, "--agent", one]);
     expect(voters(await list(place, "--agent", one))).toEqual(["agent_1", "agent_2", "agent_3"]);
     expect(await place.json(["get", "k", "--agent", three])).toMatchObject({ value: 1 });

@@ -5,6 +5,7 @@ import {
   isRemote,
   agentsReaching,
   notReachedText,
+  votersMadeAnew,
 } from "../../client/diagnosis/query-agents.ts";
 import { counted, duration } from "../../platform/numbers.ts";
 import { findSyncTimes } from "./disk.ts";
@@ -121,13 +122,16 @@ function compareVersions(found: Findings, running: readonly AgentView[]): void {
 
 /** Links that are down although both ends answer. */
 function findBrokenLinks(found: Findings, running: readonly AgentView[]): void {
-  const here = new Set(running.map(({ id }) => id));
+  const groups = new Set(running.flatMap((view) => [...view.groups.keys()]));
+  // The findings of their groups say why these have no links.
+  const anew = new Set([...groups].flatMap((group) => votersMadeAnew(running, group)).map(({ id }) => id));
+  const here = new Set(running.map(({ id }) => id).filter((id) => !anew.has(id)));
   const broken = running.flatMap(({ id, report }) =>
     (report?.links ?? [])
-      .filter((link) => !link.up && here.has(link.id) && id < link.id)
+      .filter((link) => !link.up && here.has(id) && here.has(link.id) && id < link.id)
       .map((link) => `${id} and ${link.id}`),
   );
-  if (broken.length === 0) found.fine("they reach each other");
+  if (broken.length + anew.size === 0) found.fine("they reach each other");
   for (const pair of broken) {
     found.problem(
       `no link between ${pair}`,

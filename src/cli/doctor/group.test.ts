@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { agentId, type LogIndex, type Term } from "../../core/ids.ts";
 import type { AgentView } from "../../client/diagnosis/query-agents.ts";
 import { groupFindings, memberFindings } from "../../client/diagnosis/group-findings.ts";
+import { clusterFindings } from "./cluster-checks.ts";
 import { elsewhere, issuesIn, leaderless, running, silent, unreached } from "./test-views.ts";
 
 const contradiction = {
@@ -51,6 +52,22 @@ test("an agent that has left one group must keep its folder for the others", () 
   const groups = new Map([...view.groups, ["solo", { ...view.groups.get("main")!, members: ["c"] }]]);
   const [finding] = memberFindings("main", [{ ...view, groups }]);
   expect(JSON.stringify(finding)).toContain("Keep its folder: it is a member of solo.");
+});
+
+/** An agent whose link to c is down. */
+function withoutC(id: string): AgentView {
+  return running(id, { report: { links: [{ id: "c", up: false }] } });
+}
+
+test("a voter whose folder was made anew does not count, and the network is not blamed", () => {
+  const empty = leaderless("c", { members: [], term: 0, committed: 0, applied: 0, lagMs: 9000 });
+  const views = [withoutC("a"), withoutC("b"), empty];
+  const anew = "problem: c is a voter whose data folder was made anew, so the others refuse it";
+  expect(issuesIn([...clusterFindings(views), ...memberFindings("main", views)])).toEqual([
+    anew,
+    "warning: 2 of 3 voters here, 2 needed; missing: c",
+  ]);
+  expect(issuesIn(memberFindings("main", [running("a"), running("b"), empty]))).not.toContain(anew);
 });
 
 test("a group without any status gives no findings", () => {

@@ -15,6 +15,8 @@ import {
   agentsReaching,
   findLeader,
   linkedAgents,
+  ownAddress,
+  votersMadeAnew,
   type KnownLeader,
 } from "./query-agents.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
@@ -37,7 +39,10 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
   const found = new Findings(`group ${group}`);
   // Without a leader, even the newest status may lack members that were added since.
   const current = findLeader(views, group) && newestOf(views, group);
-  const members = views.filter(({ id, isLocal, report, groups }) => {
+  const anew = votersMadeAnew(views, group);
+  const members = views.filter((view) => {
+    if (anew.includes(view)) return true;
+    const { id, isLocal, report, groups } = view;
     const own = groups.get(group);
     const isStopped = isLocal && report === undefined && group === groupDefault;
     const known = current ?? own;
@@ -60,9 +65,19 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
   return [...found.list, ...groupFindings(group, newestOf(members, group) === undefined ? views : members)];
 }
 
+/** What is wrong with one of `votersMadeAnew`, and what to do. */
+export function aboutMadeAnew(view: AgentView): readonly [what: string, toDo: string] {
+  const { id } = view;
+  return [
+    `${id} is a voter whose data folder was made anew, so the others refuse it`,
+    `Put its old folder back as it last was. If that is lost for good: quorate members remove ${id}, then quorate members add ${id}=${ownAddress(view)}.`,
+  ];
+}
+
 /** `views`: all agents of the cluster, including those that don't answer. */
 export function groupFindings(group: string, views: readonly AgentView[]): readonly Finding[] {
   const found = new Findings(`group ${group}`);
+  for (const view of votersMadeAnew(views, group)) found.problem(...aboutMadeAnew(view));
   compareHistories(found, group, views);
   compareMembers(found, group, views);
   return found.list;
@@ -334,10 +349,11 @@ function compareDigests(found: Findings, statuses: readonly MemberStatus[]): voi
   found.fine(`${compared} of them are at the same entry, with the same state`);
 }
 
-/** Leaves out what stopped members say of the group: it belongs to another history. */
+/** Leaves out what stopped members and those made anew say of the group: it belongs to another history. */
 function withoutStopped(group: string, views: readonly AgentView[]): readonly AgentView[] {
+  const anew = votersMadeAnew(views, group);
   return views.map((view) => {
-    if (view.groups.get(group)?.contradiction === undefined) return view;
+    if (view.groups.get(group)?.contradiction === undefined && !anew.includes(view)) return view;
     return { ...view, groups: new Map([...view.groups].filter(([name]) => name !== group)) };
   });
 }

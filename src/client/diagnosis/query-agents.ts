@@ -46,7 +46,7 @@ export interface AgentView {
 interface QueryOptions {
   /** Ask for the status of this group only. Default: the first `groupsAtOnce` groups. */
   readonly group?: GroupSelector;
-  /** Agents to ask if none of the first answers. */
+  /** Agents to ask if none of the first answers, or knows the members. */
   readonly others?: readonly AgentPlace[];
 }
 
@@ -60,7 +60,7 @@ export async function queryAgents(
   { group, others = [] }: QueryOptions = {},
 ): Promise<readonly AgentView[]> {
   const near = await queryTransitively(places, timeoutMs, group);
-  const isAnswered = near.some(({ report }) => report !== undefined);
+  const isAnswered = near.some(({ report, groups }) => report !== undefined && !waitsToJoin(groups));
   const views = isAnswered ? near : [...near, ...(await queryTransitively(others, timeoutMs, group))];
   // An agent that lags may have named members that were replaced since.
   const newest = [...new Set(views.flatMap(({ groups }) => [...groups.keys()]))].flatMap(
@@ -106,6 +106,10 @@ async function queryTransitively(
     next = [...further.values()];
   }
   return [...found.values()];
+}
+
+function waitsToJoin(groups: AgentView["groups"]): boolean {
+  return groups.size > 0 && membersIn([...groups.values()]).size === 0;
 }
 
 /** Current and future voters and learners of these groups. */
@@ -230,6 +234,25 @@ export function agentsReaching(id: string, views: readonly AgentView[]): readonl
   return views
     .filter(({ isLocal, report }) => !isLocal && report !== undefined && linkedAgents(report).includes(id))
     .map((view) => view.id);
+}
+
+/**
+ * Voters that know nothing of their group, and to which no member has a link. A voter has caught up once, so these have new data folders,
+ * whose keys the others refuse.
+ */
+export function votersMadeAnew(views: readonly AgentView[], group: string): readonly AgentView[] {
+  const voters = newestOf(views, group)?.members ?? [];
+  const members = views.filter(({ groups }) => (groups.get(group)?.members.length ?? 0) > 0);
+  const linked = members.flatMap(({ report }) => (report === undefined ? [] : linkedAgents(report)));
+  return views.filter(
+    ({ id, groups }) =>
+      groups.get(group)?.members.length === 0 && voters.includes(id) && !linked.includes(id),
+  );
+}
+
+/** Where the agent says that it listens. It may have moved since its cluster file was written. */
+export function ownAddress({ id, address, report }: AgentView): string {
+  return report?.agents.find((agent) => agent.id === id)?.address ?? address;
 }
 
 export interface KnownLeader {
