@@ -52,11 +52,12 @@ function explainSilence(found: Findings, views: readonly AgentView[], start: str
     found.warning("none of them answers, so their groups were not checked", `Start them: ${start}`);
     return;
   }
-  for (const { id, address, why } of views) {
+  for (const { id, address, why, denied } of views) {
     const who = id === address ? address : `${id} at ${address}`;
     found.problem(
       `${who} does not answer${why === "" ? "" : `: ${withoutStop(why)}`}`,
-      "Check the address and the network to it, and whether the agent runs there: see its log.",
+      denied?.hint ??
+        "Check the address and the network to it, and whether the agent runs there: see its log.",
     );
   }
 }
@@ -66,7 +67,9 @@ function findMissing(found: Findings, views: readonly AgentView[], running: read
   const away = views.filter(({ report, isLocal }) => report === undefined && !isLocal);
   const remote = away.filter(isRemote);
   const isReached = ({ id }: AgentView): boolean => agentsReaching(id, views).length > 0;
-  const isCutOff = remote.length > 0 && running.every(({ isLocal }) => isLocal) && !remote.some(isReached);
+  const isAnyRefused = away.some(({ denied }) => denied !== undefined);
+  const isCutOff =
+    remote.length > 0 && running.every(({ isLocal }) => isLocal) && !remote.some(isReached) && !isAnyRefused;
   if (isCutOff) {
     const reasons = withoutStop(remote.map(({ why }) => why).join(" "));
     found.problem(
@@ -79,13 +82,15 @@ function findMissing(found: Findings, views: readonly AgentView[], running: read
     const isFar = remote.includes(view);
     if (isCutOff && isFar) continue;
     const what = `${view.id} is ${notReachedText(view.why, agentsReaching(view.id, views))}`;
-    if (isReached(view)) found.warning(what, "It runs: check the network between this machine and that one.");
+    if (view.denied !== undefined) found[isFar ? "warning" : "problem"](what, view.denied.hint);
+    else if (isReached(view))
+      found.warning(what, "It runs: check the network between this machine and that one.");
     else if (isFar)
       found.warning(what, "Check the network to its machine, and whether the agent runs there: see its log.");
     else
       found.problem(
         what,
-        "Its data is not here, and it does not run on this machine. If its folder was moved, start it there: quorate agent --data <folder>.",
+        "It is stopped or hangs. To see which, name its data folder: quorate doctor --data <folder>.",
       );
   }
 }

@@ -5,9 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { Child } from "../../../test/support/child.ts";
+import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { AgentRuntime } from "../../agent/agent.ts";
 import { createClusterFolder } from "../cluster/cluster-folder.ts";
 import { localAgents } from "../cluster/free-ports.ts";
+import { makeMissingKeys } from "../keys/key-folder.ts";
 import { folderFindings, type FolderPlace } from "./folder.ts";
 import { issuesIn } from "./test-views.ts";
 
@@ -107,6 +109,21 @@ describe("an agent that runs", () => {
     const findings = await folderFindings(place, timeoutMs);
     expect(issuesIn(findings)).toEqual([]);
     expect(findings.at(-1)?.what).toBe(`process ${process.pid} runs it, at ${place.address}`);
+  });
+
+  test("and refuses the connection: it does not hang", async () => {
+    const keys = temporaryFolder();
+    await makeMissingKeys(keys, [place.id], () => []);
+    const agent = await AgentRuntime.start({
+      id: place.id,
+      dataDir: place.dataFolder,
+      listen: place.address,
+      keys,
+    });
+    onTestFinished(async () => agent.close());
+    expect(await found()).toEqual([
+      expect.stringMatching(/runs it, but it is not reached .* refuses: .*keys/),
+    ]);
   });
 
   test("at another address than the others expect", async () => {

@@ -3,6 +3,7 @@ import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:net";
 
+import type { QuorateError } from "../../core/errors.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { agentSocketName, findSocketPath } from "../../files/socket-path.ts";
 import { readIdentity, readKey } from "../../files/data-folder.ts";
@@ -24,7 +25,7 @@ import { byteSize, count, counted } from "../../platform/numbers.ts";
 import { type Finding, Findings } from "../../client/diagnosis/findings.ts";
 import { dialAddress } from "../../platform/address.ts";
 import { processAt, type SeenProcess } from "../../files/port-holder.ts";
-import { queryAgent, linkedAgents } from "../../client/diagnosis/query-agents.ts";
+import { queryAgent, linkedAgents, notReachedText } from "../../client/diagnosis/query-agents.ts";
 
 export interface FolderPlace {
   readonly id: string;
@@ -114,7 +115,7 @@ function checkCredentials(found: Findings, id: string, dataFolder: string): Cred
   }
   if (credentials === undefined) return undefined;
   const { daysLeft, lastDay, widest } = credentials;
-  const until = `its TLS keys are valid until ${lastDay}`;
+  const until = `its TLS keys ${daysLeft > 0 ? "are valid until" : "ended on"} ${lastDay}`;
   const renew = `Create new ones with \`quorate keys\`, and copy them to ${dataFolder} as ${credentialsFileName}. The running agent picks them up.`;
   if (daysLeft >= warningDays) found.fine(until);
   else if (daysLeft > 0) found.warning(until, renew);
@@ -198,6 +199,8 @@ function explainRunning(
       `${runs}, but nothing listens at its address ${address}`,
       "It listens elsewhere (--listen), or is just stopping. Start it at the address where the others look for it.",
     );
+  else if (listener.denied !== undefined)
+    found.problem(`${runs}, but it is ${notReachedText(listener.denied.message, [])}`, listener.denied.hint);
   else if (listener.process?.pid === holder)
     found.problem(
       `${runs} and listens at ${address}, but does not answer`,
@@ -227,8 +230,12 @@ function nameOf({ process: who }: Extract<Listener, { kind: "other" }>): string 
 type Listener =
   | { readonly kind: "none" }
   | { readonly kind: "agent"; readonly id: string }
-  /** Does not speak the agents' protocol, or does not answer. `process`: which one, if we can see it. */
-  | { readonly kind: "other"; readonly process: SeenProcess | undefined };
+  /** Does not speak the agents' protocol, or does not answer. `process`: which one, if we can see it. `denied`: one side refuses the other. */
+  | {
+      readonly kind: "other";
+      readonly process: SeenProcess | undefined;
+      readonly denied: QuorateError | undefined;
+    };
 
 async function findListener(
   address: string,
@@ -237,8 +244,8 @@ async function findListener(
 ): Promise<Listener> {
   const { host, port } = dialAddress(address, "address of an agent");
   if (!(await accepts(host, port, timeoutMs))) return { kind: "none" };
-  const { id, report } = await queryAgent(remotePlace(undefined, address, credentials), timeoutMs);
-  return report === undefined ? { kind: "other", process: processAt(port) } : { kind: "agent", id };
+  const { id, report, denied } = await queryAgent(remotePlace(undefined, address, credentials), timeoutMs);
+  return report === undefined ? { kind: "other", process: processAt(port), denied } : { kind: "agent", id };
 }
 
 async function accepts(host: string, port: number, timeoutMs: number): Promise<boolean> {

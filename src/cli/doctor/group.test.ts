@@ -1,5 +1,6 @@
 /** Every problem of a group is found from its members' status, with the right level, and without false alarms. */
 import { describe, expect, test } from "vitest";
+import { notDone } from "../../core/errors.ts";
 import { agentId, type LogIndex, type Term } from "../../core/ids.ts";
 import type { AgentView } from "../../client/diagnosis/query-agents.ts";
 import { groupFindings, memberFindings } from "../../client/diagnosis/group-findings.ts";
@@ -246,6 +247,7 @@ test("members that answer, but tell their status too late, need not be started",
 
 test.each<[string, AgentView]>([
   ["has a contradicting log", running("b", { status: { contradiction } })],
+  ["is suspended", { ...silent("b"), isHeld: true }],
   ["has a hanging disk", running("b", { report: { diskHangsMs: 5000 } })],
   ["lacks the group", { ...running("b", { report: { groups: [] } }), groups: new Map() }],
 ])("a needed voter that %s is neither late nor to be started", (_, view) => {
@@ -254,6 +256,24 @@ test.each<[string, AgentView]>([
     "They run: see the other findings about them.",
   );
 });
+
+test.each([silent("b", false), unreached("b")])(
+  "an agent at $address that refuses our keys is not taken for stopped or cut off",
+  (view) => {
+    const denied = notDone("DENIED", "Its certificate has expired.", "Renew the keys.");
+    const views = [running("a", { status: { members: ["a", "b"] } }), { ...view, denied }];
+    const findings = [
+      ...clusterFindings(views),
+      ...groupFindings("main", views),
+      ...clusterFindings(views.slice(1)),
+    ];
+    expect(findings.flatMap(({ toDo }) => toDo ?? [])).toEqual([
+      denied.hint,
+      expect.stringMatching(/^They run: /),
+      denied.hint,
+    ]);
+  },
+);
 
 test("an agent of the first version is checked, too, although it does not report a full disk", () => {
   const { diskFull: _, ...early } = running("b").groups.get("main") ?? {};

@@ -152,10 +152,10 @@ function compareLeaders(
     const by =
       leader.by.length === 0 ? "" : ` according to ${leader.by.join(", ")}; it can't be reached from here`;
     if (rivals.length === 0) found.fine(`${leader.id} leads in term ${term}${by}`);
-  } else if (views.some((view) => view.report === undefined && isRemote(view))) {
+  } else if (views.some((view) => view.report === undefined && mayRunUnseen(view))) {
     found.problem(
       `no leader is known here in term ${term}`,
-      "The unreachable members may have one: check the network to them first.",
+      "The unreachable members may have one: see first why they are not reached.",
     );
   } else {
     found.problem(
@@ -171,6 +171,11 @@ function compareLeaders(
     `not in term ${term}: ${behind.map(({ id, status }) => `${id} in ${status.term}`).join(", ")}`,
     "Look again: during an election this is normal. If it stays, they don't hear the leader.",
   );
+}
+
+/** Whether it may run and decide, even if it gives us no status. */
+function mayRunUnseen(view: AgentView): boolean {
+  return isRemote(view) || view.denied !== undefined;
 }
 
 function areAllLinked(views: readonly AgentView[]): boolean {
@@ -221,7 +226,8 @@ function countVoters(
   const away = voters.filter((id) => !here.has(id) || hangs(id));
   const present = voters.length - away.length;
   const isReached = (id: string): boolean => !hangs(id) && agentsReaching(id, views).length > 0;
-  const isFar = (id: string): boolean => !hangs(id) && views.some((view) => view.id === id && isRemote(view));
+  const isFar = (id: string): boolean =>
+    !hangs(id) && views.some((view) => view.id === id && mayRunUnseen(view));
   const reached = away.filter(isReached);
   const far = away.filter((id) => !isReached(id) && isFar(id));
   const missing = away.filter((id) => !isReached(id) && !isFar(id));
@@ -236,8 +242,8 @@ function countVoters(
     found.fine(reached.length > 0 ? what : `${what}: ${spare === 0 ? "none" : count(spare)} may fail`);
     return;
   }
-  const startThem = allAnswer(missing, views) ? theyRun : "Start them";
-  const start = far.length === 0 ? startThem : "Check the network to them, and whether they run";
+  const startThem = far.length === 0 ? "Start them" : "Check the network to them, and whether they run";
+  const start = allRun(far.length === 0 ? missing : far, views) ? theyRun : startThem;
   if (spare > 0) found.warning(what, `${start}.`);
   else if (spare === 0) found.warning(what, `${start}: if one more fails, nothing is decided.`);
   else if (hasLeader && present + reached.length >= quorumOf(voters.length, quorums, "replication"))
@@ -247,8 +253,12 @@ function countVoters(
   else found.problem(what, withoutQuorum(status, voters.length - needed, missing, views));
 }
 
-function allAnswer(ids: readonly string[], views: readonly AgentView[]): boolean {
-  return ids.every((id) => views.some((view) => view.id === id && view.report !== undefined));
+/** Each answers, refuses us, or holds its data folder. */
+function allRun(ids: readonly string[], views: readonly AgentView[]): boolean {
+  const running = views.filter(
+    ({ report, denied, isHeld }) => (report ?? denied) !== undefined || isHeld === true,
+  );
+  return ids.every((id) => running.some((view) => view.id === id));
 }
 
 /** All voters are on this machine, so we know what is wrong with each. `spare`: how many the group can do without. */
@@ -259,9 +269,9 @@ function withoutQuorum(
   views: readonly AgentView[],
 ): string {
   const late = views.filter(({ report, groups }) => report?.groups.includes(group) && !groups.has(group));
-  if (allAnswer(missing, late))
+  if (allRun(missing, late))
     return "They run, but did not tell their status in time. If they are far away, give --timeout 10s.";
-  if (allAnswer(missing, views)) return `${theyRun}.`;
+  if (allRun(missing, views)) return `${theyRun}.`;
   const damaged = missing.filter((id) => views.some((view) => view.id === id && view.note !== ""));
   if (damaged.length <= spare) return "Nothing is decided until more of them run: start them.";
   const putBack = `Nothing is decided without the data of ${damaged.join(", ")}: restore what is missing there.`;
