@@ -140,7 +140,7 @@ function findBrokenLinks(found: Findings, running: readonly AgentView[]): void {
   for (const pair of broken) {
     found.problem(
       `no link between ${pair}`,
-      "Both run: check their addresses in cluster.json, and their logs. Right after a start this is normal for a moment.",
+      "Both run, and their logs say why: check the network, their keys, and their addresses in cluster.json. Right after a start this is normal for a moment.",
     );
   }
 }

@@ -91,6 +91,11 @@ describe("problems:", () => {
       ],
     ],
     [
+      "one voter answers us, but has no link to the leader",
+      [withoutC("a"), running("b"), running("c")],
+      ["warning: 2 of 3 voters here, 2 needed; missing: c"],
+    ],
+    [
       "too few are here",
       [running("a", { status: { role: "candidate" } }), silent("b"), silent("c")],
       ["problem: no member leads in term 3", "problem: 1 of 3 voters here, 2 needed; missing: b, c"],

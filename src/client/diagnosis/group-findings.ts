@@ -95,7 +95,7 @@ function compareMembers(found: Findings, group: string, allViews: readonly Agent
   if (newest === undefined || newest.members.length === 0) return;
   const leader = findLeader(views, group);
   const here = new Set(statuses.map(({ id }) => id));
-  const voters: Voters = { views: allViews, here, hasLeader: leader !== undefined };
+  const voters: Voters = { views: allViews, here, leader };
   compareMechanisms(found, statuses);
   compareLeaders(found, statuses, leader, views);
   checkQuorum(found, newest, voters);
@@ -192,7 +192,7 @@ interface Voters {
   readonly views: readonly AgentView[];
   /** Agents that answered. */
   readonly here: ReadonlySet<string>;
-  readonly hasLeader: boolean;
+  readonly leader: KnownLeader | undefined;
 }
 
 /** How many more voters may fail. During a membership change, old and new voters must both agree. */
@@ -216,18 +216,20 @@ function countVoters(
   noun: string,
   voters: readonly string[],
   status: GroupStatus,
-  { views, here, hasLeader }: Voters,
+  { views, here, leader }: Voters,
 ): void {
   const quorums = sizesIn(status);
   const needed = neededOf(voters.length, quorums);
-  // It answers us, but acknowledges nothing.
-  const hangs = (id: string): boolean =>
-    views.some((view) => view.id === id && view.report?.diskHangsMs !== undefined);
-  const away = voters.filter((id) => !here.has(id) || hangs(id));
+  const links = views.find(({ id }) => id === leader?.id)?.report?.links ?? [];
+  // It answers us, but acknowledges nothing: its disk hangs, or the leader has no link to it.
+  const isMute = (id: string): boolean =>
+    views.some((view) => view.id === id && view.report?.diskHangsMs !== undefined) ||
+    (here.has(id) && links.some((link) => link.id === id && !link.up));
+  const away = voters.filter((id) => !here.has(id) || isMute(id));
   const present = voters.length - away.length;
-  const isReached = (id: string): boolean => !hangs(id) && agentsReaching(id, views).length > 0;
+  const isReached = (id: string): boolean => !isMute(id) && agentsReaching(id, views).length > 0;
   const isFar = (id: string): boolean =>
-    !hangs(id) && views.some((view) => view.id === id && mayRunUnseen(view));
+    !isMute(id) && views.some((view) => view.id === id && mayRunUnseen(view));
   const reached = away.filter(isReached);
   const far = away.filter((id) => !isReached(id) && isFar(id));
   const missing = away.filter((id) => !isReached(id) && !isFar(id));
@@ -246,7 +248,10 @@ function countVoters(
   const start = allRun(far.length === 0 ? missing : far, views) ? theyRun : startThem;
   if (spare > 0) found.warning(what, `${start}.`);
   else if (spare === 0) found.warning(what, `${start}: if one more fails, nothing is decided.`);
-  else if (hasLeader && present + reached.length >= quorumOf(voters.length, quorums, "replication"))
+  else if (
+    leader !== undefined &&
+    present + reached.length >= quorumOf(voters.length, quorums, "replication")
+  )
     found.warning(what, `${start}: the leader can still decide, but no other member could replace it.`);
   else if (far.length > 0)
     found.problem(what, `${start}: they may be deciding without those here, which only need to reach them.`);
