@@ -55,6 +55,10 @@ const situations: Readonly<Record<string, readonly AgentView[]>> = {
   ],
   "They run, and don't reach each other": [cutOff("a", "b", "c"), cutOff("b", "a"), cutOff("c", "a")],
   "They reach each other, and elect no leader": ["a", "b", "c"].map((id) => cutOff(id)),
+  "Only voters of priority 0 are left": [
+    silent("a"),
+    ...["b", "c"].map((id) => leaderless(id, { electionPriority: 0 })),
+  ],
   "A disk is full, or hangs": [running("a"), running("b", { status: { diskFull: true } }), running("c")],
   "It decides, and nobody could take over": [
     ...all({ quorums: { replicationQuorum: 1, electionQuorum: 3 } }).slice(0, 2),

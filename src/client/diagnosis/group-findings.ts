@@ -152,6 +152,11 @@ function compareLeaders(
     const by =
       leader.by.length === 0 ? "" : ` according to ${leader.by.join(", ")}; it can't be reached from here`;
     if (rivals.length === 0) found.fine(`${leader.id} leads in term ${term}${by}`);
+  } else if (areAllUnwilling(statuses)) {
+    found.problem(
+      `no member leads in term ${term}, and all voters here have priority 0`,
+      "They don't campaign. Start or reach a voter of higher priority, or restart one of these with --election-priority 50.",
+    );
   } else if (views.some((view) => view.report === undefined && mayRunUnseen(view))) {
     found.problem(
       `no leader is known here in term ${term}`,
@@ -171,6 +176,15 @@ function compareLeaders(
     `not in term ${term}: ${behind.map(({ id, status }) => `${id} in ${status.term}`).join(", ")}`,
     "Look again: during an election this is normal. If it stays, they don't hear the leader.",
   );
+}
+
+/** The voters that answer are enough to elect a leader, but none of them campaigns. */
+function areAllUnwilling(statuses: readonly MemberStatus[]): boolean {
+  const voters = statuses.filter(({ id, status }) => status.members.includes(id));
+  const isUnwilling = ({ status }: MemberStatus): boolean =>
+    status.electionPriority === 0 &&
+    voters.length >= quorumOf(status.members.length, status.quorums, "election");
+  return voters.length > 0 && voters.every(isUnwilling);
 }
 
 /** Whether it may run and decide, even if it gives us no status. */
