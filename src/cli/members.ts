@@ -144,14 +144,19 @@ function roleCommand(
     "its name; several names are one change",
   );
   const becomes = { voter: "a voter", learner: "a learner", removed: "removed" }[role];
-  return changing(context, command, (ids: readonly string[], { data }: ConnectionOptions) => ({
+  return changing(context, command, (ids: readonly string[], options: ConnectionOptions) => ({
     members: Object.fromEntries(ids.map((id) => [agentId(id), role])),
     addresses: {},
     done: `${ids.join(", ")}: ${becomes}`,
-    ...(role === "removed" && {
-      next: `If it still runs, you can stop it: quorate down ${ids.join(" ")}${data === undefined ? "" : dataHint(data)}`,
-    }),
+    ...(role === "removed" && { next: howToStop(ids, options) }),
   }));
+}
+
+function howToStop(ids: readonly string[], { data, agent }: ConnectionOptions): string {
+  const stop = "If it still runs and is in no other group, you can stop it";
+  // `down` takes the nearest folder, where an agent of another cluster may have the same name.
+  if (agent.length > 0) return `${stop}.`;
+  return `${stop}: quorate down ${ids.join(" ")}${data === undefined ? "" : dataHint(data)}`;
 }
 
 /** Adds connection options, and an action that makes the change and then lists the members. */

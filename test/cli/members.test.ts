@@ -171,7 +171,8 @@ describe("quorate members", { timeout: 120_000 }, () => {
     expect((await list(place, "--agent", first)).members).toContainEqual(
       expect.objectContaining({ id: "b", part: "joining" }),
     );
-    await place.json(["members", "remove", "b", "--agent", first]);
+    const removed = await place.run(["members", "remove", "b", "--agent", first]);
+    expect([removed.code, removed.stdout]).toEqual([0, expect.not.stringContaining("quorate down")]);
     expect(voters(await list(place, "--agent", first))).toEqual(["a", "c"]);
   });
 

@@ -55,6 +55,18 @@ test("an agent that has left one group must keep its folder for the others", () 
   expect(JSON.stringify(finding)).toContain("Keep its folder: it is a member of solo.");
 });
 
+test("a stopped agent must keep its folder, too, if others have it in a group", () => {
+  const view = running("a", { status: { members: ["a"] } });
+  const groups = new Map([...view.groups, ["jobs", running("a").groups.get("main")!]]);
+  const [finding] = memberFindings("main", [{ ...view, groups }, silent("c")]);
+  expect(finding?.toDo).toContain("Keep its folder: it is a member of jobs.");
+});
+
+test("an agent that runs is to be added by its address, so that no second one is created", () => {
+  const [finding] = memberFindings("main", [running("a", { status: { members: ["a"] } }), elsewhere("c")]);
+  expect(finding?.toDo).toContain("quorate members add c=10.0.0.3:7400.");
+});
+
 /** An agent whose link to c is down. */
 function withoutC(id: string): AgentView {
   return running(id, { report: { links: [{ id: "c", up: false }] } });

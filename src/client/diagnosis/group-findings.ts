@@ -50,19 +50,27 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
     // One that leads, or has another history, is a worse finding.
     if (own === undefined ? !isStopped : own.role === "leader" || own.contradiction !== undefined)
       return true;
-    const others = [...groups].flatMap(([name, status]) =>
-      name !== group && takesPart(status) ? [name] : [],
-    );
+    const others = groupsWith(id, views).filter((name) => name !== group);
+    // A name alone works only for a folder of `up`. Anywhere else it would create a second agent of that name.
+    const added = report === undefined ? id : `${id}=${ownAddress(view)}`;
     found.warning(
       `${id} is not a member: it was removed, or is not added yet`,
       others.length > 0
         ? `Add it, or stop hosting ${group} there. Keep its folder: it is a member of ${others.join(", ")}.`
-        : `It decides nothing. Take it in: quorate members add ${id}. If it is not needed: quorate down ${id}, and move its folder away.`,
+        : `It decides nothing. Take it in: quorate members add ${added}. If it is not needed: quorate down ${id}, and move its folder away.`,
     );
     return false;
   });
   // If no member answers, the others still know who is missing.
   return [...found.list, ...groupFindings(group, newestOf(members, group) === undefined ? views : members)];
+}
+
+/** The groups of which any agent says that this one is a member. A stopped agent can't tell us itself. */
+function groupsWith(id: string, views: readonly AgentView[]): readonly string[] {
+  const entries = views.flatMap(({ groups }) => [...groups]);
+  return [
+    ...new Set(entries.flatMap(([name, status]) => (takesPart({ ...status, self: id }) ? [name] : []))),
+  ];
 }
 
 /** What is wrong with one of `votersMadeAnew`, and what to do. */
