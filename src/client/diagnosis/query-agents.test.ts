@@ -14,3 +14,13 @@ test("a member that has moved counts as running, although another agent still re
   const views = await queryAgents(places, 5000);
   expect(views.map(({ report }) => report?.agent)).toEqual(["agent_1", "agent_2", "agent_3"]);
 });
+
+test("a stopped agent is listed once, although the others that we ask instead name it, too", async () => {
+  const { agents, groups } = await fakeCluster(2);
+  for (const group of groups) group.members = membersOf(agents.map(({ id }) => id));
+  const stopped = { id: agents[0]!.id, address: `127.0.0.1:${await freePort()}` };
+  agents[1]!.agents = [stopped];
+  const [first, other] = [stopped, agents[1]!].map(({ id, address }) => remotePlace(id, address, undefined));
+  const views = await queryAgents([first!], 5000, { others: [other!] });
+  expect(views.map(({ id }) => id)).toEqual(["agent_1", "agent_2"]);
+});

@@ -61,7 +61,14 @@ export async function queryAgents(
 ): Promise<readonly AgentView[]> {
   const near = await queryTransitively(places, timeoutMs, group);
   const isAnswered = near.some(({ report, groups }) => report !== undefined && !waitsToJoin(groups));
-  const views = isAnswered ? near : [...near, ...(await queryTransitively(others, timeoutMs, group))];
+  const far = isAnswered ? [] : await queryTransitively(others, timeoutMs, group);
+  // The others name the first ones, too. One that answers at another address may be a second agent of that name.
+  const isRepeated = (view: AgentView): boolean =>
+    near.some(
+      (first) =>
+        first.id === view.id && (view.report === undefined || ownAddress(first) === ownAddress(view)),
+    );
+  const views = [...near, ...far.filter((view) => !isRepeated(view))];
   // An agent that lags may have named members that were replaced since.
   const newest = [...new Set(views.flatMap(({ groups }) => [...groups.keys()]))].flatMap(
     (name) => newestOf(views, name) ?? [],
