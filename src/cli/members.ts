@@ -6,7 +6,7 @@ import { limits } from "../core/limits.ts";
 import { dialAddress, formatAddress } from "../platform/address.ts";
 import { remotePlace } from "../client/diagnosis/agent-place.ts";
 import { aboutMadeAnew } from "../client/diagnosis/group-findings.ts";
-import { answerMsMax, queryAgents, votersMadeAnew } from "../client/diagnosis/query-agents.ts";
+import { answerMsMax, queryAgent } from "../client/diagnosis/query-agents.ts";
 import type { MemberRoles } from "../faces/member-changes.ts";
 import type { Status } from "../faces/types.ts";
 import { startNewcomers } from "./cluster/newcomers.ts";
@@ -193,7 +193,7 @@ function changing<Given extends readonly unknown[]>(
       const ifRepeated = mayBeDone ? " If an earlier removal timed out, it has finished." : "";
       throw refusal("BAD_OPTION", what, `Its members are: ${known.join(", ")}.${ifRepeated}`);
     }
-    await refuseMadeAnew(status, addresses, options);
+    await requireSameVoters(status, addresses, options);
     await withProgress(context, async (tell) => {
       tell(() => progressOf(group.log.status(), ids));
       await group.log.changeMembers(change.members, { ...group.call, addresses });
@@ -202,21 +202,31 @@ function changing<Given extends readonly unknown[]>(
   });
 }
 
-/** The leader asks only newcomers for their keys. So it would accept the change, and go on refusing such an agent. */
-async function refuseMadeAnew(
+/** The leader asks only newcomers who they are. For a voter it would accept any address, whatever runs there. */
+async function requireSameVoters(
   { members }: Status,
   addresses: MembersRequest["addresses"],
   options: ConnectionOptions,
 ): Promise<void> {
   const voters = Object.entries(addresses).filter(([id]) => members.includes(id));
-  if (voters.length === 0) return;
-  const places = agentPlaces(options);
-  const given = voters.map(([id, address]) => remotePlace(id, address, places[0]?.credentials));
-  const views = await queryAgents([...places, ...given], answerMsMax, { group: groupDefault });
-  const anew = votersMadeAnew(views, groupDefault).find(({ id }) => Object.hasOwn(addresses, id));
-  if (anew === undefined) return;
-  const [what, toDo] = aboutMadeAnew(anew);
-  throw refusal("DENIED", `${what}.`, toDo);
+  const check = async ([id, address]: readonly [string, string]): Promise<void> => {
+    const view = await queryAgent(
+      remotePlace(id, address, agentPlaces(options)[0]?.credentials),
+      answerMsMax,
+      groupDefault,
+    );
+    if (view.id !== id)
+      throw refusal(
+        "DENIED",
+        `The agent at ${address} is ${view.id}, not ${id}.`,
+        "Check the name and the address.",
+      );
+    // A voter has caught up once, so it knows the members.
+    if (view.groups.get(groupDefault)?.members.length !== 0) return;
+    const [what, toDo] = aboutMadeAnew(view);
+    throw refusal("DENIED", `${what}.`, toDo);
+  };
+  await Promise.all(voters.map(check));
 }
 
 function progressOf(status: Status, ids: readonly string[]): string {

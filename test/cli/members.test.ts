@@ -162,6 +162,8 @@ describe("quorate members", { timeout: 120_000 }, () => {
     const [b, c] = [await joins(place, "b", first), await joins(place, "c", first)];
     await place.json(["members", "add", `c=${c.address}`, "--agent", first]);
     await place.json(["members", "add", `b=${b.address}`, "--learner", "--agent", first]);
+    const mixedUp = await place.run(["members", "add", `c=${b.address}`, "--agent", first]);
+    expect([mixedUp.code, mixedUp.stderr]).toEqual([1, expect.stringContaining("is b, not c")]);
     await b.agent.end("SIGKILL");
     const promoted = await place.run(["members", "promote", "b", "--timeout", "3s", "--agent", first]);
     expect([promoted.code, promoted.stderr]).toEqual([

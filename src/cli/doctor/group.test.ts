@@ -81,6 +81,7 @@ test("a voter whose folder was made anew does not count, and the network is not 
     "warning: 2 of 3 voters here, 2 needed; missing: c",
   ]);
   expect(issuesIn(memberFindings("main", [running("a"), running("b"), empty]))).not.toContain(anew);
+  expect(issuesIn(memberFindings("main", [empty, ...all]))).toEqual([anew]);
 });
 
 test("a group without any status gives no findings", () => {

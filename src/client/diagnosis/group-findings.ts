@@ -73,12 +73,12 @@ function groupsWith(id: string, views: readonly AgentView[]): readonly string[] 
   ];
 }
 
-/** What is wrong with one of `votersMadeAnew`, and what to do. */
+/** What is wrong with an agent that has a voter's name and none of its data, and what to do. */
 export function aboutMadeAnew(view: AgentView): readonly [what: string, toDo: string] {
   const { id } = view;
   return [
     `${id} is a voter whose data folder was made anew, so the others refuse it`,
-    `Put its old folder back as it last was. If that is lost for good: quorate members remove ${id}, then quorate members add ${id}=${ownAddress(view)}.`,
+    `If the old ${id} still runs, give this one another name. Otherwise put the old folder back as it last was. If that is lost for good: quorate members remove ${id}, then quorate members add ${id}=${ownAddress(view)}.`,
   ];
 }
 
