@@ -268,15 +268,16 @@ function countVoters(
   }
   const startThem = far.length === 0 ? "Start them" : "Check the network to them, and whether they run";
   const start = allRun(far.length === 0 ? missing : far, views) ? theyRun : startThem;
+  const because = `${start}${start === theyRun ? ";" : ":"}`;
   if (spare > 0) found.warning(what, `${start}.`);
-  else if (spare === 0) found.warning(what, `${start}: if one more fails, nothing is decided.`);
+  else if (spare === 0) found.warning(what, `${because} if one more fails, nothing is decided.`);
   else if (
     leader !== undefined &&
     present + reached.length >= quorumOf(voters.length, quorums, "replication")
   )
-    found.warning(what, `${start}: the leader can still decide, but no other member could replace it.`);
+    found.warning(what, `${because} the leader can still decide, but no other member could replace it.`);
   else if (far.length > 0)
-    found.problem(what, `${start}: they may be deciding without those here, which only need to reach them.`);
+    found.problem(what, `${because} they may be deciding without those here, which only need to reach them.`);
   else found.problem(what, withoutQuorum(status, voters.length - needed, missing, views));
 }
 
