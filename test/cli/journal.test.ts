@@ -64,6 +64,7 @@ describe("journal check", { timeout: 60_000 }, () => {
     expect(check.stdout).toContain("✔ agent_1");
     expect(check.stdout).toContain("✖ agent_2");
     expect(check.stdout).toContain("corrupt at");
+    expect(check.stdout).toContain("With pbft, a member can be neither repaired nor replaced");
     // A second check finds the same: checking repairs nothing.
     expect(await place.run(["journal", "check"])).toEqual(check);
     expect(await place.run(["journal", "check", "--data", ".quorate/agent_1"])).toMatchObject({ code: 0 });

@@ -145,6 +145,9 @@ const runIt =
   "start this agent while the others run: it neither votes nor acknowledges until they have repaired it. If it is the only member: quorate restore.";
 const replaceIt =
   "restore the latest journal (never an older copy), or remove this agent from the group: quorate members remove.";
+/** An agent may host groups of several mechanisms, so we give both kinds of advice. */
+const withPbft =
+  "With pbft, a member can be neither repaired nor replaced: leave it stopped, and found another group before a second disk fails.";
 
 function linesOfLost({ agent, data, error }: Lost): string[] {
   // A folder that is not here may have been moved, and be intact.
@@ -163,7 +166,7 @@ function linesOf({ agent, data, inUseBy, report, snapshots, sound }: CheckedJour
     ...tableLines(["snapshot of", "up to", "size", ""], snapshots.map(snapshotCells)),
     ...(groupsLost > 0 ? [`${counted(groupsLost, "group")} lost, with no name left to read.`] : []),
     ...(left === "rubble" ? ["Nothing in it can be read."] : []),
-    ...(sound ? [] : [`What to do: ${left === "rubble" ? replaceIt : runIt} See docs/cli.md.`]),
+    ...(sound ? [] : [`What to do: ${left === "rubble" ? replaceIt : runIt} See docs/cli.md.`, withPbft]),
   ];
   return [
     `${sound ? "✔" : "✖"} ${agent}  ${data}  ${sound ? "sound" : "DAMAGED"}, ${counted(records, "record")} in ${counted(segments.length, "segment")}${use}`,
