@@ -3,6 +3,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
+import type { GroupStatus } from "../../src/net/gateway.ts";
 import { Workplace, allGone } from "./harness.ts";
 
 interface Shown {
@@ -95,6 +96,18 @@ describe("quorate recover", { timeout: 120_000 }, () => {
     expect(await place.json(["get", "b", "--agent", old, "--local"])).toMatchObject({ value: "b" });
     const note = readFileSync(join(place.folder, folder, "recoveries.jsonl"), "utf8");
     expect(JSON.parse(note)).toMatchObject({ cluster: done.cluster });
+  });
+
+  test("a leader that still decides with a small write quorum is not left behind", async () => {
+    await using place = new Workplace();
+    const choice = ["--mechanism", "paxos", "--replication-quorum", "1"];
+    await place.json(["up", "--detach", "--agents", "3", ...choice]);
+    const { agents } = (await place.json(["status"])) as { agents: { status: GroupStatus }[] };
+    const followers = agents.flatMap(({ status }) => (status.role === "leader" ? [] : [status.self]));
+    await place.json(["down", ...followers]);
+    await place.json(["put", "later", "1"]);
+    const forced = await place.run(["recover", "--data", join(".quorate", followers[0]!), "--force"]);
+    expect([forced.code, forced.stderr]).toEqual([1, expect.stringContaining("NOT_LOST")]);
   });
 
   test("a folder without an agent is refused, and nothing is created", async () => {

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { neededOf } from "../../core/quorum.ts";
+import { neededOf, quorumOf } from "../../core/quorum.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { clusterIdText } from "../../files/cluster-id.ts";
 import { readIdentity } from "../../files/data-folder.ts";
@@ -12,7 +12,13 @@ import { refuseWithPbft } from "../not-with-pbft.ts";
 import { newCommand } from "../options.ts";
 import { credentialsFor } from "../places.ts";
 import { remotePlace } from "../../client/diagnosis/agent-place.ts";
-import { type AgentView, answerMsMax, queryAgent } from "../../client/diagnosis/query-agents.ts";
+import {
+  type AgentView,
+  allGroups,
+  answerMsMax,
+  findLeader,
+  queryAgent,
+} from "../../client/diagnosis/query-agents.ts";
 import { count } from "../../platform/numbers.ts";
 import { withDatabaseDefault } from "../agents/in-database.ts";
 
@@ -51,7 +57,7 @@ also the other survivors: quorate init --join, quorate members add.`,
     }
     refuseWithPbft("recover", clusterFileIfAny(options.data)?.mechanism);
     const survivor = await inspectSurvivor(options.data);
-    const { others, unasked } = await answeringMembers(options.data, survivor);
+    const { others, unasked, canDecide } = await askMembers(options.data, survivor);
     const doubts = unasked.map(
       (id) => `${id} was not asked: this folder lacks its address. Make sure that it never runs again.`,
     );
@@ -62,11 +68,11 @@ also the other survivors: quorate init --join, quorate members add.`,
         ...others.map(({ id, address }) => `${id} answers, at ${address}: it is not lost`),
         ...doubts,
         "Nothing was changed.",
-        ...(hasQuorum(survivor, others) ? [startInstead(options.data)] : adviceIfLost),
+        ...(canDecide ? [startInstead(options.data)] : adviceIfLost),
       ]);
       return;
     }
-    if (hasQuorum(survivor, others)) {
+    if (canDecide) {
       const there = others.map(({ id, address }) => `${id} (${address})`).join(", ");
       throw refusal(
         "NOT_LOST",
@@ -94,7 +100,6 @@ also the other survivors: quorate init --join, quorate members add.`,
 }
 
 type Group = RecoveredByForce["groups"][number];
-type AgentLocation = Pick<AgentView, "id" | "address">;
 type Survivor = Pick<RecoveredByForce, "agent" | "groups">;
 
 /** Advice if too few members answer for a quorum. The others may still be intact, which can't be seen from here. */
@@ -107,11 +112,16 @@ function startInstead(data: string): string {
   return `Start it with \`quorate agent --data ${shellQuoted(data)}\`: together with the others it can decide.`;
 }
 
-/** Other members of the same cluster that answer, and voters without a known address. */
-async function answeringMembers(
-  data: string,
-  { agent, groups }: Survivor,
-): Promise<{ readonly others: readonly AgentLocation[]; readonly unasked: readonly string[] }> {
+interface MemberAnswers {
+  /** Other members of the same cluster that answer. */
+  readonly others: readonly Pick<AgentView, "id" | "address">[];
+  /** Voters without a known address. */
+  readonly unasked: readonly string[];
+  readonly canDecide: boolean;
+}
+
+async function askMembers(data: string, survivor: Survivor): Promise<MemberAnswers> {
+  const { agent, groups } = survivor;
   const credentials = credentialsFor(undefined, data);
   const decided = groups.flatMap(({ before }) => [...before.members.addresses]);
   const addresses = new Map<string, string>([
@@ -121,26 +131,30 @@ async function answeringMembers(
   addresses.delete(agent);
   const views = await Promise.all(
     [...addresses].map(async ([id, address]) =>
-      queryAgent(remotePlace(id, address, credentials), answerMsMax),
+      queryAgent(remotePlace(id, address, credentials), answerMsMax, allGroups),
     ),
   );
   const cluster = clusterIdText(readIdentity(data).cluster);
-  const others = views
-    .filter(({ id, report }) => report?.cluster === cluster && addresses.has(id))
-    .map(({ id, address }) => ({ id, address }));
+  const answering = views.filter(({ id, report }) => report?.cluster === cluster && addresses.has(id));
   const voters = new Set(groups.flatMap(({ before }) => before.members.voters));
-  return { others, unasked: [...voters].filter((id) => id !== agent && !addresses.has(id)) };
+  return {
+    others: answering.map(({ id, address }) => ({ id, address })),
+    unasked: [...voters].filter((id) => id !== agent && !addresses.has(id)),
+    canDecide: hasQuorum(survivor, answering),
+  };
 }
 
 /** Whether a group may have a quorum once this agent runs, too. We ignore outgoing voters: the others may have finished that change. */
-function hasQuorum({ agent, groups }: Survivor, others: readonly AgentLocation[]): boolean {
+function hasQuorum({ agent, groups }: Survivor, others: readonly AgentView[]): boolean {
   const there = new Set<string>([agent, ...others.map(({ id }) => id)]);
-  return groups.some(({ before }) => {
+  return groups.some(({ group, before }) => {
     const { voters, quorums } = before.members;
-    return (
-      voters.some((id) => id !== agent) &&
-      voters.filter((id) => there.has(id)).length >= neededOf(voters.length, quorums)
-    );
+    // With flexible quorums, a leader goes on deciding with fewer members than could elect it.
+    const needed =
+      findLeader(others, group) === undefined
+        ? neededOf(voters.length, quorums)
+        : quorumOf(voters.length, quorums, "replication");
+    return voters.some((id) => id !== agent) && voters.filter((id) => there.has(id)).length >= needed;
   });
 }
 
