@@ -55,7 +55,7 @@ groups:
           summary: "{{ $value }} actions of {{ $labels.group }} may have run or not. Find out, and resolve them."
       - alert: QuorateBackupOld
         expr: |
-          group by (job, group) (quorate_term) unless on (job, group)
+          group by (job, group) (quorate_group_info{mechanism!="pbft"}) unless on (job, group)
             max by (job, group) (max_over_time(quorate_last_backup_timestamp_seconds[2d])) > time() - 2 * 86400
         for: 1h
         annotations:

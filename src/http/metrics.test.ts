@@ -23,6 +23,7 @@ test("an agent counts what its groups hold, also where a name has quotes", async
     await agent.ask("PUT", "/v1/leases/one?claim=b&wait=1ms");
     const text = await scrape();
     expect(text).toContain('quorate_queue_tasks{group="main",queue="say \\"hi\\"",state="ready"} 1\n');
+    expect(text).toContain('quorate_group_info{group="main",mechanism="raft"} 1\n');
     expect(text).toMatch(/quorate_commit_seconds_bucket{group="main",le="\+Inf"} [3-9]\n/);
     for (const name of ["is_leader", "has_leader", "lease_holders", "lease_waiters", "leader_changes_total"])
       expect(text).toContain(`quorate_${name}{group="main"} 1\n`);

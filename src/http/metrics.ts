@@ -45,7 +45,8 @@ function addAgent(to: Exposition, agent: AgentRuntime): void {
 
 function addGroup(to: Exposition, hub: GroupHub, status: GroupStatus): void {
   const { name: group } = hub;
-  const { members, learners, leader, self } = status;
+  const { mechanism, members, learners, leader, self } = status;
+  to.add("quorate_group_info", 1, { group, mechanism });
   to.add("quorate_disk_full", status.diskFull, { group });
   to.add("quorate_snapshot_failing", status.snapshotFailure !== undefined, { group });
   to.add("quorate_is_leader", leader === self, { group });

@@ -111,6 +111,10 @@ describe.skipIf(missing !== undefined)("with Prometheus", { timeout: 60_000 }, (
     /** Each series for two hours: its healthy values, and its faulty ones. */
     const series = [
       [`up{${labels}}`, "1x120", "0x120"],
+      [`quorate_group_info{${ofGroup},mechanism="raft"}`, "1x120", "1x120"],
+      // It can have no backup.
+      [`quorate_group_info{${labels},group="signed",mechanism="pbft"}`, "1x120", "1x120"],
+      [`quorate_term{${labels},group="signed"}`, "1x120", "1x120"],
       [`quorate_has_leader{${ofGroup}}`, "1x120", "0x120"],
       [`quorate_term{${ofGroup}}`, "1x120", "1x120"],
       [`quorate_leader_changes_total{${ofGroup}}`, "1x120", "1+1x120"],
