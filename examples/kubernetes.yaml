@@ -68,12 +68,27 @@ spec:
           image: registry.example.com/quorate:0.1.0
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           args: [agent, --data, /data/agent, --listen, "0.0.0.0:7400"]
+          env:
+            - { name: QUORATE_DATA, value: /data/agent }
           ports:
             - containerPort: 7400
-          # Succeeds if this agent knows a leader and has caught up with it.
+          # Succeeds if this agent knows a leader and has caught up with it. Without `pin`, the leader would answer for it.
           readinessProbe:
             exec:
-              command: [quorate, leases, --data, /data/agent]
+              command:
+                - node
+                - --input-type=module
+                - --eval
+                - |
+                  import { connect } from "quorate";
+                  try {
+                    const agents = await connect({ pin: true });
+                    await agents.group().ready();
+                    await agents.close();
+                  } catch (error) {
+                    console.error(error.message);
+                    process.exit(1);
+                  }
             periodSeconds: 10
             timeoutSeconds: 10
           resources:
