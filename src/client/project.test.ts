@@ -66,13 +66,28 @@ describe("a linked worktree", () => {
     expect(findDataFolder(at("b"))).toBe(at(data));
   });
 
+  test("shares the agents with its submodules, but not with other repositories in it", () => {
+    const at = folderWith({
+      ...worktree,
+      "feature/.gitmodules": '[submodule "lib"]\n\tpath = lib\n',
+      "feature/lib/.git": "gitdir: ../../shop/.git/worktrees/feature/modules/lib\n",
+      "feature/other/.git/": "",
+    });
+    expect(newDataFolder(at("feature/lib"))).toBe(at("shop/.quorate"));
+    mkdirSync(at("shop/.quorate"));
+    expect(findDataFolder(at("feature/lib"))).toBe(at("shop/.quorate"));
+    expect(findDataFolder(at("feature/other"))).toBeUndefined();
+    mkdirSync(at("shop/lib/.quorate"), { recursive: true });
+    expect(findDataFolder(at("feature/lib"))).toBe(at("shop/lib/.quorate"));
+  });
+
   test("whose repository is gone counts as an ordinary folder", () => {
     const at = folderWith({ "feature/.git": "gitdir: ../gone/.git/worktrees/feature\n" });
     expect(newDataFolder(at("feature"))).toBe(at("feature/.quorate"));
   });
 });
 
-test("a submodule is a project of its own, and its worktrees use its agents", () => {
+test("a submodule can have agents of its own, and its worktrees use them", () => {
   const modules = "shop/.git/modules/lib";
   const at = folderWith({
     "shop/.git/config": "",

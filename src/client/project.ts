@@ -1,8 +1,8 @@
 /**
- * The project that a folder belongs to: its git repository, or else the nearest folder with a `package.json`. Reads
- * git's own files, so it works without git.
+ * The project that a folder belongs to: its git repository, or else the nearest folder with a `package.json`. A submodule
+ * belongs to the repository around it. Reads git's own files, so it works without git.
  */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 
 export interface Project {
@@ -17,11 +17,15 @@ export interface Project {
 
 export function projectAt(from: string): Project {
   const above = withParents(resolve(from));
-  const having = (name: string): string | undefined => above.find((folder) => existsSync(join(folder, name)));
-  const repository = having(".git");
+  const inner = nearestWith(from, ".git");
+  const repository = inner === undefined ? undefined : outermost(inner);
   const link = repository === undefined ? undefined : linkOf(repository);
   if (repository === undefined || link === undefined)
-    return { root: repository ?? having("package.json") ?? resolve(from), main: undefined, folders: above };
+    return {
+      root: repository ?? nearestWith(from, "package.json") ?? resolve(from),
+      main: undefined,
+      folders: above,
+    };
   // The worktree's own folders, then the same places in the main worktree.
   const own = above.slice(0, above.indexOf(repository) + 1);
   const same = withParents(join(link.main, relative(repository, resolve(from))));
@@ -32,6 +36,28 @@ export function projectAt(from: string): Project {
 export function withParents(folder: string): readonly string[] {
   const parent = dirname(folder);
   return parent === folder ? [folder] : [folder, ...withParents(parent)];
+}
+
+/** The folder, or the nearest above it, that has a file or folder of this name. */
+export function nearestWith(from: string, name: string): string | undefined {
+  return withParents(resolve(from)).find((folder) => existsSync(join(folder, name)));
+}
+
+/** The repository, or the one around it if it is a submodule. */
+function outermost(root: string): string {
+  const isTop = dirname(root) === root || linkOf(root) !== undefined;
+  const outer = isTop ? undefined : nearestWith(dirname(root), ".gitmodules");
+  return outer !== undefined && submodulesOf(outer).includes(realPath(root)) ? outermost(outer) : root;
+}
+
+/** Their folders. Not every repository below is one: a home folder may be a repository, too. */
+function submodulesOf(root: string): readonly string[] {
+  try {
+    const paths = readFileSync(join(root, ".gitmodules"), "utf8").matchAll(/^\s*path\s*=\s*"?(.+?)"?\s*$/gm);
+    return Array.from(paths, ([, path]) => realPath(resolve(root, path!)));
+  } catch {
+    return [];
+  }
 }
 
 /**
@@ -49,5 +75,14 @@ function linkOf(folder: string): { readonly main: string; readonly worktree: str
     return { main, worktree: basename(own) };
   } catch {
     return undefined;
+  }
+}
+
+/** Resolves symbolic links in the part of the path that exists. */
+export function realPath(path: string): string {
+  try {
+    return realpathSync.native(path);
+  } catch {
+    return dirname(path) === path ? path : join(realPath(dirname(path)), basename(path));
   }
 }

@@ -1,11 +1,11 @@
 /** One checkout of a project: the areas of its files, and what git says has changed. */
 import { execFile } from "node:child_process";
-import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { lstat } from "node:fs/promises";
-import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
+import { dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import { promisify } from "node:util";
 
-import { type Project, projectAt, withParents } from "../client/project.ts";
+import { nearestWith, type Project, projectAt, realPath, withParents } from "../client/project.ts";
 import { dataFolderName } from "../client/find-socket.ts";
 import { grouped } from "../platform/grouped.ts";
 import { anyOverlap, isPath, plainArea } from "../state/area-names.ts";
@@ -36,7 +36,7 @@ export class Worktree {
 
   /** `folder`: any folder in the worktree. */
   constructor(folder: string) {
-    const { root, main = root, worktree } = outerProjectAt(realPath(resolve(folder)));
+    const { root, main = root, worktree } = sharedProjectAt(realPath(resolve(folder)));
     this.root = root;
     this.main = realPath(main);
     this.#prefix = worktree === undefined ? "" : `worktree:${worktree}/`;
@@ -73,7 +73,7 @@ export class Worktree {
       .map((area) => {
         const file = join(this.root, area.slice(this.#prefix.length));
         // It may be in a submodule.
-        const { root } = projectAt(dirname(file));
+        const root = nearestWith(dirname(file), ".git") ?? this.root;
         return { area, root, path: relative(root, file).replaceAll(sep, "/") || "." };
       });
     const clean = new Set<string>();
@@ -126,26 +126,11 @@ export class Worktree {
   }
 }
 
-/** All sessions must name a file alike. So a submodule belongs to the repository around it, and without git the data folder marks the root. */
-function outerProjectAt(folder: string): Project {
+/** All sessions must name a file alike. So without git, the data folder marks the root. */
+function sharedProjectAt(folder: string): Project {
   const project = projectAt(folder);
-  const nearest = (from: string, name: string): string | undefined =>
-    withParents(from).find((each) => existsSync(join(each, name)));
-  if (!existsSync(join(project.root, ".git")))
-    return { ...project, root: nearest(folder, dataFolderName) ?? project.root };
-  const isTop = project.main !== undefined || dirname(project.root) === project.root;
-  const outer = isTop ? undefined : nearest(dirname(project.root), ".gitmodules");
-  return outer !== undefined && submodulesOf(outer).includes(project.root) ? outerProjectAt(outer) : project;
-}
-
-/** Their folders. Not every repository below is one: a home folder may be a repository, too. */
-function submodulesOf(root: string): readonly string[] {
-  try {
-    const paths = readFileSync(join(root, ".gitmodules"), "utf8").matchAll(/^\s*path\s*=\s*"?(.+?)"?\s*$/gm);
-    return Array.from(paths, ([, path]) => realPath(resolve(root, path!)));
-  } catch {
-    return [];
-  }
+  if (existsSync(join(project.root, ".git"))) return project;
+  return { ...project, root: nearestWith(folder, dataFolderName) ?? project.root };
 }
 
 /** The area without its worktree prefix. */
@@ -173,14 +158,5 @@ async function git(cwd: string, words: readonly string[]): Promise<readonly stri
     return stdout.split("\0").slice(0, -1);
   } catch {
     return undefined;
-  }
-}
-
-/** Resolves symbolic links in the part of the path that exists. */
-function realPath(path: string): string {
-  try {
-    return realpathSync.native(path);
-  } catch {
-    return dirname(path) === path ? path : join(realPath(dirname(path)), basename(path));
   }
 }
