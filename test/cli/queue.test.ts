@@ -108,6 +108,23 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     },
   );
 
+  test("a task that was done but not acknowledged is reported, and never as not done", async () => {
+    await using place = new Workplace();
+    await place.up();
+    const admin = String((await place.json(["access", "token", "root", "--role", "admin"]))["token"]);
+    for (const [name, once, said] of [
+      ["ann", "--once", /Task \d+ was handed out, but not acknowledged/],
+      ["bob", "", /task \d+ could not be acknowledged \(DENIED\)/],
+    ] as const) {
+      await place.json(["queue", "enqueue", name, "a letter"]);
+      const token = String((await place.json(["access", "token", name, "--role", "write"]))["token"]);
+      const revoke = `env QUORATE_ACCESS_TOKEN=${admin} "$0" "$1" access revoke ${name}`;
+      const shell = ["sh", "-c", `"$0" "$1" queue work ${name} ${once} -- ${revoke}`];
+      const worked = await place.runProcess([], "", { QUORATE_ACCESS_TOKEN: token }, shell);
+      expect(worked).toMatchObject({ code: 3, stderr: expect.stringMatching(said) as string });
+    }
+  });
+
   test("S35: tasks wait for others, and an old request id says that its task was done before", async () => {
     await using place = new Workplace();
     await place.up();

@@ -1,5 +1,7 @@
 import type { Command } from "commander";
 
+import { QuorateError } from "../../core/errors.ts";
+import { asUnknownOutcome } from "../../faces/call.ts";
 import type { Task } from "../../faces/queues/held-task.ts";
 import { runChild } from "../child.ts";
 import { useGroup } from "../connection.ts";
@@ -79,8 +81,12 @@ export function queueWorkCommand(context: CommandContext): Command {
           if (exitCode !== exitCodes.ok) throw new Error(endedWith(exitCode));
         };
         const signal = AbortSignal.any([context.interrupts, failed.signal, unread.signal]);
-        // `run` has already printed the failure.
-        await queues.work(queue, runOrThrow, { ttlMs, signal, onError: () => {} });
+        const onError = (error: unknown, { id }: Task): void => {
+          // `run` has already printed all other failures.
+          if (error instanceof QuorateError && error.code !== "LEASE_LOST")
+            context.remark(`task ${id} could not be acknowledged (${error.code}): a worker may do it again`);
+        };
+        await queues.work(queue, runOrThrow, { ttlMs, signal, onError });
         failed.signal.throwIfAborted();
         return exitCodes.ok;
       }
@@ -88,11 +94,9 @@ export function queueWorkCommand(context: CommandContext): Command {
       const task = await queues.claim(queue, claim);
       if (task === undefined) throw noTask(queue);
       const exitCode = await run(task);
-      if (exitCode === exitCodes.ok && !(await task.acknowledge()))
-        throw lostFailure(task.signal, "It does not count as done. See: quorate queue");
+      if (exitCode === exitCodes.ok) await acknowledge(task);
       // After an interruption, closing the connection returns the task without using up an attempt.
-      if (exitCode !== exitCodes.ok && !context.interrupts.aborted)
-        await task.giveBack({ reason: endedWith(exitCode) });
+      else if (!context.interrupts.aborted) await task.giveBack({ reason: endedWith(exitCode) });
       return exitCode;
     },
   );
@@ -118,6 +122,15 @@ async function runFor(
     // The signal aborts when a tenth of the TTL is left; the command gets half of that to exit cleanly.
     until: { signal, graceMs: ttlMs / 20 },
   });
+}
+
+/** For a task that was run or printed. So a failure must not say that nothing happened. */
+export async function acknowledge(task: Task): Promise<void> {
+  const isDone = await task.acknowledge().catch((error: unknown) => {
+    const hint = `Task ${task.id} was handed out, but not acknowledged: a worker may get it again.`;
+    throw asUnknownOutcome(error, hint);
+  });
+  if (!isDone) throw lostFailure(task.signal, "It does not count as done. See: quorate queue");
 }
 
 export function noTask(queue: string): CommandFailure {

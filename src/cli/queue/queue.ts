@@ -18,7 +18,7 @@ import {
   withConnection,
 } from "../options.ts";
 import { importCommand } from "./queue-import.ts";
-import { noTask, queueWorkCommand } from "./queue-work.ts";
+import { acknowledge, noTask, queueWorkCommand } from "./queue-work.ts";
 import { type FileOptions, sendFile } from "../input/send-file.ts";
 import { count, duration } from "../../platform/numbers.ts";
 import { tableLines } from "../terminal/table.ts";
@@ -180,7 +180,7 @@ function takeCommand(context: CommandContext): Command {
         context.interrupts,
         context.deliver({ queue, id, value, key, attempt }, [textFromValue(value)], ifLost),
       );
-      await task.acknowledge();
+      await acknowledge(task);
     },
   );
 }
