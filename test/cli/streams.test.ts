@@ -37,7 +37,9 @@ test.runIf(process.platform === "linux")(
   },
 );
 
-test.runIf(process.platform === "linux").for(["propose --file", "put k --file", "vote worth"])(
+test
+  .runIf(process.platform === "linux")
+  .for(["propose --file", "put k --file", "vote worth", "queue import q"])(
   "%s ends at a signal while its pipe is silent",
   async (line) => {
     await using place = new Workplace();
@@ -49,6 +51,20 @@ test.runIf(process.platform === "linux").for(["propose --file", "put k --file", 
     expect(await reading.end("SIGTERM")).toBe(130);
   },
 );
+
+test.runIf(process.platform === "linux")("an inherited pipe ends although its writer has gone", async () => {
+  await using place = new Workplace();
+  execFileSync("mkfifo", ["pipe"]);
+  const fill = "printf 'right,ann\\na,a\\n' >pipe & exec 3<pipe; wait";
+  for (const input of ["/dev/stdin <&3", "/dev/fd/3"]) {
+    const line = `${fill}; exec "$0" "$1" vote worth ${input}`;
+    expect(await place.runProcess([], "", {}, ["sh", "-c", line])).toMatchObject({ code: 0 });
+  }
+  // Here stdin is a socket, which can't be opened again at all.
+  expect(await place.runProcess(["vote", "worth", "/dev/stdin"], "right,ann\na,a\n")).toMatchObject({
+    code: 0,
+  });
+});
 
 test("a program that can't be started is certainly not run, and the message says why", async () => {
   await using place = new Workplace();

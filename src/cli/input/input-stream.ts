@@ -8,8 +8,15 @@ import { tooLong } from "./text-lines.ts";
 
 /** Node reads a file in a thread, and can't exit while that waits for a silent pipe. So we poll pipes, where that is reliable. */
 export function fileStream(path: string): Readable {
-  if (process.platform !== "linux" || !statSync(path).isFIFO()) return createReadStream(path);
-  return new Socket({ fd: openSync(path, constants.O_RDONLY | constants.O_NONBLOCK), writable: false });
+  const about = process.platform === "linux" ? statSync(path) : undefined;
+  // Node gives its children sockets as pipes.
+  if (about === undefined || !(about.isFIFO() || about.isSocket())) return createReadStream(path);
+  // Don't open a pipe again that we have inherited: if its writer has gone before, we would never hear of its end.
+  const [, inherited] = /^\/dev\/fd\/(\d+)$/.exec(path === "/dev/stdin" ? "/dev/fd/0" : path) ?? [];
+  if (inherited === "0") return process.stdin;
+  const fd =
+    inherited === undefined ? openSync(path, constants.O_RDONLY | constants.O_NONBLOCK) : Number(inherited);
+  return new Socket({ fd, writable: false });
 }
 
 /** `-` is stdin. Rejects with `TOO_LARGE` and file errors. */

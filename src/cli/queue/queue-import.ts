@@ -1,6 +1,5 @@
 /** `quorate queue import`: tasks from a list in Markdown, or from GitHub issues. */
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import type { Command } from "commander";
 
@@ -12,6 +11,8 @@ import { type ConnectionOptions, newCommand, withConnection } from "../options.t
 import { counted } from "../../platform/numbers.ts";
 import { taskRequestId } from "../../coding/task-id.ts";
 import { listItems } from "./markdown-tasks.ts";
+import { unlessInterrupted } from "../interrupts.ts";
+import { wholeFile } from "../input/input-stream.ts";
 import { textsOf } from "../input/text-lines.ts";
 
 interface ImportOptions extends ConnectionOptions {
@@ -38,7 +39,9 @@ export function importCommand(context: CommandContext): Command {
       const tasks =
         file === undefined
           ? await issues(github!, context.interrupts)
-          : listItems([...textsOf([readFileSync(file)], file)].join(""));
+          : listItems(
+              [...textsOf([await unlessInterrupted(context.interrupts, wholeFile(file))], file)].join(""),
+            );
       await using group = await openLog(options, context);
       const ids: number[] = [];
       const partly = (cause: unknown): never => {
