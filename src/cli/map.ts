@@ -1,7 +1,9 @@
 /** Commands for the keys of a group's map. */
 import { type Command, InvalidArgumentError } from "commander";
 
+import { limits } from "../core/limits.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
+import { unlessEnded } from "../faces/call.ts";
 import type { Json } from "../state/index.ts";
 import { openLog, useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
@@ -205,7 +207,12 @@ export function watchCommand(context: CommandContext): Command {
     .argument("<prefix>", 'how the keys begin; "" for all keys')
     .option("--from <index>", "start at this log index instead of now", wholeNumber(1));
   return useGroup(context, command, async ({ log }, prefix: string, { from }: { readonly from?: number }) => {
-    for await (const change of log.state.map.watch(prefix, { from, signal: context.interrupts })) {
+    const { map } = log.state;
+    const signal = context.interrupts;
+    // Only a read fails if the group has no map. Without `from`, the watch begins at that read, so it must be current.
+    const at = from === undefined ? "linearizable" : "local";
+    await unlessEnded(map.range({ prefix, limit: 1, at, timeoutMs: limits.callTimeoutMsMax, signal }));
+    for await (const change of map.watch(prefix, { from, signal })) {
       const value = change.value === undefined ? "(deleted)" : shownText(change.value);
       context.result(change, [`${change.index}  ${shownText(change.key)}  ${value}`]);
       await context.printers.out.drained();

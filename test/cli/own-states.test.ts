@@ -161,6 +161,15 @@ describe("the states of a user's program", { timeout: 120_000 }, () => {
     expect((await place.run(["status", "--data", "old"])).stderr).toContain("start its own program");
   });
 
+  test("`watch` fails if the group has no map", async () => {
+    const { place, run } = setUp();
+    await run("old", async (agent) => {
+      await add(agent);
+      const watched = await place.run(["watch", "k", "--agent", agent.address], AbortSignal.timeout(10_000));
+      expect(watched.stderr).toContain('no state named "map"');
+    });
+  });
+
   test("`doctor` and the metrics miss nothing behind many groups and queues", async () => {
     const { place, run } = setUp();
     await run("old", async (agent) => {
