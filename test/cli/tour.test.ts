@@ -83,7 +83,8 @@ describe("the tour", { timeout: 90_000 }, () => {
     await using place = new Workplace();
     // So many that the last decision is not sent before half of them are decided.
     writeFew(place, 400);
-    const tour = await place.run(["tour", "byzantine", "--file", "few.jsonl"]);
+    const environment = { QUORATE_ACCESS_TOKEN: "one for other agents" };
+    const tour = await place.runProcess(["tour", "byzantine", "--file", "few.jsonl"], "", environment);
     expect(tour.stderr).toBe("");
     const shown = tour.stdout.trimEnd().split("\n");
     for (const [at, line] of linesOfLiars.entries()) expect(shown[at]).toMatch(line);
@@ -109,6 +110,15 @@ describe("the tour", { timeout: 90_000 }, () => {
     expect(await tour.exited).toBe(code);
     expect(tour.stderr).not.toContain("EPIPE");
     expect(readdirSync(place.folder)).toEqual(["few.jsonl"]);
+  });
+
+  test("agents: Ctrl-C during the search for git does not mean that git is missing", async () => {
+    await using place = new Workplace();
+    writeFileSync(join(place.folder, "git"), "#!/bin/sh\nkill -INT $PPID $$\n", { mode: 0o755 });
+    expect(await place.runProcess(["tour", "agents"], "", { PATH: place.folder })).toMatchObject({
+      code: 130,
+      stderr: "",
+    });
   });
 
   test("agents of another process are left alone", async () => {

@@ -85,11 +85,7 @@ async function versionOf(key: string, options: GetOptions, context: CommandConte
 }
 
 /** `decision`: a request id or a log index. */
-export async function certificateFrom(
-  reach: Reach,
-  decision: string | number,
-  call: Call,
-): Promise<Uint8Array> {
+async function certificateFrom(reach: Reach, decision: string | number, call: Call): Promise<Uint8Array> {
   await using host = await connectThrough(reach, call);
   return await host.group(groupDefault, { mechanism: "pbft" }).certificateOf(decision, call);
 }

@@ -7,6 +7,7 @@ import type { Command } from "commander";
 
 import type { CommandContext } from "../context.ts";
 import { exitCodes, refusal } from "../failure.ts";
+import { untilInterrupted } from "../interrupts.ts";
 import { newCommand } from "../options.ts";
 import { packageRoot } from "../package-root.ts";
 
@@ -17,7 +18,9 @@ export function agentsCommand(context: CommandContext): Command {
     "quorate tour agents",
   ]);
   return context.act(command, async () => {
-    if (spawnSync("git", ["--version"]).status !== 0)
+    const git = spawnSync("git", ["--version"]);
+    // Ctrl-C ends git, too.
+    if (git.status !== 0 && git.signal === null)
       throw refusal("NO_SUCH_PROGRAM", "This tour needs git.", "Install it.");
     const example = spawn(
       process.execPath,
@@ -27,7 +30,7 @@ export function agentsCommand(context: CommandContext): Command {
     // Finish even if the reader of our output has gone, so that the example does not outlive us.
     process.stdout.on("error", () => {});
     const closed = once(example, "close");
-    context.interrupts.addEventListener("abort", () => example.kill("SIGINT"));
+    void untilInterrupted(context.interrupts).then(() => example.kill("SIGINT"));
     for await (const line of createInterface(example.stdout)) context.result({ line }, [line]);
     await closed;
     if (context.interrupts.aborted) return exitCodes.interrupted;

@@ -8,14 +8,14 @@ import { performance } from "node:perf_hooks";
 import { setTimeout } from "node:timers/promises";
 
 import { assert, present } from "../../core/assert.ts";
+import { groupDefault } from "../../core/ids.ts";
 import { verifyCertificate } from "../../agent/proofs/certificate.ts";
 import { verifyEvidence } from "../../agent/proofs/evidence.ts";
 import { evidenceFilesIn } from "../../files/evidence-folder.ts";
 import type { AgentProcess } from "../cluster/agent-process.ts";
-import { connectTo, type OpenLog } from "../connection.ts";
+import { connectThrough, connectTo, type OpenLog } from "../connection.ts";
 import type { DecisionSender } from "../input/decision-sender.ts";
 import { dataFolders } from "../places.ts";
-import { certificateFrom } from "../proofs/cert.ts";
 import { membersFileNear } from "../proofs/members-file.ts";
 import { agentsOnTour, catchUpMsMax, claim, type TourRun } from "./tour-run.ts";
 
@@ -112,8 +112,9 @@ async function evidenceFile({ folder, interrupts }: TourRun): Promise<string> {
 /** Certifies the last decision. It was made without the liar, unless the file is so short that it was sent before the lie. */
 async function showCertificate(run: TourRun, agents: readonly string[], members: Uint8Array): Promise<void> {
   const decision = present(run.decisions.at(-1), "a file holds a decision");
-  const reach = { agents, credentials: undefined };
-  const bytes = await certificateFrom(reach, decision.id, run.call);
+  // A token in the environment is for other agents.
+  await using host = await connectThrough({ agents, credentials: undefined }, { ...run.call, token: "" });
+  const bytes = await host.group(groupDefault, { mechanism: "pbft" }).certificateOf(decision.id, run.call);
   const verdict = verifyCertificate(bytes, { members });
   claim(verdict.kind === "valid", "The certificate of a decision does not hold.");
   claim(
