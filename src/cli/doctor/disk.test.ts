@@ -1,14 +1,11 @@
 /** The disk of a data folder: measurements are plausible and leave no files, and each problem is named. */
-import { type ChildProcess, spawn } from "node:child_process";
-import { EventEmitter } from "node:events";
+import { ChildProcess } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { describe, expect, test, vi } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { diskFindings, probeDisk, type DiskProbe } from "./disk.ts";
 import { probeSyncs } from "./sync-probe.ts";
 import { issuesIn } from "./test-views.ts";
-
-vi.mock("node:child_process", { spy: true });
 
 const mebibyte = 1024 * 1024;
 const good: DiskProbe = {
@@ -40,10 +37,12 @@ test("a disk that hangs does not block the command, and no file is left either",
 
 test("a probe that can't start for lack of files fails with the system's error", async () => {
   // Node then returns a child without pipes.
-  const child = new EventEmitter();
-  vi.mocked(spawn).mockReturnValueOnce(child as ChildProcess);
+  const start = vi.spyOn(ChildProcess.prototype as ChildProcess & { spawn(): void }, "spawn");
+  start.mockImplementationOnce(function (this: ChildProcess) {
+    process.nextTick(() => this.emit("error", new Error("spawn EMFILE")));
+  });
   const probed = probeSyncs(temporaryFolder());
-  child.emit("error", new Error("spawn EMFILE"));
+  start.mockRestore();
   await expect(probed).rejects.toThrow("spawn EMFILE");
 });
 
