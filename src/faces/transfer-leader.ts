@@ -76,9 +76,14 @@ export function transferLeadership(
 
 function notReadyError(to: AgentId | undefined, agents: readonly string[], begun: boolean): QuorateError {
   const who = agents.length === 0 ? "There is no other voter" : `${agents.join(", ")}: not ready`;
-  return new QuorateError("NOT_READY", `${to === undefined ? who : `${to} is not ready`} to take over.`, {
+  const isOfSuccessor = to !== undefined && agents.includes(to);
+  const message =
+    to === undefined || isOfSuccessor
+      ? `${isOfSuccessor ? `${to} is not ready` : who} to take over.`
+      : `${to} can't be elected without ${agents.join(", ")}.`;
+  return new QuorateError("NOT_READY", message, {
     outcome: begun ? "unknown" : "notDone",
-    hint: "The new leader must be a voter that runs, that the leader can reach, and that can catch up from its log.",
+    hint: "The new leader must be a voter that runs, that the leader can reach, and that can catch up from its log. Enough voters must run to elect it.",
   });
 }
 

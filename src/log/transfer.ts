@@ -2,7 +2,7 @@
  * Leadership transfer (thesis, section 3.10). The leader refuses new commands, replicates its whole log to the successor, and
  * asks it to campaign at once (`election.ts`). Until the successor is elected, this agent remains leader.
  */
-import { isJoint, present, type AgentId, type Micros, type Refusal } from "../core/index.ts";
+import { isJoint, jointVoteResult, present, type AgentId, type Micros, type Refusal } from "../core/index.ts";
 import { priorityDefault } from "./options.ts";
 import type { Progress } from "./progress.ts";
 import { notLeader } from "./reads.ts";
@@ -19,6 +19,12 @@ export function transferLeadership(state: LogState, to: AgentId | undefined): { 
   const target = to === undefined ? bestSuccessor(state, role) : role.peers.get(to);
   if (target === undefined || !maySucceed(state, role, target)) {
     return { kind: "notReady", agents: to === undefined ? [...state.otherVoters] : [to] };
+  }
+  // With flexible quorums, too few voters to elect a successor may still be enough for us to decide.
+  if (state.members.quorums !== undefined) {
+    const silent = [...state.otherVoters].filter((id) => !isAvailable(state, role, role.peers.get(id)));
+    if (jointVoteResult(state.members, (id) => !silent.includes(id)) !== "won")
+      return { kind: "notReady", agents: silent };
   }
   const endsAt = (state.now.monotonic + state.electionTimeoutMax + timeForSyncs(state)) as Micros;
   role.transfer = { to: target.id, endsAt, last: state.log.last };
@@ -41,11 +47,14 @@ function isBetter(peer: Progress, other: Progress): boolean {
   return peer.matched === other.matched ? priority > othersPriority : peer.matched > other.matched;
 }
 
-/** Whether this peer is an available voter that needs no snapshot. If the group hibernated, the driver watched its peers. */
 function maySucceed(state: LogState, leading: LeaderState, peer: Progress): boolean {
-  const heardAt = Math.max(peer.heardAt, leading.awakeSince);
-  const isHeard = peer.hasAnswered && heardAt + state.electionTimeoutMin > state.now.monotonic;
-  return isHeard && !state.absent.has(peer.id) && peer.mode !== "snapshot" && state.isVoter(peer.id);
+  return isAvailable(state, leading, peer) && peer.mode !== "snapshot" && state.isVoter(peer.id);
+}
+
+/** If the group hibernated, the driver watched its peers. */
+function isAvailable(state: LogState, leading: LeaderState, peer: Progress | undefined): boolean {
+  if (peer?.hasAnswered !== true || state.absent.has(peer.id)) return false;
+  return Math.max(peer.heardAt, leading.awakeSince) + state.electionTimeoutMin > state.now.monotonic;
 }
 
 /** Asks the successor to campaign once it has the whole log. Voters then ignore their pledges: the lease ends (R44). */

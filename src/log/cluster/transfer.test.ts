@@ -23,6 +23,18 @@ function handingOver(options: ClusterOptions = {}): TestCluster {
 }
 
 describe("from one leader to the next", () => {
+  test.runIf(mechanism === "paxos")("R40: not while too few voters are there to elect the successor", () => {
+    const cluster = started({ voters: 5, quorums: { replicationQuorum: 2, electionQuorum: 4 } });
+    for (const number of [4, 5]) cluster.crash(cluster.agent(number));
+    cluster.run(400);
+    expect(cluster.transfer(cluster.agent(1), 2)).toEqual({ kind: "notReady", agents: ["a4", "a5"] });
+    cluster.restart(cluster.agent(4));
+    cluster.run(400);
+    expect(cluster.transfer(cluster.agent(1), 2)).toEqual({ kind: "accepted" });
+    cluster.settle();
+    expect(leads(cluster.agent(2))).toBe(true);
+  });
+
   test("the successor leads at once, without waiting for any election timeout", () => {
     const cluster = handingOver();
     const before = cluster.now.monotonic;
