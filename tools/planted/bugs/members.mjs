@@ -45,6 +45,17 @@ export const memberBugs = [
       "700 seeds had no newcomer that was lost on its way through the old entries; `newcomers.test.ts` has one",
   },
   {
+    pitfall: 26,
+    bug: "a leader remembers what an absent member acknowledged after its removal",
+    file: "src/log/membership.ts",
+    text: "  for (const id of absent) resetRemovedPeer(state, leading, id);\n",
+    becomes: "",
+    test: "src/log/cluster/leavers.test.ts",
+    title:
+      "R95: it also forgets them if the link was down at the removal, since messages may pass before the link is up",
+    unseen: "a simulated link is reported as up before it carries a message",
+  },
+  {
     pitfall: 13,
     bug: "an agent of priority 0 never campaigns, even if only it has the newest log",
     file: "src/raft/election.ts",
