@@ -34,7 +34,7 @@ export interface FolderPlace {
 }
 
 const repairedByOthers =
-  "Start it while the others run: it neither votes nor acknowledges until they have repaired it. If it is the only member: quorate restore. Details: quorate journal check";
+  "Start it while the others run: it neither votes nor acknowledges until they have repaired it. If it is the only member: quorate restore. With pbft: leave it stopped. Details: quorate journal check";
 
 /** Runs all checks, without changing anything. */
 export async function folderFindings(place: FolderPlace, timeoutMs: number): Promise<readonly Finding[]> {

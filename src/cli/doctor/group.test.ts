@@ -167,6 +167,11 @@ describe("problems:", () => {
       ["warning: not in term 3: c in 2", "warning: c has heard nothing from a leader for 9.00 s"],
     ],
     [
+      "an idle pbft primary is silent",
+      all.map(({ id }) => running(id, { status: { mechanism: "pbft", lagMs: 9000 } })),
+      [],
+    ],
+    [
       "a stale leader does not count as a second leader",
       [running("a"), running("b", { status: { role: "leader", term: 2 } }), running("c")],
       ["warning: not in term 3: b in 2"],

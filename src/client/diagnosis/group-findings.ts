@@ -170,6 +170,11 @@ function compareLeaders(
       `no leader is known here in term ${term}`,
       "The unreachable members may have one: see first why they are not reached.",
     );
+  } else if (statuses.some(({ status }) => status.mechanism === "pbft")) {
+    found.problem(
+      `no member leads in term ${term}`,
+      "A pbft group replaces its primary only once a call waits. Make one, and look again. If this stays, too few members reach each other.",
+    );
   } else {
     found.problem(
       `no member leads in term ${term}`,
@@ -350,7 +355,10 @@ function findLag(
 ): void {
   const lags = statuses.map(({ id, status }) => ({ id, entries: committed - status.applied }));
   const late = lags.filter(({ entries }) => entries > lagEntriesMax);
-  const deaf = statuses.filter(({ status }) => status.role !== "leader" && status.lagMs > silenceMsMax);
+  // An idle pbft primary sends nothing.
+  const deaf = statuses.filter(
+    ({ status }) => status.role !== "leader" && status.mechanism !== "pbft" && status.lagMs > silenceMsMax,
+  );
   for (const { id, entries } of late) {
     found.warning(
       `${id} is ${counted(entries, "entry", "entries")} behind`,
