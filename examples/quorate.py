@@ -273,16 +273,18 @@ def _span(until: float) -> str:
 def _places(here: Path) -> list[Path]:
     """This folder and those above it. In a linked git worktree, the same ones of the main worktree follow its own."""
     above = [here, *here.parents]
-    try:
-        root = next(folder for folder in above if (folder / ".git").exists())
-        own = root / (root / ".git").read_text().removeprefix("gitdir:").strip()
-        common = (own / (own / "commondir").read_text().strip()).resolve()
-        named = re.search(r"^\s*worktree = (.+)", (common / "config").read_text(), re.MULTILINE)
-    except (StopIteration, OSError):
-        return above
-    main = common / (named[1] if named else ".." if common.name.startswith(".") else ".")
-    same = main.resolve() / here.relative_to(root)
-    return [*above[: above.index(root) + 1], same, *same.parents, *above]
+    for root in above:
+        if (root / ".git").is_dir():
+            break
+        # The `.git` of a submodule is a file too, but its folder has no `commondir`.
+        with suppress(OSError):
+            own = root / (root / ".git").read_text().removeprefix("gitdir:").strip()
+            common = (own / (own / "commondir").read_text().strip()).resolve()
+            named = re.search(r"^\s*worktree = (.+)", (common / "config").read_text(), re.MULTILINE)
+            main = common / (named[1] if named else ".." if common.name.startswith(".") else ".")
+            same = main.resolve() / here.relative_to(root)
+            return [*above[: above.index(root) + 1], same, *same.parents, *above]
+    return above
 
 
 def _sockets() -> list[str]:

@@ -200,8 +200,10 @@ test("a linked worktree uses the agents of the main one", async () => {
     "q.put('tree', 1)",
     `os.chdir(${JSON.stringify(linked)})`,
     "print(Quorate().get('tree'))",
+    "os.mkdir('submodule'), os.chdir('submodule'), Path('.git').write_text('gitdir: ../elsewhere')",
+    "print(Quorate().get('tree'))",
   );
-  expect(await outputOf(program)).toBe("1");
+  expect(await outputOf(program)).toBe("1\n1");
 });
 
 test("a refusal after an unanswered try does not say notDone", async () => {
