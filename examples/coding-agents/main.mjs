@@ -16,7 +16,8 @@ const tasks = Array.from({ length: Number(process.argv[2] ?? 40) }, (_, at) => {
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-repository-"));
 process.on("exit", () => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }));
-process.on("SIGINT", () => process.exit(130));
+for (const [signal, code] of Object.entries({ SIGHUP: 129, SIGINT: 130, SIGTERM: 143 }))
+  process.on(signal, () => process.exit(code));
 process.chdir(folder);
 // Your own settings might sign commits, name another repository, or hold a token for other agents.
 for (const name of Object.keys(process.env)) if (/^(GIT|QUORATE)_/.test(name)) delete process.env[name];
