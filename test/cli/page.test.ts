@@ -42,6 +42,8 @@ async function typeAndEnter(page: Page, text: string): Promise<void> {
   await page.keyboard.type(text);
   await page.locator("dialog .yes:enabled").waitFor();
   await page.keyboard.press("Enter");
+  // It stays until the agent has answered, and takes all input meanwhile.
+  await page.getByRole("dialog").waitFor({ state: "hidden" });
 }
 
 describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
