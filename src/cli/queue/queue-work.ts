@@ -1,7 +1,6 @@
 import type { Command } from "commander";
 
 import { QuorateError } from "../../core/errors.ts";
-import { asUnknownOutcome } from "../../faces/call.ts";
 import type { Task } from "../../faces/queues/held-task.ts";
 import { runChild } from "../child.ts";
 import { useGroup } from "../connection.ts";
@@ -127,8 +126,9 @@ async function runFor(
 /** For a task that was run or printed. So a failure must not say that nothing happened. */
 export async function acknowledge(task: Task): Promise<void> {
   const isDone = await task.acknowledge().catch((error: unknown) => {
+    if (!(error instanceof QuorateError)) throw error;
     const hint = `Task ${task.id} was handed out, but not acknowledged: a worker may get it again.`;
-    throw asUnknownOutcome(error, hint);
+    throw new QuorateError(error.code, error.message, { outcome: "unknown", hint, cause: error });
   });
   if (!isDone) throw lostFailure(task.signal, "It does not count as done. See: quorate queue");
 }
