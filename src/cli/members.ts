@@ -1,12 +1,20 @@
+import { performance } from "node:perf_hooks";
+import { setTimeout } from "node:timers/promises";
 import type { Command } from "commander";
 
 import { badOption } from "../core/arguments.ts";
 import { groupDefault, agentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { dialAddress, formatAddress } from "../platform/address.ts";
-import { remotePlace } from "../client/diagnosis/agent-place.ts";
+import { type AgentPlace, remotePlace } from "../client/diagnosis/agent-place.ts";
 import { aboutMadeAnew } from "../client/diagnosis/group-findings.ts";
-import { answerMsMax, queryAgent } from "../client/diagnosis/query-agents.ts";
+import {
+  type AgentView,
+  answerMsMax,
+  queryAgent,
+  queryAgents,
+  votersMadeAnew,
+} from "../client/diagnosis/query-agents.ts";
 import type { MemberRoles } from "../faces/member-changes.ts";
 import type { Status } from "../faces/types.ts";
 import { startNewcomers } from "./cluster/newcomers.ts";
@@ -56,6 +64,8 @@ interface AddOptions extends ConnectionOptions {
 
 /** A client connected to a follower switches to the leader within this time. */
 const leaderMsMax = 500;
+/** The others take a damaged member in again within this time, even on slow disks. */
+const repairMsMax = 2000;
 
 export function membersCommand(context: CommandContext): Command {
   const command = newCommand("members", "list, add, promote and remove the members of the group", [
@@ -193,7 +203,8 @@ function changing<Given extends readonly unknown[]>(
       const ifRepeated = mayBeDone ? " If an earlier removal timed out, it has finished." : "";
       throw refusal("BAD_OPTION", what, `Its members are: ${known.join(", ")}.${ifRepeated}`);
     }
-    await requireSameVoters(status, addresses, options);
+    const again = Object.entries(addresses).filter(([id]) => known.includes(id));
+    await Promise.all(again.map(async ([id, at]) => requireSameAgent(id, at, agentPlaces(options))));
     await withProgress(context, async (tell) => {
       tell(() => progressOf(group.log.status(), ids));
       await group.log.changeMembers(change.members, { ...group.call, addresses });
@@ -202,31 +213,32 @@ function changing<Given extends readonly unknown[]>(
   });
 }
 
-/** The leader asks only newcomers who they are. For a voter it would accept any address, whatever runs there. */
-async function requireSameVoters(
-  { members }: Status,
-  addresses: MembersRequest["addresses"],
-  options: ConnectionOptions,
-): Promise<void> {
-  const voters = Object.entries(addresses).filter(([id]) => members.includes(id));
-  const check = async ([id, address]: readonly [string, string]): Promise<void> => {
-    const view = await queryAgent(
-      remotePlace(id, address, agentPlaces(options)[0]?.credentials),
-      answerMsMax,
-      groupDefault,
-    );
-    if (view.id !== id)
-      throw refusal(
-        "DENIED",
-        `The agent at ${address} is ${view.id}, not ${id}.`,
-        "Check the name and the address.",
-      );
-    // A voter has caught up once, so it knows the members.
-    if (view.groups.get(groupDefault)?.members.length !== 0) return;
-    const [what, toDo] = aboutMadeAnew(view);
-    throw refusal("DENIED", `${what}.`, toDo);
-  };
-  await Promise.all(voters.map(check));
+/** The leader asks only newcomers who they are. For a member it would accept any address, whatever runs there. */
+async function requireSameAgent(id: string, address: string, places: readonly AgentPlace[]): Promise<void> {
+  const view = await viewAfterRepair(remotePlace(id, address, places[0]?.credentials));
+  if (view.report === undefined) return;
+  const hint = "Check the name and the address.";
+  if (view.id !== id) throw refusal("DENIED", `The agent at ${address} is ${view.id}, not ${id}.`, hint);
+  const ours = await queryAgents(places, answerMsMax, { group: groupDefault });
+  const clusters = ours.flatMap(({ report }) => report?.cluster ?? []);
+  const { cluster } = view.report;
+  if (cluster !== undefined && clusters.length > 0 && !clusters.includes(cluster))
+    throw refusal("DENIED", `The agent at ${address} is the ${id} of another cluster.`, hint);
+  if (!votersMadeAnew([...ours, view], groupDefault).includes(view)) return;
+  const [what, toDo] = aboutMadeAnew(view);
+  throw refusal("DENIED", `${what}.`, toDo);
+}
+
+/** A damaged member knows no members until the others have removed it and added it again. Our change would undo that removal. */
+async function viewAfterRepair(
+  place: AgentPlace,
+  untilMs = performance.now() + repairMsMax,
+): Promise<AgentView> {
+  const view = await queryAgent(place, answerMsMax, groupDefault);
+  const knowsMembers = (view.groups.get(groupDefault)?.members.length ?? 0) > 0;
+  if (view.report === undefined || knowsMembers || performance.now() > untilMs) return view;
+  await setTimeout(100);
+  return viewAfterRepair(place, untilMs);
 }
 
 function progressOf(status: Status, ids: readonly string[]): string {

@@ -164,6 +164,13 @@ describe("quorate members", { timeout: 120_000 }, () => {
     await place.json(["members", "add", `b=${b.address}`, "--learner", "--agent", first]);
     const mixedUp = await place.run(["members", "add", `c=${b.address}`, "--agent", first]);
     expect([mixedUp.code, mixedUp.stderr]).toEqual([1, expect.stringContaining("is b, not c")]);
+    const ofLearner = await place.run(["members", "add", `b=${c.address}`, "--learner", "--agent", first]);
+    expect([ofLearner.code, ofLearner.stderr]).toEqual([1, expect.stringContaining("is c, not b")]);
+    const elsewhere = await freeAddress();
+    await place.json(["init", "--id", "c", "--listen", elsewhere, "--data", "other"]);
+    await place.start(["agent", "--data", "other"]).shows(/listens on/);
+    const namesake = await place.run(["members", "add", `c=${elsewhere}`, "--agent", first]);
+    expect([namesake.code, namesake.stderr]).toEqual([1, expect.stringContaining("another cluster")]);
     await b.agent.end("SIGKILL");
     const promoted = await place.run(["members", "promote", "b", "--timeout", "3s", "--agent", first]);
     expect([promoted.code, promoted.stderr]).toEqual([
