@@ -145,6 +145,7 @@ const systemErrors: Readonly<Record<string, readonly [what: string, hint: string
   EROFS: ["That file system is read-only", "Name a folder that can be written to."],
   EISDIR: ["That is a folder, and a file is needed", "Name a file."],
   ENOTDIR: ["A part of that path is a file, not a folder", "Check the path."],
+  ENXIO: ["That is a socket or a device, and a file is needed", "Name a file."],
   ELOOP: ["That path has a loop of links", "Check the path."],
   ENAMETOOLONG: ["That name is too long", "Choose a shorter one."],
   EFBIG: ["The file would be too large", "Raise the limit (ulimit -f), or name a folder on another disk."],
