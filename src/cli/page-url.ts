@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 
 import type { AgentPlace } from "../client/diagnosis/agent-place.ts";
-import { type AgentView, queryAgent, answerMsMax } from "../client/diagnosis/query-agents.ts";
+import { type AgentView, ownAddress, queryAgent, answerMsMax } from "../client/diagnosis/query-agents.ts";
 import { takesPart } from "../net/gateway.ts";
 import type { ConnectionOptions } from "./options.ts";
 import { agentPlaces, runningPlaces } from "./places.ts";
@@ -49,8 +49,8 @@ export function servesPage({ groups }: AgentView): boolean {
 }
 
 /** An agent that answers through the socket in its folder may have moved since its cluster.json was written. */
-export function addressOf({ id, address, isLocal, report }: AgentView): string {
-  return (isLocal && report?.agents.find((agent) => agent.id === id)?.address) || address;
+export function addressOf(view: AgentView): string {
+  return view.isLocal ? ownAddress(view) : view.address;
 }
 
 export function urlOf(address: string, places: readonly AgentPlace[]): string {
