@@ -75,16 +75,19 @@ export function transferLeadership(
 }
 
 function notReadyError(to: AgentId | undefined, agents: readonly string[], begun: boolean): QuorateError {
-  const who = agents.length === 0 ? "There is no other voter" : `${agents.join(", ")}: not ready`;
-  const isOfSuccessor = to !== undefined && agents.includes(to);
-  const message =
-    to === undefined || isOfSuccessor
-      ? `${isOfSuccessor ? `${to} is not ready` : who} to take over.`
-      : `${to} can't be elected without ${agents.join(", ")}.`;
-  return new QuorateError("NOT_READY", message, {
+  return new QuorateError("NOT_READY", whyNotReady(to, agents), {
     outcome: begun ? "unknown" : "notDone",
     hint: "The new leader must be a voter that runs, that the leader can reach, and that can catch up from its log. Enough voters must run to elect it.",
   });
+}
+
+function whyNotReady(to: AgentId | undefined, agents: readonly string[]): string {
+  const names = agents.join(", ");
+  if (to !== undefined)
+    return agents.includes(to)
+      ? `${to} is not ready to take over.`
+      : `${to} can't be elected without ${names}.`;
+  return agents.length === 0 ? "There is no other voter to take over." : `${names}: not ready to take over.`;
 }
 
 function busyError(because: "memberChange" | "transfer" | "election"): QuorateError {
