@@ -5,14 +5,14 @@ import { DiskWatch } from "./disk-watch.ts";
 
 function watched(): {
   time: ManualTime;
-  disk: { isFull: boolean; syncingMs: number };
+  disk: { isFull: boolean; syncingMs: number; looks: number };
   /** A sync begins. */
   sync: () => void;
   told: string[];
   watch: DiskWatch;
 } {
   const time = new ManualTime();
-  const disk = { isFull: false, syncingMs: 0 };
+  const disk = { isFull: false, syncingMs: 0, looks: 0 };
   let tell: (() => void) | undefined;
   const sync = (): void => {
     tell?.();
@@ -27,6 +27,7 @@ function watched(): {
     log,
     {
       isFull: () => disk.isFull,
+      lookForRoom: () => void (disk.looks += 1),
       syncingMs: () => disk.syncingMs,
       whenSyncing: (wanted) => {
         if (disk.syncingMs > 0) wanted();
@@ -88,4 +89,6 @@ test("an agent with a full disk hands over its leadership, but not over and over
   disk.isFull = false;
   time.pass(60_000);
   expect(told).toEqual(["the disk is full", "hands over", "hands over", "the disk has room again"]);
+  // It looked for room every five seconds, and only while the disk was full.
+  expect(disk.looks).toBe(11);
 });

@@ -9,10 +9,14 @@ import type { Logger } from "../platform/logger.ts";
 
 /** An agent with a full disk hands over its leadership at most once in this time. */
 const handOverMs = 30_000;
+/** Looking for room may write most of a segment in vain, so we don't do it at every check. */
+const checksPerLook = 5;
 
 export interface WatchedDisk {
   /** There is no room for another journal segment. Only a write detects this. */
   isFull(): boolean;
+  /** Starts such a write. */
+  lookForRoom(): void;
   /** The age of the oldest sync in progress; 0 if there is none. */
   syncingMs(): number;
   /** Calls `tell` once: now if a sync is under way, else when the next one begins. */
@@ -26,6 +30,7 @@ export class DiskWatch {
   readonly #disk: WatchedDisk;
   readonly #handOver: () => void;
   #isFull = false;
+  #fullChecks = 0;
   #handsOverAt: Micros | undefined;
   /** How long the hanging sync had taken at the last check; 0 if none hangs. */
   #hungMs = 0;
@@ -73,6 +78,7 @@ export class DiskWatch {
       else this.#log.info("the disk has room again");
     }
     if (!isFull) return;
+    if (++this.#fullChecks % checksPerLook === 0) this.#disk.lookForRoom();
     // The successor's disk may be full too: don't pass leadership round in circles.
     if (this.#handsOverAt !== undefined && this.#clock.monotonic() < this.#handsOverAt) return;
     this.#handsOverAt = this.#inMs(handOverMs);

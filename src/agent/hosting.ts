@@ -349,6 +349,7 @@ export class Hosting {
     const { clock, scheduler } = this.#options;
     const disk = {
       isFull: () => this.#driver.diskFull,
+      lookForRoom: () => this.#driver.lookForRoom(),
       syncingMs: () => syncTimes.syncingMs(performance.now()),
       whenSyncing: (tell: () => void) => syncTimes.whenSyncing(tell),
     };

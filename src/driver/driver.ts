@@ -127,6 +127,10 @@ export class Driver {
     return this.#journal.diskFull;
   }
 
+  lookForRoom(): void {
+    this.#journal.lookForRoom?.();
+  }
+
   /**
    * Loads a group from its snapshot and journal records; blocking. A later turn wakes its core. Throws `DATA_CORRUPT` if
    * either is damaged, and `DATA_VERSION` if a later program wrote the snapshot. Other groups are not affected. Throws

@@ -47,6 +47,8 @@ export interface JournalCallbacks {
 /** The part of the journal that the driver uses. The implementation is in `journal/`. */
 export interface DriverJournal {
   readonly diskFull: boolean;
+  /** Called every few seconds while `diskFull`, because an idle journal would not notice that there is room again. */
+  lookForRoom?(): void;
   recover(group: GroupName): RecoveredRecords;
   /** Copies a record into the current block. Numbers continue from `recover(group).next` without gaps. */
   append(group: GroupName, record: Encoded): RecordNumber;

@@ -135,6 +135,12 @@ export class Journal {
     return this.#store.diskFull;
   }
 
+  /** Tries now to leave the state `diskFull`. By itself the journal tries only while it is in use. */
+  lookForRoom(): void {
+    this.#store.allowAttempt();
+    this.#maintain();
+  }
+
   get status(): JournalStatus {
     let gatheredBytes = 0;
     for (const builder of this.#builders) if (!builder.isEmpty) gatheredBytes += builder.byteLength;

@@ -135,6 +135,17 @@ describe("a full disk", () => {
     expect(stage.failures).toEqual([]);
   });
 
+  it("J14: ends without a write, if we look for room and there is some", () => {
+    const stage = new JournalStage({ disk: room(1) }).open();
+    stage.store("a", "1");
+    for (const segments of [1, 10]) {
+      stage.disk.setCapacity(room(segments).capacityBytes);
+      stage.journal.lookForRoom();
+      stage.clock.run();
+      expect([stage.failures, stage.journal.diskFull]).toEqual([[], segments === 1]);
+    }
+  });
+
   it("J14: does not stop a start that copies more than a segment forward", () => {
     const options = { segmentsKeptMax: 100 };
     const stage = new JournalStage(options).open();

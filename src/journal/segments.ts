@@ -150,7 +150,7 @@ export class SegmentStore {
       else this.#delete(segment);
     }
     this.#obsolete = [];
-    if (this.diskFull) this.#requestsLeft = 0;
+    this.allowAttempt();
   }
 
   #delete({ name, file }: Segment): void {
@@ -184,6 +184,11 @@ export class SegmentStore {
       // The same label again, in case it was damaged.
       if (draft.write(0, this.#label)) draft.rename(segmentFileName(this.#highest), this.#ready);
     }
+  }
+
+  /** Lets the next `prepare` try again, although the disk was full a moment ago. */
+  allowAttempt(): void {
+    this.#requestsLeft = 0;
   }
 
   /** Waits for pending disk operations, closes all files, then calls `done`. */
