@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 
-import { listItems } from "./markdown-tasks.ts";
+import { readTaskList } from "./markdown-tasks.ts";
 
 test.each([
   [
@@ -26,5 +26,9 @@ test.each([
   ["- [ ] \n- [x]\n- a", ["a"]],
   ["No list.", []],
 ])("the tasks in %j", (markdown, tasks) => {
-  expect(listItems(markdown)).toEqual(tasks);
+  expect(readTaskList(markdown)).toEqual({ tasks, hidden: undefined });
+});
+
+test("a block of code that is never closed names the first item that it hides", () => {
+  expect(readTaskList("- a\n\n```\ncode\n\n- b\n- c")).toEqual({ tasks: ["a"], hidden: "b" });
 });

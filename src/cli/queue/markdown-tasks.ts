@@ -12,18 +12,25 @@ interface Item {
   readonly lines: string[];
 }
 
+interface TaskList {
+  readonly tasks: readonly string[];
+  /** The first line that would be an item, but lies in a block of code that is never closed. */
+  readonly hidden: string | undefined;
+}
+
 /** Each task includes the lines indented below it. If any item has a checkbox, only unchecked items count. */
-export function listItems(markdown: string): readonly string[] {
-  const all = itemsIn(markdown);
+export function readTaskList(markdown: string): TaskList {
+  const { items: all, hidden } = itemsIn(markdown);
   const wanted = all.some(({ isOpen }) => isOpen !== undefined) ? true : undefined;
   // Finished items count here, so that a task keeps its text when its twin is ticked off.
   const twins = grouped(
     all.filter(({ isOpen }) => isOpen === wanted || isOpen === false),
     textOf,
   );
-  return all
+  const tasks = all
     .filter(({ isOpen, lines }) => isOpen === wanted && !/^~~.*~~$/.test(lines[0]!))
     .map((item) => [...headingsAmong(item, twins.get(textOf(item))!), textOf(item)].join(": "));
+  return { tasks, hidden };
 }
 
 function textOf({ parent, lines }: Item): string {
@@ -38,7 +45,7 @@ function headingsAmong({ headings }: Item, twins: readonly Item[]): readonly str
   return isEnough ? headings.slice(-1) : headings.filter((heading) => heading !== "");
 }
 
-function itemsIn(markdown: string): readonly Item[] {
+function itemsIn(markdown: string): { readonly items: readonly Item[] } & Pick<TaskList, "hidden"> {
   const plain = markdown
     .replaceAll(/\r\n?/g, "\n")
     .replaceAll("\t", "    ")
@@ -53,20 +60,22 @@ function itemsIn(markdown: string): readonly Item[] {
   let headings: readonly string[] = [];
   /** The marks that opened the current block of code. Only a line of the same marks, at least as many, closes it. */
   let fence: string | undefined;
+  let hidden: string | undefined;
   for (const line of plain.split("\n")) {
     const [, marks] = /^ *(`{3,}(?=[^`]*$)|~{3,})/.exec(line) ?? [];
     const isCode = marks !== undefined || fence !== undefined;
     if (fence === undefined) fence = marks;
     else if (marks === line.trim() && marks.startsWith(fence)) fence = undefined;
-    const item = isCode ? undefined : itemOf(line, headings, current);
-    if (item !== undefined && isOwnTask(item, current)) items.push((current = item));
+    const item = itemOf(line, headings, current);
+    hidden = fence === undefined ? undefined : (hidden ?? item?.lines[0]);
+    if (!isCode && item !== undefined && isOwnTask(item, current)) items.push((current = item));
     else if (current !== undefined && continues(current, line)) current.lines.push(line);
     else current = undefined;
     const [, above = "", heading] = /^#(#*) +(.*)/.exec(line) ?? [];
     if (!isCode && heading !== undefined)
       headings = [...Array.from(above, (_, level) => headings[level] ?? ""), heading];
   }
-  return items;
+  return { items, hidden };
 }
 
 function itemOf(line: string, headings: readonly string[], before: Item | undefined): Item | undefined {

@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import type { Command } from "commander";
 
+import { shown } from "../../core/arguments.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { openLog } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
@@ -10,7 +11,7 @@ import { refusal, usageFailure } from "../failure.ts";
 import { type ConnectionOptions, newCommand, withConnection } from "../options.ts";
 import { counted } from "../../platform/numbers.ts";
 import { taskRequestId } from "../../coding/task-id.ts";
-import { listItems } from "./markdown-tasks.ts";
+import { readTaskList } from "./markdown-tasks.ts";
 import { unlessInterrupted } from "../interrupts.ts";
 import { wholeFile } from "../input/input-stream.ts";
 import { textsOf } from "../input/text-lines.ts";
@@ -36,12 +37,7 @@ export function importCommand(context: CommandContext): Command {
       const { github } = options;
       if ((file === undefined) === (github === undefined))
         throw usageFailure("Give a file or --github.", "See quorate queue import --help.");
-      const tasks =
-        file === undefined
-          ? await issues(github!, context.interrupts)
-          : listItems(
-              [...textsOf([await unlessInterrupted(context.interrupts, wholeFile(file))], file)].join(""),
-            );
+      const tasks = await (file === undefined ? issues(github!, context.interrupts) : tasksIn(file, context));
       await using group = await openLog(options, context);
       const ids: number[] = [];
       const partly = (cause: unknown): never => {
@@ -67,6 +63,16 @@ export function importCommand(context: CommandContext): Command {
       ]);
     },
   );
+}
+
+async function tasksIn(file: string, context: CommandContext): Promise<readonly string[]> {
+  const bytes = await unlessInterrupted(context.interrupts, wholeFile(file));
+  const { tasks, hidden } = readTaskList([...textsOf([bytes], file)].join(""));
+  if (hidden !== undefined)
+    context.note(
+      `A block of code in ${file} is never closed, so ${shown(hidden)} and what follows are no tasks.`,
+    );
+  return tasks;
 }
 
 async function issues(search: string | true, signal: AbortSignal): Promise<readonly string[]> {
