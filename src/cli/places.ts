@@ -155,8 +155,9 @@ function noAgents(data: string | undefined, hint: string): CommandFailure {
 export function runningPlaces(places: readonly AgentPlace[]): readonly AgentPlace[] {
   const likely = places.filter((place) => place.isLikely);
   if (likely.length > 0) return likely;
-  const [first] = places;
-  const where = first === undefined ? "" : ` in ${dirname(dirname(first.target))}`;
+  const folder = places[0]?.dataFolder;
+  // With one agent's folder, the others beside it may run.
+  const where = folder === undefined ? "" : ` in ${places.length === 1 ? folder : dirname(folder)}`;
   throw refusal("CANNOT_CONNECT", `No agent is running${where}.`, `Start them: ${startCommand(places)}`);
 }
 
