@@ -506,6 +506,6 @@ function corrupt(group: GroupName): QuorateError {
   return notDone(
     "DATA_CORRUPT",
     `The journal of the group ${group} is damaged in the middle.`,
-    "If there are other members, they go on while they are a majority. If not, restore a backup. `quorate journal check` shows the damage.",
+    "If there are other members, they go on while they are a quorum. If not, restore a backup. `quorate journal check` shows the damage.",
   );
 }

@@ -44,7 +44,7 @@ function unusable(group: GroupName, index: number, what: string, cause?: Error):
   return notDone(
     "DATA_CORRUPT",
     message,
-    "Give the group the same state machines here as on its other members. If it has them, leave this member stopped: the others go on while they are a majority.",
+    "Give the group the same state machines here as on its other members. If it has them, leave this member stopped: the others go on while they are a quorum.",
     cause,
   );
 }

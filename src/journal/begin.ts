@@ -56,6 +56,6 @@ function lost(code: "DATA_MISSING" | "DATA_CORRUPT", message: string): QuorateEr
   return notDone(
     code,
     message,
-    "This member has lost its memory and must not vote again. Put the journal back as it last was (no older copy), or leave this member stopped and add a new one under another name.",
+    "This member has lost its memory and must not vote again. Put the journal back as it last was (no older copy), or leave this member stopped. With raft or paxos, add a new one under another name.",
   );
 }
