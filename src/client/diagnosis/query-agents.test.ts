@@ -24,3 +24,13 @@ test("a stopped agent is listed once, although the others that we ask instead na
   const views = await queryAgents([first!], 5000, { others: [other!] });
   expect(views.map(({ id }) => id)).toEqual(["agent_1", "agent_2"]);
 });
+
+test("a stopped agent that is given by its address is listed once, by its name", async () => {
+  const { agents, groups } = await fakeCluster(2);
+  for (const group of groups) group.members = membersOf(agents.map(({ id }) => id));
+  const stopped = { id: agents[0]!.id, address: `127.0.0.1:${await freePort()}` };
+  agents[1]!.agents = [stopped];
+  const places = [stopped, agents[1]!].map(({ address }) => remotePlace(undefined, address, undefined));
+  const views = await queryAgents(places, 5000);
+  expect(views.map(({ id }) => id)).toEqual(["agent_2", "agent_1"]);
+});

@@ -75,9 +75,11 @@ export async function queryAgents(
   );
   const members = membersIn(newest);
   const isGiven = (id: string): boolean => places.some((place) => (place.id ?? place.address) === id);
-  return views.filter(
+  const listed = views.filter(
     ({ id, report }) => report !== undefined || isGiven(id) || members.size === 0 || members.has(id),
   );
+  // A silent agent that was given by address has that as its id. The others may have named it.
+  return listed.filter((view) => !listed.some((other) => other !== view && other.address === view.id));
 }
 
 /** Asks each agent, then the members that they know of at the addresses that they know, until no new ones appear. */
