@@ -49,6 +49,25 @@ describe("a scenario", () => {
     expect(failure?.detail).toMatch(/^after 0\.\d{3} of 2 s no longer: no leader \(example\.txt:4\)$/);
   });
 
+  it("fails when an agent has not caught up at the start of a `for`", () => {
+    const { failure } = played("elect a1", "crash a3", "wait 200ms", "expect a3 has caught up for 50ms");
+    expect(failure?.detail).toMatch("after 0.000 of 0.05 s no longer");
+  });
+
+  it("fails when an agent falls behind while another condition is not met yet", () => {
+    const { failure } = played(
+      "agents: 5",
+      "clients: 0",
+      "elect a1",
+      "wait 200ms",
+      "pause a5",
+      "pause a4 for 300ms",
+      "put k v without waiting",
+      "expect k = v at a4 and a5 has caught up within 400ms",
+    );
+    expect(failure?.detail).toMatch("not within 0.4 s");
+  });
+
   it("fails when it names an agent that does not exist", () => {
     expect(played("crash leader").failure?.detail).toBe("there is no leader (example.txt:2)");
     expect(played("restart old leader").failure?.detail).toMatch("nothing has happened to any leader yet");

@@ -280,10 +280,11 @@ export class Simulation {
     this.#secondGroup?.start();
     if (this.#scenario !== undefined) {
       const run = new ScenarioRun(this.#stage, this.#faults, this.#clients);
-      runScript(this.#scenario.script(run), this.#stage, () => {
+      const done = (): void => {
         for (const { disks } of this.#agents) for (const disk of disks) disk.mend();
         this.#converge();
-      });
+      };
+      runScript(this.#scenario.script(run), this.#stage, done, () => run.noteCommitted());
     } else events.after(options.faultSeconds * 1_000_000, () => this.#converge());
   }
 

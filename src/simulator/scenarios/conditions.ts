@@ -41,8 +41,6 @@ function unchanged(text: string, valueOf: (run: ScenarioRun) => unknown): Condit
 
 /** Enough answers to show that the cluster works, rather than that one call got through. */
 const answersExpected = 50;
-/** How far an agent may lag behind. */
-const lagSeconds = 0.1;
 
 export const conditions: readonly Condition[] = [
   forAll(state("a leader", (run) => run.leader !== undefined)),
@@ -107,14 +105,9 @@ function areServedAllTheTime(run: ScenarioRun): () => boolean {
 }
 
 function haveCaughtUp(run: ScenarioRun, agents: readonly SimulatedAgent[], how: Wait["how"]): () => boolean {
-  // The committed entries at each check, with the oldest first. With `for`, agents have some time for new entries.
-  const decided = [{ at: run.now, count: how === "once" ? run.checker.committed : 0 }];
-  return () => {
-    decided.push({ at: run.now, count: run.checker.committed });
-    while (decided.length > 1 && (decided[1]?.at ?? 0) <= run.now - lagSeconds) decided.shift();
-    const needed = decided[0]?.count ?? 0;
-    return agents.every(({ applied }) => applied >= needed);
-  };
+  // With `for`, agents have some time for the newest entries.
+  const atStart = how === "once" ? run.checker.committed : 0;
+  return () => agents.every(({ applied }) => applied >= Math.max(atStart, run.committedEarlier));
 }
 
 function areThese(agents: readonly SimulatedAgent[], names: readonly string[]): boolean {

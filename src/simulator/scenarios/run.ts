@@ -45,6 +45,8 @@ const timeoutSeconds = 5;
 const checkMicros = 1000;
 /** After this many checks an unfinished request is repeated. */
 const checksPerRequest = 100;
+/** How far an agent that has caught up may lag behind. */
+const lagSeconds = 0.1;
 
 export class ScenarioRun implements StoryRun {
   readonly trace: Trace | undefined;
@@ -61,6 +63,8 @@ export class ScenarioRun implements StoryRun {
   #client: SimulatedClient | undefined;
 
   #local: LocalClients | undefined;
+  /** The number of committed entries at each recent check, with the oldest first. */
+  readonly #committed = [{ at: 0, count: 0 }];
 
   /** `clients`: those of the run. The scenario may add its own. */
   constructor(stage: Stage, faults: Faults, clients: SimulatedClient[]) {
@@ -84,6 +88,18 @@ export class ScenarioRun implements StoryRun {
   /** How many commands and reads of clients have been answered. */
   get answers(): number {
     return this.#clients.reduce((sum, client) => sum + client.commandsAnswered + client.readsAnswered, 0);
+  }
+
+  /** How many entries were committed `lagSeconds` ago. */
+  get committedEarlier(): number {
+    return this.#committed[0]!.count;
+  }
+
+  /** Runs before each check of any line, because a condition may look back to a time before its own line. */
+  noteCommitted(): void {
+    const committed = this.#committed;
+    committed.push({ at: this.now, count: this.checker.committed });
+    while (committed[1]!.at <= this.now - lagSeconds) committed.shift();
   }
 
   get #ownClient(): SimulatedClient {
@@ -225,6 +241,7 @@ export function runScript(
   script: Generator<Wait, void, undefined>,
   { events, fail }: Pick<Stage, "events" | "fail">,
   done: () => void,
+  beforeCheck?: () => void,
 ): void {
   const next = (): void => {
     for (let step = script.next(); step.done !== true; step = script.next())
@@ -233,6 +250,7 @@ export function runScript(
   };
   /** True if the wait is over. Otherwise it fails the run, or schedules the next check. */
   const check = (wait: Wait, ends: number): boolean => {
+    beforeCheck?.();
     const held = wait.holds();
     const late = events.now >= ends;
     if (wait.how === "once" ? held : held && late) return true;
