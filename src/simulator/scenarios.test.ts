@@ -68,6 +68,11 @@ describe("a scenario", () => {
     expect(failure?.detail).toMatch("not within 0.4 s");
   });
 
+  it("fails when no client is served for exactly a second", () => {
+    const { failure } = played("clients: 0", "wait 130ms", "expect clients are served for 1s");
+    expect(failure?.detail).toMatch("no longer: clients are served");
+  });
+
   it("fails when it names an agent that does not exist", () => {
     expect(played("crash leader").failure?.detail).toBe("there is no leader (example.txt:2)");
     expect(played("restart old leader").failure?.detail).toMatch("nothing has happened to any leader yet");

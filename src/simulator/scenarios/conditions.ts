@@ -100,7 +100,8 @@ function areServedAllTheTime(run: ScenarioRun): () => boolean {
   let { answers, now } = run;
   return () => {
     if (run.answers > answers) ({ answers, now } = run);
-    return run.now - now < 1;
+    // In whole microseconds: a difference of seconds can be just below 1 after a full second.
+    return Math.round((run.now - now) * 1_000_000) < 1_000_000;
   };
 }
 
