@@ -73,6 +73,14 @@ describe("a scenario", () => {
     expect(failure?.detail).toMatch("no longer: clients are served");
   });
 
+  it.each(["pause a2", "pause a2 for 1s", "suspend a2"])(
+    "does not end `%s` with an earlier pause",
+    (line) => {
+      const lines = ["clients: 0", "elect a1", "pause a2 for 10ms", "resume a2", line, "put k v"];
+      expect(played(...lines, "expect k = nothing at a2 for 100ms").failure).toBeUndefined();
+    },
+  );
+
   it("fails when it names an agent that does not exist", () => {
     expect(played("crash leader").failure?.detail).toBe("there is no leader (example.txt:2)");
     expect(played("restart old leader").failure?.detail).toMatch("nothing has happened to any leader yet");

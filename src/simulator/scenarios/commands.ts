@@ -65,7 +65,7 @@ export const commands: readonly Command[] = [
   ),
   forAll(forEach("pause AGENTS", (run, agent) => run.pause(agent))),
   forEach("pause AGENTS for TIME", (run, agent, { time }) => run.pauseFor(agent, time)),
-  forEach("suspend AGENTS", (run, agent) => run.faults.pause(agent, "machine")),
+  forEach("suspend AGENTS", (run, agent) => run.pause(agent, "machine")),
   forAll(forEach("resume AGENTS", (run, agent) => run.resume(agent))),
   forEach("set clock AGENTS forward TIME", (_run, { clock }, { time }) => clock.jumpWall(time * 1_000_000)),
   forEach("set clock AGENTS back TIME", (_run, { clock }, { time }) => clock.jumpWall(-time * 1_000_000)),

@@ -63,6 +63,8 @@ export class ScenarioRun implements StoryRun {
   #client: SimulatedClient | undefined;
 
   #local: LocalClients | undefined;
+  /** How often each agent was paused. Only the timer of its last pause may resume it. */
+  readonly #pauses = new Map<SimulatedAgent, number>();
   /** The number of committed entries at each recent check, with the oldest first. */
   readonly #committed = [{ at: 0, count: 0 }];
 
@@ -127,6 +129,7 @@ export class ScenarioRun implements StoryRun {
   }
 
   pause(agent: SimulatedAgent, what: "process" | "machine" = "process"): void {
+    this.#pauses.set(agent, (this.#pauses.get(agent) ?? 0) + 1);
     this.faults.pause(agent, what);
   }
 
@@ -174,10 +177,11 @@ export class ScenarioRun implements StoryRun {
   }
 
   pauseFor(agent: SimulatedAgent, seconds: number): void {
-    this.faults.pause(agent, "process");
+    this.pause(agent);
     const { crashes } = agent;
+    const pauses = this.#pauses.get(agent);
     this.later(seconds, () => {
-      if (agent.crashes === crashes) this.faults.resume(agent);
+      if (agent.crashes === crashes && this.#pauses.get(agent) === pauses) this.faults.resume(agent);
     });
   }
 
