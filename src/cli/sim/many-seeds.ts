@@ -7,7 +7,7 @@ import type { CommandContext } from "../context.ts";
 import { type ExitCode, exitCodes } from "../failure.ts";
 import type { LiveRegion } from "../terminal/live-region.ts";
 import { count, counted, duration } from "../../platform/numbers.ts";
-import { requireWritable, type SeedResult, summaryOf, verdict } from "./reports.ts";
+import { requireWritable, type SeedResult, summaryOf, verdict, warn } from "./reports.ts";
 import { type SeedRunner, runnerFor } from "./runners.ts";
 import type { SimOptions } from "./sim-options.ts";
 import { seedsDefault } from "./sim.ts";
@@ -59,6 +59,7 @@ class SeedSearch {
 
   async run(): Promise<void> {
     const { interrupts } = this.#context;
+    warn(this.#context, this.#runner.warnings);
     if (!this.#context.json)
       this.#context.printers.err.line(`Seeds from ${this.#first} on, ${this.#workers} at a time.`);
     const workers = Array.from({ length: this.#workers }, () =>

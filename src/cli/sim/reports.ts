@@ -4,6 +4,7 @@ import { accessSync, appendFileSync, constants, existsSync } from "node:fs";
 import { dirname, join, sep } from "node:path";
 
 import { failureLines } from "../../simulator/index.ts";
+import type { CommandContext } from "../context.ts";
 import { packageRoot } from "../package-root.ts";
 import type { Paint } from "../terminal/colours.ts";
 
@@ -23,6 +24,10 @@ export function verdict(result: SeedResult, paint: Paint, replay: string): reado
     `${paint("red", "✖")} ${failure.invariant} is violated`,
     ...failureLines(result, failure, { commit: commitName(), replay }).map((line) => `  ${line}`),
   ];
+}
+
+export function warn(context: CommandContext, warnings: readonly string[] = []): void {
+  if (!context.json) for (const warning of warnings) context.printers.err.line(warning);
 }
 
 /** The JSON form. */

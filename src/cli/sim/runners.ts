@@ -32,6 +32,8 @@ import { playStory } from "../../simulator/stories/play-story.ts";
 
 /** How a seed is run and reported. */
 export interface SeedRunner<R extends SeedResult = SeedResult> {
+  /** Of the scenario, if there is one. */
+  readonly warnings?: readonly string[] | undefined;
   /** Undefined if `interrupts` aborted it. */
   runSeed(seed: number, interrupts: AbortSignal): Promise<R | undefined>;
   /** Describes who takes part, and what may happen to them. */
@@ -82,6 +84,7 @@ function clusterRunner(
   const { scenario } = choices;
   const extras = { scenario, stepsMax: world.steps, trace };
   return {
+    warnings: scenario?.warnings,
     runSeed: (seed, interrupts) => runPlan({ options: drawOptions(seed, choices) }, extras, interrupts),
     aboutLines: (result) => linesOf(result, scenario),
     countLines,

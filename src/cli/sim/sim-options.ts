@@ -96,6 +96,8 @@ export function warningsFor(options: SimOptions): readonly string[] {
     warnings.push("A seed that draws a small group has fewer liars: one member stays honest. Add --agents.");
   if (agents !== undefined && liars >= agents)
     warnings.push(`One member stays honest, so there is room for ${counted(agents - 1, "liar")}.`);
+  if (options.steps !== undefined && typeof options.scenario === "string")
+    warnings.push("--steps can end a run before the scenario does. Later expectations are not checked.");
   const ignored = storedOptions.filter((name) => options[name] !== undefined).map((name) => `--${name}`);
   if (options.replay !== undefined && ignored.length > 0)
     warnings.push(`The file of --replay defines the run. Ignored: ${ignored.join(", ")}.`);

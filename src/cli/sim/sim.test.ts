@@ -130,6 +130,20 @@ describe("quorate sim", () => {
     );
   });
 
+  it.each(["--seed", "--seeds"])("warns of expectations that it does not check, with %s", async (runs) => {
+    const lines = [
+      "no election within 5s",
+      "no growth at a1",
+      "no election for 1s",
+      "a leader and no snapshot",
+    ];
+    const file = fileWith(["title: Mine", ...lines].join("\nexpect "));
+    const { code, err } = await sim(["--scenario", file, runs, "1", "--steps", "1"]);
+    expect(code).toBe(exitCodes.ok);
+    expect(err.match(/\d+(?=: this is true at once)/g)).toEqual(["2", "3"]);
+    expect(err).toContain("Later expectations are not checked.");
+  });
+
   it("ends cleanly at Ctrl-C, with the results so far", async () => {
     const controller = new AbortController();
     const running = sim(

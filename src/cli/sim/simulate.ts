@@ -7,7 +7,7 @@ import { type ExitCode, exitCodes } from "../failure.ts";
 import { duration } from "../../platform/numbers.ts";
 import { runManySeeds } from "./many-seeds.ts";
 import { checkOptions, type SimOptions, warningsFor } from "./sim-options.ts";
-import { summaryOf, verdict } from "./reports.ts";
+import { summaryOf, verdict, warn } from "./reports.ts";
 import { runnerFor } from "./runners.ts";
 import { ownScenarios } from "./scenario-files.ts";
 import { shrinkOne } from "./shrink.ts";
@@ -16,7 +16,7 @@ import { serveParent } from "./worker.ts";
 export async function simulate(context: CommandContext, options: SimOptions): Promise<ExitCode> {
   if (options.worker === true) return serveParent();
   checkOptions(options);
-  if (!context.json) for (const warning of warningsFor(options)) context.printers.err.line(warning);
+  warn(context, warningsFor(options));
   const { seed, replay, shrink } = options;
   if (options.scenario === true) return listScenarios(context);
   if (options.page === true) {
@@ -43,6 +43,7 @@ async function runOne(context: CommandContext, options: SimOptions, seed: number
   // The runner checks the options. It comes first, because opening the trace empties its file.
   const isTraced = (options.trace ?? options.log) !== undefined;
   const runner = runnerFor(options, isTraced ? (line) => trace?.sink(line) : undefined);
+  warn(context, runner.warnings);
   const trace = traceOf(options, context);
   const startedAt = performance.now();
   const result = await runner.runSeed(seed, context.interrupts);

@@ -14,7 +14,9 @@ import {
 import type { ScenarioRun, Wait } from "./run.ts";
 
 /** Returns a function that checks the condition from now on. */
-export type Condition = FormEntry<(run: ScenarioRun, given: never, how: Wait["how"]) => () => boolean>;
+export type Condition = FormEntry<(run: ScenarioRun, given: never, how: Wait["how"]) => () => boolean> & {
+  readonly holdsAtFirst?: true;
+};
 
 function condition<const Text extends string>(
   text: Text,
@@ -31,12 +33,16 @@ function state<const Text extends string>(
   return condition(text, (run, given) => () => holds(run, given));
 }
 
-/** A condition that holds while this value is the same as when the check began. */
-function unchanged(text: string, valueOf: (run: ScenarioRun) => unknown): Condition {
-  return condition(text, (run) => {
-    const before = valueOf(run);
-    return () => valueOf(run) === before;
+/** A condition that holds while these values are the same as when the check began. */
+function unchanged<const Text extends string>(
+  text: Text,
+  valuesOf: (run: ScenarioRun, given: FormArguments<Text>) => readonly unknown[],
+): Condition {
+  const entry = condition(text, (run, given) => {
+    const before = valuesOf(run, given);
+    return () => valuesOf(run, given).every((value, at) => value === before[at]);
   });
+  return { ...entry, holdsAtFirst: true };
 }
 
 /** Enough answers to show that the cluster works, rather than that one call got through. */
@@ -48,11 +54,11 @@ export const conditions: readonly Condition[] = [
   forAll(state("no leader", (run) => run.leader === undefined)),
   forAll(state("leader AGENT", (run, { agent }) => run.leader === agent)),
   state("AGENT does not lead", (_run, { agent }) => !agent.leads()),
-  unchanged("no election", ({ checker }) => checker.elections),
+  unchanged("no election", ({ checker }) => [checker.elections]),
   condition("clients are served", (run, _given, how) =>
     how === "once" ? areServed(run) : areServedAllTheTime(run),
   ),
-  unchanged("no client is served", (run) => run.answers),
+  unchanged("no client is served", (run) => [run.answers]),
   condition("AGENTS has/have caught up", (run, { agents }, how) => haveCaughtUp(run, agents, how)),
   forAll(
     state("AGENTS is/are up", (_run, { agents }) => agents.every(({ condition: now }) => now !== "down")),
@@ -84,11 +90,8 @@ export const conditions: readonly Condition[] = [
     const { arriving } = run.checker;
     return () => run.checker.arriving > arriving;
   }),
-  unchanged("no snapshot", ({ checker }) => checker.arriving),
-  condition("no growth at AGENTS", (_run, { agents }) => {
-    const lengths = agents.map(({ core }) => core?.lastIndex);
-    return () => agents.every(({ core }, at) => core?.lastIndex === lengths[at]);
-  }),
+  unchanged("no snapshot", ({ checker }) => [checker.arriving]),
+  unchanged("no growth at AGENTS", (_run, { agents }) => agents.map(({ core }) => core?.lastIndex)),
 ];
 
 function areServed(run: ScenarioRun): () => boolean {
@@ -127,6 +130,7 @@ export function readConditions(reader: Reader): Resolve<Expectation> | undefined
   const text = reader.textFrom(start);
   return () => ({
     text,
+    holdsAtFirst: parts.every(({ entry }) => entry.holdsAtFirst),
     begin: (run, how) => {
       const all = parts.map(({ entry, given }) => entry.act(run, given(run.roles) as never, how));
       return () => all.every((holds) => holds());

@@ -34,6 +34,8 @@ export type Direction = readonly [from: SimulatedAgent, to: SimulatedAgent];
 /** Conditions that a scenario expects. */
 export interface Expectation {
   readonly text: string;
+  /** They all hold when the check begins, so only `for` can make them fail. */
+  readonly holdsAtFirst?: boolean;
   /** Returns a function that checks the conditions from now on. */
   begin(run: ScenarioRun, how: Wait["how"]): () => boolean;
 }

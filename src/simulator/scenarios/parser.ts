@@ -4,7 +4,7 @@ import { Violation } from "../violation.ts";
 import { AgentRoles } from "./agent-roles.ts";
 import { commands, end, repeat, type Command } from "./commands.ts";
 import { readConditions } from "./conditions.ts";
-import { Reader, type Chosen, type KindReaders } from "./forms.ts";
+import { Reader, type Chosen, type Expectation, type KindReaders } from "./forms.ts";
 import { kinds } from "./kinds.ts";
 import { agentsOption, newcomersOption, options, type Option } from "./scenario-options.ts";
 import type { ScenarioRun, Script, Wait } from "./run.ts";
@@ -26,6 +26,8 @@ export interface Scenario {
   /** Its first line that needs Raft or Multi-Paxos. */
   readonly needsLog?: SourcePosition | undefined;
   readonly linesBeforeCommands?: number;
+  /** Names the expectations that can't fail. */
+  readonly warnings?: readonly string[];
 }
 
 interface Line {
@@ -34,6 +36,8 @@ interface Line {
   readonly words: readonly Word[];
   /** Whether it works with every mechanism. Set by parsing. */
   isForAll?: boolean;
+  /** Set by parsing. */
+  warning?: string | undefined;
 }
 
 interface Setting {
@@ -84,6 +88,7 @@ export function parseScenario(
     ),
     needsLog: lines.find(({ isForAll }) => isForAll === false)?.place,
     linesBeforeCommands: head.at(-1)?.place.line ?? first + 1,
+    warnings: lines.flatMap(({ warning }) => warning ?? []),
   };
 }
 
@@ -166,7 +171,16 @@ function readCommand(line: Line, reader: Reader): Script {
   if (isOption(line)) throw new ScenarioError(line.place, 1, "options must come before the first command");
   const chosen = reader.choose(commands, "last") ?? reader.fail(line.place);
   line.isForAll = reader.isForAll;
+  line.warning = warningFor(line.place, chosen);
   return (run) => playLine(run, line, chosen);
+}
+
+/** `expect no election within 5s` reads well, but is true at once. It is no error, because scripts may rely on such runs. */
+function warningFor({ file, line }: SourcePosition, { entry, given }: Chosen<Command>): string | undefined {
+  if (!["expect CONDITIONS", "expect CONDITIONS within TIME"].includes(entry.form.text)) return undefined;
+  const { text, holdsAtFirst } = (given(noAgents) as { readonly conditions: Expectation }).conditions;
+  if (holdsAtFirst !== true) return undefined;
+  return `${file}:${line}: this is true at once, so it checks nothing. Write "expect ${text} for TIME".`;
 }
 
 /** Runs a line. Adds its place to the messages of failed expectations. */
