@@ -178,6 +178,14 @@ describe("the verdict", () => {
     expect(checkLinearizable(register, history).kind).toBe("linearizable");
   });
 
+  it.each([
+    ["2026-01-01T10:00:00Z", "2026-01-01T10:00:01Z"],
+    [null, 1],
+  ])("rejects the times %s and %s, which order nothing", (called, returned) => {
+    const history = [call(1, [called, returned] as never, read, saw(null))];
+    expect(() => checkLinearizable(register, history)).toThrow("are numbers");
+  });
+
   it("rejects an operation that returns before its call", () => {
     expect(() => checkLinearizable(register, [call(1, [2, 1], read, saw(null))])).toThrow(
       "before it returns",

@@ -19,6 +19,10 @@ const broken = (...calls: SessionCall<number>[]): SessionGuarantee[] =>
   brokenGuarantees(calls, numberedVersions).map(({ guarantee }) => guarantee);
 
 describe("a session", () => {
+  it("has no other calls than reads and writes", () => {
+    expect(() => broken({ ...write(5), kind: "put" as never }, read(4))).toThrow('"read" or "write"');
+  });
+
   it("reads its own writes", () => {
     expect(broken(write(5), read(5), read(6))).toEqual([]);
     expect(broken(write(5), read(4))).toEqual(["readYourWrites"]);

@@ -2,6 +2,7 @@
  * Checks the session guarantees of replicas that may lag (Terry and others, "Session Guarantees for Weakly Consistent Replicated Data", 1994) by
  * the versions that clients wrote and read.
  */
+import { assert } from "../../core/assert.ts";
 
 export const sessionGuarantees = {
   readYourWrites: "A read shows what the client wrote before, or something newer.",
@@ -51,6 +52,7 @@ export function brokenGuarantees<Version>(
     includes(version, earlier) && !includes(earlier, version);
   for (const call of calls) {
     const isRead = call.kind === "read";
+    assert(isRead || call.kind === "write", 'the kind of a call is "read" or "write"');
     const suffices = isRead ? includes : isNewer;
     const look = (kind: SessionCall<Version>["kind"], guarantee: SessionGuarantee): void => {
       const scope = isRead || writes === "perKey" ? call.key : undefined;
