@@ -106,7 +106,9 @@ function fileRunner(
       ...(plan.kept === undefined ? [] : [`random faults that are kept: ${plan.kept.join(", ") || "none"}`]),
       ...(hash === undefined || hash === result.hash || result.counts.steps === stepsMax
         ? []
-        : [`the stored hash is ${hash}: the code has changed since, so this run differs`]),
+        : [
+            `the stored hash is ${hash}: the code${scenario === undefined ? "" : " or the scenario"} has changed since, so this run differs`,
+          ]),
     ],
     countLines,
     replay: () => replayOf(file),
