@@ -65,7 +65,7 @@ export class ScenarioRun implements StoryRun {
   #local: LocalClients | undefined;
   /** How often each agent was paused. Only the timer of its last pause may resume it. */
   readonly #pauses = new Map<SimulatedAgent, number>();
-  /** The number of committed entries at each recent check, with the oldest first. */
+  /** Recent numbers of committed entries and when a check first saw them, with the oldest first. */
   readonly #committed = [{ at: 0, count: 0 }];
 
   /** `clients`: those of the run. The scenario may add its own. */
@@ -100,8 +100,9 @@ export class ScenarioRun implements StoryRun {
   /** Runs before each check of any line, because a condition may look back to a time before its own line. */
   noteCommitted(): void {
     const committed = this.#committed;
-    committed.push({ at: this.now, count: this.checker.committed });
-    while (committed[1]!.at <= this.now - lagSeconds) committed.shift();
+    const count = this.checker.committed;
+    if (count !== committed.at(-1)!.count) committed.push({ at: this.now, count });
+    while (committed.length > 1 && committed[1]!.at <= this.now - lagSeconds) committed.shift();
   }
 
   get #ownClient(): SimulatedClient {
