@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { connect } from "../../src/api/connect.ts";
 import { NothingDone } from "../../src/faces/gates/gate-hold.ts";
 import { until } from "../support/runtime.ts";
-import { Workplace } from "./harness.ts";
+import { atTerminal, Workplace } from "./harness.ts";
 
 const pay = (cents: number, then = "true"): string[] => ["--", "sh", "-c", `echo ${cents} >> paid; ${then}`];
 const paid = (): string => (existsSync("paid") ? readFileSync("paid", "utf8") : "");
@@ -150,6 +150,21 @@ test(
     });
     const found = await gates.once("refund:1", { cents: 3 }, run, { look: async () => ({ ran: 3 }) });
     expect(found).toEqual({ kind: "alreadyRan", receipt: 3, by: "bot" });
+  },
+);
+
+test.runIf(process.platform === "linux")(
+  "a dumb terminal is asked before it approves, too",
+  { timeout: 60_000 },
+  async () => {
+    await using place = new Workplace();
+    const { tokens } = await withRule(place);
+    await place.run(["once", "refund:1", "--ask", "--", "true"]);
+    const environment = { TERM: "dumb", QUORATE_ACCESS_TOKEN: tokens.ann };
+    const approving = place.start(["gates", "approve", "refund:1"], environment, atTerminal);
+    await approving.shows(/Approve\?|approves/);
+    approving.child.stdin?.write("n\n");
+    expect(await approving.exited).toBe(2);
   },
 );
 

@@ -18,7 +18,7 @@ import { tableLines } from "../terminal/table.ts";
 import { ruleCommand } from "./gate-rules-command.ts";
 import { watchRequests } from "./gate-watch.ts";
 import { type PageOptions, withUrl } from "../page-url.ts";
-import { confirm } from "../terminal/confirm.ts";
+import { canAsk, confirm } from "../terminal/confirm.ts";
 import { exactText, shownText } from "../input/values.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { type OutOptions, saveCertificate, withOut } from "../proofs/save-certificate.ts";
@@ -140,7 +140,7 @@ function approveCommand(context: CommandContext): Command {
 async function requireSeen(name: string, approvals: Approvals, context: CommandContext): Promise<void> {
   if (approvals.rule === undefined || approvals.refused !== undefined) return;
   const request = requestLines(name, approvals).join("\n");
-  if (process.stdin.isTTY && context.printers.err.isTerminal) {
+  if (canAsk(context)) {
     context.printers.err.line(request);
     return confirm(context, request, "Approve?");
   }

@@ -25,13 +25,16 @@ export interface CommandIo {
 export class Printer {
   readonly #stream: OutputStream;
   readonly paint: Paint;
+  /** Whether a person reads along, perhaps at a dumb terminal. */
+  readonly isTty: boolean;
   /** Whether lines can be redrawn. */
   readonly isTerminal: boolean;
 
   constructor(stream: OutputStream, environment: Environment) {
     this.#stream = stream;
     this.paint = showsColours(stream, environment) ? coloured : plain;
-    this.isTerminal = stream.isTTY === true && environment["TERM"] !== "dumb";
+    this.isTty = stream.isTTY === true;
+    this.isTerminal = this.isTty && environment["TERM"] !== "dumb";
   }
 
   get columns(): number {

@@ -3,7 +3,7 @@ import type { MotionState } from "../../faces/votes/motion-face.ts";
 import type { CommandContext } from "../context.ts";
 import { askForBallot } from "./ask-for-ballot.ts";
 
-const withoutTerminal = { printers: { err: { isTerminal: false } } } as CommandContext;
+const withoutTerminal = { printers: { err: { isTty: false } } } as CommandContext;
 
 test.each([
   [{ choices: ["yes", "no"] }, "Name one of: yes, no."],

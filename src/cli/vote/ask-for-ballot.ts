@@ -3,6 +3,7 @@ import type { MotionState } from "../../faces/votes/motion-face.ts";
 import type { CommandContext } from "../context.ts";
 import { interruption, usageFailure } from "../failure.ts";
 import { shownText } from "../input/values.ts";
+import { canAsk } from "../terminal/confirm.ts";
 
 /** Asks a person at the terminal for a ballot: the words that they type. */
 export async function askForBallot(
@@ -13,7 +14,7 @@ export async function askForBallot(
     number === undefined
       ? ""
       : ` (${number.min} to ${number.max}${number.unit === undefined ? "" : ` ${number.unit}`})`;
-  if (process.stdin.isTTY !== true || !context.printers.err.isTerminal) {
+  if (!canAsk(context)) {
     const hint = number === undefined ? `Name one of: ${choices.join(", ")}.` : `Give a number${range}.`;
     throw usageFailure("No choice was given.", hint);
   }
