@@ -32,6 +32,14 @@ describe("quorate vote", { timeout: 120_000 }, () => {
       voting.child.stdin?.write(`${number}\n`);
       expect(await voting.exited).toBe(0);
       expect((await place.runProcess(["vote", "result", "merge"])).stdout).toMatch(/^not yet\n/);
+
+      const late = ask();
+      await late.shows(/Your vote: /);
+      await place.json(["vote", "forget", "merge"]);
+      await place.json(open.with(3, "Drop the database?"));
+      late.child.stdin?.write("now\n");
+      expect(await late.exited).toBe(1);
+      expect(await place.json(["vote"])).toMatchObject({ votes: [{ missing: ["ann"] }] });
     },
   );
 

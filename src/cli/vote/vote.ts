@@ -206,6 +206,9 @@ function castCommand(context: CommandContext): Command {
           "This vote asks for one number.",
           "Write it in digits, without spaces, like 1500.",
         );
+      // A prompt can stay open for hours, and a ballot names only the vote.
+      if (given.length === 0 && (await existing(group, name)).question !== motion.question)
+        throw refusal("ARGUMENTS_DIFFER", `${shownText(name)} asks another question by now.`, "Vote again.");
       const { motions } = group.log.state;
       const answer = await motions.cast(name, ballot, { ...group.call, reason: options.reason });
       if (answer.kind === "counted") {
