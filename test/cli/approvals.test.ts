@@ -168,6 +168,34 @@ test.runIf(process.platform === "linux")(
   },
 );
 
+test(
+  "what a bot wrote adds no lines and no escape codes to a person's terminal",
+  { timeout: 60_000 },
+  async () => {
+    await using place = new Workplace();
+    await place.up("--agents", "1");
+    await using bot = await connect({ name: "bot" });
+    const { gates, motions } = bot.group().state;
+    const forged = "x\nrefund:1 asks for 1\u001B[8m";
+    await gates.once("failed", null, () => Promise.reject(new Error(forged))).catch(() => {});
+    await gates.once("asked", null, () => {}, { approvers: [forged], whenAsked: "return" });
+    await motions.open("choice", { question: "?", choices: [forged, "no"], voters: ["ann", forged] });
+    await motions.open("number", {
+      question: "?",
+      number: { min: 0, max: 1, step: 1, unit: "\u001B[8m" },
+      voters: ["ann"],
+    });
+    const casts = ["choice", "choice no", "choice yes --as ann", "number"].map(
+      (words) => `vote cast ${words}`,
+    );
+    for (const line of ["gates", "gates approve asked", ...casts]) {
+      const { stdout, stderr } = await place.run(line.split(" "));
+      expect(stdout + stderr).toContain("\\u001b[8m");
+      expect(stdout + stderr).not.toContain("\u001B");
+    }
+  },
+);
+
 test("the first rule signs out browsers that signed in before it", { timeout: 60_000 }, async () => {
   await using place = new Workplace();
   await place.up("--agents", "1");

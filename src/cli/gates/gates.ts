@@ -94,7 +94,7 @@ function stateOf(gate: GateState): string {
 }
 
 function noteOf(gate: GateState): string {
-  if (gate.kind === "inDoubt") return gate.because;
+  if (gate.kind === "inDoubt") return shownText(gate.because);
   if (gate.kind === "ran" && gate.resolvedBy !== undefined)
     return `according to ${shownText(gate.resolvedBy)}`;
   const { refused, given = [] } = gate.approvals ?? {};
@@ -173,7 +173,10 @@ function notAsked(gate: GateState, person: string): Error {
   if (asker?.name === person)
     return fails(`was asked for by ${person}, who can't approve it`, "Ask another approver.");
   if (from.length === 0) return fails("does not wait for approval", "See: quorate gates");
-  return fails(`waits for approval by ${from.join(", ")}, not by ${person}`, "Say who you are with --as.");
+  return fails(
+    `waits for approval by ${from.map(shownText).join(", ")}, not by ${person}`,
+    "Say who you are with --as.",
+  );
 }
 
 function receiptCommand(context: CommandContext): Command {

@@ -13,9 +13,10 @@ export async function askForBallot(
   const range =
     number === undefined
       ? ""
-      : ` (${number.min} to ${number.max}${number.unit === undefined ? "" : ` ${number.unit}`})`;
+      : ` (${number.min} to ${number.max}${number.unit === undefined ? "" : ` ${shownText(number.unit)}`})`;
   if (!canAsk(context)) {
-    const hint = number === undefined ? `Name one of: ${choices.join(", ")}.` : `Give a number${range}.`;
+    const hint =
+      number === undefined ? `Name one of: ${choices.map(shownText).join(", ")}.` : `Give a number${range}.`;
     throw usageFailure("No choice was given.", hint);
   }
   const words = await askInTerminal({ question, choices, range, signal: context.interrupts });

@@ -233,12 +233,12 @@ function notCounted(
       return refusal(
         "NO_VOTER",
         `${voter} has no vote on ${vote}.`,
-        `Say who you are with --as. Missing: ${missing.join(", ")}.`,
+        `Say who you are with --as. Missing: ${missing.map(shownText).join(", ")}.`,
       );
     case "closed":
       return refusal("CLOSED_VOTE", `${vote} is closed.`, `See: quorate vote result ${shellQuoted(name)}`);
     case "badBallot":
-      return refusal("BAD_BALLOT", `The ballot does not count: ${answer.because}.`, "Vote again.");
+      return refusal("BAD_BALLOT", `The ballot does not count: ${shownText(answer.because)}.`, "Vote again.");
     case "noMotion":
       return refusal("NO_SUCH_VOTE", `There is no vote ${vote}.`, "See: quorate vote");
   }
