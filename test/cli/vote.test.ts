@@ -174,6 +174,16 @@ describe("quorate vote", { timeout: 120_000 }, () => {
     ).toMatch(/^c\n/);
   });
 
+  test("a weight never becomes a part of a voter's name", async () => {
+    await using place = new Workplace();
+    await place.up("--agents", "1");
+    const open = ["vote", "open", "go", "Go?", "--voters"];
+    for (const voters of ["ann=1.5,bob", "ann=-1,bob"])
+      expect((await place.run([...open, voters])).code).toBe(2);
+    await place.json([...open, "ann = 2, CN=bob"]);
+    expect(await place.json(["vote"])).toMatchObject({ votes: [{ missing: ["ann", "CN=bob"] }] });
+  });
+
   test("vote worth counts each voter's errors, in every file format", async () => {
     await using place = new Workplace();
     const tables = {

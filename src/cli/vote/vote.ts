@@ -141,7 +141,7 @@ function motionFrom(question: string, options: OpenOptions): ChoiceMotion | Numb
   const named = listed(options.voters);
   const weights = Object.fromEntries(
     named.map((voter) => {
-      const [, name = voter, weight = "1"] = /^(.+)=(\d+)$/.exec(voter) ?? [];
+      const [, name = voter, weight = "1"] = /^(.+?)\s*=\s*(-?\d*\.?\d+)$/.exec(voter) ?? [];
       return [name, Number(weight)];
     }),
   );
