@@ -126,9 +126,10 @@ export const overviewRoute: Route = route({
   },
 });
 
-/** `text` is in lower case. */
+/** `text` is in lower case. Numbers count only in arguments and ids: a time would fit "17" in every row. */
 function hasText(value: unknown, text: string): boolean {
-  if (typeof value === "object" && value !== null)
-    return Object.values(value).some((inner) => hasText(inner, text));
-  return String(value).toLowerCase().includes(text);
+  if (typeof value === "string") return value.toLowerCase().includes(text);
+  return Object.entries(value ?? {}).some(([key, inner]) =>
+    hasText(key === "args" || key === "id" ? JSON.stringify(inner) : inner, text),
+  );
 }
