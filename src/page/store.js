@@ -167,7 +167,10 @@ export async function send(act) {
 /** @param {string} name @param {string} code */
 export async function signIn(name, code) {
   const answer = await request("login", {}, undefined, { name, code });
+  const old = token();
   localStorage.setItem(tokenKey, String(answer["token"]));
+  // The old token would stay valid, and take the place of one of its name's other browsers.
+  if (old !== undefined) await request("logout", {}, undefined, { token: old }).catch(() => {});
   history.replaceState(null, "", location.pathname + location.search);
   return `You are signed in as ${name}.`;
 }

@@ -70,6 +70,12 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await preview.goto(await linkFor("bob"));
     await shows(preview, "Sign in as bob");
     expect(await preview.getByText("This link was used already").count()).toBe(0);
+    await press(preview, "Sign in");
+    await shows(preview, "You are signed in as bob");
+    await preview.goto(await linkFor("cyd"));
+    await press(preview, "Sign in");
+    await shows(preview, "You are signed in as cyd");
+    expect(await asAdmin("access")).not.toMatch(/bob.*browsers/);
 
     const odd = `refund:../${markup}?#%`;
     const [first, second] = [refund("refund:1017", 4200), refund(odd, 1)];
