@@ -1,7 +1,7 @@
 /** The first section: all that waits for a person. */
 import { gateCard } from "./gate-cards.js";
 import { html } from "./html.js";
-import { button, field, list, span, text } from "./parts.js";
+import { button, field, list, nowMs, span, text } from "./parts.js";
 import { post, state } from "./store.js";
 
 /** @typedef {import("./store.js").Overview} Overview */
@@ -38,6 +38,7 @@ export function needsYou(overview) {
 /** @param {Motion} motion */
 function motionCard(motion) {
   const { name, question, closesAtMs, missing } = motion;
+  const closes = closesAtMs > nowMs() ? `Closes in ${span(closesAtMs)}` : "Due to close";
   const cast = async (/** @type {object} */ ballot, reason = "") => {
     await post("motions", name, "cast", { ballot, question, ...(reason && { reason }) });
     return `Your ballot on ${name} is counted.`;
@@ -61,7 +62,7 @@ function motionCard(motion) {
   return html`<li class="card" key=${name}>
     <h3><span class="kind">Vote</span> ${text(name)}</h3>
     <p>${text(question)}</p>
-    <p class="faint">Closes in ${span(closesAtMs)}. Yet to vote: ${missing.length}.</p>
+    <p class="faint">${closes}. Yet to vote: ${missing.length}.</p>
     <p class="buttons">${button("Vote", name, vote, "yes")}${button("Abstain", name, abstain)}</p>
   </li>`;
 }

@@ -38,10 +38,14 @@ export function exactly(value) {
   </dl>`;
 }
 
-/** How far a time is from now, by the agent's clock. @param {number} timeMs */
+/** By the agent's clock. */
+export function nowMs() {
+  return (state.overview?.timeMs ?? 0) + Date.now() - state.heardAtMs;
+}
+
+/** How far a time is from now. @param {number} timeMs */
 export function span(timeMs) {
-  const nowMs = (state.overview?.timeMs ?? 0) + Date.now() - state.heardAtMs;
-  const seconds = Math.round(Math.abs(nowMs - timeMs) / 1000);
+  const seconds = Math.round(Math.abs(nowMs() - timeMs) / 1000);
   if (seconds < 120) return `${seconds} s`;
   if (seconds < 7200) return `${Math.round(seconds / 60)} min`;
   return seconds < 172_800 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} days`;

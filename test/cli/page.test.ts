@@ -290,8 +290,12 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await press(page, "Yes, approve");
     await shows(page, "You approved refund:1.");
 
+    await place.json(["vote", "open", "go", "Go?", "--voters", "ann"]);
+    await shows(page, "Closes in 10 min.");
     await page.context().setOffline(true);
     await shows(page, "Lost touch with the agent.");
+    await page.evaluate("Date.now = ((now) => () => now() + 3_600_000)(Date.now)");
+    await shows(page, "Due to close.");
     await page.context().setOffline(false);
     await page.getByText("Lost touch").waitFor({ state: "hidden" });
     process.kill(pids[third]!, "SIGKILL");
