@@ -1,7 +1,7 @@
 /** Gates: requests for approval, runs in doubt, and the gate that a link opens. */
 import { html } from "./html.js";
 import { button, exactly, field, span, text, visible } from "./parts.js";
-import { gateNow, ownName, post, state } from "./store.js";
+import { gateNow, ownName, post } from "./store.js";
 
 /** @typedef {import("../http/overview.ts").ShownGate} Gate */
 /** @typedef {NonNullable<Gate["approvals"]>} Approvals */
@@ -68,9 +68,8 @@ function progress(gate) {
 function answers(gate, approvals) {
   const { name, missing } = gate;
   const { args, runs = 0 } = approvals;
-  const { name: proven, role } = state.overview?.me ?? {};
   const own = ownName() ?? "";
-  if (!approvals.from.includes(own) || (proven === undefined && role !== "admin")) return undefined;
+  if (!approvals.from.includes(own)) return undefined;
   const gone = "This changed nothing: the request has changed, or another person has answered.";
   const approve = () => ({
     title: `Approve ${name}?`,

@@ -64,9 +64,10 @@ export function token() {
   return localStorage.getItem(tokenKey) ?? undefined;
 }
 
-/** The proven name, or else the one that the person has typed. */
+/** The proven name, or else the one that the person has typed. Only an admin is taken at its word. */
 export function ownName() {
-  return state.overview?.me.name ?? localStorage.getItem(nameKey) ?? undefined;
+  const { name, role = "admin" } = state.overview?.me ?? {};
+  return name ?? (role === "admin" ? (localStorage.getItem(nameKey) ?? undefined) : undefined);
 }
 
 /** Asks the agent first: under a name that it refuses, the page could not even offer to change it. @param {string} name */

@@ -109,9 +109,11 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
 
     await asAdmin("access", "revoke", "ann");
     await shows(tab, "You are not signed in");
+    await page.evaluate(`localStorage.setItem("quorate name", "ann")`);
     await press(page, "Sign out");
     await press(page, "Yes, sign out");
     await shows(page, "To approve or vote, sign in");
+    expect(await page.locator("header").textContent()).not.toContain("ann");
   });
 
   test("takes ballots, settles gates in doubt and dead letters, and releases what is held, in dark mode", async () => {
