@@ -73,3 +73,14 @@ test.each(["abortSignal", "signal"])(
     });
   },
 );
+
+test("an answer of `look` without `ran` leaves the gate in doubt", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  const answers = [false, { error: "no such refund" }, { ran: undefined }];
+  const options = { key: () => "pay", look: async () => answers.shift() as never, gates: group.state.gates };
+  const pay = once({ execute: async () => Promise.reject(new Error("no answer")) }, options);
+  await expect(pay.execute()).rejects.toThrow("no answer");
+  await expect(pay.execute()).rejects.toMatchObject({ code: "BAD_OPTION" });
+  await expect(pay.execute()).rejects.toMatchObject({ code: "BAD_OPTION" });
+  await expect(pay.execute()).resolves.toBeNull();
+});

@@ -52,7 +52,8 @@ async function runOnce<Input>(
     signal,
     look: async () => {
       const found = (await look?.(input)) ?? "unknown";
-      return typeof found === "string" ? found : { ran: asJson(found.ran) };
+      // The gate refuses any other answer, like `false`: it must not count as a run.
+      return isRecord(found) && "ran" in found ? { ran: asJson(found.ran) } : found;
     },
   });
   if (outcome.kind === "argumentsDiffer")
