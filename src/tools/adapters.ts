@@ -10,6 +10,9 @@ export type Guard = (
 
 type Method = (...values: unknown[]) => unknown;
 
+/** The guard has not run the tool. The message tells the model what to do. */
+export class NotRun extends Error {}
+
 /** What a tool of `@openai/agents` answers by default, instead of throwing. */
 const swallowedError = "An error occurred while running the tool.";
 
@@ -29,7 +32,19 @@ export function guarded<Tool extends object>(tool: Tool, guard: Guard): Tool {
   return Object.create(Object.getPrototypeOf(tool) as object, {
     ...Object.getOwnPropertyDescriptors(tool),
     ...Object.getOwnPropertyDescriptors(own),
+    ...(hidesErrors(tool) && Object.getOwnPropertyDescriptors({ errorFunction })),
   }) as Tool;
+}
+
+/** Whether these are options from which `@openai/agents` makes a tool that answers every error with "try again". */
+function hidesErrors(tool: object): boolean {
+  const has = (name: string): boolean => Reflect.get(tool, name) !== undefined;
+  return has("execute") && has("parameters") && !has("errorFunction") && !has("outputSchema");
+}
+
+/** The tool's own errors stay hidden from the model, as they are by default. */
+function errorFunction(_context: unknown, error: unknown): string {
+  return error instanceof NotRun ? error.message : `${swallowedError} Please try again.`;
 }
 
 function guardedMethod(tool: object, name: string, guard: Guard): Method {

@@ -84,3 +84,17 @@ test("an answer of `look` without `ran` leaves the gate in doubt", async () => {
   await expect(pay.execute()).rejects.toMatchObject({ code: "BAD_OPTION" });
   await expect(pay.execute()).resolves.toBeNull();
 });
+
+test("the options of a tool of @openai/agents show the model a refusal, and no other error", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  const options = { key: () => "pay", gates: group.state.gates };
+  const tool = { parameters: {}, execute: async () => Promise.reject(new Error("secret")) };
+  const pay = once<typeof tool & { errorFunction?: (context: null, error: unknown) => string }>(
+    tool,
+    options,
+  );
+  const answer = async () => pay.execute().catch((error: unknown) => pay.errorFunction?.(null, error));
+  expect(await answer()).toBe("An error occurred while running the tool. Please try again.");
+  expect(await answer()).toContain("ask the user to check");
+  expect(once({ ...tool, errorFunction: null }, options).errorFunction).toBeNull();
+});

@@ -3,7 +3,7 @@ import { connect } from "../api/connect.ts";
 import { badOption, isRecord } from "../core/arguments.ts";
 import type { GateFace } from "../faces/gates/gate-face.ts";
 import type { Json } from "../state/index.ts";
-import { guarded } from "./adapters.ts";
+import { guarded, NotRun } from "./adapters.ts";
 
 /** Options of `once`. `Input`: what the model gives the tool. */
 export interface OnceOptions<Input> {
@@ -57,9 +57,9 @@ async function runOnce<Input>(
     },
   });
   if (outcome.kind === "argumentsDiffer")
-    throw new Error(`Not run: ${name} was begun with other arguments. Don't try again; tell the user.`);
+    throw new NotRun(`Not run: ${name} was begun with other arguments. Don't try again; tell the user.`);
   if (outcome.kind === "inDoubt")
-    throw new Error(
+    throw new NotRun(
       `Not run: ${name} was begun before, and may have taken effect. Don't try again; ask the user to check.`,
     );
   return outcome.kind === "ran" ? result : outcome.receipt;

@@ -36,14 +36,16 @@ const frameworks = {
     const { messages } = await createAgent({ model, tools: [refund] }).invoke({ messages: prompt });
     return messages.at(-1).content;
   },
-  async openai(prompt, options) {
+  async openai(prompt, options, isOutside) {
     const { Agent, OpenAIProvider, Runner, setTracingDisabled, tool } = await import("@openai/agents");
     setTracingDisabled(true);
     const modelProvider = new OpenAIProvider({ apiKey: "none", baseURL, useResponses: false });
-    const refund = once(tool({ name, description, parameters: schema, execute }), options);
+    const parts = { name, description, parameters: schema, execute };
+    const refund = isOutside ? once(tool(parts), options) : tool(once(parts, options));
     return (await new Runner({ modelProvider }).run(new Agent({ name, model: "m", tools: [refund] }), prompt))
       .finalOutput;
   },
+  "openai-tool": async (prompt, options) => frameworks.openai(prompt, options, true),
 };
 for await (const line of createInterface({ input: process.stdin })) {
   const { prompt, canLook } = JSON.parse(line);

@@ -52,7 +52,7 @@ function startProgram(cwd: string, framework: string, url: string) {
   };
 }
 
-test.runIf(existsSync(join(folder, "node_modules"))).for(["ai", "langchain", "openai"])(
+test.runIf(existsSync(join(folder, "node_modules"))).for(["ai", "langchain", "openai", "openai-tool"])(
   "%s",
   { timeout: 120_000 },
   async (framework) => {
