@@ -48,7 +48,8 @@ function errorFunction(_context: unknown, error: unknown): string {
 }
 
 function guardedMethod(tool: object, name: string, guard: Guard): Method {
-  const run = (Reflect.get(tool, name) as Method).bind(tool);
+  const method = Reflect.get(tool, name) as Method;
+  const run = method.bind(tool);
   const direct: Method = async (input, ...more) =>
     guard(input, signalIn(more), async () => resultOf(await run(input, ...more)));
   const byText: Method = async (context, text, ...more) => {
@@ -64,7 +65,8 @@ function guardedMethod(tool: object, name: string, guard: Guard): Method {
       return thrownMessage(error);
     }
   };
-  return name === "invoke" ? byText : direct;
+  // `@openai/agents` names a tool after its function by default.
+  return Object.defineProperty(name === "invoke" ? byText : direct, "name", { value: method.name });
 }
 
 /** `ai` calls it `abortSignal`, the others `signal`. */

@@ -98,3 +98,7 @@ test("the options of a tool of @openai/agents show the model a refusal, and no o
   expect(await answer()).toContain("ask the user to check");
   expect(once({ ...tool, errorFunction: null }, options).errorFunction).toBeNull();
 });
+
+test("the function keeps its name, after which @openai/agents names the tool", () => {
+  expect(once({ execute: Math.abs }, { key: () => "pay" }).execute.name).toBe("abs");
+});
