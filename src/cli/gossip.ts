@@ -145,7 +145,8 @@ function getCommand(context: CommandContext): Command {
     const value = await values.getValue(key, call);
     if (value === undefined) {
       const what = `This agent knows no value under ${shownText(key)}.`;
-      throw refusal("NO_SUCH_KEY", what, `Share one: quorate gossip set ${shellQuoted(key)} VALUE`);
+      const group = values.name === spaceDefault ? "" : ` --group ${values.name}`;
+      throw refusal("NO_SUCH_KEY", what, `Share one: quorate gossip set ${shellQuoted(key)} VALUE${group}`);
     }
     context.result({ key, value }, [textFromValue(value)]);
   });

@@ -20,6 +20,9 @@ describe("quorate gossip", { timeout: 60_000 }, () => {
     });
     expect(await place.json(["gossip", "get", "gpu0"])).toEqual({ key: "gpu0", value: 0.7 });
     expect((await place.run(["gossip", "list", "gpu"])).stdout).toBe("gpu0  0.7\n");
+    expect((await place.run(["gossip", "get", "gpu0", "--group", "load"])).stderr).toContain(
+      "quorate gossip set gpu0 VALUE --group load",
+    );
     const watch = place.start(["gossip", "watch", "gpu"]);
     await watch.shows(/gpu0 {2}0\.7/);
     await place.runProcess(["gossip", "set", "gpu1", "idle"]);
