@@ -9,7 +9,7 @@ const silenceMsMax = 120_000;
 /** With Node's own client, the gateway adds a third more time to a request. */
 const connections = new Agent({ headersTimeout: silenceMsMax, bodyTimeout: silenceMsMax });
 
-const passedOn = ["content-type", "content-length", "x-served-by", "retry-after"];
+const passedOn = ["content-type", "content-encoding", "content-length", "x-served-by", "retry-after"];
 
 /**
  * Resolves to false if nothing was answered, so that another may be asked. An answer that breaks off later breaks off for the client, too.

@@ -6,6 +6,7 @@ import { createServer, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { gzipSync } from "node:zlib";
 import OpenAI from "openai";
 import { createConsensus, MemoryNetwork } from "quorate";
 import { expect, test, vi } from "vitest";
@@ -85,6 +86,7 @@ test("a forwarded answer arrives whole or fails visibly; a misdirected or aborte
   const other = createServer(({ url }, response) => {
     asked.push(response);
     if (url === "/large") response.end(large);
+    if (url === "/packed") response.writeHead(200, { "content-encoding": "gzip" }).end(gzipSync("packed"));
     if (url === "/elsewhere") sendJson(response, 421, {});
     if (url === "/broken") response.write("half", () => response.destroy());
   });
@@ -102,10 +104,11 @@ test("a forwarded answer arrives whole or fails visibly; a misdirected or aborte
     expect(await slow.text()).toHaveLength(large.length);
     expect(await textAt("/elsewhere")).toBe("ask another");
     await expect(textAt("/broken")).rejects.toThrow(/terminated|fetch failed/);
+    expect(await textAt("/packed")).toBe("packed");
     const hanging = textAt("/hangs");
-    await vi.waitUntil(() => asked.length === 4, 30_000);
+    await vi.waitUntil(() => asked.length === 5, 30_000);
     givingUp.abort();
-    await once(asked[3]!, "close");
+    await once(asked[4]!, "close");
     expect(await hanging).toBe("ask another");
   } finally {
     for (const server of [other, gateway]) server.close().closeAllConnections();
