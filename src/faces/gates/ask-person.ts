@@ -21,16 +21,28 @@ export const askPerson: Voter = async ({ question, choices, signal }) => {
   }
 };
 
-/** The words of the answer, with the numbers of choices replaced by their names. Undefined if nobody answers. */
+/** The words of the answer, with the numbers of rows replaced by their choices. Undefined if nobody answers. */
 export async function askInTerminal(asked: TerminalQuestion): Promise<readonly string[] | undefined> {
   const { question, choices, range = "", signal } = asked;
-  const lines = [question, ...choices.map((choice, at) => `  ${at + 1}  ${choice}`)];
+  const rows = numberedRows(choices);
+  const lines = [question, ...choices.map((choice, at) => `  ${rows.size > 0 ? at + 1 : "-"}  ${choice}`)];
   // Control characters in a question could change what the terminal shows.
   process.stderr.write(lines.map((line) => `${line.replaceAll(/\p{Cc}/gu, " ")}\n`).join(""));
   const answer = await askLine(`Your vote${range}: `, signal);
-  if (answer === undefined) return undefined;
+  return answer === undefined ? undefined : wordsOf(answer, choices);
+}
+
+/** The choices by the numbers of their rows. Empty if a choice is such a number itself, because an answer could mean either. */
+function numberedRows(choices: readonly string[]): ReadonlyMap<string, string> {
+  const rows = new Map(choices.map((choice, at) => [String(at + 1), choice]));
+  return choices.some((choice) => rows.has(choice)) ? new Map() : rows;
+}
+
+export function wordsOf(answer: string, choices: readonly string[]): readonly string[] {
   const whole = answer.trim();
   if (choices.includes(whole)) return [whole];
-  const words = whole.split(/\s+/).filter((word) => word !== "");
-  return words.map((word) => (choices.includes(word) ? word : (choices[Number(word) - 1] ?? word)));
+  const rows = numberedRows(choices);
+  // A ranking has `=` between ties.
+  const named = (word: string): string => word.replaceAll(/[^=]+/g, (part) => rows.get(part) ?? part);
+  return (whole.match(/\S+/g) ?? []).map((word) => (choices.includes(word) ? word : named(word)));
 }
