@@ -375,6 +375,13 @@ describe("a request for approval", () => {
     expect(await during(100, watch.next())).toMatchObject({ value: { name: "before", args: 5, by: "ann" } });
     await ask("after");
     expect(await during(100, watch.next())).toMatchObject({ value: { name: "after", missing: ["eve"] } });
+
+    // Two wait now, but an aborted watch tells no more.
+    const end = new AbortController();
+    const aborted = eve.gates.watch({ signal: end.signal })[Symbol.asyncIterator]();
+    expect(await during(100, aborted.next())).toMatchObject({ done: false });
+    end.abort();
+    expect(await during(100, aborted.next())).toMatchObject({ done: true });
   });
 
   it("is all that `whenAsked: return` does not wait for", async () => {

@@ -237,7 +237,7 @@ export function gateFace(client: GroupClient, machine: string): GateFace {
       if (kind !== "argumentsDiffer") return kind === "approved";
       throw badOption(
         `The gate ${shown(name)} waits for approval of other arguments${runs === undefined ? "" : ", or of another run"}.`,
-        "Use gates.get to see the arguments.",
+        "Look at it again, with gates.get or `quorate gates`.",
       );
     },
     refuse: async (name, reason, options) => {
@@ -369,8 +369,10 @@ async function* requests(
   if (next <= 1) {
     const now = await unlessEnded(table.commandToRead("tick", {}, read));
     if (now === undefined) return;
-    for (const gate of (await unlessEnded(table.list(read, "unfinished").catch(tooOld))) ?? [])
+    for (const gate of (await unlessEnded(table.list(read, "unfinished").catch(tooOld))) ?? []) {
+      if (signal?.aborted === true) return;
       yield* requestOf(gate, 0);
+    }
     next = now.index + 1;
   }
   for await (const { asks, index } of follow(table.news<GateNews>("", { from: next, signal, onProgress })))
