@@ -71,6 +71,8 @@ export class ClientGuard {
     }
     const client = clientIds.certificate(party.name);
     if (utf8Length(client) > limits.clientIdBytesMax) return refused("the certificate's name is too long");
+    // A new agent needs the status in order to join, and a status needs no role.
+    if (party.isAgent) return client;
     const isShutOut = this.#groups.length > 0 && hubs().every((hub) => rightsIn(hub, client).role === "none");
     return isShutOut ? deniedError(`${deniedStart}the certificate of ${party.name} has no role.`) : client;
   }

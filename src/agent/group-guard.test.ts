@@ -148,3 +148,12 @@ test.each([
   const guard = new ClientGuard({ hubs: () => [], isAgent: (id) => id === "a" || id === "b" });
   expect(guard.identify({ where: "", party: { name, isAgent } }, { asAgent })).toBe(client);
 });
+
+test("a new agent's certificate gets in without a role, and a client's does not", () => {
+  const { hub } = setUp("none");
+  const guard = new ClientGuard({ hubs: () => [hub], isAgent: () => false });
+  guard.review(hub);
+  const enter = (isAgent: boolean) => guard.identify({ where: "", party: { name: "eve", isAgent } }, {});
+  expect(enter(true)).toBe(clientIds.certificate("eve"));
+  expect(enter(false)).toMatchObject({ code: "DENIED" });
+});
