@@ -17,7 +17,13 @@ test("a restore with --gates-from keeps a later revocation", { timeout: 90_000 }
   await place.json(["backup", "all.backup"]);
   await place.json(["attest", "revoke", String(id), "wrong", "--as", "ann"]);
   await place.run(["down"]);
-  await place.json(["restore", "all.backup", "--data", "again", "--gates-from", ".quorate"]);
+  const restore = async (...more: string[]) => place.run(["restore", "all.backup", "--data", ...more]);
+  expect((await restore("old")).stdout).toContain("statements that were revoked since then count again");
+  expect((await restore("none", "--gates-from", ".")).stderr).toContain("no data of the group main in .");
+  expect(await restore("again", "--gates-from", ".quorate")).toMatchObject({
+    code: 0,
+    stdout: /, roles and/,
+  });
   await place.up("--data", "again");
   expect(
     (await place.run(["attest", "explain", ...about, "--policy", "ann", "--data", "again"])).stdout,

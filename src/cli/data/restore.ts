@@ -107,13 +107,14 @@ function missingDecisions({ snapshot }: BackupReport, gatesFrom?: string): reado
   const old = `The backup's last entry is ${age(Date.now() - lastMs)} old, of ${at} UTC. Later decisions are missing`;
   if (gatesFrom !== undefined)
     return [
-      `${old}, except for gates, tasks, statements and their request ids: those come from ${gatesFrom}.`,
+      `${old}, except for gates, tasks, statements, roles and request ids: those come from ${gatesFrom}.`,
       "They replace those of the backup. Make sure that the folder is of the same group, and was not restored from an older backup: after a later snapshot, that can't be checked.",
     ];
   return [
     `${old}:`,
-    "gates and tasks that were settled since then are open again, so their actions would run a second time. If an old agent's",
-    "data still exists, take them over from it: repeat this with --gates-from <folder>",
+    "gates and tasks that were settled since then are open again, so their actions would run a second time.",
+    "Tokens, roles and statements that were revoked since then count again.",
+    "If an old agent's data still exists, take all these over from it: repeat this with --gates-from <folder>",
   ];
 }
 
@@ -179,5 +180,5 @@ async function newestOf(folder: string, name: string): Promise<string> {
   }
   if (newest !== undefined) return newest.path;
   const hint = "Name the folder of the old group's agents, or of one of them. Nothing was created.";
-  throw refusal("DATA_MISSING", `There is no agent's data in ${folder}.`, hint);
+  throw refusal("DATA_MISSING", `There is no data of the group ${name} in ${folder}.`, hint);
 }
