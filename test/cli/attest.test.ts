@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import { missingPackage } from "../support/debian.ts";
+import { freePort } from "../support/ports.ts";
 import { root, Workplace } from "./harness.ts";
 
 const missing = await missingPackage(["python3-cryptography"]);
@@ -28,6 +29,25 @@ test("a restore with --gates-from keeps a later revocation", { timeout: 90_000 }
   expect(
     (await place.run(["attest", "explain", ...about, "--policy", "ann", "--data", "again"])).stdout,
   ).toMatch(/ann +revoked/);
+});
+
+/** Starts agents with keys, and closes the motion `merge` with one signed ballot. */
+async function voteAmong(place: Workplace, ids: readonly string[], mechanism: string): Promise<void> {
+  const port = await freePort(ids.length);
+  const agents = ids.map((id, at) => `${id}=127.0.0.1:${port + at}`);
+  await place.json(["init", ...agents, "--mechanism", mechanism, "--data", ".quorate", "--keys", "keys"]);
+  await place.up();
+  await place.json(["vote", "open", "merge", "Merge?", "--voters", "ann", "--signed"]);
+  await place.json(["vote", "cast", "merge", "yes", "--as", "ann"]);
+}
+
+const recordAtB = ["vote", "record", "merge", "--out", "merge.cert", "--data", ".quorate/b"];
+
+test("a command that begins at a learner gets a voter's signature", { timeout: 90_000 }, async () => {
+  await using place = new Workplace();
+  await voteAmong(place, ["a", "b"], "raft");
+  await place.json(["members", "demote", "b"]);
+  expect(await place.json(recordAtB)).toMatchObject({ signers: ["a"] });
 });
 
 describe.each([

@@ -1,10 +1,10 @@
 /** An agent signs its groups' records, to attest that they come from the log. */
 import { toBase64Url, toHex } from "../../core/byte-text.ts";
-import { concatBytes, hasAt } from "../../core/bytes.ts";
+import { concatBytes, equalBytes, hasAt } from "../../core/bytes.ts";
 import { decodeJson, encodeJson, type Json } from "../../core/json.ts";
 import type { AnyStateMachine } from "../../core/machine.ts";
 import type { Signer } from "../../platform/cryptography.ts";
-import { decodeAnswer } from "../../state/answers.ts";
+import { decodeAnswer, encodeRejection } from "../../state/answers.ts";
 import { callBytes } from "../../state/calls.ts";
 import { decodeQuestion } from "../../state/envelope.ts";
 import { recordQuery, type RecordReply, seal } from "../../state/sealed-records.ts";
@@ -34,8 +34,16 @@ export function sealed(options: SealOptions, question: Uint8Array, bytes: Uint8A
     !(options.machines[decodeQuestion(question).machine] instanceof TableMachine)
   )
     return bytes;
-  const reply = replyFor(options, decodeJson(answer.bytes) as RecordReply<Json>);
+  const found = decodeJson(answer.bytes) as RecordReply<Json>;
+  // The file of keys lists only the voters, so nobody could verify another agent's signature.
+  if ("record" in found && !isVoter(options))
+    return encodeRejection(answer.index, "This agent is no voter, so it signs no certificates. Ask a voter.");
+  const reply = replyFor(options, found);
   return concatBytes([bytes.subarray(0, bytes.length - answer.bytes.length), encodeJson(reply)]);
+}
+
+function isVoter({ members, signer }: SealOptions): boolean {
+  return members().some(([, key]) => key !== undefined && equalBytes(key, signer.publicKey));
 }
 
 function replyFor(

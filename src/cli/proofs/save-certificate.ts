@@ -2,6 +2,7 @@
 import type { Command } from "commander";
 
 import { verifyCertificate } from "../../agent/proofs/certificate.ts";
+import { QuorateError } from "../../core/errors.ts";
 import { decodeText } from "../../core/text.ts";
 import type { ReadCall } from "../../faces/options.ts";
 import { fileBehind, refuseExisting } from "../../files/backup/backup-writer.ts";
@@ -50,7 +51,13 @@ export async function saveCertificate(
   context: CommandContext,
   fetch: Fetch,
 ): Promise<void> {
-  let bytes = await fetch(log, call);
+  let bytes = await fetch(log, call).catch(async (error: unknown) => {
+    // A learner refuses to sign.
+    const isRefused = error instanceof QuorateError && error.code === "REJECTED";
+    const [ofVoter] = isRefused ? await fromEachAgent(options, context, fetch, "linearizable") : [];
+    if (ofVoter === undefined) throw error;
+    return ofVoter;
+  });
   const allKeys = await log.state.statements.keys(call);
   // Clients may have signed before they registered their keys.
   const keys = encodeJson({ ...(decodeJson(allKeys) as object), clients: {} });
@@ -60,7 +67,8 @@ export async function saveCertificate(
     verdict.kind === "invalid" && readKeys(keys).sealsMin > 1 && round < roundsMax;
     round++
   ) {
-    const all = await fromEachAgent(options, context, fetch);
+    // A read through the log would advance the index at which the others sign.
+    const all = await fromEachAgent(options, context, fetch, "local");
     const merged = all.map((one) => mergeCertificates([one, ...all]));
     bytes = merged.find((one) => verifyCertificate(one, { keys }).kind === "valid") ?? bytes;
     verdict = verifyCertificate(bytes, { keys });
@@ -85,6 +93,7 @@ async function fromEachAgent(
   options: OutOptions,
   context: CommandContext,
   fetch: Fetch,
+  at: ReadCall["at"],
 ): Promise<readonly Uint8Array[]> {
   const places = agentPlaces(options);
   const views = (await queryAgents(places, answerMsMax)).filter(({ report }) => report !== undefined);
@@ -94,8 +103,7 @@ async function fromEachAgent(
       await using group = await (isHere
         ? openLog(options, context, id)
         : openLog({ ...options, agent: [address], pin: true }, context));
-      // Read locally: a read through the log would advance the index at which the others sign.
-      return await fetch(group.log, { ...group.call, at: "local" });
+      return await fetch(group.log, { ...group.call, at });
     }),
   );
   return results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
