@@ -50,6 +50,12 @@ test("a command that begins at a learner gets a voter's signature", { timeout: 9
   expect(await place.json(recordAtB)).toMatchObject({ signers: ["a"] });
 });
 
+test("with pbft and keys, one agent's folder leads to all signers", { timeout: 90_000 }, async () => {
+  await using place = new Workplace();
+  await voteAmong(place, ["a", "b", "c", "d"], "pbft");
+  expect(await place.json(recordAtB)).toMatchObject({ kind: "valid" });
+});
+
 describe.each([
   ["raft", "1", 1],
   ["pbft", "4", 3],

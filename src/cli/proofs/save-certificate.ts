@@ -96,13 +96,15 @@ async function fromEachAgent(
   at: ReadCall["at"],
 ): Promise<readonly Uint8Array[]> {
   const places = agentPlaces(options);
+  // An address on this machine would not get the keys of the folder by itself.
+  const keys = places[0]?.credentials?.path;
   const views = (await queryAgents(places, answerMsMax)).filter(({ report }) => report !== undefined);
   const results = await Promise.allSettled(
     views.map(async ({ id, address }) => {
       const isHere = places.some((place) => place.id === id);
       await using group = await (isHere
         ? openLog(options, context, id)
-        : openLog({ ...options, agent: [address], pin: true }, context));
+        : openLog({ ...options, ...(keys && { keys }), agent: [address], pin: true }, context));
       return await fetch(group.log, { ...group.call, at });
     }),
   );
