@@ -56,6 +56,14 @@ test("with pbft and keys, one agent's folder leads to all signers", { timeout: 9
   expect(await place.json(recordAtB)).toMatchObject({ kind: "valid" });
 });
 
+test("an empty --out is refused before anything is written", async () => {
+  await using place = new Workplace();
+  expect(await place.run(["attest", "keys", "--out", ""])).toMatchObject({
+    code: 2,
+    stderr: /name is empty/,
+  });
+});
+
 describe.each([
   ["raft", "1", 1],
   ["pbft", "4", 3],

@@ -1,5 +1,5 @@
 /** Gets a certificate from as many agents as have to sign it, checks it, and saves it. */
-import type { Command } from "commander";
+import { type Command, InvalidArgumentError } from "commander";
 
 import { verifyCertificate } from "../../agent/proofs/certificate.ts";
 import { QuorateError } from "../../core/errors.ts";
@@ -30,8 +30,14 @@ const roundsMax = 10;
 
 export function withOut(command: Command): Command {
   return command
-    .option("--out <file>", "write it to a file (default: print it)")
+    .option("--out <file>", "write it to a file (default: print it)", fileName)
     .option("--force", "replace an existing file");
+}
+
+/** An unset variable in a script would stand for the current folder. */
+function fileName(text: string): string {
+  if (text === "") throw new InvalidArgumentError("The name is empty.");
+  return text;
 }
 
 /** False if it has printed the bytes instead. */
