@@ -113,7 +113,7 @@ function wellFormed<T>(read: () => T): T {
 export function readObject(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   let value: unknown;
   try {
-    value = JSON.parse(decodeText(bytes));
+    value = JSON.parse(decodeText(bytes).replace(/^\uFEFF/, ""));
   } catch (cause) {
     throw new MalformedError("it is not JSON", { cause });
   }

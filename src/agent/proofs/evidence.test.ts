@@ -74,6 +74,15 @@ describe("evidence", () => {
     }
   });
 
+  test("may begin with a byte order mark, and so may the file of keys", () => {
+    const marked = (bytes: Uint8Array) => Uint8Array.from([0xef, 0xbb, 0xbf, ...bytes]);
+    const bytes = encodeEvidenceFile(
+      roster,
+      twice("commit", [word("b", "commit", 1), word("b", "commit", 2)]),
+    );
+    expect(verifyEvidence(marked(bytes), { members: marked(members) })).toMatchObject({ kind: "valid" });
+  });
+
   test("is checked with the given keys, and not with those in the file", () => {
     const strangers = rosterOf(
       cluster,
