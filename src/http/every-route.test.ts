@@ -101,6 +101,7 @@ test("leases and gates", async () => {
   expect(await call("POST /v1/gates/{name}/withdraw?claim=one", ["pay"])).toMatchObject({ withdrawn: false });
   await call("GET /v1/gates/{name}", ["pay"]);
   await call("GET /v1/gates/{name}/receipt", ["pay"]);
+  await call("GET /v1/gates/{name}/receipt?local", ["pay"]);
   await call("POST /v1/gates/{name}/resolve", ["pay"], { token: 1 });
   expect(await call("DELETE /v1/gates/{name}", ["pay"])).toMatchObject({ forgotten: true });
   await call("DELETE /v1/gate-rules/{gates}", ["pay*"]);
@@ -204,6 +205,7 @@ test("statements and records", async () => {
   });
   await call("POST /v1/motions/{name}/cast", ["signed"], { ballot: { choice: "a" } });
   await call("GET /v1/motions/{name}/record", ["signed"]);
+  await call("GET /v1/motions/{name}/record?local", ["signed"]);
 });
 
 test("hooks are not answered on a port", async () => {

@@ -85,20 +85,24 @@ export const proofRoutes: readonly Route[] = [
     path: "/v1/gates/{name}/receipt",
     state: "gates",
     does: "Returns a certificate of an action that has run: who approved which arguments, and the result.",
+    query: reading,
     answer: envelope,
-    run: async (request) =>
-      decodeJson(await request.group().log.state.gates.receipt(request.path.name, callOf(request))) as object,
+    run: async (request) => {
+      const call = { ...callOf(request), at: atOf(request) };
+      return decodeJson(await request.group().log.state.gates.receipt(request.path.name, call)) as object;
+    },
   }),
   route({
     method: "GET",
     path: "/v1/motions/{name}/record",
     state: "motions",
     does: "Returns a certificate of a closed motion with signed ballots.",
+    query: reading,
     answer: envelope,
-    run: async (request) =>
-      decodeJson(
-        await request.group().log.state.motions.record(request.path.name, callOf(request)),
-      ) as object,
+    run: async (request) => {
+      const call = { ...callOf(request), at: atOf(request) };
+      return decodeJson(await request.group().log.state.motions.record(request.path.name, call)) as object;
+    },
   }),
   route({
     method: "GET",
