@@ -48,6 +48,10 @@ export function statusCommand(context: CommandContext): Command {
     if (answering !== undefined) return exitCodes.ok;
     const [refused] = views.flatMap(({ denied }) => denied ?? []);
     if (refused !== undefined) throw refused;
+    if (views.some(({ report }) => report?.groups.includes(groupDefault) === false)) {
+      const what = `No agent that answers has the group ${groupDefault}.`;
+      throw refusal("CANNOT_CONNECT", what, "`quorate doctor` shows the other groups.");
+    }
     const areHere = places.every(({ dataFolder }) => dataFolder !== undefined);
     throw refusal(
       "CANNOT_CONNECT",

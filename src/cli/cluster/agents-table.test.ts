@@ -4,7 +4,7 @@ import type { Sequence, Term } from "../../core/ids.ts";
 import type { GroupStatus } from "../../net/gateway.ts";
 import { coloured, plain } from "../terminal/colours.ts";
 import { visibleLength } from "../terminal/width.ts";
-import { type AgentRow, agentsTable, mechanismLines, snapshotLines } from "./agents-table.ts";
+import { type AgentRow, agentsTable, mechanismLines, rowsOf, snapshotLines } from "./agents-table.ts";
 
 function statusOf(self: string, changes: Partial<GroupStatus> = {}): GroupStatus {
   return {
@@ -125,4 +125,13 @@ describe("the table of agents", () => {
     const lengths = agentsTable(rows, coloured).map((line) => visibleLength(line));
     expect(lengths).toEqual(agentsTable(rows, plain).map((line) => line.length));
   });
+});
+
+test.each([
+  [["orders"], "without main"],
+  [["main"], "silent"],
+])("an agent that answers with the groups %j, but tells no status of main, is %s", (groups, state) => {
+  const report = { agent: "a", groups, agents: [] };
+  const about = { id: "a", address: "127.0.0.1:7400", isLocal: false, note: "", why: "", aheadMs: 0 };
+  expect(rowsOf([{ ...about, report, groups: new Map() }], "main")).toMatchObject([{ state }]);
 });

@@ -31,6 +31,7 @@ export function rowsOf(views: readonly AgentView[], group: string): AgentRow[] {
       return { id, address: own, pid: undefined, status, state: "running", note: hangs };
     }
     const about = { id: id === address ? "?" : id, address, pid: undefined, status };
+    if (report?.groups.includes(group) === false) return { ...about, state: `without ${group}`, note: "" };
     if (report !== undefined || isHeld === true) return { ...about, state: "silent", note: "" };
     // For an agent whose folder is here, the folder already tells why it is down.
     const isTold = isLocal && denied === undefined;
