@@ -399,6 +399,27 @@ describe("finding the leader", () => {
     },
   );
 
+  test("on a slow link, it waits five round trips for an agent before it tries the next", async () => {
+    neverPing();
+    const { agents } = await fakeCluster(2);
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const ask = vi.spyOn(ClientLink.prototype, "request");
+    onTestFinished(() => ask.mockRestore());
+    const connected = ClientPool.connect({ agents: [agents[0]!.address] });
+    while (ask.mock.calls.length === 0) await new Promise(setImmediate);
+    vi.advanceTimersByTime(200);
+    const { pool } = await connected;
+    onTestFinished(() => pool.close());
+    const watch = vi.spyOn(pool, "watch").mockReturnValue(() => {});
+    const gateway = pool.gateway("main");
+    while (watch.mock.calls.length === 0) await new Promise(setImmediate);
+    vi.advanceTimersByTime(999);
+    expect(gateway.problem()).toBeUndefined();
+    vi.advanceTimersByTime(1);
+    expect(gateway.problem()?.message).toContain("within 1000 ms");
+  });
+
   test("while a pong is overdue, it skips another agent that is silent", async () => {
     const { groups, gateway } = await overdue((await silentServer()).address);
     groups[1]!.lead("leader", "agent_2", 2);

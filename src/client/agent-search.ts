@@ -22,6 +22,8 @@ import { ClusterChoice } from "./cluster-choice.ts";
 const leaderRetryMs = 1000;
 /** If an agent is silent for this long, we try the next one. The timeout doubles with each round. */
 const answerTimeoutMsMin = 300;
+/** But we wait for this many round trips: TCP, TLS, the handshake and the status take one each. */
+const answerRoundTrips = 5;
 /** An election is usually over within this time. If not, this agent may be cut off from the others. */
 const leaderlessMsMax = 1000;
 /** The same for a leader that has stepped down. It may have lost its quorum, and then the others have elected already. */
@@ -193,15 +195,17 @@ export class AgentSearch {
 
   /** A suspended process accepts connections but never answers. So we skip a silent candidate if another one may do better. */
   #startAnswerTimer(contact: Contact): void {
+    const linkMs = Math.min(Math.round(answerRoundTrips * this.#pool.roundTripMs), limits.handshakeMsMax);
+    const timeoutMs = Math.max(this.#answerTimeoutMs, linkMs);
     this.#answerTimer = setTimeout(() => {
       const hasChoice = this.#needsAgent
         ? this.#pool.targets(this.#cluster.own).length > 1
         : contact.report === undefined && this.#better()?.[this.#tried] !== undefined;
       if (!hasChoice) return this.#startAnswerTimer(contact);
       if (this.#answerTimeoutMs < limits.clientSilenceMsMax) this.#cluster.skippedEarly();
-      const why = `nothing came back within ${this.#answerTimeoutMs} ms`;
+      const why = `nothing came back within ${timeoutMs} ms`;
       this.#drop(contact, unreachableAgent(contact.target, why));
-    }, this.#answerTimeoutMs);
+    }, timeoutMs);
   }
 
   #leaveCandidate(): void {

@@ -67,6 +67,8 @@ export class ClientPool {
   readonly retryMsMax: number | undefined;
   /** The address at which `open` got an answer. Gateways try it first, so that they don't wait again for an agent that hangs. */
   found: string | undefined;
+  /** How long the agent that `find` chose took to answer on its open link; 0 until then. */
+  roundTripMs = 0;
   readonly #options: ClientOptions;
   readonly #links = new Map<string, SharedLink>();
   readonly #gateways = new Set<RemoteGateway | RemoteFleet>();
@@ -138,9 +140,10 @@ export class ClientPool {
         const target = agents[at]!;
         if (isOver || this.#closed) return;
         this.#reportFrom(target, Math.max(1, endsAt - performance.now()), wanted).then(
-          ({ report, cluster }) => {
+          ({ report, cluster, roundTripMs }) => {
             // A slower answer must not change the cluster again.
             if (!isOver) this.adopt(cluster);
+            if (!isOver) this.roundTripMs = roundTripMs;
             this.learn(report, cluster);
             end(() => resolve({ target, report }));
           },
@@ -290,7 +293,7 @@ export class ClientPool {
     target: string,
     timeoutMs: number,
     wanted: WantedCluster,
-  ): Promise<{ readonly report: StatusReport; readonly cluster: Uint8Array }> {
+  ): Promise<{ readonly report: StatusReport; readonly cluster: Uint8Array; readonly roundTripMs: number }> {
     return new Promise((resolve, reject) => {
       const settle = (action: () => void): void => {
         timer.clear();
@@ -302,9 +305,11 @@ export class ClientPool {
       const watcher: LinkWatcher = {
         opened: (link) => {
           if (!wanted.mayChange && this.isForeign(link.cluster)) return fail(foreignAgent(target));
+          const askedAtMs = performance.now();
           link.ask("status", "", false, (report) => {
             if (report === undefined) return;
-            settle(() => resolve({ report, cluster: link.cluster }));
+            const roundTripMs = performance.now() - askedAtMs;
+            settle(() => resolve({ report, cluster: link.cluster, roundTripMs }));
           });
         },
         lost: fail,
