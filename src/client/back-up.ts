@@ -2,7 +2,7 @@
 import type { AnyStateMachine } from "../core/machine.ts";
 import { readBackup, type BackupReport } from "../files/backup/backup-file.ts";
 import { BackupWriter, refuseExisting } from "../files/backup/backup-writer.ts";
-import { abortedError, type ProgressListener } from "../files/backup/progress.ts";
+import type { ProgressListener } from "../files/backup/progress.ts";
 import { RemoteBackup, type RemoteBackupOptions } from "./remote-backup.ts";
 
 export interface BackUpOptions extends RemoteBackupOptions, ProgressListener {
@@ -26,8 +26,7 @@ export async function backUp(options: BackUpOptions): Promise<BackupReport> {
     const { snapshot } = remote;
     writer = new BackupWriter(path, snapshot);
     let bytes = 0;
-    for await (const piece of remote.pieces()) {
-      if (signal.aborted) throw abortedError();
+    for await (const piece of remote.pieces(signal)) {
       writer.write(piece);
       bytes += piece.bytes.length;
       onProgress("fetching", bytes, snapshot.byteLength);

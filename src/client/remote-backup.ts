@@ -10,6 +10,7 @@ import { ClientPool } from "./client-pool.ts";
 import { unreachableAgent } from "../net/dial.ts";
 import type { BackupAnswer, ReadAt } from "../net/requests.ts";
 import { endsWithin } from "../platform/ends-within.ts";
+import { controllerUnder } from "../platform/signals.ts";
 import { abortedError } from "../files/backup/progress.ts";
 import type { Credentials } from "../net/tls/credentials.ts";
 import { deniedError } from "../net/gateway.ts";
@@ -38,7 +39,7 @@ const retryMs = 100;
 const retriedCodes = new Set(["NO_QUORUM", "OVERLOADED", "DATA_CORRUPT"]);
 /** How the reason begins if an agent can't open its snapshot, and takes a new one. It is on the wire: don't change it. */
 export const lostFileStart = "its file is ";
-/** Timeout for one piece. A live agent reads one in milliseconds, even under load. */
+/** Timeout for one piece, from the arrival of the one before: on a slow link, a piece waits behind the others. */
 const pieceMsMax = 30_000;
 
 export class RemoteBackup {
@@ -115,10 +116,10 @@ export class RemoteBackup {
   }
 
   /**
-   * All pieces, in order. Rejects with `CANNOT_CONNECT` if the agent is gone, `TIMEOUT` if it hangs, and `DATA_CORRUPT` if its
-   * file is damaged.
+   * All pieces, in order. Rejects with `CANNOT_CONNECT` if the agent is gone, `TIMEOUT` if it hangs, `DATA_CORRUPT` if its
+   * file is damaged, and `ABORTED`.
    */
-  async *pieces(): AsyncGenerator<SnapshotPiece, void, undefined> {
+  async *pieces(signal: AbortSignal): AsyncGenerator<SnapshotPiece, void, undefined> {
     const count = pieceCount(this.snapshot);
     const underWay: Promise<SnapshotPiece>[] = [];
     for (let number = 0; number < count; number++) {
@@ -128,9 +129,8 @@ export class RemoteBackup {
         piece.catch(() => {});
         underWay.push(piece);
       }
-      const piece = underWay.shift();
       // oxlint-disable-next-line no-await-in-loop -- in order; the next ones are on their way
-      if (piece !== undefined) yield await piece;
+      yield await this.#inTime(underWay.shift()!, number, signal);
     }
   }
 
@@ -139,12 +139,23 @@ export class RemoteBackup {
     this.#pool.close();
   }
 
+  async #inTime(piece: Promise<SnapshotPiece>, number: number, signal: AbortSignal): Promise<SnapshotPiece> {
+    if (signal.aborted) throw abortedError();
+    const over = controllerUnder(signal);
+    const late = new Promise<never>((_resolve, reject) => {
+      const timer = setTimeout(() => reject(stuck(this.#agent, number)), pieceMsMax);
+      over.signal.addEventListener("abort", () => {
+        clearTimeout(timer);
+        reject(abortedError());
+      });
+    });
+    return Promise.race([piece, late]).finally(() => over.abort());
+  }
+
   async #piece(number: number): Promise<SnapshotPiece> {
     const { group } = this.snapshot;
     return new Promise((resolve, reject) => {
-      const late = setTimeout(() => reject(stuck(this.#agent, number)), pieceMsMax);
       this.#link.ask("backupPiece", group, number, (piece, failure) => {
-        clearTimeout(late);
         if (piece === undefined) reject(notAnswered(this.#agent, group, failure));
         else if (piece === null) reject(unreadable(this.#agent, `piece ${number}`));
         // Copy: the piece waits for earlier ones, and the connection's buffer does not last that long.

@@ -1,0 +1,50 @@
+/** Goal: a backup lasts as long as its pieces arrive. Method: a fake link whose answers the test gives, on a fake clock. */
+import { afterEach, expect, test, vi } from "vitest";
+import { emptyBytes } from "../core/bytes.ts";
+import type { ClientLink } from "./client-link.ts";
+import { ClientPool } from "./client-pool.ts";
+import { RemoteBackup } from "./remote-backup.ts";
+
+afterEach(() => void vi.restoreAllMocks().useRealTimers());
+
+/** A backup of four pieces. Each call of `send` answers the oldest request. */
+async function slowBackup(signal: AbortSignal) {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  const asked: ((answer: object) => void)[] = [];
+  const ask = (
+    kind: string,
+    _group: string,
+    _question: unknown,
+    settle: (answer: object) => void,
+  ): unknown =>
+    kind === "backup"
+      ? settle({ kind: "opened", snapshot: { byteLength: 4, pieceBytes: 1 } })
+      : asked.push(settle);
+  vi.spyOn(ClientPool.prototype, "watch").mockImplementation((_target, watcher) => {
+    watcher.opened({ ask } as unknown as ClientLink);
+    return () => {};
+  });
+  const wanted = { agents: ["127.0.0.1:1"], group: "main", at: "local", timeoutMs: 1000, signal } as const;
+  const pieces = (await RemoteBackup.open(wanted)).pieces(signal);
+  return { pieces, send: () => asked.shift()!({ bytes: emptyBytes, checksum: 0 }) };
+}
+
+test("each piece has 30 s from the one before, since it waits behind that on a slow link", async () => {
+  const { pieces, send } = await slowBackup(new AbortController().signal);
+  for (let count = 0; count < 3; count++) {
+    const next = pieces.next();
+    vi.advanceTimersByTime(29_999);
+    send();
+    expect((await next).done).toBe(false);
+  }
+  const last = pieces.next();
+  vi.advanceTimersByTime(30_000);
+  await expect(last).rejects.toThrow("piece 3 within 30 s");
+});
+
+test("an abort does not wait for the next piece", async () => {
+  const controller = new AbortController();
+  const next = (await slowBackup(controller.signal)).pieces.next();
+  controller.abort();
+  await expect(next).rejects.toMatchObject({ code: "ABORTED" });
+});
