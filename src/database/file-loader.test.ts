@@ -231,6 +231,22 @@ test("pages do not grow on a slow link", async () => {
   expect(textsIn(stage.copy.path)).toEqual({ "journal/a": "x".repeat(100) });
 });
 
+test("a page that times out is asked for in smaller ones, but a quick failure ends the pass", async () => {
+  const stage = await Stage.start();
+  await stage.append("journal/a", ...many(100));
+  let [nowMs, failureMs] = [performance.now(), 0];
+  vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  const parts = stage.engine.parts.bind(stage.engine);
+  stage.engine.parts = async (after, count) => {
+    if (count <= 8) return parts(after, count);
+    nowMs += failureMs;
+    throw new Error("no answer");
+  };
+  await expect(stage.takeOver()).rejects.toThrow("no answer");
+  failureMs = 5000;
+  expect(await stage.takeOver()).toEqual({ "journal/a": "x".repeat(100) });
+});
+
 test("a takeover deletes the generation that a killed restore left behind", async () => {
   const stage = await Stage.start();
   await stage.append("journal/a", "old");

@@ -108,7 +108,7 @@ export class FileLoader {
       const askedAtMs = performance.now();
       let found = probed.get(after.join());
       // oxlint-disable-next-line no-await-in-loop -- a page begins where the last one ended
-      found ??= (await this.#engine.parts([after], count))[0]!;
+      found ??= await this.#page(pass, after, count, firstCount);
       if (pass !== this.#pass) throw new Error("the pass was stopped");
       const page = found.filter(({ file }) => file < first + filesPerGeneration);
       if (current !== undefined && after[1] < current.file.lastPart) {
@@ -137,6 +137,18 @@ export class FileLoader {
         }
         this.#write(current, parts);
       }
+    }
+  }
+
+  /** Large parts may follow small ones, and make a page time out on a slow link. Each new pass would fail there too, so we ask for less. */
+  async #page(pass: Pass, after: PartKey, count: number, countMin: number): Promise<readonly Part[]> {
+    const askedAtMs = performance.now();
+    try {
+      return (await this.#engine.parts([after], count))[0]!;
+    } catch (error) {
+      const wasSlow = performance.now() - askedAtMs >= quickPageMs;
+      if (!wasSlow || count <= countMin || pass !== this.#pass) throw error;
+      return this.#page(pass, after, countMin, countMin);
     }
   }
 
