@@ -33,6 +33,9 @@ const undefinedTable = "42P01";
 const duplicates = new Set(["23505", "42P07", "42710"]);
 /** A prepared statement is missing, or there twice: a pooler has given us another connection. */
 const ofPoolers = new Set(["26000", "42P05"]);
+/** Refusals of a connection that only their text tells apart: node-postgres gives them no code, and PgBouncer one for all its errors. */
+const refusedLogin =
+  /SASL|SSL|certificate|authentication failed|no such (user|database)|unsupported startup parameter/;
 const answerMsMax = 5000;
 
 type Parameter = boolean | string | number | readonly number[] | Uint8Array;
@@ -289,7 +292,7 @@ export class Postgres implements Engine {
     const message = `${this.name}: ${error.message.replace(/^SASL.*must be a.* string$/, "it wants a password") || code}.`;
     if (code === "53100") return notDone("DISK_FULL", message, "Make room on the database's disk.", error);
     // A login, a database or a right is missing.
-    if ((/^(28|3D|3F|42)/.test(code) && !ofPoolers.has(code)) || /SASL|SSL|certificate/.test(error.message))
+    if ((/^(28|3D|3F|42)/.test(code) && !ofPoolers.has(code)) || refusedLogin.test(error.message))
       return notDone(
         "DENIED",
         message,

@@ -369,6 +369,16 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
   );
 
   test.each([
+    ["user", () => pooler.replace("postgres@", "nobody@")],
+    ["database", () => pooler.replace(/postgres$/, "other")],
+    ["option", () => `${pooler}?options=-csearch_path=other`],
+  ])("is denied if PgBouncer does not know the %s", async (_, url) => {
+    const engine = await openEngine(url());
+    onTestFinished(async () => engine.close());
+    await expect(engine.head()).rejects.toMatchObject({ code: "DENIED" });
+  });
+
+  test.each([
     ["put k 1", "SIGKILL"],
     ["put k 1", "SIGSTOP"],
     ["gossip members", "SIGKILL"],
