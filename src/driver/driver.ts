@@ -24,6 +24,7 @@ import { restoringState } from "./restoring.ts";
 import { runToEnd } from "../core/steps.ts";
 import { LeaderSearches, type LeaderSearch } from "./leader-searches.ts";
 import { Slots } from "./slots.ts";
+import type { SnapshotReceiver } from "./snapshot-receiver.ts";
 import type { Clock, DriverJournal, DriverSnapshots, JournalCallbacks, Network, Scheduler } from "./world.ts";
 
 export interface DriverOptions {
@@ -52,8 +53,8 @@ export interface DriverServices {
   readonly snapshots: DriverSnapshots;
   /** Limits how many snapshots are taken at the same time, since each keeps an old state in memory. */
   readonly takings: Slots;
-  /** Limits how many are received at the same time. */
-  readonly arrivals: Slots;
+  /** The receivers that have a transfer: at most `arrivalsMax`. */
+  readonly arrivals: Set<SnapshotReceiver>;
   soon(task: () => void): void;
   /** Schedules the group for the next turn. */
   schedule(group: GroupRunner): void;
@@ -451,7 +452,7 @@ export class Driver {
       network: this.#o.network,
       snapshots: this.#snapshots,
       takings: new Slots(limits.takingsMax),
-      arrivals: new Slots(limits.arrivalsMax),
+      arrivals: new Set(),
       soon: (task) => this.#o.scheduler.soon(task),
       schedule: (group) => this.#schedule(group),
       activate: (group) => {

@@ -20,8 +20,8 @@ import type {
 
 const answerMicros = microsFromMs(limits.transferAnswerMsMax);
 const silenceMicros = microsFromMs(limits.transferSilenceMsMax);
-/** The sender must hear from us well before it gives up. */
-const timeoutMicrosMax = silenceMicros / 2;
+/** The sender must hear from us before it gives up. Our last request may be `answerMicros` older than the last piece. */
+const timeoutMicrosMax = silenceMicros - 2 * answerMicros;
 const pausedMicros = microsFromMs(limits.snapshotPausedMsMax);
 
 export type ArrivalNews =
@@ -51,8 +51,6 @@ interface Current {
   repeatAt: number;
   /** How long we wait for a piece. It follows the link's speed: on a slow link, duplicates would crowd out new pieces. */
   timeout: number;
-  /** We have repeated the request since the last piece. */
-  isRepeated: boolean;
   /** The start of this transfer has been reported. */
   isReported: boolean;
 }
@@ -118,6 +116,12 @@ export class SnapshotReceiver {
   }
 
   piece(from: AgentId, message: SnapshotPieceMessage): void {
+    // All groups share the link, so their pieces wait behind this one.
+    for (const other of this.#group.host.arrivals) {
+      if (other === this || other.#current?.from !== from) continue;
+      other.#linkDelivered(other.#current);
+      other.#group.touch();
+    }
     const current = this.#matching(message);
     if (current === undefined || !current.arrival.isOpen || message.number >= current.requested) return;
     if (this.#turns !== undefined && from !== current.from) return;
@@ -125,12 +129,7 @@ export class SnapshotReceiver {
     const isEarlier = message.number < current.arrival.next;
     if (!isEarlier && current.arrival.add(message.number, message.bytes, message.checksum) !== "taken")
       return;
-    // Karn's rule: after a repeat, we can't tell how long the piece took.
-    if (!current.isRepeated)
-      current.timeout = Math.min(Math.max(2 * (this.#now - current.heardAt), answerMicros), timeoutMicrosMax);
-    this.#heard(current);
-    // Duplicates and the last pieces cause no request, but the sender must hear that we still need the file.
-    if (this.#now - current.askedAt > answerMicros) this.#sendRequest(current, current.arrival.next, 0);
+    this.#linkDelivered(current);
   }
 
   gone(from: AgentId, message: SnapshotGone): void {
@@ -175,7 +174,6 @@ export class SnapshotReceiver {
       return;
     }
     if (isWaiting) {
-      current.isRepeated = true;
       current.timeout = Math.min(2 * current.timeout, timeoutMicrosMax);
       current.requested = arrival.next;
       this.#requestPieces(current);
@@ -201,13 +199,13 @@ export class SnapshotReceiver {
 
   #begin(from: AgentId, snapshot: FiledSnapshot): void {
     const { arrivals, snapshots } = this.#group.host;
-    if (!arrivals.take()) return;
+    if (arrivals.size >= limits.arrivalsMax) return;
     const arrival = snapshots.receive(snapshot, () => this.#group.touch());
     if (arrival === undefined) {
-      arrivals.release();
       this.#noRoom(from, snapshot);
       return;
     }
+    arrivals.add(this);
     this.#current = {
       from,
       arrival,
@@ -216,16 +214,22 @@ export class SnapshotReceiver {
       askedAt: this.#now,
       repeatAt: 0,
       timeout: answerMicros,
-      isRepeated: false,
       isReported: false,
     };
     this.#heard(this.#current);
   }
 
+  /** A piece has come from the sender, so the next one will take about as long. */
+  #linkDelivered(current: Current): void {
+    current.timeout = Math.min(Math.max(2 * (this.#now - current.heardAt), answerMicros), timeoutMicrosMax);
+    this.#heard(current);
+    // Not every piece causes a request, but the sender must hear that we still need the file.
+    if (this.#now - current.askedAt > answerMicros) this.#sendRequest(current, current.arrival.next, 0);
+  }
+
   #heard(current: Current): void {
     current.heardAt = this.#now;
     current.repeatAt = current.heardAt + current.timeout;
-    current.isRepeated = false;
   }
 
   /** Reported only once the arrival is open: until then we don't know how many pieces are on disk. */
@@ -301,7 +305,7 @@ export class SnapshotReceiver {
 
   #drop(): void {
     this.#current = undefined;
-    this.#group.host.arrivals.release();
+    this.#group.host.arrivals.delete(this);
   }
 
   #report(news: ArrivalNews): void {

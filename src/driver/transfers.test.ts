@@ -77,27 +77,50 @@ describe("a receiver", () => {
     expect(short(world.said())).toEqual(["ask 10: 4 + 4"]);
   });
 
-  it("D35: stops repeating its requests on a link where each piece takes longer than the first timeout", () => {
-    const world = receiver();
-    world.hear(offered);
-    const inFlight: number[] = [];
-    let [sent, askedAt] = [0, 0];
-    for (let step = 1; step < 1000 && !world.told.includes("received 10"); step++) {
-      for (const said of world.said()) {
-        if (said.kind !== "snapshotAsk") continue;
-        inFlight.push(...Array.from({ length: said.count }, (_, at) => said.first + at));
-        askedAt = world.time;
+  it.each([
+    [13, 4],
+    [33, 8],
+  ])(
+    "D35: stops repeating its requests on a link where each piece takes %i fifths of the first timeout",
+    (steps, duplicates) => {
+      const world = receiver();
+      world.hear(offered);
+      const inFlight: number[] = [];
+      let [sent, askedAt] = [0, 0];
+      for (let step = 1; step < 1000 && !world.told.includes("received 10"); step++) {
+        for (const said of world.said()) {
+          if (said.kind !== "snapshotAsk") continue;
+          inFlight.push(...Array.from({ length: said.count }, (_, at) => said.first + at));
+          askedAt = world.time;
+        }
+        // A sender would have given up by now.
+        expect(world.time - askedAt).toBeLessThan(limits.transferSilenceMsMax * 1000);
+        world.advance((step * answerMicros) / 5);
+        if (step % steps !== 0) continue;
+        world.hear(pieces[inFlight.shift()!]!);
+        sent += 1;
       }
-      // A sender would have given up by now.
-      expect(world.time - askedAt).toBeLessThan(limits.transferSilenceMsMax * 1000);
-      world.advance((step * answerMicros) / 5);
-      if (step % 13 !== 0) continue;
-      world.hear(pieces[inFlight.shift()!]!);
-      sent += 1;
+      expect(world.told).toEqual(["receiving 10 with 0", "received 10"]);
+      // It repeats four pieces at a time, until the first one has come.
+      expect(sent).toBe(pieces.length + duplicates);
+    },
+  );
+
+  it("D35: neither repeats nor gives up while its pieces wait behind those of another group", () => {
+    const world = receiver();
+    const other = groupName("other");
+    world.driver.host({ ...world.hosting, name: other });
+    world.core.deadline = 1e12 as Micros;
+    world.hear(offered);
+    world.said();
+    for (let at = 0; at < 2 * silenceMicros; at += 0.9 * answerMicros) {
+      world.advance(at);
+      world.driver.receive(peer, other, pieces[0]!);
+      world.settle();
     }
-    expect(world.told).toEqual(["receiving 10 with 0", "received 10"]);
-    // Two repeats of four pieces, until the timeout has grown.
-    expect(sent).toBe(pieces.length + 8);
+    expect(new Set(short(world.said()))).toEqual(new Set(["ask 10: 0 + 0"]));
+    world.advance(world.time + 2 * answerMicros);
+    expect(short(world.said())).toEqual(["ask 10: 0 + 4"]);
   });
 
   it("D35: repeats its requests at once on a new connection to the sender", () => {
