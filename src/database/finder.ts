@@ -64,7 +64,8 @@ export class Finder {
   ): Promise<Head> {
     const { name } = this.#engine;
     const watch = this.#watch;
-    const hint = "Start one with `quorate up --data URL`, or with `Agent.start`.";
+    const hint =
+      "Start one with `quorate up --data URL`, or with `Agent.start`. If one runs, see its log: the database may refuse writes.";
     for (let head = first; head !== undefined;) {
       const isServed = head.address !== "";
       if (isServed && (watch.hasMoved || head.writer === provenWriter)) return head;

@@ -38,6 +38,14 @@ export async function fileToJoin(reach: Reach, newcomers: readonly AgentAddress[
   if (report.cluster === undefined) {
     throw refusal("PROTOCOL", `The agent ${report.agent} is too old to be joined.`, "Upgrade it first.");
   }
+  if (!report.groups.includes(groupDefault)) {
+    const what = `The agent ${report.agent} has no group ${groupDefault}.`;
+    throw refusal(
+      "PROTOCOL",
+      what,
+      "Name an agent that has it. For other groups, a program joins with `Agent.start`.",
+    );
+  }
   const mechanism = hostedMechanisms.find((name) => name === status?.mechanism);
   // With the wrong mechanism it would count as a member but never agree to anything.
   if (mechanism === undefined) {
