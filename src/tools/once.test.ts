@@ -2,8 +2,11 @@
 import { expect, test } from "vitest";
 
 import { createConsensus } from "../api/create-consensus.ts";
+import { gateFace } from "../faces/gates/gate-face.ts";
 import { NothingDone } from "../faces/gates/gate-hold.ts";
 import { gates } from "../faces/state-kinds.ts";
+import { SmallWorld } from "../faces/test-world.ts";
+import { gateParts, TableMachine } from "../state/index.ts";
 import { once } from "./index.ts";
 
 test("a tool runs again only after NothingDone or notRun from look; a streaming tool is drained", async () => {
@@ -101,4 +104,18 @@ test("the options of a tool of @openai/agents show the model a refusal, and no o
 
 test("the function keeps its name, after which @openai/agents names the tool", () => {
   expect(once({ execute: Math.abs }, { key: () => "pay" }).execute.name).toBe("abs");
+});
+
+test("an approver's refusal tells the model not to try again, also with @openai/agents", async () => {
+  const world = new SmallWorld({ gates: new TableMachine(gateParts) });
+  const join = (name: string) => gateFace(world.join(name).client, "gates");
+  const [bot, ann] = [join("bot"), join("ann")];
+  const execute = async (_cents: number) => "paid";
+  await world.during(50, bot.once("pay", 5, execute, { approvers: ["ann"], whenAsked: "return" }));
+  const tool: { execute: typeof execute; errorFunction?: (context: null, error: unknown) => string } =
+    Object.assign({ execute }, { parameters: {} });
+  const pay = once(tool, { key: () => "pay", gates: bot });
+  const answer = pay.execute(5).catch((error: unknown) => pay.errorFunction?.(null, error));
+  await world.during(50, ann.refuse("pay", "too much"));
+  expect(await world.during(50, answer)).toContain("ann has refused pay (too much). Don't try again");
 });

@@ -1,6 +1,7 @@
 /** Puts a tool of an agent framework behind a gate. */
 import { connect } from "../api/connect.ts";
 import { badOption, isRecord } from "../core/arguments.ts";
+import { assert } from "../core/assert.ts";
 import type { GateFace } from "../faces/gates/gate-face.ts";
 import type { Json } from "../state/index.ts";
 import { guarded, NotRun } from "./adapters.ts";
@@ -50,12 +51,18 @@ async function runOnce<Input>(
   let result: unknown;
   const outcome = await gates.once(name, args, async () => receiptOf((result = await act())), {
     signal,
+    whenAsked: "wait",
     look: async () => {
       const found = (await look?.(input)) ?? "unknown";
       // The gate refuses any other answer, like `false`: it must not count as a run.
       return isRecord(found) && "ran" in found ? { ran: asJson(found.ran) } : found;
     },
   });
+  assert(outcome.kind !== "asked", "a call that waits for approvers gets their answer");
+  if (outcome.kind === "refused")
+    throw new NotRun(
+      `Not run: ${outcome.by} has refused ${name} (${outcome.reason}). Don't try again; tell the user.`,
+    );
   if (outcome.kind === "argumentsDiffer")
     throw new NotRun(`Not run: ${name} was begun with other arguments. Don't try again; tell the user.`);
   if (outcome.kind === "inDoubt")
