@@ -178,10 +178,11 @@ describe("quorate vote", { timeout: 120_000 }, () => {
     await using place = new Workplace();
     await place.up("--agents", "1");
     const open = ["vote", "open", "go", "Go?", "--voters"];
-    for (const voters of ["ann=1.5,bob", "ann=-1,bob"])
+    for (const voters of ["ann=1.5,bob", "ann=-1,bob", "model=4.0,bob"])
       expect((await place.run([...open, voters])).code).toBe(2);
-    await place.json([...open, "ann = 2, CN=bob"]);
-    expect(await place.json(["vote"])).toMatchObject({ votes: [{ missing: ["ann", "CN=bob"] }] });
+    expect((await place.run([...open, "t=0.7,t=0.2"])).stderr).toContain("write t=0.7=1");
+    await place.json([...open, "ann = 2, CN=bob, t=0.7=1"]);
+    expect(await place.json(["vote"])).toMatchObject({ votes: [{ missing: ["ann", "CN=bob", "t=0.7"] }] });
   });
 
   test("vote worth counts each voter's errors, in every file format", async () => {

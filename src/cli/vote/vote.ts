@@ -142,6 +142,11 @@ function motionFrom(question: string, options: OpenOptions): ChoiceMotion | Numb
   const weights = Object.fromEntries(
     named.map((voter) => {
       const [, name = voter, weight = "1"] = /^(.+?)\s*=\s*(-?\d*\.?\d+)$/.exec(voter) ?? [];
+      if (!/^\d+$/.test(weight))
+        throw usageFailure(
+          `In --voters, ${voter} has a weight that is no whole number from 1.`,
+          `ann=2 has two votes. If all of it is a name, write ${voter}=1.`,
+        );
       return [name, Number(weight)];
     }),
   );
