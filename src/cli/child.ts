@@ -14,7 +14,7 @@ export type Output = typeof process.stdout | typeof process.stderr;
 
 /** Suspends a running program, where the system supports that. */
 export class Suspender {
-  #signal: ((how: NodeJS.Signals) => void) | undefined;
+  #tree: ProcessTree | undefined;
   #isSuspended = false;
 
   get isSuspended(): boolean {
@@ -23,21 +23,21 @@ export class Suspender {
 
   /** False if nothing runs, or if this system can't suspend it. */
   suspend(): boolean {
-    if (this.#signal === undefined || process.platform === "win32") return false;
-    this.#signal("SIGSTOP");
+    if (this.#tree === undefined || process.platform === "win32") return false;
+    this.#tree.signal("SIGSTOP");
     this.#isSuspended = true;
     return true;
   }
 
   /** Also needed after another signal: a suspended program does not handle it. */
   resume(): void {
-    if (this.#isSuspended) this.#signal?.("SIGCONT");
+    if (this.#isSuspended) this.#tree?.signal("SIGCONT");
     this.#isSuspended = false;
   }
 
   /** Undefined once the program has ended. */
-  attach(signal: ((how: NodeJS.Signals) => void) | undefined): void {
-    this.#signal = signal;
+  attach(tree: ProcessTree | undefined): void {
+    this.#tree = tree;
   }
 }
 
@@ -71,20 +71,19 @@ export async function runChild(options: ChildOptions): Promise<number> {
   // It gets its own process group, unless it may read from the terminal: then it must stay in ours.
   const isGroup = process.platform !== "win32" && (input !== undefined || !process.stdin.isTTY);
   const tree = new ProcessTree(isGroup);
-  const send = (how: NodeJS.Signals): void => tree.signal(how);
   // Before the start, because a signal may come as soon as the program runs.
-  using _ = forwardSignals(send, isGroup, suspender);
+  using _ = forwardSignals(tree, suspender);
   const { child, stdout } = startChild(options, output, isGroup);
   tree.root = child;
   const end = (how: NodeJS.Signals): void => {
-    send(how);
+    tree.signal(how);
     suspender?.resume();
   };
-  suspender?.attach(send);
+  suspender?.attach(tree);
   let killing: NodeJS.Timeout | undefined;
   const lose = (): void => {
-    end("SIGTERM");
     killing = setTimeout(end, until?.graceMs, "SIGKILL");
+    end("SIGTERM");
   };
   until?.signal.addEventListener("abort", lose, { once: true });
   if (until?.signal.aborted === true) lose();
@@ -145,36 +144,31 @@ function cannotRun(program: string, { code, errno = 0, message }: NodeJS.ErrnoEx
 }
 
 /** Until it is disposed, the program gets our signals, stops and continues with us, and is killed if we exit. */
-function forwardSignals(
-  send: (how: NodeJS.Signals) => void,
-  isGroup: boolean,
-  suspender: Suspender | undefined,
-): Disposable {
+function forwardSignals(tree: ProcessTree, suspender: Suspender | undefined): Disposable {
   const passOn = (name: NodeJS.Signals): void => {
     // Forward SIGINT only to a child in its own process group. Any other gets it from the terminal.
-    if (isGroup || name !== "SIGINT") send(name);
+    if (tree.isGroup || name !== "SIGINT") tree.signal(name);
     suspender?.resume();
   };
   // It does not end the program, so a suspended one stays suspended.
-  const passOnUser = (): void => send("SIGUSR2");
-  const kill = (): void => send("SIGKILL");
+  const passOnUser = (): void => tree.signal("SIGUSR2");
+  const kill = (): void => tree.signal("SIGKILL");
   // By default, Ctrl-\ would end this process alone.
   const quit = (): void => process.exit(signalExitCode + constants.signals.SIGQUIT);
   let continuing: NodeJS.Timeout | undefined;
   // Ctrl-Z does not reach a program in its own process group.
   const stop = (): void => {
     clearTimeout(continuing);
-    send("SIGSTOP");
+    tree.stopOtherGroups();
     // Without our listener, this stops us until the shell continues us.
     process.kill(process.pid, "SIGTSTP");
     process.once("SIGTSTP", stop);
     // Overdue timers run first, and notice if what we hold has expired.
-    continuing = setTimeout(() => void (suspender?.isSuspended === true || send("SIGCONT")), 1);
+    continuing = setTimeout(() => void (suspender?.isSuspended === true || tree.signal("SIGCONT")), 1);
   };
   for (const name of passedOn) process.once(name, passOn);
-  process.on("SIGUSR2", passOnUser).once("SIGQUIT", quit).once("exit", kill);
+  process.on("SIGUSR2", passOnUser).once("SIGQUIT", quit).once("exit", kill).once("SIGTSTP", stop);
   killers.add(kill);
-  if (isGroup) process.once("SIGTSTP", stop);
   return {
     [Symbol.dispose]() {
       killers.delete(kill);

@@ -305,6 +305,19 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     },
   );
 
+  test.skipIf(process.platform !== "linux").each([
+    ["in a process group of its own", "timeout 55"],
+    ["under another lock", `${quorate} lock inner --`],
+  ])("ends a step that runs %s if the lease is lost", async (_, wrapper) => {
+    await using place = new Workplace();
+    await place.up();
+    const script = `${wrapper} sh -c 'trap "" TERM; echo step $$ '$QUORATE_TOKEN'.; exec sleep 55'; echo after`;
+    const running = place.start(["lock", "deploy", "--ttl", "2s", "--", "sh", "-c", script]);
+    const [, step, token = ""] = await running.shows(/step (\d+) (\d+)\./);
+    await place.json(["leases", "end", "deploy", token]);
+    await allGone([Number(step)]);
+  });
+
   test("kills its command at SIGQUIT", async () => {
     await using place = new Workplace();
     await place.up();
