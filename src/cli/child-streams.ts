@@ -1,13 +1,16 @@
 /**
  * Standard streams for a program that we run. Node's "pipes" are sockets, which Linux can't open by name: `tee /dev/stdout` and
- * `cat /dev/stdin` would fail. So we use a real pipe and a file. Both functions return undefined if that is not needed or not possible.
+ * `cat /dev/stdin` would fail. So we use a real pipe and a file. Undefined means that this is not needed or not possible.
  */
 import { execFileSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { constants, existsSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { constants, existsSync, openSync, rmSync, write, writeFileSync } from "node:fs";
 import { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Writable } from "node:stream";
+
+export type Output = typeof process.stdout | typeof process.stderr;
 
 /** The descriptor of a file with this text. Not a named pipe, because opening that again would wait for a writer. */
 export function inputFile(text: string): number | undefined {
@@ -22,6 +25,26 @@ export function outputPipe(): { readonly reader: Socket; readonly writer: number
     execFileSync("mkfifo", ["-m", "600", path], { stdio: "ignore" });
     const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
     return { writer: openSync(path, constants.O_WRONLY), reader: new Socket({ fd, writable: false }) };
+  });
+}
+
+/**
+ * Writes to `output` from another thread, and drops what it can't write. A terminal blocks its writer, and so does a pipe that a
+ * program has inherited. A slow reader must not hold up our renewals.
+ */
+export function relayTo(output: Output): Writable {
+  return new Writable({
+    write(chunk: Buffer, _, done) {
+      // Node waits for a full pipe that does not block, and reports errors.
+      const writeRest = (size: number): void => void output.write(chunk.subarray(size), () => done());
+      // Only Node converts text for the console of Windows.
+      if (process.platform === "win32") return writeRest(0);
+      write(output.fd, chunk, (error, size) => {
+        if (error !== null) writeRest(0);
+        else if (size < chunk.length) writeRest(size);
+        else done();
+      });
+    },
   });
 }
 

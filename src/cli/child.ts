@@ -2,15 +2,13 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { closeSync, existsSync } from "node:fs";
 import { constants } from "node:os";
-import type { Readable } from "node:stream";
+import type { Readable, Writable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { getSystemErrorMap } from "node:util";
-import { inputFile, outputPipe } from "./child-streams.ts";
+import { inputFile, type Output, outputPipe } from "./child-streams.ts";
 import { refusal } from "./failure.ts";
 import { killers } from "./interrupts.ts";
 import { ProcessTree } from "./process-tree.ts";
-
-export type Output = typeof process.stdout | typeof process.stderr;
 
 /** Suspends a running program, where the system supports that. */
 export class Suspender {
@@ -53,8 +51,8 @@ export interface ChildOptions {
   readonly input?: string;
   /** Where its output goes; by default standard output. */
   readonly output?: Output;
-  /** Also receives what the program prints. */
-  readonly onOutput?: (chunk: Buffer) => void;
+  /** Instead of `output`: we read what the program prints, and give it to both. `to` may still be writing when we return. */
+  readonly relay?: { readonly to: Writable; readonly onChunk: (chunk: Buffer) => void };
 }
 
 const passedOn = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -65,7 +63,7 @@ const signalExitCode = 128;
 
 /** Resolves to the exit code once the program has ended; see also `ProcessTree.terminated`. Rejects if it can't be started. */
 export async function runChild(options: ChildOptions): Promise<number> {
-  const { command, until, suspender, input, output = process.stdout, onOutput } = options;
+  const { command, until, suspender, input, relay } = options;
   const [program = ""] = command;
   if (program === "") throw refusal("NO_SUCH_PROGRAM", "The program's name is empty.", "Name it after --.");
   // It gets its own process group, unless it may read from the terminal: then it must stay in ours.
@@ -73,7 +71,7 @@ export async function runChild(options: ChildOptions): Promise<number> {
   const tree = new ProcessTree(isGroup);
   // Before the start, because a signal may come as soon as the program runs.
   using _ = forwardSignals(tree, suspender);
-  const { child, stdout } = startChild(options, output, isGroup);
+  const { child, stdout } = startChild(options, isGroup);
   tree.root = child;
   const end = (how: NodeJS.Signals): void => {
     tree.signal(how);
@@ -87,19 +85,12 @@ export async function runChild(options: ChildOptions): Promise<number> {
   };
   until?.signal.addEventListener("abort", lose, { once: true });
   if (until?.signal.aborted === true) lose();
-  if (onOutput !== undefined) stdout?.on("data", onOutput).pipe(output, { end: false });
-  // If the reader of our output is gone, keep draining, so that the program can finish.
-  let isRead = true;
-  const readOn = (): void => {
-    isRead = false;
-    stdout?.resume();
-  };
-  output.on("error", readOn);
+  if (relay !== undefined) stdout?.on("data", relay.onChunk).pipe(relay.to, { end: false });
   try {
     const exitCode = await exitCodeOf(child, program);
     // A success must be reported at once: SIGKILL may follow.
     if (killing === undefined && exitCode !== 0) await tree.terminated();
-    await readRest(stdout, (chunk) => isRead && output.write(chunk));
+    await readRest(stdout, (chunk) => relay?.to.write(chunk));
     return exitCode;
   } finally {
     // Also ends what the program has started.
@@ -107,21 +98,19 @@ export async function runChild(options: ChildOptions): Promise<number> {
     clearTimeout(killing);
     suspender?.attach(undefined);
     until?.signal.removeEventListener("abort", lose);
-    output.removeListener("error", readOn);
   }
 }
 
 function startChild(
-  { command: [program = "", ...rest], environment, input, onOutput }: ChildOptions,
-  output: Output,
+  { command: [program = "", ...rest], environment, input, output = process.stdout, relay }: ChildOptions,
   detached: boolean,
 ): { readonly child: ChildProcess; readonly stdout: Readable | null } {
-  const pipe = onOutput && outputPipe();
+  const pipe = relay && outputPipe();
   const stdin = input === undefined ? "inherit" : (inputFile(input) ?? "pipe");
   try {
     const child = spawn(program, rest, {
       env: { ...process.env, ...environment },
-      stdio: [stdin, onOutput === undefined ? output.fd : (pipe?.writer ?? "pipe"), "inherit"],
+      stdio: [stdin, relay === undefined ? output.fd : (pipe?.writer ?? "pipe"), "inherit"],
       detached,
     });
     // The program may not read its input.

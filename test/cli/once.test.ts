@@ -156,6 +156,16 @@ describe("quorate once", { timeout: 60_000 }, () => {
     });
   });
 
+  test("stays in touch with the agents while nobody reads a pipe that it shares with its command", async () => {
+    await using place = new Workplace();
+    await place.up();
+    // The reader begins only once the result is stored. The output fills the pipe, but not the buffers before it.
+    const reader = `for _ in {1..50}; do "$1" "$2" gates | grep -q 'has run' && exec wc -c; done`;
+    const piped = ["bash", "-c", `"$@" 2>&1 | { ${reader}; }`, "bash"];
+    const command = ["once", "report", "--", "head", "-c", "100000", "/dev/zero"];
+    expect((await place.runProcess(command, "", {}, piped)).stdout.trim()).toBe("100000");
+  });
+
   test("is done when its command exits, even if that leaves background processes", async () => {
     await using place = new Workplace();
     await place.up();

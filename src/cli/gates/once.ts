@@ -1,3 +1,4 @@
+import type { Writable } from "node:stream";
 import { type Command, Option } from "commander";
 
 import { shellQuoted } from "../../core/shell-quoted.ts";
@@ -6,7 +7,8 @@ import type { Lease } from "../../faces/leases/held-lease.ts";
 import { NothingDone, unconfirmed } from "../../faces/gates/gate-hold.ts";
 import type { Call } from "../../faces/options.ts";
 import type { Json } from "../../state/index.ts";
-import { type Output, runChild, tokensAbove, within } from "../child.ts";
+import { runChild, tokensAbove, within } from "../child.ts";
+import { relayTo } from "../child-streams.ts";
 import { useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { CommandFailure, interruption, refusal, exitCodes, showFailure } from "../failure.ts";
@@ -72,7 +74,7 @@ export function onceCommand(context: CommandContext): Command {
       const { ttl: ttlMs, wait: timeoutMs, approver: approvers } = options;
       const { gates } = log.state;
       const run: Run = { token: 0 };
-      const output = context.json ? process.stderr : process.stdout;
+      const output = relayTo(context.json ? process.stderr : process.stdout);
       // The result must be stored, also if our output has no reader any more.
       process.stdout.on("error", () => {});
       const telling = setTimeout(() => void showWaitReason(gates, name, run, context), silentMs);
@@ -87,8 +89,14 @@ export function onceCommand(context: CommandContext): Command {
         const wanted = approvers.length === 0 ? call : { ...call, approvers };
         const start = async (_: unknown, lease: Lease): Promise<Receipt> =>
           runCommand(program, lease, run, output);
-        const outcome = gates.once(name, program, start, wanted);
-        return show(name, await Promise.race([outcome, interruptedAfter(run, context)]), context);
+        const outcome = Promise.race([
+          gates.once(name, program, start, wanted),
+          interruptedAfter(run, context),
+        ]);
+        // The command's output comes before our result or failure.
+        await Promise.allSettled([outcome]);
+        await new Promise((resolve) => void output.write("", resolve));
+        return show(name, await outcome, context);
       } catch (error) {
         if (error instanceof NothingDone && error.cause instanceof Error) throw error.cause;
         if (run.exitCode === undefined || run.exitCode === 0) throw error;
@@ -166,20 +174,20 @@ async function runCommand(
   command: readonly string[],
   { name, token }: Lease,
   run: Run,
-  output: Output,
+  output: Writable,
 ): Promise<Receipt> {
   run.token = token;
   const chunks: Buffer[] = [];
   let byteLength = 0;
+  const onChunk = (chunk: Buffer): void => {
+    if (byteLength < outputBytesMax) chunks.push(chunk.subarray(0, outputBytesMax - byteLength));
+    byteLength += chunk.length;
+  };
   // If the gate is in doubt by now, the command still runs on: only it knows what it has done.
   const ending = runChild({
     command,
-    output,
     environment: { ...within("gate", name, token), QUORATE_GATE: name, QUORATE_TOKEN: String(token) },
-    onOutput: (chunk) => {
-      if (byteLength < outputBytesMax) chunks.push(chunk.subarray(0, outputBytesMax - byteLength));
-      byteLength += chunk.length;
-    },
+    relay: { to: output, onChunk },
   });
   run.exitCode = await ending.catch((cause: unknown) => {
     throw new NothingDone("the command could not be run", { cause });
