@@ -48,6 +48,15 @@ export function relayTo(output: Output): Writable {
   });
 }
 
+/**
+ * Node makes a pipe non-blocking for all who share it. The command of another `quorate` would then fail with EAGAIN whenever the
+ * pipe is full, for as long as we wait. Starting a program undoes that, too.
+ */
+export function makeOutputBlocking(): void {
+  for (const stream of [process.stdout, process.stderr])
+    (Reflect.get(stream, "_handle") as { setBlocking?(is: true): void } | undefined)?.setBlocking?.(true);
+}
+
 function withTemporaryPath<T>(open: (path: string) => T): T | undefined {
   if (process.platform !== "linux") return undefined;
   const path = join(tmpdir(), `quorate-${randomUUID()}`);

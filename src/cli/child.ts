@@ -4,6 +4,7 @@ import { closeSync, existsSync } from "node:fs";
 import { constants } from "node:os";
 import type { Readable, Writable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
+import { isatty } from "node:tty";
 import { getSystemErrorMap } from "node:util";
 import { inputFile, type Output, outputPipe } from "./child-streams.ts";
 import { refusal } from "./failure.ts";
@@ -67,7 +68,7 @@ export async function runChild(options: ChildOptions): Promise<number> {
   const [program = ""] = command;
   if (program === "") throw refusal("NO_SUCH_PROGRAM", "The program's name is empty.", "Name it after --.");
   // It gets its own process group, unless it may read from the terminal: then it must stay in ours.
-  const isGroup = process.platform !== "win32" && (input !== undefined || !process.stdin.isTTY);
+  const isGroup = process.platform !== "win32" && (input !== undefined || !isatty(0));
   const tree = new ProcessTree(isGroup);
   // Before the start, because a signal may come as soon as the program runs.
   using _ = forwardSignals(tree, suspender);

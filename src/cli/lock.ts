@@ -4,6 +4,7 @@ import type { LeaseState } from "../state/index.ts";
 import { marginMsOf, regain, type Lease } from "../faces/leases/held-lease.ts";
 import type { LeaseFace, LeaseOptions } from "../faces/leases/lease-face.ts";
 import { Suspender, runChild, tokensAbove, within } from "./child.ts";
+import { makeOutputBlocking } from "./child-streams.ts";
 import { useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { lostFailure, refusal, exitCodes } from "./failure.ts";
@@ -58,7 +59,7 @@ without the lease.`,
     );
   return useGroup(
     context,
-    withName(command),
+    withName(command).hook("preAction", makeOutputBlocking),
     async ({ log }, name: string, program: readonly string[], options: LockOptions) => {
       const lease = await acquire(log.state.leases, name, options, context);
       const startedAtMs = performance.now();

@@ -1,6 +1,6 @@
 /** Goal: a command runs only while it holds its lease, is ended if the lease is lost, and then the next one gets it. */
 import { spawn, spawnSync } from "node:child_process";
-import { constants } from "node:fs";
+import { constants, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 
@@ -146,6 +146,18 @@ describe("quorate lock", { timeout: 60_000 }, () => {
       expect(Number.parseInt(shell.stdout.split("flags:")[1]!, 8) & constants.O_NONBLOCK).toBe(0);
     },
   );
+
+  test.runIf(process.platform === "linux")("leaves its pipes blocking while it waits", async () => {
+    await using place = new Workplace();
+    await place.up();
+    await holding(place);
+    const waits = place.start(["lock", "deploy", "--", "true"]);
+    await waits.shows(/waits for/);
+    for (const descriptor of [1, 2]) {
+      const [, flags = ""] = readFileSync(`/proc/${waits.pid}/fdinfo/${descriptor}`, "utf8").split("flags:");
+      expect(Number.parseInt(flags, 8) & constants.O_NONBLOCK).toBe(0);
+    }
+  });
 
   test("ends its command, and everything that it started, if the lease is lost", async () => {
     await using place = new Workplace();

@@ -8,7 +8,7 @@ import { NothingDone, unconfirmed } from "../../faces/gates/gate-hold.ts";
 import type { Call } from "../../faces/options.ts";
 import type { Json } from "../../state/index.ts";
 import { runChild, tokensAbove, within } from "../child.ts";
-import { relayTo } from "../child-streams.ts";
+import { makeOutputBlocking, relayTo } from "../child-streams.ts";
 import { useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { CommandFailure, interruption, refusal, exitCodes, showFailure } from "../failure.ts";
@@ -69,7 +69,7 @@ export function onceCommand(context: CommandContext): Command {
     .addHelpText("after", details);
   return useGroup(
     context,
-    withName(command),
+    withName(command).hook("preAction", makeOutputBlocking),
     async ({ log }, name: string, program: readonly string[], options: OnceOptions) => {
       const { ttl: ttlMs, wait: timeoutMs, approver: approvers } = options;
       const { gates } = log.state;

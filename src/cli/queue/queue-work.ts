@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { QuorateError } from "../../core/errors.ts";
 import type { Task } from "../../faces/queues/held-task.ts";
 import { runChild } from "../child.ts";
+import { makeOutputBlocking } from "../child-streams.ts";
 import { useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { type CommandFailure, lostFailure, refusal, exitCodes } from "../failure.ts";
@@ -46,7 +47,7 @@ export function queueWorkCommand(context: CommandContext): Command {
     .addHelpText("after", details);
   return useGroup(
     context,
-    withName(command),
+    withName(command).hook("preAction", makeOutputBlocking),
     async ({ log }, queue: string, program: readonly string[], options: WorkOptions) => {
       const { queues } = log.state;
       const { ttl: ttlMs, wait: timeoutMs, timeout: answerTimeoutMs } = options;
