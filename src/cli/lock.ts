@@ -209,18 +209,21 @@ function listCommand(context: CommandContext): Command {
 
 export function leaseLines(leases: readonly LeaseState[], paint: Paint): readonly string[] {
   if (leases.length === 0) return ["No lease is held."];
-  const nowMs = Date.now();
   const rows = leases.flatMap(({ name, places, holders, waiting }) => {
     // The last lease has expired, and the next grant is about to be decided.
     if (holders.length === 0) return [[shownText(name), "(none)", "", "", "", count(waiting)]];
-    return holders.map(({ holder, token, place, sinceMs, untilMs }) => [
-      shownText(name) + (places === 1 ? "" : ` (${place + 1} of ${places})`),
-      shownText(holder),
-      String(token),
-      duration(Math.max(0, nowMs - sinceMs)),
-      duration(Math.max(0, untilMs - nowMs)),
-      count(waiting),
-    ]);
+    return holders.map(({ holder, token, place, sinceMs, untilMs, heardAtMs = sinceMs }) => {
+      // These are times of the group, whose clock may differ from ours.
+      const nowMs = Math.min(Math.max(Date.now(), heardAtMs), untilMs);
+      return [
+        shownText(name) + (places === 1 ? "" : ` (${place + 1} of ${places})`),
+        shownText(holder),
+        String(token),
+        duration(nowMs - sinceMs),
+        duration(untilMs - nowMs),
+        count(waiting),
+      ];
+    });
   });
   return tableLines(["lease", "holder", "token", "for", "ends in", "waiting"], rows, paint);
 }

@@ -115,3 +115,13 @@ it("S18: a holder that slept does not go on with another place of a semaphore", 
   expect(await small.during(300, regain(second))).toBeUndefined();
   expect(await small.during(100, bob.get("gpus"))).toMatchObject({ holders: [] });
 });
+
+it("a dead holder is not listed, although the group's clock is far ahead of ours", async () => {
+  const { small, ann, bob, lease } = await heldByAnn();
+  await small.during(100, lease.release());
+  small.setClockForward(Date.now());
+  await small.during(100, leaseFace(ann.client, "leases").acquire("deploy", { ttlMs: 300 }));
+  ann.isStopped = true;
+  await small.pass(400);
+  expect(await small.during(100, bob.list())).toEqual([]);
+});

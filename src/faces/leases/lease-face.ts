@@ -241,6 +241,8 @@ class Acquisition {
 }
 
 function endOf({ holders }: LeaseState): number {
+  // Our clock is behind the group's, so only the group can tell whether a holder has expired.
+  if (holders.some(({ sinceMs, heardAtMs = sinceMs }) => heardAtMs > Date.now())) return 0;
   return Math.min(...holders.map(({ untilMs }) => untilMs));
 }
 

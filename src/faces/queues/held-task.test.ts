@@ -158,3 +158,12 @@ it("S25: a worker that stops while there is no leader uses no attempt", async ()
   await small.pass(100);
   expect(await small.during(100, queues.get("mail"))).toMatchObject({ ready: 1, claimed: 0 });
 });
+
+it("the task of a dead worker is shown as ready, although the group's clock is far ahead of ours", async () => {
+  const { small, ann, task } = await claimedByAnn();
+  small.setClockForward(Date.now());
+  ann.isStopped = true;
+  await small.pass(3100);
+  const queues = queueFace(small.join("bob").client, "queues");
+  expect(await small.during(100, queues.find("mail", task.id))).toMatchObject({ state: "ready" });
+});

@@ -207,13 +207,22 @@ async function noticed(table: Table, seen: QueueState, { at, ...wait }: CheckedR
     timeoutMs > wait.timeoutMs / 2;
     timeoutMs = deadlineMs - clock.nowMs()
   ) {
-    if (at === "local" || queue.dueAtMs === undefined || queue.dueAtMs > Date.now()) break;
+    if (at === "local" || !mayBeDue(queue)) break;
     const { name, delayed, claimed } = queue;
     queue = (await table.commandToRead<QueueState>("look", { name }, { ...wait, timeoutMs })).answer;
     // Our clock may be ahead of the group's.
     if (delayed + claimed - queue.delayed - queue.claimed < limits.tasksDuePerCommandMax) break;
   }
   return queue;
+}
+
+/** Few claims last longer. One that seems to may have expired, since the group's clock may be far ahead of ours. */
+const usualClaimMsMax = 60_000;
+
+function mayBeDue({ claimed, dueAtMs }: QueueState): boolean {
+  if (dueAtMs === undefined) return false;
+  const leftMs = dueAtMs - Date.now();
+  return leftMs <= 0 || (claimed > 0 && leftMs > usualClaimMsMax);
 }
 
 function isInUse({ ready, delayed, blocked, claimed, dead, waiting }: QueueState): boolean {
