@@ -110,7 +110,9 @@ export function withoutStop(sentence: string): string {
 /** The message of anything thrown, without the full stop. */
 export function thrownMessage(thrown: unknown): string {
   try {
-    if (thrown instanceof Error) return thrown.message.slice(0, 200).replace(/[.\s]+$/, "");
+    // Not `instanceof Error`: under Jest, the errors of Node's own modules come from another realm.
+    const message = isRecord(thrown) ? thrown["message"] : undefined;
+    if (typeof message === "string") return message.slice(0, 200).replace(/[.\s]+$/, "");
   } catch {
     // Fall through to a description of the value.
   }
