@@ -229,11 +229,11 @@ export async function connectNow(options: ConnectOptions, origin: Origin = {}): 
 /** The longest retry delay for replicas in a database: a longer one would prolong the outage of a takeover. */
 export const takeoverRetryMs = 150;
 
-const attempts = new Attempts(nodeFaceClock, new Waiters(nodeFaceClock));
-
 /** `ifNone`: what to do while no agent runs. */
 async function openHost(options: HostWanted, ifNone: "wait" | "fail"): Promise<Host> {
   const { name = `client-${nodeFaceClock.unique()}`, timeoutMs } = options;
+  // Not shared between calls: its timer outlives the call, and may be a fake one of a user's test that never fires.
+  const attempts = new Attempts(nodeFaceClock, new Waiters(nodeFaceClock));
   return attempts.attempt((attempt: Attempt<Host>) => {
     let finder: Finder | undefined;
     const failed = (error: QuorateError): void => {
