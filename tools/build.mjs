@@ -73,6 +73,15 @@ const ownCodeOnly = {
   },
 };
 
+/** Before version 24, Node defines the symbols of `using` only in its main context, and Jest 29 runs tests in others. @type {import("rolldown").Plugin} */
+const disposeSymbols = {
+  name: "dispose-symbols",
+  transform: (code) =>
+    /Symbol\.(?:d|asyncD)ispose/.test(code)
+      ? `Symbol.dispose ??= Symbol.for("nodejs.dispose"); Symbol.asyncDispose ??= Symbol.for("nodejs.asyncDispose");\n${code}`
+      : null,
+};
+
 /** The SDK's validator of JSON Schema is a third of it. It checks only the forms of elicitation, which we don't use. @type {import("rolldown").Plugin} */
 const noValidator = {
   name: "no-validator",
@@ -112,7 +121,7 @@ const keepingNames = {
 };
 
 const outputFiles = [
-  ...(await bundled(entryPoints, ownCodeOnly, {
+  ...(await bundled(entryPoints, [ownCodeOnly, disposeSymbols], {
     chunkFileNames: chunkName,
     codeSplitting: {
       groups: [{ name: chunkByUses(), debugName: "uses" }],

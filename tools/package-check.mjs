@@ -116,6 +116,22 @@ buildSync({
 });
 step("an agent in a CommonJS bundle", process.execPath, ["bundled.cjs"], stranger);
 
+const gate = `import { createConsensus, gates } from "quorate";
+const group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+group.state.gates.once("refund", 1, () => 1).then(() => group.close());`;
+buildSync({
+  stdin: { contents: gate, resolveDir: stranger },
+  bundle: true,
+  platform: "node",
+  outfile: join(stranger, "gate.cjs"),
+  logLevel: "error",
+});
+const inContext = `const own = new Set(vm.runInNewContext("Object.getOwnPropertyNames(globalThis)"));
+const lent = Object.getOwnPropertyNames(globalThis).filter((name) => !own.has(name));
+const context = Object.fromEntries(lent.map((name) => [name, globalThis[name]]));
+vm.runInNewContext(fs.readFileSync("gate.cjs", "utf8"), { ...context, Uint8Array });`;
+step("a gate in a context like those of Jest 29", process.execPath, ["-e", inContext], stranger);
+
 const compiler = join(modules, "typescript/bin/tsc");
 /** TypeScript 7 no longer resolves modules as Node 10 did. The one that attw brings does. */
 const olderCompiler = createRequire(join(modules, "@arethetypeswrong/core/package.json")).resolve(
