@@ -61,7 +61,6 @@ export type {
 export type {
   CertifiedDecision,
   EntriesOptions,
-  FleetStatus,
   Gossip,
   Group,
   Log,
@@ -69,9 +68,12 @@ export type {
   Mechanisms,
   PbftLog,
   SharedFaces,
-  Status,
   WatchStatusOptions,
 } from "./faces/types.ts";
+// Not by their aliases in `faces/types.ts`: the compiler could not name them in a user's declarations.
+export type { GroupStatus as Status } from "./net/gateway.ts";
+export type { FleetMember, FleetReport as FleetStatus } from "./net/fleet-wire.ts";
+export type { Role } from "./core/boundary.ts";
 export type { MachineFace } from "./faces/machine-face.ts";
 export type {
   ApproveOptions,
@@ -118,6 +120,7 @@ export { verifyCertificate } from "./agent/proofs/certificate.ts";
 export type { CertificateVerdict } from "./proofs/decisions.ts";
 export { mergeCertificates, type ProofVerdict, type VerifyOptions } from "./proofs/verify.ts";
 export type { Certification, StatementFace, StatementOptions } from "./faces/statement-face.ts";
+export type { AttestAnswer, Explanation } from "./state/statements.ts";
 export type { Policy } from "./attestation/policy.ts";
 export type { About } from "./attestation/verdict.ts";
 export { verifyEvidence, type EvidenceVerdict } from "./agent/proofs/evidence.ts";
@@ -128,13 +131,17 @@ export type { DecisionState } from "./core/decision.ts";
 export {
   defineMachine,
   type Approvals,
+  type CastAnswer,
   type GateState,
   type Json,
+  type LeaseHolder,
   type LeaseNews,
   type LeaseState,
   type Machine,
+  type OpenAnswer,
   type Plain,
   type QueueState,
+  type TaskPlace,
 } from "./state/index.ts";
 export {
   worthOfVotes,

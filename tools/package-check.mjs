@@ -160,6 +160,7 @@ const projects = [
   ],
   ["a bundler", "module", { module: "esnext", moduleResolution: "bundler" }, values],
   ["JavaScript", "module", { ...nodenext, allowJs: true, checkJs: true }, script],
+  ["a library with declarations", "module", { ...nodenext, declaration: true }, values],
   ["exact optional properties", "module", { ...nodenext, exactOptionalPropertyTypes: true }, values],
 ];
 for (const [at, [kind, type, options, program, tsc = compiler]] of projects.entries()) {

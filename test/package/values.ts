@@ -139,3 +139,24 @@ export async function noPlainData(visit: Visit): Promise<void> {
   // @ts-expect-error -- a date
   queues<{ visits: Visit[] }>();
 }
+
+/** A project that writes declarations must be able to name the type of each result. */
+export async function results() {
+  const host = await connect();
+  const group = host.group();
+  const { leases, motions, queues: tasks, statements } = group.state;
+  const fleet = host.group("load", { mechanism: "gossip" }).status();
+  const about = { subject: { name: "model", sha256: "ab" }, says: "clean" };
+  return {
+    status: group.status(),
+    role: group.status().role,
+    fleet,
+    members: fleet.members,
+    holders: (await leases.get("report")).holders,
+    place: await tasks.find("visits", 1),
+    opened: await motions.open("merge", { question: "Merge?", choices: ["yes", "no"], voters: ["ann"] }),
+    cast: await motions.cast("merge", { choice: "yes" }),
+    added: await statements.add(undefined as never),
+    explained: await statements.explain(about, "any of ann, bob"),
+  };
+}
