@@ -13,6 +13,7 @@ import {
   type MapKind,
   type QueueFace,
 } from "quorate";
+import * as journal from "quorate/journal";
 
 interface Line {
   what: string;
@@ -160,3 +161,6 @@ export async function results() {
     explained: await statements.explain(about, "any of ann, bob"),
   };
 }
+
+// @ts-expect-error -- only the type of this class is exported
+export const noValue: unknown = journal.SnapshotReader;
