@@ -361,7 +361,9 @@ function keyIn(path: string, text: string): KeyObject {
     );
   }
   try {
-    return createPrivateKey(text);
+    // Deno reads only a text that has nothing but the key.
+    const [block = text] = /^-----BEGIN [A-Z ]*PRIVATE KEY-----[^]*PRIVATE KEY-----/m.exec(text) ?? [];
+    return createPrivateKey(block);
   } catch (cause) {
     throw badOption(
       `${path} has no private key that can be read.`,
