@@ -83,6 +83,20 @@ describe("waiting calls", () => {
     expect(clock.keepsAlive).toBe(false);
   });
 
+  test("leave no timer for long once the last has left, since that would keep a closed handle in memory", () => {
+    const { clock, expired, waiters, add } = world();
+    waiters.remove(add("stream", Number.POSITIVE_INFINITY));
+    clock.advance(5000);
+    expect(clock.timers).toBe(0);
+    waiters.remove(add("patient", 600_000));
+    expect(clock.keepsAlive).toBe(false);
+    add("next", 60_000);
+    clock.advance(54_999);
+    expect([expired, clock.keepsAlive]).toEqual([[], true]);
+    clock.advance(1);
+    expect([expired, clock.timers]).toEqual([["next"], 0]);
+  });
+
   test("that follow each other need only one hold, which is released after the last", () => {
     const { clock, waiters, holds, add } = world();
     for (let call = 0; call < 5; call++) {

@@ -8,6 +8,8 @@ import { listenToAbort, stopListeningToAbort, type AbortListener } from "../plat
 
 /** The longest timer we set. Calls without a deadline need it only to keep the process alive. */
 const timerMsMax = 60 * 60 * 1000;
+/** The longest timer once no call waits. Until it fires, it keeps us in memory, and through `hold` a whole closed group. */
+const idleTimerMsMax = 5000;
 
 /**
  * A call that waits. `expire` is called after its deadline has passed and it has left the list, `aborted` when its signal
@@ -99,6 +101,9 @@ export class Waiters {
     this.#kept = undefined;
     // Unref the timer instead of clearing it: otherwise each of many sequential calls would set a new one.
     this.#timer?.unref();
+    const nowMs = this.#clock.nowMs();
+    if (this.#timer !== undefined && this.#timerAtMs > nowMs + idleTimerMsMax)
+      this.#set(nowMs + idleTimerMsMax, nowMs);
     if (this.#release !== undefined) this.#clock.idle(() => this.#letGo());
   }
 
