@@ -490,7 +490,7 @@ export class ReplicatedState {
     const answer = this.#run(named, command, 0, command.length, index);
     const record: RequestRecord = { id, machine: named.name, commandHash, answer };
     const keepsValues = named.name === "" && answer[0] === answerStatuses.answered;
-    this.#requestIds.remember(keepsValues ? { ...record, command: command.slice() } : record);
+    this.#requestIds.remember(keepsValues ? Object.assign(record, { command: command.slice() }) : record);
     return answer;
   }
 
