@@ -246,7 +246,9 @@ export class ClientLink implements ConnectionHandler, FrameSource {
     };
   }
 
+  /** Sends what is queued, as far as the socket takes it: the last command of a client closes its session. */
   close(reason: string): void {
+    if (this.#isOpen) this.#connection.flush();
     this.#connection.close(reason);
   }
 

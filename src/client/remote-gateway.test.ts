@@ -38,6 +38,16 @@ describe("commands and their answers", () => {
     expect(log).toEqual(["answered 5/1 3", "answered 5/2 100", "refused 6/1 overloaded"]);
   });
 
+  test("the last command leaves although the client closes at once, since it closes the session", async () => {
+    const { agents, groups } = await fakeCluster(1);
+    const { gateway, pool, log } = client({ agents: [agents[0]!.address] });
+    await until(() => log.includes("interrupted"), "an agent is found");
+    gateway.propose([command(5, 1)]);
+    pool.close();
+    await until(() => groups[0]!.proposals.length > 0, "it arrives");
+    expect(groups[0]!.proposals).toMatchObject([{ commands: [command(5, 1)] }]);
+  });
+
   test("progress of tracked commands arrives in order with the answers", async () => {
     const { agents, groups } = await fakeCluster(1);
     const [group] = groups as [FakeGroup];
