@@ -399,7 +399,12 @@ describe("finding the leader", () => {
     },
   );
 
-  test("on a slow link, it waits five round trips for an agent before it tries the next", async () => {
+  test.each([
+    ["five round trips on a slow link", 600, 200, 1000],
+    ["no longer after one slow answer", 0, 1000, 300],
+    ["no longer after one slow handshake", 1000, 0, 300],
+    ["at most half of a call's default time", 1000, 1000, 2500],
+  ])("before it tries the next agent, it waits %s", async (_, openMs, statusMs, waitMs) => {
     neverPing();
     const { agents } = await fakeCluster(2);
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
@@ -407,17 +412,18 @@ describe("finding the leader", () => {
     const ask = vi.spyOn(ClientLink.prototype, "request");
     onTestFinished(() => ask.mockRestore());
     const connected = ClientPool.connect({ agents: [agents[0]!.address] });
+    vi.advanceTimersByTime(openMs);
     while (ask.mock.calls.length === 0) await new Promise(setImmediate);
-    vi.advanceTimersByTime(200);
+    vi.advanceTimersByTime(statusMs);
     const { pool } = await connected;
     onTestFinished(() => pool.close());
     const watch = vi.spyOn(pool, "watch").mockReturnValue(() => {});
     const gateway = pool.gateway("main");
     while (watch.mock.calls.length === 0) await new Promise(setImmediate);
-    vi.advanceTimersByTime(999);
+    vi.advanceTimersByTime(waitMs - 1);
     expect(gateway.problem()).toBeUndefined();
     vi.advanceTimersByTime(1);
-    expect(gateway.problem()?.message).toContain("within 1000 ms");
+    expect(gateway.problem()?.message).toContain(`within ${waitMs} ms`);
   });
 
   test("while a pong is overdue, it skips another agent that is silent", async () => {

@@ -24,6 +24,8 @@ const leaderRetryMs = 1000;
 const answerTimeoutMsMin = 300;
 /** But we wait for this many round trips: TCP, TLS, the handshake and the status take one each. */
 const answerRoundTrips = 5;
+/** The round trip may be overrated, so a call must have time left for the next agent. */
+const linkMsMax = 2500;
 /** An election is usually over within this time. If not, this agent may be cut off from the others. */
 const leaderlessMsMax = 1000;
 /** The same for a leader that has stepped down. It may have lost its quorum, and then the others have elected already. */
@@ -195,7 +197,7 @@ export class AgentSearch {
 
   /** A suspended process accepts connections but never answers. So we skip a silent candidate if another one may do better. */
   #startAnswerTimer(contact: Contact): void {
-    const linkMs = Math.min(Math.round(answerRoundTrips * this.#pool.roundTripMs), limits.handshakeMsMax);
+    const linkMs = Math.min(Math.round(answerRoundTrips * this.#pool.roundTripMs), linkMsMax);
     const timeoutMs = Math.max(this.#answerTimeoutMs, linkMs);
     this.#answerTimer = setTimeout(() => {
       const hasChoice = this.#needsAgent

@@ -67,7 +67,7 @@ export class ClientPool {
   readonly retryMsMax: number | undefined;
   /** The address at which `open` got an answer. Gateways try it first, so that they don't wait again for an agent that hangs. */
   found: string | undefined;
-  /** How long the agent that `find` chose took to answer on its open link; 0 until then. */
+  /** The round trip to that agent; 0 until then. Not from a later `find`, whose link may be open already, or busy. */
   roundTripMs = 0;
   readonly #options: ClientOptions;
   readonly #links = new Map<string, SharedLink>();
@@ -143,7 +143,7 @@ export class ClientPool {
           ({ report, cluster, roundTripMs }) => {
             // A slower answer must not change the cluster again.
             if (!isOver) this.adopt(cluster);
-            if (!isOver) this.roundTripMs = roundTripMs;
+            if (!isOver && this.found === undefined) this.roundTripMs = roundTripMs;
             this.learn(report, cluster);
             end(() => resolve({ target, report }));
           },
@@ -302,13 +302,15 @@ export class ClientPool {
         setImmediate(stop);
       };
       const fail = (error: QuorateError): void => settle(() => reject(error));
+      const dialledAtMs = performance.now();
       const watcher: LinkWatcher = {
         opened: (link) => {
           if (!wanted.mayChange && this.isForeign(link.cluster)) return fail(foreignAgent(target));
           const askedAtMs = performance.now();
           link.ask("status", "", false, (report) => {
             if (report === undefined) return;
-            const roundTripMs = performance.now() - askedAtMs;
+            // A slow link delays both the handshake and the answer. A pause of either process delays only one.
+            const roundTripMs = Math.min(askedAtMs - dialledAtMs, performance.now() - askedAtMs);
             settle(() => resolve({ report, cluster: link.cluster, roundTripMs }));
           });
         },
