@@ -136,8 +136,7 @@ function cannotRun(program: string, { code, errno = 0, message }: NodeJS.ErrnoEx
 /** Until it is disposed, the program gets our signals, stops and continues with us, and is killed if we exit. */
 function forwardSignals(tree: ProcessTree, suspender: Suspender | undefined): Disposable {
   const passOn = (name: NodeJS.Signals): void => {
-    // Forward SIGINT only to a child in its own process group. Any other gets it from the terminal.
-    if (tree.isGroup || name !== "SIGINT") tree.signal(name);
+    tree.signal(name);
     suspender?.resume();
   };
   // It does not end the program, so a suspended one stays suspended.

@@ -10,32 +10,40 @@ const groupKnownMsMax = 60_000;
 
 /** What `kill` takes: the id of a process in our own process group, or the negative id of another group. */
 type Target = number;
+/**
+ * `own`: in the program's process group. `step`: in another group of its session, like the command of `timeout`.
+ * `apart`: in another session, like a daemon, or the command of a nested `quorate`.
+ */
+type Place = "own" | "step" | "apart";
 
 export class ProcessTree {
   /** The program, once it has started. */
   root: ChildProcess | undefined;
-  /** The program has a process group of its own. */
-  readonly isGroup: boolean;
-  /**
-   * What we found for the last signal. If that ended their parents, we can't find them by ancestry any more.
-   * `apart`: in a session of its own, like a daemon, or the command of a nested `quorate`, which passes on what it can.
-   */
-  #found = new Map<Target, "near" | "apart">();
+  readonly #isGroup: boolean;
+  /** What we found for the last signal. If that ended their parents, we can't find them by ancestry any more. */
+  #found = new Map<Target, Place>();
   #foundAtMs = 0;
-  #wasTerminated = false;
+  /** The signal that has asked the program to end. */
+  #ending: NodeJS.Signals | undefined;
 
+  /** `isGroup`: the program has a process group of its own. */
   constructor(isGroup: boolean) {
-    this.isGroup = isGroup;
+    this.#isGroup = isGroup;
   }
 
+  /** Only the program's own group gets a signal that it can pass on. It may keep a worker in another group to end it in order. */
   signal(how: NodeJS.Signals): void {
-    this.#wasTerminated ||= how === "SIGTERM" || how === "SIGHUP";
+    if (how === "SIGTERM" || how === "SIGHUP") this.#ending = how;
+    if (how === "SIGINT") this.#ending ??= how;
     const isForced = how === "SIGKILL" || how === "SIGSTOP";
     // The search takes time, and the next holder may be about to begin.
-    if (isForced && this.isGroup && this.root?.pid !== undefined) signalTo(-this.root.pid, "SIGSTOP");
+    if (isForced && this.#isGroup && this.root?.pid !== undefined) signalTo(-this.root.pid, "SIGSTOP");
     if (how !== "SIGCONT") this.#search();
-    for (const [target, place] of this.#found)
-      if (place === "near" || isForced || how === "SIGCONT") signalTo(target, how);
+    for (const [target, place] of this.#found) {
+      // Those in our own process group get Ctrl-C from the terminal.
+      if (how === "SIGINT" && target > 0) continue;
+      if (place === "own" || isForced || how === "SIGCONT") signalTo(target, how);
+    }
   }
 
   /** For Ctrl-Z. Those in our own process group get it from the terminal, and may have to restore that first. */
@@ -44,12 +52,23 @@ export class ProcessTree {
     for (const target of this.#found.keys()) if (target < 0) signalTo(target, "SIGSTOP");
   }
 
-  /** Waits for those that got SIGTERM or SIGHUP. A shell dies of it at once, while the process that does its work may still clean up. */
+  /** For a program that has ended. A shell dies of a signal at once, while the process that does its work may clean up, or not know of it. */
   async terminated(): Promise<void> {
-    const endMs = performance.now() + endingMsMax;
-    const isOurs = ({ target }: Process): boolean => this.#found.get(target) === "near";
-    while (this.#wasTerminated && performance.now() < endMs && processes().some(isOurs))
+    if (this.#ending === undefined) return;
+    const endMs = performance.now() + (this.#ending === "SIGINT" ? 0 : endingMsMax);
+    await this.#untilGone("own", endMs);
+    if (!this.#isRecent) return;
+    for (const [target, place] of this.#found) if (place === "step") signalTo(target, this.#ending);
+    await this.#untilGone("step", endMs);
+  }
+
+  async #untilGone(place: Place, endMs: number): Promise<void> {
+    while (performance.now() < endMs && processes().some(({ target }) => this.#found.get(target) === place))
       await sleep(checkIntervalMs);
+  }
+
+  get #isRecent(): boolean {
+    return performance.now() - this.#foundAtMs < groupKnownMsMax;
   }
 
   /** Follows ancestry, because a group is not enough: `timeout`, for one, makes a new group for its command. */
@@ -59,18 +78,19 @@ export class ProcessTree {
     const all = processes();
     const targets = new Map(all.map((each) => [each.pid, each.target]));
     const living = new Set(targets.values());
-    const isRecent = performance.now() - this.#foundAtMs < groupKnownMsMax;
     const found = new Map(
-      [...this.#found].filter(([target]) => living.has(target) && (target > 0 || isRecent)),
+      [...this.#found].filter(([target]) => living.has(target) && (target > 0 || this.#isRecent)),
     );
     // Others in its group may still run after it has ended.
-    if (this.isGroup) found.set(-pid, "near");
-    else if (exitCode === null && signalCode === null) found.set(targets.get(pid) ?? pid, "near");
+    if (this.#isGroup) found.set(-pid, "own");
+    else if (exitCode === null && signalCode === null) found.set(targets.get(pid) ?? pid, "own");
     // The loop also visits what it adds.
     for (const [above, place] of found) {
-      for (const { parent, target, leadsSession } of all)
-        if (targets.get(parent) === above && !found.has(target))
-          found.set(target, leadsSession ? "apart" : place);
+      for (const { parent, target, leadsSession } of all) {
+        if (targets.get(parent) !== above || found.has(target)) continue;
+        if (leadsSession || place === "apart") found.set(target, "apart");
+        else found.set(target, target > 0 ? "own" : "step");
+      }
     }
     this.#found = found;
     this.#foundAtMs = performance.now();
@@ -87,19 +107,23 @@ interface Process {
 /** All except zombies. Empty without `ps`, as on Windows. */
 function processes(): readonly Process[] {
   if (process.platform === "win32") return [];
-  const columns = ["pid", "ppid", "pgid", "stat"].flatMap((name) => ["-o", `${name}=`]);
+  // The state shows the leader of a session as "s", except with BusyBox. macOS has no "sid".
+  const names = ["pid", "ppid", "pgid", "stat", ...(process.platform === "linux" ? ["sid"] : [])];
+  const columns = names.flatMap((name) => ["-o", `${name}=`]);
   // Detached, or Ctrl-Z would stop it, and we would wait for ever.
   const options = { encoding: "utf8", detached: true } as const;
   const { stdout, error } = spawnSync("ps", ["-A", ...columns], options);
   if (error !== undefined) return [];
-  const rows = [...stdout.matchAll(/(\d+) +(\d+) +(\d+) +([^Z ]\S*)/g)];
+  const rows = [...stdout.matchAll(/(\d+) +(\d+) +(\d+) +([^Z ]\S*) *(\d*)/g)];
   const ownGroup = rows.find(([, pid]) => Number(pid) === process.pid)?.[3];
-  return rows.map(([, pid, parent, group, state = ""]) => ({
+  // We would take our own group for another, and signal whoever has started us.
+  if (ownGroup === undefined) return [];
+  return rows.map(([, pid, parent, group, state = "", session]) => ({
     pid: Number(pid),
     parent: Number(parent),
     // To `kill`, 0 and -1 mean much more than a group.
     target: group === ownGroup || Number(group) <= 1 ? Number(pid) : -Number(group),
-    leadsSession: state.includes("s"),
+    leadsSession: state.includes("s") || session === pid,
   }));
 }
 

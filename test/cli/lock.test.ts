@@ -330,6 +330,24 @@ describe("quorate lock", { timeout: 60_000 }, () => {
     await allGone([Number(step)]);
   });
 
+  test.runIf(process.platform === "linux")(
+    "signals a step in another group only after its command",
+    async () => {
+      await using place = new Workplace();
+      await place.up();
+      const step = `timeout 55 sh -c 'echo step $$.; exec sleep 55'`;
+      const script = `trap 'echo progress' USR2; ${step} & wait; wait $!; echo "step ended"`;
+      const running = place.start(["lock", "deploy", "--", "bash", "-c", script]);
+      const [, pid] = await running.shows(/step (\d+)\./);
+      running.child.kill("SIGUSR2");
+      await running.shows(/progress/);
+      expect(await place.run(["lock", "deploy", "--no-wait", "--", "true"])).toMatchObject({ code: 1 });
+      running.child.kill("SIGTERM");
+      expect(await running.exited).toBe(143);
+      await allGone([Number(pid)]);
+    },
+  );
+
   test("kills its command at SIGQUIT", async () => {
     await using place = new Workplace();
     await place.up();
