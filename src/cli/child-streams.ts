@@ -12,6 +12,9 @@ import { Writable } from "node:stream";
 
 export type Output = typeof process.stdout | typeof process.stderr;
 
+/** Shells report a program killed by a signal as 128 plus the signal's number. */
+export const signalExitCode = 128;
+
 /** The descriptor of a file with this text. Not a named pipe, because opening that again would wait for a writer. */
 export function inputFile(text: string): number | undefined {
   return withTemporaryPath((path) => {
@@ -39,13 +42,21 @@ export function relayTo(output: Output): Writable {
       const writeRest = (size: number): void => void output.write(chunk.subarray(size), () => done());
       // Only Node converts text for the console of Windows.
       if (process.platform === "win32") return writeRest(0);
+      process.on("exit", dieOfSignal);
       write(output.fd, chunk, (error, size) => {
+        process.off("exit", dieOfSignal);
         if (error !== null) writeRest(0);
         else if (size < chunk.length) writeRest(size);
         else done();
       });
     },
   });
+}
+
+/** An exit waits for the thread that writes, and so for our reader. A signal does not, and a shell reports the same code. */
+function dieOfSignal(exitCode: number): void {
+  if (exitCode > signalExitCode)
+    process.removeAllListeners("SIGINT").kill(process.pid, exitCode - signalExitCode);
 }
 
 /**

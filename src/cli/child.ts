@@ -6,7 +6,7 @@ import type { Readable, Writable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { isatty } from "node:tty";
 import { getSystemErrorMap } from "node:util";
-import { inputFile, type Output, outputPipe } from "./child-streams.ts";
+import { inputFile, type Output, outputPipe, signalExitCode } from "./child-streams.ts";
 import { refusal } from "./failure.ts";
 import { killers } from "./interrupts.ts";
 import { ProcessTree } from "./process-tree.ts";
@@ -59,8 +59,6 @@ export interface ChildOptions {
 const passedOn = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 /** Enough turns of the event loop to drain a full pipe. Windows reads 64 KiB in each. */
 const turnsToRead = 8;
-/** Shells report a program killed by a signal as 128 plus the signal's number. */
-const signalExitCode = 128;
 
 /** Resolves to the exit code once the program has ended; see also `ProcessTree.terminated`. Rejects if it can't be started. */
 export async function runChild(options: ChildOptions): Promise<number> {

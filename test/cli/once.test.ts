@@ -1,4 +1,5 @@
 /** Goal: a command behind a gate runs at most once; if its result is unknown, people are told, and can settle it. */
+import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
@@ -164,6 +165,17 @@ describe("quorate once", { timeout: 60_000 }, () => {
     const piped = ["bash", "-c", `"$@" 2>&1 | { ${reader}; }`, "bash"];
     const command = ["once", "report", "--", "head", "-c", "100000", "/dev/zero"];
     expect((await place.runProcess(command, "", {}, piped)).stdout.trim()).toBe("100000");
+  });
+
+  test("ends at a second signal although nobody reads its output", async () => {
+    await using place = new Workplace();
+    await place.up();
+    const script = "head -c 100000 /dev/zero; echo full under $PPID. >&2; exec sleep 55";
+    const unread = ["bash", "-c", `mkfifo unread; "$@" 1<>unread; exit $?`, "bash"];
+    const running = place.start(["once", "report", "--", "sh", "-c", script], {}, unread);
+    const [, pid] = await running.shows(/full under (\d+)\./);
+    const signalling = setInterval(() => spawnSync("kill", [String(pid)]), 200);
+    expect(await running.exited.finally(() => clearInterval(signalling))).toBe(130);
   });
 
   test("is done when its command exits, even if that leaves background processes", async () => {

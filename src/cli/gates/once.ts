@@ -95,7 +95,7 @@ export function onceCommand(context: CommandContext): Command {
         ]);
         // The command's output comes before our result or failure.
         await Promise.allSettled([outcome]);
-        await new Promise((resolve) => void output.write("", resolve));
+        await new Promise((resolve) => void output.end(resolve));
         return show(name, await outcome, context);
       } catch (error) {
         if (error instanceof NothingDone && error.cause instanceof Error) throw error.cause;
