@@ -66,6 +66,21 @@ describe("quorate queue", { timeout: 60_000 }, () => {
     expect(stdout.trim()).toBe("70000");
   });
 
+  test.runIf(process.platform === "linux")(
+    "keeps its task while the command's output fills the pipe",
+    async () => {
+      await using place = new Workplace();
+      await place.up();
+      await place.json(["queue", "enqueue", "mail", "a letter"]);
+      // The reader begins once another worker has waited for the task in vain.
+      const reader = `head -c 1; "$1" "$2" queue take mail --wait 2s; cat`;
+      const piped = ["bash", "-c", `set -o pipefail; "$@" | { ${reader}; } >/dev/null`, "bash"];
+      const work = ["queue", "work", "mail", "--once", "--json", "--ttl", "1s", "--"];
+      const fills = ["head", "-c", "65536", "/dev/zero"];
+      expect(await place.runProcess([...work, ...fills], "", {}, piped)).toMatchObject({ code: 0 });
+    },
+  );
+
   test("--once fails if its task was lost, although the command ends with 0", async () => {
     await using place = new Workplace();
     await place.up();

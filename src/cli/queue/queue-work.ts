@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { QuorateError } from "../../core/errors.ts";
 import type { Task } from "../../faces/queues/held-task.ts";
 import { runChild } from "../child.ts";
-import { makeOutputBlocking } from "../child-streams.ts";
+import { makeOutputBlocking, relayTo } from "../child-streams.ts";
 import { useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { type CommandFailure, lostFailure, refusal, exitCodes } from "../failure.ts";
@@ -59,7 +59,7 @@ export function queueWorkCommand(context: CommandContext): Command {
         const exitCode = await runFor(task, program, ttlMs);
         const { id, attempt } = task;
         const { err, out } = context.printers;
-        if (context.json) out.line(JSON.stringify({ queue, id, attempt, exitCode }));
+        if (context.json) await printLine(JSON.stringify({ queue, id, attempt, exitCode }));
         else if (exitCode !== exitCodes.ok && context.interrupts.aborted)
           err.line(`task ${id} goes back into ${shownText(queue)}: its command was interrupted`);
         else if (exitCode !== exitCodes.ok)
@@ -100,6 +100,11 @@ export function queueWorkCommand(context: CommandContext): Command {
       return exitCode;
     },
   );
+}
+
+/** The command may have filled our output. The task must be renewed until there is room. */
+function printLine(text: string): Promise<void> {
+  return new Promise((resolve) => void relayTo(process.stdout).end(`${text}\n`, resolve));
 }
 
 async function runFor(
