@@ -51,6 +51,14 @@ export interface RowFormat<Row> {
   endOf?(row: Row): number;
 }
 
+/** Healthy clocks differ by less. */
+const clocksDifferMsMax = 1000;
+
+/** Whether something happened in our future, by logged time. Then only the group can tell what has expired. */
+export function isAhead(loggedMs: number): boolean {
+  return loggedMs > Date.now() + clocksDifferMsMax;
+}
+
 export class TableClient<Row extends object = object> {
   readonly client: GroupClient;
   readonly rows: RowFormat<Row>;

@@ -462,3 +462,14 @@ it("a client that closes just as it is let through a gate runs the action or wit
     expect((await during(150, bob.gates.get("refund")))?.kind, `${ticks} ticks`).not.toBe("running");
   }
 });
+
+it("a dead run is shown as in doubt, although the group's clock is far ahead of ours", async () => {
+  const { small, join, during, action } = world();
+  const ann = join("ann");
+  small.setClockForward(Date.now());
+  void ann.gates.once("refund:17", {}, action(ann, 1000), { ttlMs: 300 });
+  await small.pass(100);
+  ann.isStopped = true;
+  await small.pass(400);
+  expect(await during(100, join("bob").gates.list())).toMatchObject([{ kind: "inDoubt" }]);
+});

@@ -37,7 +37,7 @@ import {
   type WatchOptions,
 } from "../options.ts";
 import { derived, type Follow } from "../stream.ts";
-import { TableClient } from "../table-client.ts";
+import { isAhead, TableClient } from "../table-client.ts";
 import type { Policy } from "../../attestation/policy.ts";
 import { fetchFile } from "../signed-calls.ts";
 import { checkPolicy, checkReason } from "../statement-face.ts";
@@ -219,9 +219,12 @@ const checkCertificateRule = checker(
 );
 
 export function gateTable(client: GroupClient, machine: string): TableClient<GateState> {
-  const endOf = (gate: GateState): number =>
-    gate.kind === "running" ? gate.untilMs : Number.POSITIVE_INFINITY;
   return new TableClient(client, machine, { of: "gate", endOf });
+}
+
+function endOf(gate: GateState): number {
+  if (gate.kind !== "running") return Number.POSITIVE_INFINITY;
+  return isAhead(gate.since) ? 0 : gate.untilMs;
 }
 
 export function gateFace(client: GroupClient, machine: string): GateFace {

@@ -125,3 +125,12 @@ it("a dead holder is not listed, although the group's clock is far ahead of ours
   await small.pass(400);
   expect(await small.during(100, bob.list())).toEqual([]);
 });
+
+it("a read writes nothing to the log if our clock is a little behind the group's", async () => {
+  const { small, bob, lease } = await heldByAnn();
+  // A token is the logged time of its grant.
+  using _ = vi.spyOn(Date, "now").mockReturnValue(lease.token - 200);
+  const { applied } = small.state;
+  expect(await small.during(100, bob.list())).toHaveLength(1);
+  expect(small.state.applied).toBe(applied);
+});

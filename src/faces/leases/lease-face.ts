@@ -26,7 +26,7 @@ import {
   type WatchOptions,
   type ReadCall,
 } from "../options.ts";
-import { type IndexedAnswer, TableClient } from "../table-client.ts";
+import { type IndexedAnswer, isAhead, TableClient } from "../table-client.ts";
 import { LeaseLine } from "./lease-line.ts";
 
 /**
@@ -241,8 +241,7 @@ class Acquisition {
 }
 
 function endOf({ holders }: LeaseState): number {
-  // Our clock is behind the group's, so only the group can tell whether a holder has expired.
-  if (holders.some(({ sinceMs, heardAtMs = sinceMs }) => heardAtMs > Date.now())) return 0;
+  if (holders.some(({ sinceMs, heardAtMs = sinceMs }) => isAhead(heardAtMs))) return 0;
   return Math.min(...holders.map(({ untilMs }) => untilMs));
 }
 

@@ -162,8 +162,21 @@ it("S25: a worker that stops while there is no leader uses no attempt", async ()
 it("the task of a dead worker is shown as ready, although the group's clock is far ahead of ours", async () => {
   const { small, ann, task } = await claimedByAnn();
   small.setClockForward(Date.now());
+  await small.pass(1500);
   ann.isStopped = true;
   await small.pass(3100);
   const queues = queueFace(small.join("bob").client, "queues");
-  expect(await small.during(100, queues.find("mail", task.id))).toMatchObject({ state: "ready" });
+  expect(await small.during(200, queues.find("mail", task.id))).toMatchObject({ state: "ready" });
+});
+
+it("a read of a queue with a long claim writes nothing to the log", async () => {
+  const small = new SmallWorld({ queues: new TableMachine(queueParts) });
+  const queues = queueFace<string>(small.join("ann").client, "queues");
+  await small.during(100, queues.enqueue("mail", "a letter"));
+  const { token } = (await small.during(100, queues.claim("mail", { ttlMs: 600_000 })))!;
+  // A token is the logged time of its grant.
+  using _ = vi.spyOn(Date, "now").mockReturnValue(token);
+  const { applied } = small.state;
+  expect(await small.during(100, queues.list())).toMatchObject([{ claimed: 1 }]);
+  expect(small.state.applied).toBe(applied);
 });

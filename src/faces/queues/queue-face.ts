@@ -14,6 +14,7 @@ import {
   type RetryAnswer,
   type TaskPlace,
 } from "../../state/index.ts";
+import type { ClaimedTask } from "../../state/queues.ts";
 import { tooOldError } from "../call.ts";
 import type { GroupClient } from "../group-client.ts";
 import type { Task } from "./held-task.ts";
@@ -32,7 +33,7 @@ import {
   type ReadCall,
 } from "../options.ts";
 import { checkWork, type ClaimTask, doTasks, type WorkOptions } from "./queue-workers.ts";
-import { TableClient } from "../table-client.ts";
+import { isAhead, TableClient } from "../table-client.ts";
 import { type ClaimOptions, TaskClaim } from "./task-claim.ts";
 
 /** Options of `enqueue`. */
@@ -207,7 +208,7 @@ async function noticed(table: Table, seen: QueueState, { at, ...wait }: CheckedR
     timeoutMs > wait.timeoutMs / 2;
     timeoutMs = deadlineMs - clock.nowMs()
   ) {
-    if (at === "local" || !mayBeDue(queue)) break;
+    if (at === "local" || !(await mayBeDue(table, queue, { ...wait, at, timeoutMs }))) break;
     const { name, delayed, claimed } = queue;
     queue = (await table.commandToRead<QueueState>("look", { name }, { ...wait, timeoutMs })).answer;
     // Our clock may be ahead of the group's.
@@ -216,13 +217,26 @@ async function noticed(table: Table, seen: QueueState, { at, ...wait }: CheckedR
   return queue;
 }
 
-/** Few claims last longer. One that seems to may have expired, since the group's clock may be far ahead of ours. */
+/** Few claims last longer. If all seem to, it is worth another query to see whether the group's clock is ahead of ours. */
 const usualClaimMsMax = 60_000;
 
-function mayBeDue({ claimed, dueAtMs }: QueueState): boolean {
+async function mayBeDue(
+  table: Table,
+  { name, claimed, dueAtMs }: QueueState,
+  read: CheckedRead,
+): Promise<boolean> {
   if (dueAtMs === undefined) return false;
   const leftMs = dueAtMs - Date.now();
-  return leftMs <= 0 || (claimed > 0 && leftMs > usualClaimMsMax);
+  if (leftMs <= 0) return true;
+  if (claimed === 0 || leftMs <= usualClaimMsMax) return false;
+  try {
+    const { tasks } = await table.ask<{ tasks: ClaimedTask[] }>("claimed", { name }, read);
+    // The query leaves out claims that had expired at the last command.
+    return tasks.length === 0 || tasks.some(({ heardAtMs }) => isAhead(heardAtMs));
+  } catch (error) {
+    if (error instanceof QuorateError && error.message === noSuchCall) return false;
+    throw error;
+  }
 }
 
 function isInUse({ ready, delayed, blocked, claimed, dead, waiting }: QueueState): boolean {
