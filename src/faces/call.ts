@@ -5,6 +5,7 @@ import { notDone, QuorateError, type ErrorOutcome } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { deniedError, type Gateway } from "../net/gateway.ts";
 import { deniedStart } from "../state/access.ts";
+import { noSuchCall } from "../state/calls.ts";
 import { accessMachine } from "../state/grants.ts";
 
 /** The form of generated request ids: the session's number and the command's sequence number in it. */
@@ -149,6 +150,11 @@ export function tooOldError(who: "agent" | "leader", what: string): QuorateError
     outcome: "notDone",
     hint: "Upgrade all agents first.",
   });
+}
+
+/** Whether the agent's state machine lacks this command or query, as one of an earlier version may. */
+export function isNoSuchCall(error: unknown): boolean {
+  return error instanceof QuorateError && error.message === noSuchCall;
 }
 
 export function mismatchError(message: string, hint: string): QuorateError {

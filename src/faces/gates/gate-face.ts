@@ -1,13 +1,12 @@
 /** The handle of gates: an action behind a gate runs at most once, however many agents call it. */
 import { badOption, shown } from "../../core/arguments.ts";
-import { notDone, QuorateError } from "../../core/errors.ts";
+import { notDone } from "../../core/errors.ts";
 
 import { missingApprovers } from "../../state/approvals.ts";
-import { noSuchCall } from "../../state/calls.ts";
 import { type GateNews, missingAt } from "../../state/gate-rows.ts";
 import type { CertificateRule, GateRule, StoredRule } from "../../state/gate-rules.ts";
 import type { ApproveAnswer, EnterAnswer, GateState, Json, Plain, ResolveAnswer } from "../../state/index.ts";
-import { tooOldError, unlessEnded } from "../call.ts";
+import { isNoSuchCall, tooOldError, unlessEnded } from "../call.ts";
 import { Claim, claimChecks, silenceMsMax } from "../claim.ts";
 import {
   approvalOf,
@@ -391,6 +390,7 @@ function requestOf(gate: GateState | undefined, index: number): readonly GateReq
 }
 
 function tooOld(error: unknown): never {
-  const isUnknown = error instanceof QuorateError && error.message === noSuchCall;
-  throw isUnknown ? tooOldError("agent", "for rules, refusals, receipts and watches of gates") : error;
+  throw isNoSuchCall(error)
+    ? tooOldError("agent", "for rules, refusals, receipts and watches of gates")
+    : error;
 }

@@ -1,6 +1,5 @@
 /** The handle of task queues: any free worker does the next task, and unfinished tasks are handed out again. */
 import { badOption, shown } from "../../core/arguments.ts";
-import { QuorateError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { controllerUnder } from "../../platform/signals.ts";
 import {
@@ -8,14 +7,13 @@ import {
   type DeadTask,
   type EnqueueAnswer,
   type Json,
-  noSuchCall,
   type QueueState,
   type RemoveAnswer,
   type RetryAnswer,
   type TaskPlace,
 } from "../../state/index.ts";
 import type { ClaimedTask } from "../../state/queues.ts";
-import { tooOldError } from "../call.ts";
+import { isNoSuchCall, tooOldError } from "../call.ts";
 import type { GroupClient } from "../group-client.ts";
 import type { Task } from "./held-task.ts";
 import {
@@ -190,8 +188,9 @@ async function enqueue(
       : table.change<EnqueueAnswer>("enqueueAfter", queue, { ...details, after }, call));
     return id;
   } catch (error) {
-    const isUnknown = error instanceof QuorateError && error.message === noSuchCall;
-    throw isUnknown && after.length > 0 ? tooOldError("agent", "to let tasks wait for others") : error;
+    throw isNoSuchCall(error) && after.length > 0
+      ? tooOldError("agent", "to let tasks wait for others")
+      : error;
   }
 }
 
@@ -234,7 +233,7 @@ async function mayBeDue(
     // The query leaves out claims that had expired at the last command.
     return tasks.length === 0 || tasks.some(({ heardAtMs }) => isAhead(heardAtMs));
   } catch (error) {
-    if (error instanceof QuorateError && error.message === noSuchCall) return false;
+    if (isNoSuchCall(error)) return false;
     throw error;
   }
 }
