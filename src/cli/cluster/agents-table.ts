@@ -2,7 +2,12 @@
 import { byzantineQuorum, quorumOf } from "../../core/quorum.ts";
 import { describeContradiction, describeDivergence } from "../../net/contradiction.ts";
 import { ownReplicaStatus, takesPart, type GroupStatus } from "../../net/gateway.ts";
-import { type AgentView, agentsReaching, notReachedText } from "../../client/diagnosis/query-agents.ts";
+import {
+  type AgentView,
+  agentsReaching,
+  notReachedText,
+  ownAddress,
+} from "../../client/diagnosis/query-agents.ts";
 import type { Paint, Style } from "../terminal/colours.ts";
 import { byteSize, count, counted, duration } from "../../platform/numbers.ts";
 import { tableLines } from "../terminal/table.ts";
@@ -21,14 +26,13 @@ export interface AgentRow {
 
 /** The rows for members that were asked for their status of a group. */
 export function rowsOf(views: readonly AgentView[], group: string): AgentRow[] {
-  return views.map(({ id, address, isLocal, report, groups, isHeld, why, denied, note }): AgentRow => {
+  return views.map((view): AgentRow => {
+    const { id, address, isLocal, report, groups, isHeld, why, denied, note } = view;
     const status = groups.get(group);
     if (status !== undefined) {
-      // The agent may have moved since its cluster file was written.
-      const own = report?.agents.find((agent) => agent.id === id)?.address ?? address;
       const hangs =
         report?.diskHangsMs === undefined ? "" : `its disk has hung for ${duration(report.diskHangsMs)}`;
-      return { id, address: own, pid: undefined, status, state: "running", note: hangs };
+      return { id, address: ownAddress(view), pid: undefined, status, state: "running", note: hangs };
     }
     const about = { id: id === address ? "?" : id, address, pid: undefined, status };
     if (report?.groups.includes(group) === false) return { ...about, state: `without ${group}`, note: "" };
