@@ -1,6 +1,8 @@
 /**
- * Standard streams for a program that we run. Node's "pipes" are sockets, which Linux can't open by name: `tee /dev/stdout` and
- * `cat /dev/stdin` would fail. So we use a real pipe and a file. Undefined means that this is not needed or not possible.
+ * Standard streams for a program that we run, and our own output while it runs.
+ *
+ * Node's "pipes" are sockets, which Linux can't open by name: `tee /dev/stdout` and `cat /dev/stdin` would fail. So we use a
+ * real pipe and a file. Undefined means that this is not needed or not possible.
  */
 import { execFileSync } from "node:child_process";
 import { randomUUID } from "node:crypto";

@@ -213,7 +213,7 @@ function changing<Given extends readonly unknown[]>(
   });
 }
 
-/** The leader asks only newcomers who they are. For a member it would accept any address, whatever runs there. */
+/** The leader asks only newcomers who they are. For a member it would accept any address, even that of another agent. */
 async function requireSameAgent(id: string, address: string, places: readonly AgentPlace[]): Promise<void> {
   const view = await viewAfterRepair(remotePlace(id, address, places[0]?.credentials));
   if (view.report === undefined) return;

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 /** How long we wait for processes that were told to end, and outlive the program. */
 const endingMsMax = 10_000;
 const checkIntervalMs = 100;
-/** After this long, the id of a process group that we have seen may be that of a stranger's. */
+/** After this long, the system may have given the id of a process group to another program. */
 const groupKnownMsMax = 60_000;
 
 /** What `kill` takes: the id of a process in our own process group, or the negative id of another group. */
@@ -116,7 +116,7 @@ function processes(): readonly Process[] {
   if (error !== undefined) return [];
   const rows = [...stdout.matchAll(/(\d+) +(\d+) +(\d+) +([^Z ]\S*) *(\d*)/g)];
   const ownGroup = rows.find(([, pid]) => Number(pid) === process.pid)?.[3];
-  // We would take our own group for another, and signal whoever has started us.
+  // We would take our own group for another, and signal the shell that started us.
   if (ownGroup === undefined) return [];
   return rows.map(([, pid, parent, group, state = "", session]) => ({
     pid: Number(pid),
