@@ -4,7 +4,16 @@ import { expect, test } from "vitest";
 import { Counter } from "../../../test/support/counter.ts";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { StateLog } from "../../../test/support/state-log.ts";
-import { concatBytes, decodeRun, groupName, logIndex, membersOf, term } from "../../core/index.ts";
+import {
+  concatBytes,
+  decodeRun,
+  entryTime,
+  groupName,
+  logIndex,
+  membersOf,
+  stampEntry,
+  term,
+} from "../../core/index.ts";
 import { logCodec } from "../../log/codec.ts";
 import { mapMachine } from "../../state/index.ts";
 import { createDataFolder, DataFolder } from "../data-folder.ts";
@@ -56,4 +65,13 @@ test("a log is refused if it ends before the backup, or has another state at its
   );
   for (let nonce = 1; nonce <= 5; nonce++) other.open(nonce);
   await expect(addFrom(other.entries, sample(2))).rejects.toHaveProperty("code", "DATA_FOREIGN");
+});
+
+test("a log with the backup's state is refused if it was written after the backup", async () => {
+  const backup = withCounter();
+  const { entries } = backup.log;
+  await expect(addFrom(entries, backup)).resolves.toHaveProperty("end.index", entries.length);
+  const last = entries.at(-1)!;
+  stampEntry(last, 0, logIndex(entries.length), term(1), entryTime(last, 0) + 1);
+  await expect(addFrom(entries, backup)).rejects.toHaveProperty("code", "DATA_FOREIGN");
 });

@@ -3,6 +3,7 @@
  * finished task and an answered request do not run again after a restore.
  */
 import { equalBytes } from "../../core/bytes.ts";
+import { entryTime, sliceRun } from "../../core/entry.ts";
 import { notDone, type QuorateError } from "../../core/errors.ts";
 import type { WholeLog } from "../../log/whole-log.ts";
 import type { ReplicatedState } from "../../state/index.ts";
@@ -32,7 +33,7 @@ export async function addLaterActions(
   const log = await withJournal(folder, (journal) =>
     storedLog(folder.identity.agent, journal, report.snapshot.group),
   );
-  if (log === undefined || beganWithout(backup, folder.identity.cluster, log))
+  if (log === undefined || beganWithout(backup, folder.identity.cluster, log) || isYounger(backup, log))
     throw notTheSame(dataFolder, report);
   const shared = Object.entries(machines).filter(
     ([name]) => state.rules.known.kinds.has(name) && !lacked.includes(name),
@@ -54,6 +55,12 @@ function beganWithout({ end }: ReadBackup, cluster: Uint8Array, { base }: WholeL
   const created = unreachedIndexOf(cluster);
   if (created <= end.index) return false;
   return startOf(cluster) > 0 ? created > end.time : base.index >= created && base.time < end.time;
+}
+
+/** Whether the log reached the backup's index only after the backup. Two clusters that got the same commands have the same state. */
+function isYounger({ report: { snapshot }, end }: ReadBackup, { runs }: WholeLog): boolean {
+  const run = runs.find(({ first, last }) => first <= snapshot.index && snapshot.index <= last);
+  return run !== undefined && end.time > 0 && entryTime(sliceRun(run, snapshot.index, 0).bytes, 0) > end.time;
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Backups for tests, written as a client writes them. */
 import { SnapshotStage } from "../../../test/support/snapshots.ts";
 import { StateLog, value } from "../../../test/support/state-log.ts";
+import { entryTime } from "../../core/entry.ts";
 import { groupName, logIndex, type AgentId, type Term } from "../../core/ids.ts";
 import type { AnyStateMachine } from "../../core/machine.ts";
 import { membersOf } from "../../core/members.ts";
@@ -40,7 +41,7 @@ export function sample(
   const results: FiledSnapshot[] = [];
   const anchor = encodeAnchor({
     term: 7 as Term,
-    time: 1_700_000_000_000_000,
+    time: entryTime(log.entries.at(-1)!, 0),
     members: membersOf(["a", "b", "c"] as AgentId[]),
   });
   const name = { group: groupName("main"), index: logIndex(state.applied), digest: state.digest(), anchor };
