@@ -12,6 +12,7 @@ test.each([
   ["```\n- [ ] code\n```\n- [ ] a\n  - [ ] step\n", ["a\n  - [ ] step"]],
   ["## API\n- [ ] test\n## UI\n- [ ] test\n- [ ] fix the\nwrap", ["API: test", "UI: test", "fix the\nwrap"]],
   ["---\ntags:\n- x\n---\n<!--\n- y\n-->\n```a``` b\n\n- ~~z~~\n- a", ["a"]],
+  ["- ~~a~~ \n- ~~REST~~ use gRPC, not ~~SOAP~~", ["~~REST~~ use gRPC, not ~~SOAP~~"]],
   ["- [-] cancelled\n- [ ] a", ["a"]],
   ["# API\n- [x] test\n# UI\n- [ ] test", ["UI: test"]],
   ["# API\n### To do\n- test\n# UI\n### To do\n- test", ["API: To do: test", "UI: To do: test"]],

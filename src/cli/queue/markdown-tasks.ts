@@ -28,7 +28,7 @@ export function readTaskList(markdown: string): TaskList {
     textOf,
   );
   const tasks = all
-    .filter(({ isOpen, lines }) => isOpen === wanted && !/^~~.*~~$/.test(lines[0]!))
+    .filter(({ isOpen, lines }) => isOpen === wanted && !/^~~(?:(?!~~).)*~~ *$/.test(lines[0]!))
     .map((item) => [...headingsAmong(item, twins.get(textOf(item))!), textOf(item)].join(": "));
   return { tasks, hidden };
 }
