@@ -238,6 +238,14 @@ test("tasks come from a list in Markdown or from gh, each once", slow, async () 
   expect(await ann.call("next_task")).toContain("No task is ready");
 });
 
+test("gh is not told to colour its JSON, and what else it prints is no bug of ours", slow, async () => {
+  await using place = new Workplace();
+  writeFileSync("gh", `#!/bin/sh\necho "no JSON$CLICOLOR_FORCE$GH_FORCE_TTY"`, { mode: 0o755 });
+  const environment = { PATH: place.folder, CLICOLOR_FORCE: "1", GH_FORCE_TTY: "1" };
+  const ran = await place.runProcess(["queue", "import", "tasks", "--github"], "", environment);
+  expect(ran.stderr).toMatch(/gh could not list the issues[^]*"no JSON\n"/);
+});
+
 test("cancelled and repeated calls take nothing; a stopped agent is started again", slow, async () => {
   await using place = new Workplace();
   await using ann = await host(place.folder);

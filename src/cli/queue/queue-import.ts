@@ -15,6 +15,7 @@ import { readTaskList } from "./markdown-tasks.ts";
 import { unlessInterrupted } from "../interrupts.ts";
 import { wholeFile } from "../input/input-stream.ts";
 import { textsOf } from "../input/text-lines.ts";
+import { shownText } from "../input/values.ts";
 
 interface ImportOptions extends ConnectionOptions {
   readonly github?: string | true;
@@ -37,12 +38,13 @@ export function importCommand(context: CommandContext): Command {
       const { github } = options;
       if ((file === undefined) === (github === undefined))
         throw usageFailure("Give a file or --github.", "See quorate queue import --help.");
-      const tasks = await (file === undefined ? issues(github!, context.interrupts) : tasksIn(file, context));
+      const tasks = await (file === undefined ? issues(github!, context) : tasksIn(file, context));
       await using group = await openLog(options, context);
       const ids: number[] = [];
       const partly = (cause: unknown): never => {
         if (ids.length === 0 || !(cause instanceof QuorateError)) throw cause;
-        const hint = `It stopped after ${counted(ids.length, "task")}. Importing again adds only the rest.`;
+        const first = cause.code === "TOO_LARGE" ? "Shorten the next one. " : "";
+        const hint = `It stopped after ${counted(ids.length, "task")}. ${first}Importing again adds only the rest.`;
         throw new QuorateError(cause.code, cause.message, { outcome: "unknown", hint, cause });
       };
       for (const task of new Set(tasks)) {
@@ -59,7 +61,7 @@ export function importCommand(context: CommandContext): Command {
       context.result({ ids }, [
         ids.length === 0
           ? none
-          : `${counted(ids.length, "task")} in ${queue}. Tasks that were imported recently are not added twice.`,
+          : `Imported ${counted(ids.length, "task")} into ${shownText(queue)}. One that was imported recently is not added again, even if it is done.`,
       ]);
     },
   );
@@ -75,7 +77,7 @@ async function tasksIn(file: string, context: CommandContext): Promise<readonly 
   return tasks;
 }
 
-async function issues(search: string | true, signal: AbortSignal): Promise<readonly string[]> {
+async function issues(search: string | true, context: CommandContext): Promise<readonly string[]> {
   const args = [
     "issue",
     "list",
@@ -85,18 +87,26 @@ async function issues(search: string | true, signal: AbortSignal): Promise<reado
     String(issuesMax),
     ...(search === true ? [] : [`--search=${search}`]),
   ];
-  const { stdout } = await promisify(execFile)("gh", args, { signal }).catch(
-    (error: NodeJS.ErrnoException & { stderr?: string }) => {
+  // With either variable, gh colours its JSON, even in a pipe.
+  const env = { ...process.env, CLICOLOR_FORCE: undefined, GH_FORCE_TTY: undefined };
+  const listing = promisify(execFile)("gh", args, { signal: context.interrupts, env })
+    .then(({ stdout }) => JSON.parse(stdout) as readonly { number: number; title: string; url: string }[])
+    .catch((error: NodeJS.ErrnoException & { stderr?: string }) => {
       if (error.code === "ENOENT")
         throw refusal(
           "NO_SUCH_PROGRAM",
           "--github needs the program gh.",
           "Install it, and run: gh auth login",
         );
-      throw refusal("BAD_VALUE", "gh could not list the issues.", error.stderr?.trim() ?? "");
-    },
-  );
-  const found = JSON.parse(stdout) as readonly { number: number; title: string; url: string }[];
+      throw refusal(
+        "BAD_VALUE",
+        "gh could not list the issues.",
+        error.stderr?.trim() || error.message.trim(),
+      );
+    });
+  const found = await unlessInterrupted(context.interrupts, listing);
+  if (found.length === issuesMax)
+    context.note(`Only ${counted(issuesMax, "issue")} are read. If there are more, narrow the search.`);
   return found
     .toSorted((one, other) => one.number - other.number)
     .map(({ title, url }) => `${title} (${url})`);
