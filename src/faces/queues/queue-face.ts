@@ -13,6 +13,7 @@ import {
   type TaskPlace,
 } from "../../state/index.ts";
 import type { ClaimedTask } from "../../state/queues.ts";
+import { workerCheckMs } from "../../state/task-queue.ts";
 import { isNoSuchCall, tooOldError } from "../call.ts";
 import type { GroupClient } from "../group-client.ts";
 import type { Task } from "./held-task.ts";
@@ -101,10 +102,7 @@ type Table = TableClient<QueueState>;
 
 export function queueFace<V extends Json>(client: GroupClient, machine: string): QueueFace<V> {
   const table: Table = new TableClient(client, machine, { of: "queue" });
-  const get: QueueFace["get"] = async (queue, call) => {
-    const read = checkRead(call);
-    return noticed(table, (await table.get(queue, read)) as QueueState, read);
-  };
+  const get: QueueFace["get"] = async (queue, call) => stateOf(table, queue, checkRead(call));
   return {
     enqueue: async (queue, value, options) => enqueue(table, queue, value, options),
     claim: async (queue, options) => new TaskClaim<V>(table, queue, options).wait(),
@@ -125,7 +123,7 @@ export function queueFace<V extends Json>(client: GroupClient, machine: string):
     get,
     list: async (call) => {
       const read = checkRead(call);
-      const all = await table.list(read);
+      const all = await withoutDeadWorkers(table, read, async () => table.list(read));
       if (read.at !== "local") await removeAbandoned(table, all, read);
       return Promise.all(all.filter(isInUse).map(async (queue) => noticed(table, queue, read)));
     },
@@ -214,6 +212,30 @@ async function noticed(table: Table, seen: QueueState, { at, ...wait }: CheckedR
     if (delayed + claimed - queue.delayed - queue.claimed < limits.tasksDuePerCommandMax) break;
   }
   return queue;
+}
+
+async function stateOf(table: Table, queue: string, read: CheckedRead): Promise<QueueState> {
+  const [seen] = await withoutDeadWorkers(table, read, async () => [(await table.get(queue, read))!]);
+  return noticed(table, seen!, read);
+}
+
+const nextLookMs = new WeakMap<Table, number>();
+
+/**
+ * A dead worker counts as waiting until a command moves the time of the queues on, and no read tells when the last one was. So if
+ * workers wait, we send one and ask again, but no more often than a worker does.
+ */
+async function withoutDeadWorkers(
+  table: Table,
+  { at, timeoutMs, signal }: CheckedRead,
+  ask: () => Promise<readonly QueueState[]>,
+): Promise<readonly QueueState[]> {
+  const seen = await ask();
+  const nowMs = table.client.clock.nowMs();
+  const name = seen.find(({ waiting }) => waiting > 0)?.name;
+  if (name === undefined || at === "local" || nowMs < (nextLookMs.get(table) ?? nowMs)) return seen;
+  nextLookMs.set(table, nowMs + workerCheckMs);
+  return table.commandToRead("look", { name }, { timeoutMs: timeoutMs / 2, signal }).then(ask, () => seen);
 }
 
 /** Few claims last longer. If all seem to, it is worth another query to see whether the group's clock is ahead of ours. */

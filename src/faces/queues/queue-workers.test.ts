@@ -364,6 +364,21 @@ it("a listing removes the empty queue of a worker that died while it waited", as
   expect(await during(100, rows)).toMatchObject([{ name: "mail" }]);
 });
 
+it("a dead worker stops counting as waiting, though nobody else uses the queues", async () => {
+  const { small, join, during } = world();
+  const { queues } = join("reader");
+  const reads = { list: async () => queues.list(), get: async () => [await queues.get("mail")] };
+  for (const [name, read] of Object.entries(reads)) {
+    const worker = join(name);
+    void worker.queues.claim("mail", long);
+    await small.pass(100);
+    expect(await during(100, read())).toMatchObject([{ waiting: 1 }]);
+    worker.isStopped = true;
+    await small.pass(31_000);
+    expect(await during(100, read())).not.toMatchObject([{ waiting: 1 }]);
+  }
+});
+
 describe("many workers", () => {
   it.each(Array.from({ length: 12 }, (_, seed) => seed))(
     "S24, S25: finish every task, and none under an earlier token, whichever workers are paused or cut off; seed %i",
