@@ -43,7 +43,9 @@ Every request that an agent answers. [The guide](guides/http.md) shows how to be
 - Requests that stream do so with \`Accept: text/event-stream\`, and go on after \`Last-Event-ID\`. For leases, areas, gates and
   motions, the events with that id come again. So does a transaction or a batch of values that arrived in part. A stream that fails or is denied
   ends with an event \`problem\`. If its client loses a right, the connection is closed without one.
-  Without \`from\`, a stream of the map, leases, areas or motions begins with an \`id\` that has no \`data\`. Such ids also follow while a stream is quiet. An id beyond the log gets 400, or a \`problem\` once the group has a leader.
+  Without \`from\`, a stream of the map, leases, areas or motions begins with an \`id\` that has no \`data\`. Such ids also follow while a stream is quiet.
+  An id of the log is an index and a mark of its cluster, like \`12-5f3a09c1\`; \`from\` takes it, too. That of another cluster gets 410 (\`COMPACTED\`).
+  A bare index can't be checked like that. An id beyond the log gets 400, or a \`problem\` once the group has a leader.
   Shared values that resume at another agent, or after its restart, begin with an event \`reset\`: drop the values that you have.
 - Time alone wakes no stream and no request with \`from\`: an expiry or a deadline shows with the next command, or when \`wait\` is over.
 - Errors are \`application/problem+json\`, with a [\`code\`](errors.md), a \`hint\` and an \`outcome\`.

@@ -5,9 +5,11 @@ import * as v from "valibot";
 
 import type { AgentRuntime } from "../agent/agent.ts";
 import { badOption } from "../core/arguments.ts";
+import { toHex } from "../core/byte-text.ts";
 import { notDone } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { checkRequestId, ordinaryCall } from "../faces/options.ts";
+import { compactedError } from "../faces/stream.ts";
 import { checkNoBody, parseBody, readBody } from "./body.ts";
 import { type CallerGroup, type Callers, checkMember, checkState, type SharedKindName } from "./callers.ts";
 import { ProgressSender, sendEvents } from "./event-stream.ts";
@@ -52,7 +54,7 @@ export async function answer(
     const { row, path } = find(method === "HEAD" ? "GET" : method, pathname, response);
     const { route } = row;
     const lastEvent = route.stream && headers["last-event-id"];
-    const query = queryOf(row, search, lastEvent);
+    const query = queryOf(row, search, lastEvent, agent);
     const { group, as, timeout } = query;
     const proposer = nameOf(as, proofOf(client)?.name);
     const denied = route.needs && agent.clientGuard.whyAgentUseDenied(client, route.needs);
@@ -86,7 +88,7 @@ export async function answer(
       shared: (kind: SharedKindName, state?: string) => callers.shared(group, kind, state),
     } as unknown as Request;
     if (isStream) {
-      const progress = new ProgressSender(response);
+      const progress = new ProgressSender(response, (index) => `${index}-${markOf(agent)}`);
       const events = route.stream!(Object.assign(call, { onProgress: progress.reached }));
       const resumed = await checkedEvents(events, used, lastEvent, call);
       await sendEvents(response, resumed, signal, progress, () => used && checkMember(agent, used.hub));
@@ -109,7 +111,7 @@ async function checkResumed(
 ): Promise<boolean> {
   if (group === undefined) return true;
   const { hub } = group;
-  const isBeyond = (): boolean => Number(lastEvent) > hub.appliedIndex + 1;
+  const isBeyond = (): boolean => Number.parseInt(String(lastEvent), 10) > hub.appliedIndex + 1;
   if (!isBeyond()) return true;
   if (!(await hub.catchesUp(timeoutMs))) return false;
   if (!isBeyond()) return true;
@@ -181,11 +183,26 @@ function untilAnswered(response: ServerResponse, gone: AbortSignal): AbortSignal
 type Row = (typeof table)[number];
 
 /** `lastEvent`: the Last-Event-ID header, which browsers send when they reconnect to a stream. */
-function queryOf({ query, byDefault }: Row, search: string, lastEvent: unknown): v.InferOutput<Row["query"]> {
+function queryOf(
+  { query, byDefault }: Row,
+  search: string,
+  lastEvent: unknown,
+  agent: AgentRuntime,
+): v.InferOutput<Row["query"]> {
   if (search === "" && lastEvent === undefined && byDefault.success) return byDefault.output;
   const asked = single(new URLSearchParams(search));
   if (typeof lastEvent === "string") asked["from"] = lastEvent;
+  const [, index, mark] = /^(\d+)-([\da-f]{8})$/.exec(asked["from"] ?? "") ?? [];
+  if (index !== undefined) {
+    if (mark !== markOf(agent)) throw compactedError(Number(index), 1);
+    asked["from"] = index;
+  }
   return checked("The query", query, asked);
+}
+
+/** Ends the id of an event. A new cluster at the same address has the same indexes, for other writes. The last bytes are random. */
+function markOf({ cluster }: AgentRuntime): string {
+  return toHex(cluster.subarray(-4));
 }
 
 /** The name that the client acts under. A client with a certificate or token may use only that name. */

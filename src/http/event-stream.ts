@@ -14,14 +14,16 @@ const progressMs = 500;
 
 /** Sends ids without data while a stream is quiet. Otherwise it would resume at an index whose history is gone. */
 export class ProgressSender {
-  /** The last id that the client was sent. */
+  /** The index in the last id that the client was sent. */
   sent = -1;
+  readonly idOf: (index: number) => string;
   readonly #response: ServerResponse;
   #from = 0;
   #isScheduled = false;
 
-  constructor(response: ServerResponse) {
+  constructor(response: ServerResponse, idOf: (index: number) => string) {
     this.#response = response;
+    this.idOf = idOf;
   }
 
   readonly reached = (from: number): void => {
@@ -35,7 +37,7 @@ export class ProgressSender {
     this.#isScheduled = false;
     if (this.#from <= this.sent || this.#response.writableEnded || this.#response.writableNeedDrain) return;
     this.sent = this.#from;
-    this.#response.write(`id: ${this.sent}\n\n`);
+    this.#response.write(`id: ${this.idOf(this.sent)}\n\n`);
   }
 }
 
@@ -67,8 +69,13 @@ export async function sendEvents(
   try {
     for await (const { event, id, data } of events) {
       if (response.writableEnded) return;
-      if (id !== undefined) progress.sent = Number(id);
-      const text = line("event", event) + line("id", id) + line("data", JSON.stringify(data));
+      // The ids of shared values are no indexes.
+      const isIndex = Number.isInteger(Number(id));
+      if (isIndex) progress.sent = Number(id);
+      const text =
+        line("event", event) +
+        line("id", isIndex ? progress.idOf(progress.sent) : id) +
+        line("data", JSON.stringify(data));
       if (response.write(`${text}\n`)) continue;
       await once(response, "drain", { signal: endsWithin(signal, unreadMsMax) });
     }

@@ -3,6 +3,7 @@ import * as v from "valibot";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 
 import { GroupHub } from "../agent/group-hub.ts";
+import { toHex } from "../core/byte-text.ts";
 import { agentId, logIndex } from "../core/ids.ts";
 import { membersOf } from "../core/members.ts";
 import { clientIds } from "../state/access.ts";
@@ -112,7 +113,7 @@ test.each([
     const headers = { accept: "text/event-stream" };
     const { body } = await fetch(agent.url + path, { headers, signal: AbortSignal.timeout(3000) });
     const reader = body!.pipeThrough(new TextDecoderStream()).getReader();
-    const [, id] = /^id: (\d+)\n\n$/.exec((await reader.read()).value ?? "") ?? [];
+    const [, id] = /^id: (\d+-\w{8})\n\n$/.exec((await reader.read()).value ?? "") ?? [];
     await reader.cancel();
     await agent.ask("PUT", written, value);
     expect(await events(path, 1, id)).toMatchObject([{ data }]);
@@ -127,7 +128,7 @@ test.concurrent.for(["/v1/map/quiet", "/v1/map/nois", "/v1/leases/quiet", "/v1/g
     const { version } = await agent.ask("PUT", "/v1/map/noise", 2);
     let id = 0;
     for await (const piece of body!.pipeThrough(new TextDecoderStream())) {
-      id = Number(/id: (\d+)\n\n$/.exec(piece)?.[1]);
+      id = Number(/id: (\d+)-\w{8}\n\n$/.exec(piece)?.[1]);
       if (id > Number(version)) break;
     }
     expect(id).toBeGreaterThan(Number(version));
@@ -143,10 +144,11 @@ test("requests for approval that wait already have the id 0, so a client that re
   const ask = async (name: string): Promise<unknown> =>
     agent.ask("POST", `/v1/gates/${name}/begin`, { args: 1, approvers: ["ann"] });
   for (const name of ["one", "two"]) await ask(name);
-  for (const after of [undefined, "0"])
+  const zero = `0-${toHex(agent.runtime.cluster).slice(-8)}`;
+  for (const after of [undefined, "0", zero])
     expect(await events("/v1/gates", 2, after)).toMatchObject([
-      { id: "0", data: { name: "one", index: 0 } },
-      { id: "0", data: { name: "two", index: 0 } },
+      { id: zero, data: { name: "one", index: 0 } },
+      { id: zero, data: { name: "two", index: 0 } },
     ]);
 });
 
@@ -156,6 +158,18 @@ test("a client that reconnects with an id beyond the log is refused, rather than
     status: 400,
     code: "BAD_OPTION",
   });
+});
+
+test("the id of another cluster is refused, even if this log has reached its index", async () => {
+  await agent.ask("PUT", "/v1/map/early", 1);
+  const [first] = await events("/v1/map?from=1", 1);
+  const other = await agentByHttp();
+  onTestFinished(async () => other.close());
+  for (let version = 0; version < Number.parseInt(first!.id, 10);)
+    version = Number((await other.ask("PUT", "/v1/map/skipped", 1))["version"]);
+  const headers = { accept: "text/event-stream", "last-event-id": first!.id };
+  expect((await fetch(`${other.url}/v1/map`, { headers })).status).toBe(410);
+  expect(await agent.ask("GET", `/v1/map?from=${first!.id}&wait=0s`)).toMatchObject({ status: 200 });
 });
 
 test("a stream resumes after its timeout if the group can't tell where its log ends", async () => {
@@ -183,7 +197,7 @@ test("an agent that is not a member is not ready, ends its streams at the next h
   const members = vi.spyOn(GroupHub.prototype, "members", "get").mockReturnValue(membersOf([agentId("b")]));
   onTestFinished(() => members.mockRestore());
   vi.advanceTimersByTime(15_000);
-  expect(await stream.text()).toMatch(/^id: \d+\n\nevent: problem\ndata: .*"NOT_READY"/);
+  expect(await stream.text()).toMatch(/^id: \d+-\w{8}\n\nevent: problem\ndata: .*"NOT_READY"/);
   for (const path of ["/readyz", "/v1/map"])
     expect(await agent.ask("GET", path, undefined, accept)).toMatchObject({ status: 503, code: "NOT_READY" });
 });
