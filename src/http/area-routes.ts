@@ -75,7 +75,7 @@ export const areaRoutes: readonly Route[] = [
   route({
     method: "GET",
     path: "/v1/areas",
-    does: "Lists the holders and waiters of areas, or streams changes of holders. An expiry shows only with the next command.",
+    does: "Lists the holders and waiters of areas, or streams changes of holders. A stream shows an expiry only once any client acquires, renews or releases areas.",
     query: { ...reading, ...waiting, area: optional(v.string(), "Only areas that overlap this one.") },
     answer: v.object({ holders: v.array(holder), next }),
     run: async (request) => {

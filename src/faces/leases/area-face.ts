@@ -63,7 +63,10 @@ export interface AreaFace {
   list(area?: string, call?: ReadCall): Promise<readonly AreaHolder[]>;
   /** Takes the areas from a holder that is known to be gone. Resolves to false if nobody holds any with this token. */
   evict(token: number, call?: Call): Promise<boolean>;
-  /** Yields an item whenever a client gets or loses areas. With `area`, only those that overlap it. */
+  /**
+   * Yields an item whenever a client gets or loses areas. With `area`, only those that overlap it. An expiry shows only once any
+   * client acquires, renews or releases areas; `list` sees it at once.
+   */
   watch(
     area?: string,
     options?: WatchOptions,
