@@ -30,10 +30,14 @@ describe("quorate sim --workers", { timeout: 60_000 }, () => {
     expect(rounded(together)).toEqual(rounded(alone));
   });
 
-  test("reads a scenario from a pipe, with one worker", async () => {
+  test.each(["1", "2"])("reads a scenario from a pipe, with %s at a time", async (workers) => {
     await using place = new Workplace();
     const piped = ["sh", "-c", 'echo "title: Mine" | "$@"', "sh"];
-    const running = place.start(["sim", "--scenario", "/dev/stdin", "--seeds", "2"], {}, piped);
+    const running = place.start(
+      ["sim", "--scenario", "/dev/stdin", "--seeds", "2", "--workers", workers],
+      {},
+      piped,
+    );
     expect(await running.exited).toBe(0);
   });
 

@@ -1,7 +1,6 @@
 /** `quorate sim --page`: serves the simulator's page, with a link that plays this run in the browser. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 
@@ -32,8 +31,9 @@ export async function showPage(options: SimOptions, context: CommandContext): Pr
 }
 
 function linkOf(options: SimOptions): string {
-  const { seed, mechanism, agents, seconds, liars, lies, storm, light, scenario, replay } = options;
-  const story = replay === undefined ? scenario : readPlan(replay).scenario?.name;
+  const { seed, mechanism, agents, seconds, liars, lies, storm, light, replay, inputText } = options;
+  const stored = replay === undefined ? undefined : readPlan(replay, inputText).scenario?.name;
+  const text = replay === undefined ? inputText : stored && scenarioText(stored);
   const fields = {
     seed,
     mechanism,
@@ -42,8 +42,8 @@ function linkOf(options: SimOptions): string {
     liars,
     lies: lies?.join(),
     profile: storm ? "storm" : light && "light",
-    plan: replay && readFileSync(replay, "utf8").replaceAll(/\n */g, ""),
-    ...(typeof story === "string" && { text: scenarioText(story), ends: "" }),
+    plan: replay && inputText?.replaceAll(/\n */g, ""),
+    ...(text !== undefined && { text, ends: "" }),
   };
   const given = Object.entries(fields).filter(([, value]) => value !== undefined);
   return new URLSearchParams(

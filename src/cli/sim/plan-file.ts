@@ -41,12 +41,15 @@ export function replayOf(path: string): string {
   return `${simCommand} --replay ${shellQuoted(path)}`;
 }
 
-export function readPlan(path: string): {
+export function readPlan(
+  path: string,
+  text: string = readFileSync(path, "utf8"),
+): {
   readonly plan: RunPlan;
   readonly scenario: Scenario | undefined;
   readonly hash: string | undefined;
 } {
-  const file = parsed(readFileSync(path, "utf8")) as Partial<PlanFile> | undefined;
+  const file = parsed(text) as Partial<PlanFile> | undefined;
   const { version, options, kept, scenario, hash } = file ?? {};
   if (version !== planVersion || !options || !canStart({ options, kept })) {
     throw usageFailure(

@@ -95,10 +95,10 @@ function clusterRunner(
 /** Runs what `--shrink` has written to a file. */
 function fileRunner(
   file: string,
-  { steps: stepsMax }: WorldOptions,
+  { steps: stepsMax, inputText }: WorldOptions,
   trace: TraceSink | undefined,
 ): SeedRunner<RunResult> {
-  const { plan, scenario, hash } = readPlan(file);
+  const { plan, scenario, hash } = readPlan(file, inputText);
   return {
     runSeed: (_seed, interrupts) => runPlan(plan, { scenario, stepsMax, trace }, interrupts),
     aboutLines: (result) => [
@@ -185,7 +185,7 @@ function scenarioOf(world: WorldOptions): Scenario | undefined {
       "A scenario defines its own agents and faults.",
       "Leave out --agents, --seconds, --storm, --light, --liars and --lies.",
     );
-  const scenario = scenarioNamed(name);
+  const scenario = scenarioNamed(name, world.inputText);
   const own = scenario.mechanism;
   if (own !== undefined && mechanism !== undefined && own !== mechanism)
     throw usageFailure(`This scenario is for ${own}.`, "Leave out --mechanism.");

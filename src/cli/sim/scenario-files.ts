@@ -12,33 +12,29 @@ const extension = ".txt";
 /** The package's scenarios, by name. */
 export function ownScenarios(): readonly Scenario[] {
   const files = readdirSync(folder).filter((file) => file.endsWith(extension));
-  return files
-    .toSorted()
-    .map((file) => read(join(folder, file), { file, name: file.slice(0, -extension.length) }));
+  return files.toSorted().map((file) => scenarioNamed(file.slice(0, -extension.length)));
 }
 
 /** A scenario of the package, or a file. */
-export function scenarioNamed(name: string): Scenario {
-  const path = pathOf(name);
-  return read(path, { file: path === name ? name : `${name}${extension}`, name });
-}
-
-export function scenarioText(name: string): string {
-  return readFileSync(pathOf(name), "utf8");
-}
-
-function pathOf(name: string): string {
-  const own = join(folder, `${name}${extension}`);
-  if (/^[a-z\d-]+$/.test(name) && existsSync(own)) return own;
-  if (existsSync(name)) return name;
-  throw usageFailure(`There is no scenario or file ${name}.`, "`quorate sim --scenario` lists them.");
-}
-
-function read(path: string, names: { readonly file: string; readonly name: string }): Scenario {
+export function scenarioNamed(name: string, text: string = scenarioText(name)): Scenario {
   try {
-    return parseScenario(readFileSync(path, "utf8"), names);
+    return parseScenario(text, { file: isOwn(name) ? `${name}${extension}` : name, name });
   } catch (error) {
     if (!(error instanceof ScenarioError)) throw error;
     throw usageFailure(error.message, "docs/simulation.md explains the language.");
   }
+}
+
+export function scenarioText(name: string): string {
+  return readFileSync(scenarioPath(name), "utf8");
+}
+
+export function scenarioPath(name: string): string {
+  if (isOwn(name)) return join(folder, `${name}${extension}`);
+  if (existsSync(name)) return name;
+  throw usageFailure(`There is no scenario or file ${name}.`, "`quorate sim --scenario` lists them.");
+}
+
+function isOwn(name: string): boolean {
+  return /^[a-z\d-]+$/.test(name) && existsSync(join(folder, `${name}${extension}`));
 }

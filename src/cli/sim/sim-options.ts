@@ -17,6 +17,8 @@ export interface WorldOptions {
   readonly storm?: boolean;
   readonly light?: boolean;
   readonly scenario?: string | true;
+  /** The text of `--replay`, or else of `--scenario`. A pipe gives it only once. */
+  readonly inputText?: string;
 }
 
 export interface SimOptions extends WorldOptions {

@@ -1,5 +1,5 @@
 /** Runs `quorate sim`, according to its options. */
-import { closeSync, openSync, writeFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 
 import { traceInWords, type TraceLine, type TraceSink } from "../../simulator/index.ts";
 import type { CommandContext } from "../context.ts";
@@ -9,16 +9,17 @@ import { runManySeeds } from "./many-seeds.ts";
 import { checkOptions, type SimOptions, warningsFor } from "./sim-options.ts";
 import { summaryOf, verdict, warn } from "./reports.ts";
 import { runnerFor } from "./runners.ts";
-import { ownScenarios } from "./scenario-files.ts";
+import { ownScenarios, scenarioText } from "./scenario-files.ts";
 import { shrinkOne } from "./shrink.ts";
 import { serveParent } from "./worker.ts";
 
-export async function simulate(context: CommandContext, options: SimOptions): Promise<ExitCode> {
-  if (options.worker === true) return serveParent();
-  checkOptions(options);
-  warn(context, warningsFor(options));
+export async function simulate(context: CommandContext, given: SimOptions): Promise<ExitCode> {
+  if (given.worker === true) return serveParent();
+  checkOptions(given);
+  warn(context, warningsFor(given));
+  if (given.scenario === true) return listScenarios(context);
+  const options = withInput(given);
   const { seed, replay, shrink } = options;
-  if (options.scenario === true) return listScenarios(context);
   if (options.page === true) {
     // Only to check the options: it throws if they are wrong.
     runnerFor(options);
@@ -28,6 +29,12 @@ export async function simulate(context: CommandContext, options: SimOptions): Pr
   if (seed === undefined && replay === undefined) return runManySeeds(context, options);
   if (seed !== undefined && shrink !== undefined) return shrinkOne(context, options, seed);
   return runOne(context, options, seed ?? 0);
+}
+
+function withInput(options: SimOptions): SimOptions {
+  const { replay, scenario } = options;
+  if (replay !== undefined) return { ...options, inputText: readFileSync(replay, "utf8") };
+  return typeof scenario === "string" ? { ...options, inputText: scenarioText(scenario) } : options;
 }
 
 function listScenarios(context: CommandContext): ExitCode {
