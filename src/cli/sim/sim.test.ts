@@ -1,6 +1,6 @@
 /** The output and the exit codes of `quorate sim`. */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { describe, expect, it } from "vitest";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { drawOptions, Simulation, worldText } from "../../simulator/index.ts";
@@ -182,6 +182,14 @@ describe("quorate sim", () => {
     expect(err).not.toContain("run.json");
   });
 
+  it.each(["--log", "--trace", "--shrink", "--failures"])("keeps a scenario that %s names", async (flag) => {
+    const text = "title: Fails\nexpect a1 is down";
+    const file = fileWith(text);
+    const runs = flag === "--failures" ? "--seeds" : "--seed";
+    const { code } = await sim(["--scenario", file, runs, "1", flag, relative(".", file)]);
+    expect([code, readFileSync(file, "utf8")]).toEqual([exitCodes.usage, text]);
+  });
+
   it("replays a run from a file, and refuses other files", async () => {
     const file = join(temporaryFolder(), "run.json");
     const options = drawOptions(3, { agents: 2, seconds: 1 });
@@ -196,6 +204,7 @@ describe("quorate sim", () => {
     expect((await sim(["--replay", file])).out).toContain("the stored hash is of another day");
     expect((await sim(["--replay", file, "--agents", "5", "--storm"])).err).toContain("--agents, --storm");
     expect(await sim(["--replay", file, "--shrink"])).toMatchObject({ code: exitCodes.usage });
+    expect(await sim(["--replay", file, "--log", file])).toMatchObject({ code: exitCodes.usage });
     writeFileSync(file, "{}");
     expect(await sim(["--replay", file])).toMatchObject({ code: exitCodes.usage });
   });

@@ -1,15 +1,16 @@
 /** Runs `quorate sim`, according to its options. */
-import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { closeSync, existsSync, openSync, readFileSync, statSync, writeFileSync } from "node:fs";
 
 import { traceInWords, type TraceLine, type TraceSink } from "../../simulator/index.ts";
 import type { CommandContext } from "../context.ts";
-import { type ExitCode, exitCodes } from "../failure.ts";
+import { type ExitCode, exitCodes, usageFailure } from "../failure.ts";
 import { duration } from "../../platform/numbers.ts";
 import { runManySeeds } from "./many-seeds.ts";
 import { checkOptions, type SimOptions, warningsFor } from "./sim-options.ts";
+import { readPlan } from "./plan-file.ts";
 import { summaryOf, verdict, warn } from "./reports.ts";
 import { runnerFor } from "./runners.ts";
-import { ownScenarios, scenarioText } from "./scenario-files.ts";
+import { ownScenarios, scenarioPath, scenarioText } from "./scenario-files.ts";
 import { shrinkOne } from "./shrink.ts";
 import { serveParent } from "./worker.ts";
 
@@ -19,6 +20,7 @@ export async function simulate(context: CommandContext, given: SimOptions): Prom
   warn(context, warningsFor(given));
   if (given.scenario === true) return listScenarios(context);
   const options = withInput(given);
+  refuseWritingToInput(options);
   const { seed, replay, shrink } = options;
   if (options.page === true) {
     // Only to check the options: it throws if they are wrong.
@@ -35,6 +37,24 @@ function withInput(options: SimOptions): SimOptions {
   const { replay, scenario } = options;
   if (replay !== undefined) return { ...options, inputText: readFileSync(replay, "utf8") };
   return typeof scenario === "string" ? { ...options, inputText: scenarioText(scenario) } : options;
+}
+
+function refuseWritingToInput(options: SimOptions): void {
+  const { replay, inputText } = options;
+  const scenario = replay === undefined ? options.scenario : readPlan(replay, inputText).scenario?.name;
+  const inputs = [replay, typeof scenario === "string" && scenarioPath(scenario)].map(identityOf);
+  for (const name of ["log", "trace", "shrink", "failures"] as const) {
+    const output = identityOf(options[name]);
+    if (output !== undefined && inputs.includes(output))
+      throw usageFailure(`--${name} would write into a file that this run reads.`, "Give another file.");
+  }
+}
+
+/** The same for all paths and links to a file. Undefined for a terminal, which may be both input and output. */
+function identityOf(path: string | boolean | undefined): string | undefined {
+  if (typeof path !== "string" || !existsSync(path)) return undefined;
+  const stats = statSync(path, { bigint: true });
+  return stats.isFile() ? `${stats.dev} ${stats.ino}` : undefined;
 }
 
 function listScenarios(context: CommandContext): ExitCode {
