@@ -262,6 +262,10 @@ describe("an agent does not start", () => {
     expect(await failure(async () => start("agent", options))).toMatchObject({ code: "BAD_OPTION" });
   });
 
+  test("without options", async () => {
+    await expect(SerfAgent.start(undefined as never)).rejects.toMatchObject({ code: "BAD_OPTION" });
+  });
+
   test("with too many tags, nor send messages that are too long", async () => {
     const long = "x".repeat(1300);
     expect(await failure(async () => start("agent", { tags: { long } }))).toMatchObject({

@@ -1,5 +1,5 @@
 /** An agent in a fleet of serf agents, with tags, user events and queries. */
-import { badOption, isList, readEntries, shown } from "../../core/arguments.ts";
+import { badOption, isList, isRecord, readEntries, shown } from "../../core/arguments.ts";
 import { decodeText, encodeText } from "../../core/text.ts";
 import type { Address, AgentId } from "../../core/ids.ts";
 import type { MemberChange, Status } from "../../gossip/index.ts";
@@ -82,6 +82,8 @@ export class SerfAgent {
 
   /** Resolves once the agent listens. Throws `BAD_OPTION` and `ADDRESS_IN_USE`. */
   static async start(options: SerfOptions): Promise<SerfAgent> {
+    if (!isRecord(options))
+      throw badOption(`The options are ${shown(options)}.`, "Give an object with `name` and `listen`.");
     const tags = checkTags(options.tags);
     const broadcasts = new SerfBroadcasts(options.name as AgentId, tags);
     const agent = await MemberlistAgent.start(options, {
