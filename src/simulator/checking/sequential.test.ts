@@ -46,6 +46,11 @@ describe("a sequentially consistent map", () => {
     expect(checkSequential(mapModel, [lost, get(2, 2, "a", "new"), get(2, 4, "a")])).toBe("notSequential");
   });
 
+  it("takes a call as unanswered whose end JSON has turned into null", () => {
+    const lost = call<MapInput, MapOutput>(1, [0, null as never], { kind: "put", key: "a", value: "new" });
+    expect(checkSequential(mapModel, [lost, get(1, 2, "a")])).toBe("sequential");
+  });
+
   it("is unknown if the search reaches its limit", () => {
     expect(checkSequential(mapModel, [put(1, 0, "a"), get(1, 2, "a")], { stepsMax: 1 })).toBe("unknown");
   });

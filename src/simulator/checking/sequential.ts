@@ -31,9 +31,9 @@ export function checkSequential<State, Input, Output>(
       if (operation === undefined || done[after.line]! < after.count) continue;
       steps += 1;
       if (steps > stepsMax) return "unknown";
-      const { input, output, returned } = operation;
+      const { input, output } = operation;
       const next = done.with(at, done[at]! + 1);
-      if (returned === Number.POSITIVE_INFINITY) waiting.push({ done: next, states });
+      if (isUnanswered(operation)) waiting.push({ done: next, states });
       const part = model.partOf?.(input) ?? "";
       // Not `??`: null may be a state.
       const state = model.step(states.has(part) ? states.get(part)! : model.initial, input, output);
@@ -56,10 +56,15 @@ function linesOf<Input, Output>(operations: readonly Operation<Input, Output>[])
   for (const operation of operations.toSorted((a, b) => a.called - b.called)) {
     const line = clients.indexOf(operation.client);
     const { calls } = lines[line]!;
-    if (operation.returned !== Number.POSITIVE_INFINITY) calls.push(operation);
+    if (!isUnanswered(operation)) calls.push(operation);
     else lines.push({ calls: [operation], after: { line, count: calls.length } });
   }
   return lines;
+}
+
+/** JSON turns Infinity into null. */
+function isUnanswered({ returned, output }: Operation<unknown, unknown>): boolean {
+  return returned === Number.POSITIVE_INFINITY || (returned === null && output === undefined);
 }
 
 function keyOfPoint<State>({ done, states }: Point<State>, keyOf: (state: State) => string | number): string {
