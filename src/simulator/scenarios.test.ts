@@ -44,6 +44,10 @@ describe("a scenario", () => {
     expect(played("elect a1", fault).failure).toBeUndefined();
   });
 
+  it("passes without clients if it ends before the first entry is committed", () => {
+    expect(played("clients: 0", "latency: 60ms", "expect a leader within 5s").failure).toBeUndefined();
+  });
+
   it("fails when a state ends too early", () => {
     const { failure } = played("elect a1", "crash a1", "expect no leader for 2s");
     expect(failure?.detail).toMatch(/^after 0\.\d{3} of 2 s no longer: no leader \(example\.txt:4\)$/);

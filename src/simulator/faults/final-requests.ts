@@ -39,7 +39,9 @@ export class FinalRequests {
   #hasSnapshot(agent: SimulatedAgent): boolean {
     const { crashes } = agent;
     const asked = this.#snapshots.get(agent);
-    if (asked?.crashes === crashes && asked.outcome !== "failed") return asked.outcome === "taken";
+    // "nothing": without clients, we may have asked before the first entry was applied.
+    if (asked?.crashes === crashes && asked.outcome !== "failed" && asked.outcome !== "nothing")
+      return asked.outcome === "taken";
     const asking: SnapshotRequest = { crashes, outcome: "none yet" };
     this.#snapshots.set(agent, asking);
     agent.takeSnapshot((outcome) => {
