@@ -71,8 +71,8 @@ export class Film {
   /** By name, in order of time. */
   readonly agents: Map<string, AgentFrame[]> = new Map();
   readonly #links: Links[] = [{ time: 0, cut: new Set() }];
-  /** Messages in flight, by content. Of equal ones we keep the latest. */
-  readonly #open = new Map<string, Flight>();
+  /** Messages in flight, by content. Of equal ones the latest arrives first: earlier ones may be lost. */
+  readonly #open = new Map<string, Flight[]>();
 
   /** A `TraceSink`. */
   readonly add = (text: string): void => {
@@ -170,21 +170,26 @@ export class Film {
 
   #addMessage({ time, name, message }: TraceLine): void {
     const key = JSON.stringify(message);
+    const equal = this.#open.get(key) ?? [];
     if (name === "receive") {
-      const flight = this.#open.get(key);
+      const flight = equal.pop();
       if (flight !== undefined) flight.arrives = time;
-      this.#open.delete(key);
+      if (equal.length === 0) this.#open.delete(key);
       return;
     }
     const { from, to, kind } = message as Flight;
     const flight = { time, from, to, kind, arrives: undefined };
     this.flights.push(flight);
-    this.#open.set(key, flight);
+    equal.push(flight);
+    this.#open.set(key, equal);
     if (this.flights.length < flightsMax) return;
     this.flights = this.flights.slice(flightsMax / 2);
     const since = this.flights[0]!.time;
     this.lines = this.lines.filter((line) => line.time >= since || line["message"] === undefined);
-    for (const [each, open] of this.#open) if (open.time < since) this.#open.delete(each);
+    for (const [each, open] of this.#open) {
+      open.splice(0, countUpTo(open, since - 1));
+      if (open.length === 0) this.#open.delete(each);
+    }
   }
 }
 

@@ -65,6 +65,11 @@ describe.each(mechanisms)("a line that is added to a story with %s", (mechanism)
   });
 });
 
+test("equal messages that are on their way together are not shown as lost", () => {
+  const { film } = played(stories["voting"]!.story, "raft", 1e6);
+  expect(film.flightsIn(0, 900_000).filter(({ arrives }) => arrives === undefined)).toEqual([]);
+});
+
 test("a line that needs Raft or Paxos is refused for other mechanisms, with its line number", () => {
   expect(() => played("title: x\nwait 1s\nelect a1", "pbft", 0)).toThrow(
     /story:3.*for raft and paxos, not for pbft/,
