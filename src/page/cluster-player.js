@@ -93,7 +93,7 @@ export function advance(ms) {
   );
   // A violation's detail names the offending agent first.
   const [accused] =
-    /\b(?:agent-|[a-z])\d+\b/.exec(JSON.stringify(screenings[0]?.end?.["detail"] ?? "")) ?? [];
+    /\b(?:agent[-_]|[a-z])\d+\b/.exec(JSON.stringify(screenings[0]?.end?.["detail"] ?? "")) ?? [];
   if (isLoading && accused !== undefined && screenings[0]?.film.agents.has(accused)) player.chosen = accused;
   if (isLoading) Object.assign(player, { time: screenings[0]?.time, isLoading: behind.length > 0 });
   else if (isPlaying && behind.length === 0) goTo(player.time + 1000 * ms * speedToRead());
