@@ -1,4 +1,5 @@
 /** Uses a journal as an agent does, over several restarts, and checks that it keeps what it must. */
+import { thrownMessage } from "../core/arguments.ts";
 import { equalBytes, type GroupName, groupName, present, type RecordNumber } from "../core/index.ts";
 import type { DriverJournal, JournalCallbacks } from "../driver/index.ts";
 import { demand, eventually } from "./cases.ts";
@@ -87,17 +88,20 @@ export class JournalChecker {
   }
 
   async close(): Promise<void> {
-    await new Promise<void>((resolve, reject) => {
-      this.journal.close((error) => (error === undefined ? resolve() : reject(error)));
+    let isClosed = false;
+    this.journal.close((error) => {
+      isClosed = true;
+      if (error !== undefined) this.#failure ??= `the journal fails to close: ${thrownMessage(error)}`;
     });
+    await eventually(() => isClosed, "close calls back");
     this.check();
   }
 
   append(group: GroupName, bytes: Uint8Array): RecordNumber {
     const kept = this.of(group);
-    // Append in parts, like a record of many entries, and overwrite the buffers right after: the journal must copy
-    // them.
-    const head = bytes.slice(0, bytes.length >> 1);
+    // Append in parts, like a record of many entries, or without a tail, like a vote. Overwrite the buffers right
+    // after: the journal must copy them.
+    const head = bytes.slice(0, kept.next % 3 === 0 ? bytes.length : bytes.length >> 1);
     const tail = inParts(bytes.subarray(head.length));
     const number = this.#call(() => this.journal.append(group, { head, tail }));
     for (const part of [head, ...tail]) part.fill(0xee);
@@ -177,6 +181,10 @@ export class JournalChecker {
     const kept = this.of(group);
     kept.neededFrom = kept.next;
     this.#call(() => this.journal.restart(group));
+    // An agent starts the group from this.
+    const { records, next } = this.journal.recover(group);
+    demand(Array.from(records).length === 0, "right after `restart`, `recover` gives earlier records");
+    demand(next === kept.next, "right after `restart`, `recover` gives another next number");
   }
 
   #is(group: GroupName, number: number, bytes: Uint8Array): boolean {

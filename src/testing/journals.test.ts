@@ -128,6 +128,46 @@ describe("a journal with a flaw fails the test for that flaw", () => {
     expect(await failedBy(flaw)).toContain("records come back as they were, in order");
   });
 
+  it("a journal that loses a head without a tail fails", async () => {
+    const flaw: Flaw = (journal) => ({
+      append: (group, { head, tail }) =>
+        journal.append(group, { head: tail.length === 0 ? new Uint8Array(0) : head, tail }),
+    });
+    expect(await failedBy(flaw, "records come back as they were, in order")).toHaveLength(1);
+  });
+
+  const restarts = "a group that restarts its journal has none of its earlier records";
+
+  it("a journal that forgets a restarted group before its first new record fails", async () => {
+    const emptied = new Set<string>();
+    const flaw: Flaw = (journal) => ({
+      restart: (group) => {
+        emptied.add(group);
+        journal.restart(group);
+      },
+      append: (group, record) => {
+        emptied.delete(group);
+        return journal.append(group, record);
+      },
+      recover: (group) => ({ ...journal.recover(group), ...(emptied.has(group) && { records: [] }) }),
+    });
+    expect(await failedBy(flaw, restarts)).toHaveLength(1);
+  });
+
+  it("a journal that restarts a group only at its next record fails", async () => {
+    const flaw: Flaw = (journal) => {
+      const due = new Set<string>();
+      return {
+        restart: (group) => void due.add(group),
+        append: (group, record) => {
+          if (due.delete(group)) journal.restart(group);
+          return journal.append(group, record);
+        },
+      };
+    };
+    expect(await failedBy(flaw, restarts)).toHaveLength(1);
+  });
+
   it("each test of the suite has a flaw that fails it", () => {
     const titles: string[] = [];
     runJournalTests((title) => titles.push(title), journalOn(memoryDisk));
