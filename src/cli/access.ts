@@ -1,6 +1,7 @@
 /** Commands for the roles of a group's clients. */
 import { type Command, Option } from "commander";
 
+import { groupDefault } from "../core/ids.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
 import { type ClientRole, type Grant, localClients, otherCertificates } from "../state/grants.ts";
 import { type OpenLog, useGroup } from "./connection.ts";
@@ -24,13 +25,16 @@ export function accessCommand(context: CommandContext): Command {
     "quorate access revoke ci",
     "QUORATE_ACCESS_TOKEN=quorate_… quorate get build/last",
   ]);
-  return withCommands(command, [
+  const commands = [
     listCommand(context),
     meCommand(context),
     tokenCommand(context),
     grantCommand(context),
     revokeCommand(context),
-  ]);
+  ] as const;
+  for (const inner of commands)
+    inner.option("--group <name>", "the group; each has its own roles", groupDefault);
+  return withCommands(command, commands);
 }
 
 function listCommand(context: CommandContext): Command {

@@ -1,6 +1,7 @@
 /** Prints links to an agent's page. */
 import type { Command } from "commander";
 
+import { groupDefault } from "../core/ids.ts";
 import { rightsIn, useGroup } from "./connection.ts";
 import type { CommandContext } from "./context.ts";
 import { type PageOptions, pageUrl, withUrl } from "./page-url.ts";
@@ -14,6 +15,7 @@ export function loginCommand(context: CommandContext): Command {
     ["quorate login ann", "quorate login ann --url https://quorate.example.com:7101    # for her phone"],
   )
     .argument("<name>", "who uses the browser; a new name gets the role write")
+    .option("--group <name>", "the group; each has its own roles", groupDefault)
     .addHelpText(
       "after",
       "\nThe link works once, within five minutes. Only an admin, or that name's own client, gets it.",
@@ -28,7 +30,8 @@ export function loginCommand(context: CommandContext): Command {
       role = granted ?? role ?? "write";
       if (granted === undefined && !name.startsWith("@")) await log.access.grant(name, role, call);
     }
-    const link = `${url}/#${new URLSearchParams({ login: await log.access.newLogin(name, call), name }).toString()}`;
+    const query = options.group === groupDefault ? "" : `?group=${options.group}`;
+    const link = `${url}/${query}#${new URLSearchParams({ login: await log.access.newLogin(name, call), name }).toString()}`;
     const { renderUnicodeCompact } = await import("uqr");
     if (url.startsWith("http:"))
       context.note("It opens only on this machine. For a phone, see docs/guides/page.md.");

@@ -54,11 +54,15 @@ interface MembersRequest {
   readonly next?: string;
 }
 
-interface ListOptions extends ConnectionOptions {
+interface MembersOptions extends ConnectionOptions {
+  readonly group: string;
+}
+
+interface ListOptions extends MembersOptions {
   readonly fleet?: boolean;
 }
 
-interface AddOptions extends ConnectionOptions {
+interface AddOptions extends MembersOptions {
   readonly learner?: boolean;
 }
 
@@ -72,6 +76,7 @@ export function membersCommand(context: CommandContext): Command {
     "quorate members",
     "quorate members add agent_4=127.0.0.1:7404",
     "quorate members replace agent_1 agent_5=127.0.0.1:7405",
+    "quorate members remove agent_1 --group orders    # each group has its own members",
   ]);
   return withCommands(command, [
     listCommand(context),
@@ -88,11 +93,13 @@ function listCommand(context: CommandContext): Command {
     "quorate members",
     "quorate members list --json",
     "quorate members --fleet    # all running agents, members or not",
-  ]).option("--fleet", "list all agents that gossip with these, members or not");
+  ])
+    .option("--fleet", "list all agents that gossip with these, members or not")
+    .option("--group <name>", "the group", groupDefault);
   return context.act(withConnection(command), async (options: ListOptions) => {
     if (options.fleet === true) return showFleet(options, context);
     await using group = await openLog(options, context);
-    return show(await statusOf(group), context);
+    return show(options.group, await statusOf(group), context);
   });
 }
 
@@ -108,8 +115,9 @@ function addCommand(context: CommandContext): Command {
     .option("--learner", "keep it a learner: it gets all entries, but does not vote");
   return changing(context, command, (given: readonly string[], options: AddOptions) => {
     const part = options.learner === true ? "learner" : "voter";
-    // With agents given by address, we don't know in which folder a new one belongs.
-    const here = options.agent.length > 0 ? [] : [...new Set(given)].filter((text) => !text.includes("="));
+    // With agents given by address, we don't know in which folder a new one belongs. And it would host only `main`.
+    const canCreate = options.agent.length === 0 && options.group === groupDefault;
+    const here = !canCreate ? [] : [...new Set(given)].filter((text) => !text.includes("="));
     const elsewhere = given.filter((text) => !here.includes(text)).map(newcomer);
     const ids = [...here.map(agentId), ...elsewhere.map(({ id }) => id)];
     return {
@@ -175,9 +183,10 @@ function changing<Given extends readonly unknown[]>(
   command: Command,
   read: (...given: Given) => MembersRequest,
 ): Command {
+  command.option("--group <name>", "the group", groupDefault);
   // Catching up takes longer than a usual call.
   return context.act(withConnection(command, "60s"), async (...given: Given) => {
-    const options = given.at(-1) as ConnectionOptions;
+    const options = given.at(-1) as MembersOptions;
     const { here = [], ...change } = read(...given);
     await using group = await openLog(options, context);
     const status = await statusOf(group);
@@ -204,41 +213,44 @@ function changing<Given extends readonly unknown[]>(
       throw refusal("BAD_OPTION", what, `Its members are: ${known.join(", ")}.${ifRepeated}`);
     }
     const again = Object.entries(addresses).filter(([id]) => known.includes(id));
-    await Promise.all(again.map(async ([id, at]) => requireSameAgent(id, at, agentPlaces(options))));
+    await Promise.all(again.map(async ([id, at]) => requireSameAgent(id, at, options)));
     await withProgress(context, async (tell) => {
       tell(() => progressOf(group.log.status(), ids));
       await group.log.changeMembers(change.members, { ...group.call, addresses });
     });
-    show(await statusOf(group), context, change);
+    show(options.group, await statusOf(group), context, change);
   });
 }
 
 /** The leader asks only newcomers who they are. For a member it would accept any address, even that of another agent. */
-async function requireSameAgent(id: string, address: string, places: readonly AgentPlace[]): Promise<void> {
-  const view = await viewAfterRepair(remotePlace(id, address, places[0]?.credentials));
+async function requireSameAgent(id: string, address: string, options: MembersOptions): Promise<void> {
+  const { group } = options;
+  const places = agentPlaces(options);
+  const view = await viewAfterRepair(remotePlace(id, address, places[0]?.credentials), group);
   if (view.report === undefined) return;
   const hint = "Check the name and the address.";
   if (view.id !== id) throw refusal("DENIED", `The agent at ${address} is ${view.id}, not ${id}.`, hint);
-  const ours = await queryAgents(places, answerMsMax, { group: groupDefault });
+  const ours = await queryAgents(places, answerMsMax, { group });
   const clusters = ours.flatMap(({ report }) => report?.cluster ?? []);
   const { cluster } = view.report;
   if (cluster !== undefined && clusters.length > 0 && !clusters.includes(cluster))
     throw refusal("DENIED", `The agent at ${address} is the ${id} of another cluster.`, hint);
-  if (!votersMadeAnew([...ours, view], groupDefault).includes(view)) return;
+  if (!votersMadeAnew([...ours, view], group).includes(view)) return;
   const [what, toDo] = aboutMadeAnew(view);
-  throw refusal("DENIED", `${what}.`, toDo);
+  throw refusal("DENIED", `${what}.`, group === groupDefault ? toDo : `${toDo} Give both --group ${group}.`);
 }
 
 /** A damaged member knows no members until the others have removed it and added it again. Our change would undo that removal. */
 async function viewAfterRepair(
   place: AgentPlace,
+  group: string,
   untilMs = performance.now() + repairMsMax,
 ): Promise<AgentView> {
-  const view = await queryAgent(place, answerMsMax, groupDefault);
-  const knowsMembers = (view.groups.get(groupDefault)?.members.length ?? 0) > 0;
+  const view = await queryAgent(place, answerMsMax, group);
+  const knowsMembers = (view.groups.get(group)?.members.length ?? 0) > 0;
   if (view.report === undefined || knowsMembers || performance.now() > untilMs) return view;
   await setTimeout(100);
-  return viewAfterRepair(place, untilMs);
+  return viewAfterRepair(place, group, untilMs);
 }
 
 function progressOf(status: Status, ids: readonly string[]): string {
@@ -273,7 +285,12 @@ function membersIn(status: Status): Member[] {
   return ids.map((id) => ({ id, part: partOf(id), leads: id === leader, matched: matchedOf(id) }));
 }
 
-function show(status: Status, context: CommandContext, change?: Pick<MembersRequest, "done" | "next">): void {
+function show(
+  group: string,
+  status: Status,
+  context: CommandContext,
+  change?: Pick<MembersRequest, "done" | "next">,
+): void {
   const members = membersIn(status);
   const { paint } = context.printers.out;
   const rows = members.map(({ id, part, leads, matched }) => [
@@ -281,7 +298,7 @@ function show(status: Status, context: CommandContext, change?: Pick<MembersRequ
     leads ? paint("green", `${part}, leads`) : part,
     matched === undefined ? "" : count(matched),
   ]);
-  context.result({ group: groupDefault, leader: status.leader ?? null, last: status.last, members }, [
+  context.result({ group, leader: status.leader ?? null, last: status.last, members }, [
     ...(change === undefined ? [] : [`${change.done}.`]),
     ...tableLines(["agent", "part", "log"], rows, paint),
     ...(change?.next === undefined ? [] : [change.next]),
@@ -291,7 +308,7 @@ function show(status: Status, context: CommandContext, change?: Pick<MembersRequ
 function newcomer(text: string): { readonly id: string; readonly address: string } {
   const { id, address } = namedAddress(
     text,
-    "Add the address, so that the others can reach it: agent_4=127.0.0.1:7404. Only `members add` without --agent creates new agents.",
+    "Add the address, so that the others can reach it: agent_4=127.0.0.1:7404. Only `members add` without --agent and --group creates new agents.",
   );
   return { id, address: formatAddress(dialAddress(address, `address of ${id}`)) };
 }

@@ -9,6 +9,7 @@ import { agentPlaces, runningPlaces } from "./places.ts";
 
 export interface PageOptions extends ConnectionOptions {
   readonly url?: string;
+  readonly group?: string;
 }
 
 export function withUrl(command: Command): Command {
@@ -32,7 +33,7 @@ export async function pageUrl(options: PageOptions, last?: string): Promise<stri
   const rank = ({ address }: AgentPlace): number => Number(urlOf(address, places) !== last);
   const asked = places
     .toSorted((a, b) => rank(a) - rank(b))
-    .map(async (place) => queryAgent(place, answerMsMax));
+    .map(async (place) => queryAgent(place, answerMsMax, options.group));
   const views: AgentView[] = [];
   for (const answer of asked) {
     // oxlint-disable-next-line no-await-in-loop -- all are asked at once, and heard in order

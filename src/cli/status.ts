@@ -1,7 +1,7 @@
 import { setTimeout } from "node:timers/promises";
 import { type Command, Option } from "commander";
 
-import { groupDefault } from "../core/ids.ts";
+import { groupDefault, groupName } from "../core/ids.ts";
 import { rowsOf, agentsTable, mechanismLines, snapshotLines } from "./cluster/agents-table.ts";
 import type { CommandContext } from "./context.ts";
 import { type ExitCode, exitCodes, refusal } from "./failure.ts";
@@ -14,6 +14,7 @@ import { type AgentView, answerMsMax, queryAgents, findLeader } from "../client/
 import { addressOf, servesPage, urlOf } from "./page-url.ts";
 
 interface StatusOptions extends ConnectionOptions {
+  readonly group: string;
   readonly watch?: boolean;
   readonly url?: boolean;
 }
@@ -27,15 +28,17 @@ export function statusCommand(context: CommandContext): Command {
     "quorate status --json | jq .leader",
     'curl "$(quorate status --url)/v1/map"',
   ])
+    .option("--group <name>", "the group", groupDefault)
     .option("--watch", "keep showing it until Ctrl-C; without a terminal, print each change")
     .addOption(
       new Option("--url", "print only where an agent answers HTTP, and serves its page").conflicts("watch"),
     );
   return context.act(withConnection(command), async (options: StatusOptions) => {
+    const group = groupName(options.group);
     const places = agentPlaces(options);
     const timeoutMs = hasTimeout(command) ? options.timeout : answerMsMax;
     const look = async (at: readonly AgentPlace[]): Promise<readonly AgentView[]> =>
-      queryAgents(at, timeoutMs, { group: groupDefault });
+      queryAgents(at, timeoutMs, { group });
     if (options.watch === true) return watch(look, options, context);
     const views = await look(places);
     const answering = views.find(servesPage) ?? views.find(({ groups }) => groups.size > 0);
@@ -44,12 +47,12 @@ export function statusCommand(context: CommandContext): Command {
       context.result({ url }, [url]);
       return exitCodes.ok;
     }
-    if (options.url !== true) show(views, context);
+    if (options.url !== true) show(group, views, context);
     if (answering !== undefined) return exitCodes.ok;
     const [refused] = views.flatMap(({ denied }) => denied ?? []);
     if (refused !== undefined) throw refused;
-    if (views.some(({ report }) => report?.groups.includes(groupDefault) === false)) {
-      const what = `No agent that answers has the group ${groupDefault}.`;
+    if (views.some(({ report }) => report?.groups.includes(group) === false)) {
+      const what = `No agent that answers has the group ${group}.`;
       throw refusal("CANNOT_CONNECT", what, "`quorate doctor` shows the other groups.");
     }
     const areHere = places.every(({ dataFolder }) => dataFolder !== undefined);
@@ -61,17 +64,17 @@ export function statusCommand(context: CommandContext): Command {
   });
 }
 
-function show(views: readonly AgentView[], context: CommandContext): void {
+function show(group: string, views: readonly AgentView[], context: CommandContext): void {
   const { paint } = context.printers.out;
-  const rows = rowsOf(views, groupDefault);
+  const rows = rowsOf(views, group);
   const agents = rows.map(({ id, address, status, state }, at) => {
     if (status === undefined) return { id, address, state };
     const { syncs, diskHangsMs } = views[at]?.report ?? {};
     return { id, address, state, status: { ...status, syncs, diskHangsMs } };
   });
   const term = Math.max(0, ...rows.map(({ status }) => status?.term ?? 0));
-  const leader = findLeader(views, groupDefault)?.id ?? null;
-  context.result({ group: groupDefault, leader, term, agents }, [
+  const leader = findLeader(views, group)?.id ?? null;
+  context.result({ group, leader, term, agents }, [
     ...agentsTable(rows, paint),
     ...mechanismLines(rows, paint),
     ...snapshotLines(rows, paint),
@@ -91,14 +94,14 @@ async function watch(
     while (!context.interrupts.aborted) {
       // oxlint-disable-next-line no-await-in-loop -- one look after the other
       const views = await look(places);
-      const rows = rowsOf(views, groupDefault);
+      const rows = rowsOf(views, options.group);
       // Ignore what changes all the time: lag, idleness and peers.
       const steady = { lagMs: 0, hibernating: false, peers: [] };
       const text = JSON.stringify(rows.map(({ status, ...row }) => ({ ...row, ...status, ...steady })));
       if (region.isLive) {
         const hint = out.paint("dim", "Ctrl-C ends this view; the agents keep running.");
         region.draw([...agentsTable(rows, out.paint), hint]);
-      } else if (text !== last) show(views, context);
+      } else if (text !== last) show(options.group, views, context);
       last = text;
       const answered = views.find(({ report }) => report !== undefined)?.report?.cluster;
       cluster ??= answered;

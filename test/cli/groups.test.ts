@@ -1,0 +1,64 @@
+/**
+ * Goal: an operator can run a cluster that has more groups than `main`, and loses none of them unawares. Method: agents of the library host
+ * `main` and `orders`, and the commands work on them.
+ */
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+
+import { Agent, map } from "../../src/index.ts";
+import { freePort } from "../support/runtime.ts";
+import { Workplace } from "./harness.ts";
+
+const slow = { timeoutMs: 20_000 };
+const kind = { mechanism: "raft", state: { map: map<number>() } } as const;
+
+/** Both groups have the one member `a`. */
+async function setUp() {
+  const place = new Workplace();
+  onTestFinished(async () => place[Symbol.asyncDispose]());
+  const first = `127.0.0.1:${await freePort()}`;
+  const start = async (id: string, listen: string, how: { members: string[] } | { joining: true }) => {
+    const agent = await Agent.start({ id, dataDir: join(place.folder, id), listen, join: [first] });
+    onTestFinished(async () => agent.close());
+    const open = (name: string) => agent.group(name, { ...kind, ...how });
+    return { agent, open, main: open("main"), orders: open("orders") };
+  };
+  await place.json(["init", "--id", "a", "--listen", first, "--data", "a"]);
+  const a = await start("a", first, { members: ["a"] });
+  await Promise.all([a.main.ready(slow), a.orders.state.map.put("k", 1, slow)]);
+  const joinAs = async (id: string, how: Parameters<typeof start>[2]) => {
+    const listen = `127.0.0.1:${await freePort()}`;
+    const { stdout } = await place.run([
+      "init",
+      "--id",
+      id,
+      "--listen",
+      listen,
+      "--join",
+      first,
+      "--data",
+      id,
+    ]);
+    return { ...(await start(id, listen, how)), named: `${id}=${listen}`, stdout };
+  };
+  const quorate = async (...args: string[]) => place.json([...args, "--agent", first]);
+  return { place, a, joinAs, quorate };
+}
+
+describe("a cluster with several groups", { timeout: 60_000 }, () => {
+  test("`members`, `status`, `access` and `login` reach the group that --group names, and no other", async () => {
+    const { a, joinAs, quorate } = await setUp();
+    const b = await joinAs("b", { joining: true });
+    const orders = ["--group", "orders"];
+    await quorate("members", "add", b.named, ...orders);
+    expect([a.main.status().members, a.orders.status().members]).toEqual([["a"], ["a", "b"]]);
+    expect(await quorate("status", ...orders)).toMatchObject({ group: "orders", agents: [{}, { id: "b" }] });
+    await quorate("access", "grant", "ann", "--role", "read", ...orders);
+    expect([await a.main.access.list(), await a.orders.access.list()]).toMatchObject([[], [{ name: "ann" }]]);
+    const link = new URL(String((await quorate("login", "ann", ...orders))["link"]));
+    const body = JSON.stringify({ name: "ann", code: new URLSearchParams(link.hash.slice(1)).get("login") });
+    const headers = { "content-type": "application/json" };
+    const answer = await fetch(`${link.origin}/v1/login${link.search}`, { method: "POST", headers, body });
+    expect(answer.status).toBe(200);
+  });
+});
