@@ -24,6 +24,7 @@ import { refusal, usageFailure } from "./failure.ts";
 import { showFleet } from "./gossip.ts";
 import { refuseWithPbft } from "./not-with-pbft.ts";
 import { withCommands, type ConnectionOptions, namedAddress, newCommand, withConnection } from "./options.ts";
+import { groupsLeftOut, type LeftOut, leftOutLines } from "./other-groups.ts";
 import { agentPlaces, clusterFolder, dataHint, reachOf } from "./places.ts";
 import { withProgress } from "./terminal/progress.ts";
 import { count } from "../platform/numbers.ts";
@@ -52,6 +53,10 @@ interface MembersRequest {
   readonly done: string;
   /** What to do next. */
   readonly next?: string;
+}
+
+interface ChangeMade extends Pick<MembersRequest, "done" | "next"> {
+  readonly leftOut: readonly LeftOut[];
 }
 
 interface MembersOptions extends ConnectionOptions {
@@ -214,11 +219,12 @@ function changing<Given extends readonly unknown[]>(
     }
     const again = Object.entries(addresses).filter(([id]) => known.includes(id));
     await Promise.all(again.map(async ([id, at]) => requireSameAgent(id, at, options)));
+    const leftOut = await groupsLeftOut({ ...change, group: options.group, addresses }, agentPlaces(options));
     await withProgress(context, async (tell) => {
       tell(() => progressOf(group.log.status(), ids));
       await group.log.changeMembers(change.members, { ...group.call, addresses });
     });
-    show(options.group, await statusOf(group), context, change);
+    show(options.group, await statusOf(group), context, { ...change, leftOut });
   });
 }
 
@@ -285,12 +291,7 @@ function membersIn(status: Status): Member[] {
   return ids.map((id) => ({ id, part: partOf(id), leads: id === leader, matched: matchedOf(id) }));
 }
 
-function show(
-  group: string,
-  status: Status,
-  context: CommandContext,
-  change?: Pick<MembersRequest, "done" | "next">,
-): void {
+function show(group: string, status: Status, context: CommandContext, change?: ChangeMade): void {
   const members = membersIn(status);
   const { paint } = context.printers.out;
   const rows = members.map(({ id, part, leads, matched }) => [
@@ -298,10 +299,13 @@ function show(
     leads ? paint("green", `${part}, leads`) : part,
     matched === undefined ? "" : count(matched),
   ]);
-  context.result({ group, leader: status.leader ?? null, last: status.last, members }, [
+  const { leftOut = [], next } = change ?? {};
+  const facts = { group, leader: status.leader ?? null, last: status.last, members };
+  context.result({ ...facts, ...(leftOut.length > 0 && { otherGroups: leftOut }) }, [
     ...(change === undefined ? [] : [`${change.done}.`]),
     ...tableLines(["agent", "part", "log"], rows, paint),
-    ...(change?.next === undefined ? [] : [change.next]),
+    ...leftOutLines(leftOut).map((line) => paint("yellow", line)),
+    ...(next === undefined || leftOut.length > 0 ? [] : [next]),
   ]);
 }
 

@@ -61,4 +61,15 @@ describe("a cluster with several groups", { timeout: 60_000 }, () => {
     const answer = await fetch(`${link.origin}/v1/login${link.search}`, { method: "POST", headers, body });
     expect(answer.status).toBe(200);
   });
+
+  test("a change of members names the groups that it leaves out", async () => {
+    const { place, joinAs, quorate } = await setUp();
+    const b = await joinAs("b", { joining: true });
+    expect((await quorate("members", "replace", "a", b.named))["otherGroups"]).toEqual([
+      { agent: "a", isMember: true, groups: ["orders"] },
+      { agent: "b", isMember: false, groups: ["orders"] },
+    ]);
+    const last = await place.run(["members", "replace", "a", b.named, "--group", "orders", "--data", "a"]);
+    expect(last.stdout).toMatch(/^b has replaced a\.\nagent.*\nb .*\n$/);
+  });
 });
