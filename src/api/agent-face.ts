@@ -32,6 +32,8 @@ class AgentHost extends GroupHost implements RunningAgent {
   readonly id: string;
   readonly address: string;
   readonly #runtime: AgentRuntime;
+  /** The `members` with which each group was opened. They stay valid for later calls when the group's members change. */
+  readonly #founders = new Map<string, readonly AgentId[]>();
 
   constructor(runtime: AgentRuntime) {
     super();
@@ -65,7 +67,8 @@ class AgentHost extends GroupHost implements RunningAgent {
   #bringUp(name: string, { mechanism, kinds, members, joining, quorums }: CheckedSpec): void {
     const hub = this.#runtime.hub(name);
     if (hub !== undefined) {
-      if (members !== undefined) requireMembers(name, members, hub.status()?.members ?? members);
+      if (members !== undefined && !areSame(members, this.#founders.get(name) ?? []))
+        requireMembers(name, members, hub.status()?.members ?? members);
       return;
     }
     if (members === undefined && !joining) {
@@ -88,12 +91,17 @@ class AgentHost extends GroupHost implements RunningAgent {
       machines: makeMachines(kinds),
       ...quorums,
     });
+    this.#founders.set(name, members ?? []);
   }
+}
+
+function areSame(given: readonly AgentId[], has: readonly string[]): boolean {
+  return given.length === has.length && given.every((member) => has.includes(member));
 }
 
 /** Throws `GROUP_MISMATCH` unless both lists hold the same members, in any order. */
 function requireMembers(name: string, given: readonly AgentId[], has: readonly string[]): void {
-  if (given.length === has.length && given.every((member) => has.includes(member))) return;
+  if (areSame(given, has)) return;
   throw mismatchError(
     `The group ${name} has other members: ${has.join(", ")}.`,
     "Name the same members, or none, or give this group another name.",

@@ -52,6 +52,8 @@ describe("a cluster with several groups", { timeout: 60_000 }, () => {
     const orders = ["--group", "orders"];
     await quorate("members", "add", b.named, ...orders);
     expect([a.main.status().members, a.orders.status().members]).toEqual([["a"], ["a", "b"]]);
+    // The program goes on naming the founders.
+    expect(a.open("orders").status().members).toEqual(["a", "b"]);
     expect(await quorate("status", ...orders)).toMatchObject({ group: "orders", agents: [{}, { id: "b" }] });
     await quorate("access", "grant", "ann", "--role", "read", ...orders);
     expect([await a.main.access.list(), await a.orders.access.list()]).toMatchObject([[], [{ name: "ann" }]]);
