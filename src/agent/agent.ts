@@ -22,6 +22,7 @@ import { DataFolder, rejectOlderPrograms } from "../files/data-folder.ts";
 import { hasFrame } from "../net/frame.ts";
 import type { GroupHub } from "./group-hub.ts";
 import { GroupMemory } from "../files/group-memory.ts";
+import { readGroupsToJoin } from "./groups-to-join.ts";
 import { checkTuning, type GroupOptions, type GroupTuning } from "../driver/group-options.ts";
 import type { MemberIdentity } from "./hosted-cores.ts";
 import { Hosting, type WarmState } from "./hosting.ts";
@@ -117,6 +118,7 @@ export class AgentRuntime {
   readonly #hosting: Hosting;
   readonly #gossip: AgentFleet | undefined;
   readonly #server: AgentServer;
+  readonly #groupsToJoin: ReadonlySet<string>;
   #listensOn = "";
   #address = "";
   #closing: Promise<void> | undefined;
@@ -130,6 +132,7 @@ export class AgentRuntime {
     this.id = checked.id;
     this.#options = options;
     this.#checked = checked;
+    this.#groupsToJoin = readGroupsToJoin(checked.folder.path, this.cluster);
     this.#peers = new Peers(checked, () => this.leaderless());
     const memory = new GroupMemory(checked.folder.path);
     this.#reconfiguration = new Reconfiguration(checked, this.#peers, memory.repairs);
@@ -263,7 +266,8 @@ export class AgentRuntime {
 
   /** Starts hosting another group. Throws like `Hosting.host`. */
   host(group: GroupOptions, warm?: WarmState): GroupHub {
-    return this.#hosting.host(withTuning(group, this.#options), warm);
+    const own = this.#groupsToJoin.has(group.name) ? { ...group, joining: true } : group;
+    return this.#hosting.host(withTuning(own, this.#options), warm);
   }
 
   hub(group: string): GroupHub | undefined {

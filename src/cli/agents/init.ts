@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 
-import { agentId } from "../../core/ids.ts";
+import { agentId, groupDefault } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { dialAddress, isEverywhere, isLoopback, parseAddress, requireReach } from "../../platform/address.ts";
@@ -8,6 +8,7 @@ import type { AgentAddress, ClusterFile, GroupChoice } from "../../files/cluster
 import { clusterIdFrom, clusterIdText, newClusterId } from "../../files/cluster-id.ts";
 import { checkQuorums } from "../../driver/group-options.ts";
 import { agentCredentials, type Credentials } from "../../net/tls/credentials.ts";
+import { writeGroupsToJoin } from "../../agent/groups-to-join.ts";
 import { createAgentFolder, createClusterFolder } from "../cluster/cluster-folder.ts";
 import { requireVacant } from "../../files/new-folder.ts";
 import { fileToJoin } from "../cluster/newcomers.ts";
@@ -24,6 +25,7 @@ import {
   withGroupChoice,
   collected,
 } from "../options.ts";
+import { groupList } from "../other-groups.ts";
 import { backupToRestore, gatesFromOption } from "../data/restore.ts";
 
 interface InitOptions extends GroupChoice {
@@ -201,14 +203,24 @@ async function initJoining(
   checkAddress(self.address);
   requireReach(parseAddress(self.address), credentials, "address");
   requireReach(dialAddress(through, "address to join"), credentials, "address to join");
-  const file = await fileToJoin({ agents: [through], credentials }, [self]);
-  await createFolder(options, file, credentials, context);
+  const { file, groups } = await fileToJoin({ agents: [through], credentials }, [self]);
+  await createAgentFolder(options.data, self.id, file, async (dataFolder) => {
+    if (credentials !== undefined) copyKeys(credentials, dataFolder);
+    writeGroupsToJoin(dataFolder, file.cluster, groups);
+  });
   const cluster = clusterIdText(file.cluster);
-  context.result({ id: self.id, data: options.data, cluster, agents: file.agents }, [
+  const others = groups.filter((name) => name !== groupDefault);
+  context.result({ id: self.id, data: options.data, cluster, agents: file.agents, groups }, [
     `${options.data} is the data folder of ${self.id}, which joins cluster ${cluster}. Start it:`,
     `  quorate agent --data ${shellQuoted(options.data)}`,
     "Then add it to the group:",
     `  quorate members add ${self.id}=${self.address} --agent ${through}${credentials === undefined ? "" : ` --keys ${shellQuoted(credentials.path)}`}`,
+    ...(others.length === 0
+      ? []
+      : [
+          `The cluster also has ${groupList(others)}. To take part there, start it with your program instead,`,
+          "and add it to each group: --group NAME.",
+        ]),
   ]);
 }
 

@@ -32,8 +32,11 @@ export interface Newcomers {
 /** An agent that just answered gives its status quickly. */
 const statusMsMax = 5000;
 
-/** Asks a running agent, and builds the `cluster.json` for agents that join. Rejects if none answers. */
-export async function fileToJoin(reach: Reach, newcomers: readonly AgentAddress[]): Promise<ClusterFile> {
+/** Asks a running agent, and builds the `cluster.json` for agents that join. `groups`: those that it hosts. Rejects if none answers. */
+export async function fileToJoin(
+  reach: Reach,
+  newcomers: readonly AgentAddress[],
+): Promise<{ readonly file: ClusterFile; readonly groups: readonly string[] }> {
   const { report, status } = await queryFirst(reach, groupDefault, statusMsMax);
   if (report.cluster === undefined) {
     throw refusal("PROTOCOL", `The agent ${report.agent} is too old to be joined.`, "Upgrade it first.");
@@ -59,7 +62,8 @@ export async function fileToJoin(reach: Reach, newcomers: readonly AgentAddress[
   }
   refuseWithPbft("join", mechanism);
   const agents = agentsWith(newcomers, report, status);
-  return { cluster: clusterIdFrom(report.cluster), agents, joining: true, mechanism };
+  const file = { cluster: clusterIdFrom(report.cluster), agents, joining: true, mechanism };
+  return { file, groups: report.groups };
 }
 
 /** Names each agent and each address once, or the newcomers would not start. Throws if a running agent has the address of one. */
@@ -145,7 +149,7 @@ async function makeFolders({ ids, folder, reach, members }: Newcomers): Promise<
   }
   const addresses = await freeAddresses(waiting.length);
   const selves = addresses.map((address, at) => ({ id: agentId(waiting[at]), address }));
-  const file = await fileToJoin(reach, selves);
+  const { file } = await fileToJoin(reach, selves);
   for (const id of waiting) {
     const dataFolder = join(folder, id);
     if (isAgentFolder(dataFolder)) writeAgentFile(dataFolder, file);
