@@ -1,8 +1,17 @@
 /** Finds the groups that a change of members leaves out: each group has its own members. */
 import { remotePlace, type AgentPlace } from "../client/diagnosis/agent-place.ts";
-import { allGroups, answerMsMax, newestOf, queryAgents } from "../client/diagnosis/query-agents.ts";
+import {
+  type AgentView,
+  allGroups,
+  answerMsMax,
+  newestOf,
+  queryAgents,
+  votersMadeAnew,
+} from "../client/diagnosis/query-agents.ts";
+import { groupDefault } from "../core/ids.ts";
 import type { MemberRoles } from "../faces/member-changes.ts";
 import { takesPart } from "../net/gateway.ts";
+import { refusal } from "./failure.ts";
 
 /** Other groups, in which an agent that is removed stays a member, or which a newcomer hosts without being one. */
 export interface LeftOut {
@@ -20,7 +29,7 @@ interface Change {
 /** An agent may host thousands. */
 const groupsNamedMax = 10;
 
-/** Ask before the change: afterwards, `places` may no longer lead to the agents that leave. */
+/** Ask before the change: afterwards, `places` may no longer lead to the agents that leave. Rejects if a newcomer could not catch up. */
 export async function groupsLeftOut(
   { group, members, addresses }: Change,
   places: readonly AgentPlace[],
@@ -30,6 +39,8 @@ export async function groupsLeftOut(
   const others = [...new Set(views.flatMap(({ groups }) => [...groups.keys()]))]
     .filter((name) => name !== group)
     .flatMap((name) => newestOf(views, name) ?? []);
+  const names = others.map((status) => status.group);
+  for (const view of views) if (Object.hasOwn(addresses, view.id)) requireReady(view, group, names, views);
   return Object.entries(members).flatMap(([agent, role]) => {
     const isMember = role === "removed";
     const hosted = views.find(({ id }) => id === agent)?.groups;
@@ -41,16 +52,37 @@ export async function groupsLeftOut(
   });
 }
 
+/** Otherwise the change would begin, and wait for ever. */
+function requireReady(
+  newcomer: AgentView,
+  group: string,
+  others: readonly string[],
+  views: readonly AgentView[],
+): void {
+  const { id, report } = newcomer;
+  if (group !== groupDefault && report?.groups.includes(group) === false) {
+    const hint = `Its program has to open the group first, with \`joining: true\`. \`quorate agent\` hosts only ${groupDefault}.`;
+    throw refusal("GROUP_MISMATCH", `${id} does not host the group ${group}.`, hint);
+  }
+  const keeping = others.filter((name) => votersMadeAnew(views, name).includes(newcomer));
+  if (keeping.length === 0) return;
+  throw refusal(
+    "DENIED",
+    `${id} is a voter of ${groupList(keeping)} whose data folder was made anew, so the others refuse it.`,
+    `If the old ${id} is lost for good, first remove it from each group: quorate members remove ${id} --group ${keeping[0]}. Otherwise choose another name.`,
+  );
+}
+
 /** What the operator still has to do. */
 export function leftOutLines(leftOut: readonly LeftOut[]): readonly string[] {
   if (leftOut.length === 0) return [];
   return [
     ...leftOut.map(({ agent, isMember, groups }) =>
       isMember
-        ? `${agent} is still a member of ${groupList(groups)}: keep it running, and keep its data.`
+        ? `${agent} is still a member of ${groupList(groups)}.`
         : `${agent} is not a member of ${groupList(groups)} yet.`,
     ),
-    "Each group has its own members. To change them there too, repeat this with --group NAME.",
+    "Each group has its own members. Repeat this with --group NAME before you stop an agent or give up its data.",
   ];
 }
 

@@ -2,6 +2,7 @@
  * Goal: an operator can run a cluster that has more groups than `main`, and loses none of them unawares. Method: agents of the library host
  * `main` and `orders`, and the commands work on them.
  */
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 
@@ -71,6 +72,21 @@ describe("a cluster with several groups", { timeout: 60_000 }, () => {
     expect([b.main, b.orders, b.open("new")].map((group) => group.status().members)).toEqual([[], [], ["b"]]);
     await quorate("members", "add", b.named, "--group", "orders");
     expect((await b.orders.state.map.get("k", slow))?.value).toBe(1);
+  });
+
+  test("an agent is not added while it lacks the group, or another group has a voter of its name", async () => {
+    const { place, a, joinAs, quorate } = await setUp();
+    const old = await joinAs("b", { joining: true });
+    a.open("new");
+    const lacking = quorate("members", "add", old.named, "--group", "new", "--timeout", "5s");
+    await expect(lacking).rejects.toThrow("b does not host the group new");
+    await quorate("members", "add", old.named, "--group", "orders");
+    await old.agent.close();
+    rmSync(join(place.folder, "b"), { recursive: true });
+    const { named } = await joinAs("b", { joining: true });
+    await expect(quorate("members", "add", named, "--timeout", "5s")).rejects.toThrow(
+      "remove b --group orders",
+    );
   });
 
   test("a change of members names the groups that it leaves out", async () => {
