@@ -21,7 +21,7 @@ async function setUp() {
   const start = async (id: string, listen: string, how: { members: string[] } | { joining: true }) => {
     const agent = await Agent.start({ id, dataDir: join(place.folder, id), listen, join: [first] });
     onTestFinished(async () => agent.close());
-    const open = (name: string) => agent.group(name, { ...kind, ...how });
+    const open = (name: string, given = how) => agent.group(name, { ...kind, ...given });
     return { agent, open, main: open("main"), orders: open("orders") };
   };
   await place.json(["init", "--id", "a", "--listen", first, "--data", "a"]);
@@ -87,6 +87,16 @@ describe("a cluster with several groups", { timeout: 60_000 }, () => {
     await expect(quorate("members", "add", named, "--timeout", "5s")).rejects.toThrow(
       "remove b --group orders",
     );
+  });
+
+  test("`recover` names the groups that only others have, and does not advise `quorate agent` for several", async () => {
+    const { place, joinAs, quorate } = await setUp();
+    const b = await joinAs("b", { joining: true });
+    await quorate("members", "add", b.named);
+    await b.open("own", { members: ["b"] }).ready(slow);
+    await b.agent.close();
+    const { stdout } = await place.run(["recover", "--data", "b"]);
+    expect(stdout).toMatch(/b has nothing of orders\..*Start it with its program/s);
   });
 
   test("a change of members names the groups that it leaves out", async () => {

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 
+import { groupDefault } from "../../core/ids.ts";
 import { neededOf, quorumOf } from "../../core/quorum.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { clusterIdText } from "../../files/cluster-id.ts";
@@ -10,6 +11,7 @@ import type { CommandContext } from "../context.ts";
 import { refusal, usageFailure } from "../failure.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
 import { newCommand } from "../options.ts";
+import { groupList } from "../other-groups.ts";
 import { credentialsFor } from "../places.ts";
 import { remotePlace } from "../../client/diagnosis/agent-place.ts";
 import {
@@ -57,10 +59,9 @@ also the other survivors: quorate init --join, quorate members add.`,
     }
     refuseWithPbft("recover", clusterFileIfAny(options.data)?.mechanism);
     const survivor = await inspectSurvivor(options.data);
-    const { others, unasked, canDecide } = await askMembers(options.data, survivor);
-    const doubts = unasked.map(
-      (id) => `${id} was not asked: this folder lacks its address. Make sure that it never runs again.`,
-    );
+    const { others, unasked, canDecide, lacked } = await askMembers(options.data, survivor);
+    const start = agentCommandFor(options.data, survivor);
+    const doubts = doubtLines(survivor, { unasked, lacked });
     if (options.force !== true) {
       const { agent, groups } = survivor;
       context.result({ agent, groups: groups.map(jsonOf), others, unasked, changed: false }, [
@@ -68,7 +69,7 @@ also the other survivors: quorate init --join, quorate members add.`,
         ...others.map(({ id, address }) => `${id} answers, at ${address}: it is not lost`),
         ...doubts,
         "Nothing was changed.",
-        ...(canDecide ? [startInstead(options.data)] : adviceIfLost),
+        ...(canDecide ? [startInstead(start)] : adviceIfLost),
       ]);
       return;
     }
@@ -77,7 +78,7 @@ also the other survivors: quorate init --join, quorate members add.`,
       throw refusal(
         "NOT_LOST",
         `No recovery is needed: ${there} and ${survivor.agent} are enough to decide.`,
-        `${startInstead(options.data)} If a group still can't, stop them all and repeat this. For a separate cluster with the same data: quorate backup, quorate restore.`,
+        `${startInstead(start)} If a group still can't, stop them all and repeat this. For a separate cluster with the same data: quorate backup, quorate restore.`,
       );
     }
     const done = await recoverByForce(options.data, Date.now());
@@ -92,9 +93,7 @@ also the other survivors: quorate init --join, quorate members add.`,
       ...doubts,
       `It is alone in the new cluster ${cluster}. Never start an agent of the old cluster again:`,
       "move their folders away. Start this agent, then let others join with empty folders (quorate init --join):",
-      clusterFileIfAny(options.data) === undefined
-        ? "  (with the program that made this folder)"
-        : `  quorate agent --data ${shellQuoted(options.data)}`,
+      `  ${start ?? "(with the program that hosts its groups)"}`,
     ]);
   });
 }
@@ -108,8 +107,28 @@ const adviceIfLost = [
   "use the one whose last entry has the highest term, and of those the one with the longest log.",
 ] as const;
 
-function startInstead(data: string): string {
-  return `Start it with \`quorate agent --data ${shellQuoted(data)}\`: together with the others it can decide.`;
+function doubtLines(
+  { agent }: Survivor,
+  { unasked, lacked }: Pick<MemberAnswers, "unasked" | "lacked">,
+): readonly string[] {
+  const save = "Save that before you give up the others: quorate backup FILE --local --group NAME";
+  return [
+    ...unasked.map(
+      (id) => `${id} was not asked: this folder lacks its address. Make sure that it never runs again.`,
+    ),
+    ...(lacked.length === 0 ? [] : [`${agent} has nothing of ${groupList(lacked)}. ${save}`]),
+  ];
+}
+
+/** Undefined if a program has to run it: `quorate agent` needs a cluster.json, and hosts only `main`. */
+function agentCommandFor(data: string, { groups }: Survivor): string | undefined {
+  const needsProgram =
+    clusterFileIfAny(data) === undefined || groups.some(({ group }) => group !== groupDefault);
+  return needsProgram ? undefined : `quorate agent --data ${shellQuoted(data)}`;
+}
+
+function startInstead(command: string | undefined): string {
+  return `Start it with ${command === undefined ? "its program" : `\`${command}\``}: together with the others it can decide.`;
 }
 
 interface MemberAnswers {
@@ -118,6 +137,8 @@ interface MemberAnswers {
   /** Voters without a known address. */
   readonly unasked: readonly string[];
   readonly canDecide: boolean;
+  /** Groups of which others have entries, and the survivor has none. */
+  readonly lacked: readonly string[];
 }
 
 async function askMembers(data: string, survivor: Survivor): Promise<MemberAnswers> {
@@ -137,7 +158,10 @@ async function askMembers(data: string, survivor: Survivor): Promise<MemberAnswe
   const cluster = clusterIdText(readIdentity(data).cluster);
   const answering = views.filter(({ id, report }) => report?.cluster === cluster && addresses.has(id));
   const voters = new Set(groups.flatMap(({ before }) => before.members.voters));
+  const own = new Set<string>(groups.flatMap(({ group, before }) => (before.last > 0 ? [group] : [])));
+  const theirs = answering.flatMap((view) => [...view.groups.values()]).filter(({ last }) => last > 0);
   return {
+    lacked: [...new Set(theirs.map(({ group }) => group))].filter((group) => !own.has(group)),
     others: answering.map(({ id, address }) => ({ id, address })),
     unasked: [...voters].filter((id) => id !== agent && !addresses.has(id)),
     canDecide: hasQuorum(survivor, answering),
