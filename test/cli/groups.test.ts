@@ -68,7 +68,7 @@ describe("a cluster with several groups", { timeout: 60_000 }, () => {
   test("a folder of `init --join` founds no second group of the same name, but a new one", async () => {
     const { joinAs, quorate } = await setUp();
     const b = await joinAs("b", { members: ["b"] });
-    expect(b.stdout).toContain("The cluster also has orders.");
+    expect(b.stdout).toMatch(/with an admin's keys or token.*The cluster also has orders\./s);
     expect([b.main, b.orders, b.open("new")].map((group) => group.status().members)).toEqual([[], [], ["b"]]);
     await quorate("members", "add", b.named, "--group", "orders");
     expect((await b.orders.state.map.get("k", slow))?.value).toBe(1);

@@ -213,7 +213,7 @@ async function initJoining(
   context.result({ id: self.id, data: options.data, cluster, agents: file.agents, groups }, [
     `${options.data} is the data folder of ${self.id}, which joins cluster ${cluster}. Start it:`,
     `  quorate agent --data ${shellQuoted(options.data)}`,
-    "Then add it to the group:",
+    "Then add it to the group; if that has roles, with an admin's keys or token:",
     `  quorate members add ${self.id}=${self.address} --agent ${through}${credentials === undefined ? "" : ` --keys ${shellQuoted(credentials.path)}`}`,
     ...(others.length === 0
       ? []
