@@ -147,9 +147,11 @@ export class Streams {
     return { handler: stream, source: stream };
   }
 
+  /** For new keys: peers that refused the old ones may accept these. */
   cutOffAll(reason: string): void {
     for (const stream of this.#streams.values()) stream.close(reason);
     this.#streams.clear();
+    this.#refusedAtMs.clear();
   }
 
   /** Idempotent. */

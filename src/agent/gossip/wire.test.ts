@@ -264,7 +264,7 @@ test("an agent without gossip refuses gossip connections, and logs nothing", asy
   expect(reportOf(other).members.map(({ id }) => id)).toEqual(["a1" as AgentId]);
 });
 
-test("a server that is no gossip agent is not dialled again for a while", async () => {
+test("a server that is no gossip agent is not dialled again for a while, or until we have new keys", async () => {
   let asked = 0;
   const server = createServer((socket) => {
     asked += 1;
@@ -283,4 +283,8 @@ test("a server that is no gossip agent is not dialled again for a while", async 
     await until(() => streams.count === 0, "it gives up");
   }
   expect(asked).toBe(1);
+  streams.cutOffAll("this agent has new keys");
+  streams.send(address, nack(3));
+  await until(() => streams.count === 0, "it gives up");
+  expect(asked).toBe(2);
 });
