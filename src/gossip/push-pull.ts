@@ -18,8 +18,11 @@ export interface PushPullOptions {
 
 /** How often the seeds are asked while no member is known. */
 const joinMicros = 1_000_000;
-/** Seeds that have not answered after this time count as down. It is well below the default timeout of a call. */
-const seedsAnswerMicros = 2_000_000;
+/**
+ * Seeds that have not answered after this time count as down, or after the timeout of a probe if that is longer: with TLS, the
+ * answer takes four round trips. Both are well below the default timeout of a call.
+ */
+const seedsAnswerMs = 2000;
 /** Dead members that one agent tries at a time. */
 const triesMax = 8;
 
@@ -53,7 +56,7 @@ export class PushPull {
   #expectAnswers(seeds: readonly Address[], now: Micros): void {
     this.#answersNeeded = seeds.filter((seed) => seed !== this.#options.membership.card.address).length;
     this.#answered.clear();
-    this.#joiningUntil = now + seedsAnswerMicros;
+    this.#joiningUntil = now + Math.max(seedsAnswerMs, this.#options.timings.probeTimeoutMs) * 1000;
   }
 
   get deadline(): Micros {

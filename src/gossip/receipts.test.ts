@@ -101,7 +101,7 @@ describe("G12: a wait for receipts", () => {
 
     const alone = waiting();
     alone.agent.runTo(10_000, alone.isSeen);
-    expect(Math.floor(alone.agent.nowMs / 1000)).toBe(2);
+    expect(Math.floor(alone.agent.nowMs / 1000), "2 s are too few across the internet").toBe(3);
   });
 
   test("of a new agent does not take two answers of one seed for those of two seeds", () => {
