@@ -140,6 +140,11 @@ export function runOfBatch({ requests }: Batch, stamp: Stamp, checksum: RangeChe
   return { first, last: (index - 1) as LogIndex, bytes };
 }
 
+/** The size of their commands. */
+export function bytesOf(requests: readonly Request[]): number {
+  return requests.reduce((bytes, { commands }) => bytes + commands.length, 0);
+}
+
 export function isCheckpoint(sequence: Sequence, every: number): boolean {
   return sequence % every === 0;
 }

@@ -134,6 +134,13 @@ describe("a large batch on a slow link", () => {
     expect(copies.slice(-2)).toEqual([1, 2]);
   });
 
+  test("is not sent again while later ones are new on the link", () => {
+    const primary = sending().advance(forwardAfterMs - 1);
+    primary.propose(large);
+    primary.advance(1).receive(3, status());
+    expect(primary.sentOf("prePrepare", 3).map(({ sequence }) => sequence)).toEqual([1, 2]);
+  });
+
   test("is sent again at once on a new connection", () => {
     const primary = sending();
     primary.step((core, now, out) => core.linkChanged("m3" as AgentId, true, now, out));
@@ -145,6 +152,16 @@ describe("a large batch on a slow link", () => {
     const request = { kind: "decisionsRequest", after: at(0) } as const;
     member.decide(1, member.batch(large)).receive(3, request, request).receive(2, request);
     expect([3, 2].map((place) => member.sentOf("decisions", place).length)).toEqual([1, 1]);
+  });
+
+  test("is asked of a second peer only after twice the time that the last one took", () => {
+    const member = TestMember.woken();
+    for (const place of member.others) member.receive(place, status({ executed: at(9) }));
+    member.advance(1000).clearSent();
+    const decisions = [member.messages.decision(1, member.batch(large), [0, 2, 3])];
+    member.receive(2, { kind: "decisions", decisions });
+    expect(member.advance(1500).sentOf("decisionsRequest")).toHaveLength(1);
+    expect(member.advance(3000).sentOf("decisionsRequest").length).toBeGreaterThan(1);
   });
 });
 

@@ -5,6 +5,7 @@
  */
 import { limits, microsFromMs, never, type Micros, type Sequence } from "../core/index.ts";
 import { isProven } from "./agreement.ts";
+import { bytesOf } from "./batches.ts";
 import { voteOn } from "./checkpoints.ts";
 import { execute, executeDecided } from "./execution.ts";
 import type {
@@ -19,9 +20,12 @@ import type { Slot } from "./slots.ts";
 import { broadcastOldestRequest } from "./proposals.ts";
 import { ownSnapshotVote } from "./snapshots.ts";
 import { primaryOf, type Peer, type PbftState } from "./state.ts";
+import { isLarge } from "./transit.ts";
 import { startViewChange, viewChangeDueAt } from "./view-change.ts";
 
 const statusPauseMax = microsFromMs(limits.statusPauseMsMax);
+/** A full message of decisions takes this long at 300 kbit/s. */
+const answerWaitMax = microsFromMs(30_000);
 
 // ── own status ──
 
@@ -34,7 +38,8 @@ export function statusOf(state: PbftState, asks: boolean): Status {
 export function broadcastStatus(state: PbftState): void {
   state.broadcast(statusOf(state, true), "urgent");
   if (state.complains) broadcastOldestRequest(state);
-  if (state.executed === state.executedAtStatus) askForDecisions(state);
+  if (state.executed === state.executedAtStatus && state.now.monotonic >= state.answerDue)
+    askForDecisions(state, 0);
   const hasMoved = state.executed > state.executedAtStatus;
   state.executedAtStatus = state.executed;
   state.statusPause = hasMoved
@@ -153,13 +158,18 @@ export function receiveBatchRequest(
 
 // ── decisions ──
 
-/** Asks a peer that is ahead for decisions. Asks another one each time, because the last one may be faulty. */
-function askForDecisions(state: PbftState): void {
+/**
+ * Asks a peer that is ahead for decisions. Asks another one each time, because the last one may be faulty. `wait`: how long
+ * to ask no other.
+ */
+function askForDecisions(state: PbftState, wait: number): void {
   if (state.delivery.isPaused) return;
   const ahead = state.others.filter(({ status }) => (status?.executed ?? 0) > state.executed);
   if (ahead.length === 0) return;
   const next = ahead.find(({ place }) => place > state.askedPlace) ?? ahead[0]!;
   state.askedPlace = next.place;
+  state.answerDue = (state.now.monotonic + Math.min(wait, answerWaitMax)) as Micros;
+  if (next.asked?.after !== state.executed) next.asked = { after: state.executed, at: state.now.monotonic };
   state.send(next.place, { kind: "decisionsRequest", after: state.executed }, "urgent");
 }
 
@@ -206,7 +216,7 @@ function sendDecisions(state: PbftState, to: ReplicaIndex, decisions: readonly D
   let bytes = 0;
   let count = 0;
   for (const { batch } of decisions) {
-    for (const { commands } of batch.requests) bytes += commands.length;
+    bytes += bytesOf(batch.requests);
     if (count > 0 && (bytes > limits.batchBytesMax || count === limits.decisionsPerMessageMax)) break;
     count += 1;
   }
@@ -225,7 +235,7 @@ function offerSnapshot(state: PbftState, to: ReplicaIndex): void {
 }
 
 /** Executes proven decisions in order, whichever member sent them. */
-export function receiveDecisions(state: PbftState, decisions: readonly Decision[]): void {
+export function receiveDecisions(state: PbftState, { asked }: Peer, decisions: readonly Decision[]): void {
   if (state.delivery.isPaused) return;
   const before = state.executed;
   for (const decision of decisions) {
@@ -237,5 +247,8 @@ export function receiveDecisions(state: PbftState, decisions: readonly Decision[
     if (decision.view > state.view) startViewChange(state, decision.view);
   }
   executeDecided(state);
-  if (state.executed > before) askForDecisions(state);
+  if (state.executed === before) return;
+  // On a slow link the next answer takes as long as this one. If we asked others meanwhile, their copies would fill the link.
+  const isMeasured = asked?.after === before && isLarge(decisions.flatMap(({ batch }) => batch.requests));
+  askForDecisions(state, isMeasured ? 2 * (state.now.monotonic - asked.at) : 0);
 }

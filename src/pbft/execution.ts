@@ -1,8 +1,9 @@
 /** Executes decided batches in the order of their numbers, each once, by appending their entries to the log. */
 import { assert } from "../core/index.ts";
-import { isCheckpoint, runOfBatch, stampOf } from "./batches.ts";
+import { bytesOf, isCheckpoint, runOfBatch, stampOf } from "./batches.ts";
 import { nextDecision } from "./agreement.ts";
 import type { Decision } from "./messages.ts";
+import { bytesInTime } from "./pace.ts";
 import { persistExecuted } from "./records.ts";
 import { bringsRules } from "./rules.ts";
 import type { PbftState } from "./state.ts";
@@ -35,6 +36,10 @@ export function execute(state: PbftState, decision: Decision): void {
     state.failedViews = Math.min(state.failedViews, isYoung ? youngViewDoublings : 0);
     state.forwardPause = state.forwardAfter;
   }
+  const own = batch.requests.filter(({ proposer }) => proposer === state.place);
+  const since = own[0] && state.requests.find(own[0])?.since;
+  // Half of it, so that the primary can have two requests in flight.
+  if (since !== undefined) state.requestBytesMax = bytesInTime(bytesOf(own) / 2, state.now.monotonic - since);
   for (const request of batch.requests) state.requests.executed(request);
   if (isLast) state.requests.forgetExecuted(state.numbers);
 }

@@ -16,7 +16,7 @@ import {
 import { LeaderClock } from "../log/leader-clock.ts";
 import { countOnceDurable, signVote } from "./agreement.ts";
 import { detectConflictingPrePrepare } from "./equivocation.ts";
-import { nullBatch } from "./batches.ts";
+import { bytesOf, nullBatch } from "./batches.ts";
 import type { Batch, PrePrepare, Request } from "./messages.ts";
 import { persist } from "./records.ts";
 import { areSigned, bringsRules } from "./rules.ts";
@@ -30,11 +30,14 @@ const clockDifference = microsFromMs(limits.clockDifferenceMsMax);
 /** Proposes batches while requests are waiting and the limits allow more in flight. */
 export function order(state: PbftState): void {
   if (!state.isPrimary || !hasTakenOver(state)) return;
+  const { pace } = state;
+  pace.executedThrough(state.executed, state.now.monotonic);
   while (canPropose(state)) {
-    const requests = state.requests.takeBatch();
+    const requests = state.requests.takeBatch(pace.room, pace.isIdle ? Infinity : pace.room);
     if (requests.length === 0) return;
     const sequence = (state.proposedThrough + 1) as Sequence;
     state.proposedThrough = sequence;
+    pace.proposed(sequence, bytesOf(requests), state.now.monotonic);
     const batch = stamped(state, requests);
     const digest = state.digests.ofBatch(batch);
     const signature = state.sign("prePrepare", state.view, sequence, digest);

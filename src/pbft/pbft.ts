@@ -102,7 +102,7 @@ const handlers: { readonly [M in PbftMessage | PbftPromise as M["kind"]]: Handle
   snapshotNews: (state, from, { proof }) => receiveSnapshotNews(state, state.peers[from]!, proof),
   status: (state, from, message) => receiveStatus(state, state.peers[from]!, message),
   decisionsRequest: (state, from, { after }) => receiveDecisionsRequest(state, from, after),
-  decisions: (state, _, { decisions }) => receiveDecisions(state, decisions),
+  decisions: (state, from, { decisions }) => receiveDecisions(state, state.peers[from]!, decisions),
   batchRequest: receiveBatchRequest,
   batchAnswer: (state, _, { sequence, batch }) => receiveBatch(state, sequence, batch),
 };
@@ -278,14 +278,15 @@ export class PbftCore implements LogCore<PbftProtocol> {
     const state = this.#state.begin(now, out);
     if (!up || !state.woken) return;
     state.transit.clear();
+    state.answerDue = now.monotonic;
     state.statusPause = state.statusInterval;
     broadcastStatus(state);
     this.#finish();
   }
 
   /**
-   * Accepts all of the commands or none. `overloaded`: more than `limits.uncommittedBytesMax` of this member is
-   * undecided.
+   * Accepts the commands that fit into one request. `overloaded`: more than `limits.uncommittedBytesMax` of this member
+   * is undecided.
    */
   propose(commands: readonly Uint8Array[], now: Now, out: Outbox<PbftProtocol>): ProposeResult {
     const state = this.#state.begin(now, out);

@@ -21,6 +21,7 @@ import { persistView } from "./records.ts";
 import type { WaitingRequest } from "./requests.ts";
 import { areSigned } from "./rules.ts";
 import { primaryOf, type PbftState } from "./state.ts";
+import { isLarge } from "./transit.ts";
 
 export type ProposeResult = { kind: "accepted"; count: number; first?: LogIndex } | Refusal;
 
@@ -34,7 +35,8 @@ const forwardPauseMax = microsFromMs(limits.statusPauseMsMax);
 
 export function propose(state: PbftState, commands: readonly Uint8Array[]): ProposeResult {
   if (commands.length === 0) return { kind: "accepted", count: 0 };
-  const bytes = concatBytes(commands);
+  const count = fittingCount(commands, state.requestBytesMax);
+  const bytes = concatBytes(commands.slice(0, count));
   const { requests, place } = state;
   if (!state.woken || !requests.hasRoom(place, bytes.length) || !canSubmit(state)) {
     return {
@@ -44,7 +46,14 @@ export function propose(state: PbftState, commands: readonly Uint8Array[]): Prop
     };
   }
   submitRequest(state, bytes);
-  return { kind: "accepted", count: commands.length };
+  return { kind: "accepted", count };
+}
+
+/** How many of the commands go into one request. A request crosses a link whole, and timeouts can't tell a slow one from a lost one. */
+function fittingCount(commands: readonly Uint8Array[], bytesMax: number): number {
+  let bytes = 0;
+  const beyond = commands.findIndex(({ length }) => (bytes += length) > bytesMax);
+  return beyond < 0 ? commands.length : Math.max(beyond, 1);
 }
 
 /** False if this member's oldest waiting request must be executed first. */
@@ -118,12 +127,16 @@ export function broadcastLateRequests(state: PbftState): void {
   if (forwardDue(state) > state.now.monotonic) return;
   state.forwardedAt = state.now.monotonic;
   state.forwardPause = Math.min(state.forwardPause * 2, forwardPauseMax) as Micros;
+  // A primary's requests wait for its own `Pace`. Others need them only if nothing is executed any more.
+  if (state.isPrimary && !state.complains) return;
   let told = 0;
   for (const { request, ordered } of state.requests.of(state.place)) {
     if (told === lateRequestsMax) return;
     if (ordered !== undefined || !mayBeSent(state, request)) continue;
     told += 1;
     state.broadcast({ kind: "request", request }, "stream");
+    // It may only wait behind our earlier ones on a slow link, which further copies would fill.
+    if (isLarge([request])) return;
   }
 }
 

@@ -9,7 +9,7 @@ import { stampOf } from "./batches.ts";
 import type { Batch, Request, Stamp } from "./messages.ts";
 import { RequestNumbers } from "./request-numbers.ts";
 import { Requests } from "./requests.ts";
-import { TestMember, viewChangeTimeoutMs } from "./test-member.ts";
+import { forwardAfterMs, TestMember, viewChangeTimeoutMs } from "./test-member.ts";
 
 const answered = (member: TestMember): number =>
   member.events.filter(({ kind }) => kind === "readable").length;
@@ -197,6 +197,32 @@ describe("waiting requests", () => {
     const primary = TestMember.woken({ place: 0, limits: { inFlightBatchesMax } });
     for (let count = 0; count <= last; count++) primary.propose("x");
     expect(primary.recordsOf("accepted")).toHaveLength(last);
+  });
+});
+
+describe("B21: large writes", () => {
+  const large = "x".repeat(70_000);
+
+  test.each([
+    ["one at a time on a slow link", 2000, 2],
+    ["together on a fast link", 10, 4],
+  ])("are ordered %s, and the primary sends no copies of those that wait", (_, tookMs, ordered) => {
+    const primary = TestMember.woken({ place: 0 });
+    const requests = (): Request[] => primary.recordsOf("accepted").flatMap(({ batch }) => batch.requests);
+    for (let count = 0; count < 4; count++) primary.propose(large);
+    expect(requests()).toHaveLength(1);
+    primary.timeMs += tookMs;
+    primary.decide(1, primary.recordsOf("accepted")[0]!.batch).advance(forwardAfterMs);
+    expect([requests().length, primary.sentOf("request").length]).toEqual([ordered, 0]);
+  });
+
+  test("share a request only once the link has proven fast, and only the oldest late one is broadcast", () => {
+    const member = TestMember.woken();
+    expect(member.propose(large, "small", large)).toEqual({ kind: "accepted", count: 2 });
+    member.propose(large);
+    expect(member.advance(forwardAfterMs).sentOf("request", 2)).toHaveLength(1);
+    member.decide(1, member.batch([member.sentOf("request")[0]!.request]));
+    expect(member.propose(large, large)).toEqual({ kind: "accepted", count: 2 });
   });
 });
 

@@ -64,8 +64,8 @@ export class Requests {
     this.#queue.push(waiting);
   }
 
-  /** Takes the next requests for a batch: as many as the limits allow, but at least one. Empty if none is waiting. */
-  takeBatch(): Request[] {
+  /** Takes the next requests for a batch: up to `bytesMax`, or a single one up to `firstBytesMax`. */
+  takeBatch(bytesMax: number = limits.batchBytesMax, firstBytesMax: number = Infinity): Request[] {
     const taken: Request[] = [];
     let bytes = 0;
     let passed = 0;
@@ -74,8 +74,8 @@ export class Requests {
       const isDone = waiting.ordered !== undefined || this.find(request) !== waiting;
       if (!isDone) {
         bytes += request.commands.length;
-        if (taken.length > 0 && (bytes > limits.batchBytesMax || taken.length === limits.requestsPerBatchMax))
-          break;
+        if (bytes > (taken.length > 0 ? bytesMax : firstBytesMax)) break;
+        if (taken.length === limits.requestsPerBatchMax) break;
         taken.push(request);
       }
       passed += 1;

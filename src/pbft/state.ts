@@ -39,6 +39,7 @@ import { RequestNumbers } from "./request-numbers.ts";
 import { Requests } from "./requests.ts";
 import { Slot } from "./slots.ts";
 import { groupDigest, statement, type StatementKind } from "./statements.ts";
+import { Pace, paceBytesMin } from "./pace.ts";
 import { Transit } from "./transit.ts";
 import { Votes } from "./votes.ts";
 
@@ -50,6 +51,8 @@ export interface Peer {
   helpedAt: Micros;
   /** The proven snapshot that it offers. Kept per peer, so that a faulty member can't displace the offers of others. */
   offered: SnapshotProof | undefined;
+  /** When we first asked it for the decisions after that number. */
+  asked: { readonly after: Sequence; readonly at: Micros } | undefined;
 }
 
 /** A checkpoint that the log still covers. */
@@ -141,6 +144,8 @@ export class PbftState extends MemberState<PbftProtocol> {
   targetCheckpoint: CheckpointProof | undefined;
   readonly requests: Requests;
   nextNumber = 1;
+  /** The size of own requests, unless a single command is larger. It follows how fast the last ones were executed. */
+  requestBytesMax: number = paceBytesMin;
   /** The last request number that may be used. */
   numbersDurable = 0;
   /** The ticket of the reads that will share the next request. */
@@ -156,6 +161,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   /** At the primary: the last sequence number that it assigned in this view. */
   proposedThrough = 0 as Sequence;
   clock: LeaderClock | undefined;
+  pace: Pace = new Pace();
   /** The newest view-change message of each member, by place. */
   readonly changes: (ViewChange | undefined)[] = [];
   /** Members that we have reported as faulty since the last restart. */
@@ -185,6 +191,8 @@ export class PbftState extends MemberState<PbftProtocol> {
   executedAtStatus = 0 as Sequence;
   /** The peer that it last asked for decisions, so that it asks another one next time. */
   askedPlace: ReplicaIndex = 0;
+  /** Until then, that peer's answer may be on its way. */
+  answerDue = 0 as Micros;
 
   constructor(options: PbftOptions) {
     const { self, members, cryptography, cluster, group, patienceMs, statusMs } = options;
@@ -220,6 +228,7 @@ export class PbftState extends MemberState<PbftProtocol> {
       status: undefined,
       helpedAt: Number.NEGATIVE_INFINITY as Micros,
       offered: undefined,
+      asked: undefined,
     }));
     this.others = this.peers.filter(({ place }) => place !== this.place);
   }

@@ -3,6 +3,7 @@
  * on its way then, and each further one delays all that follows. Holding one back is safe, since any message may be lost.
  */
 import type { Micros } from "../core/index.ts";
+import { bytesOf } from "./batches.ts";
 import type { Batch, PbftMessage, PbftPromise, ReplicaIndex, Request } from "./messages.ts";
 
 /** Messages with up to this many bytes of commands are always sent. */
@@ -12,6 +13,8 @@ export class Transit {
   readonly #pause: Micros;
   /** When each large batch or request was last sent, by kind of message and receiver. */
   #sentAt = new WeakMap<Batch | Request, Map<string, Micros>>();
+  /** When the last first copy was sent, by the same keys. Messages that were sent together arrive one after the other. */
+  readonly #newestAt = new Map<string, Micros>();
 
   /** `pause`: how long a link may take for a large message. */
   constructor(pause: Micros) {
@@ -24,7 +27,9 @@ export class Transit {
     if (load === undefined) return true;
     const sentAt = this.#sentAt.get(load) ?? new Map<string, Micros>();
     const key = `${message.kind} ${to}`;
-    if (now - (sentAt.get(key) ?? -Infinity) < this.#pause) return false;
+    const before = sentAt.get(key);
+    if (before === undefined) this.#newestAt.set(key, now);
+    else if (now - Math.max(before, this.#newestAt.get(key)!) < this.#pause) return false;
     this.#sentAt.set(load, sentAt.set(key, now));
     return true;
   }
@@ -36,14 +41,14 @@ export class Transit {
 }
 
 function largeLoadOf(message: PbftMessage | PbftPromise): Batch | Request | undefined {
-  if (message.kind === "request")
-    return message.request.commands.length > smallBytesMax ? message.request : undefined;
-  if (message.kind === "decisions") return message.decisions.find(({ batch }) => isLarge(batch))?.batch;
-  return (message.kind === "prePrepare" || message.kind === "batchAnswer") && isLarge(message.batch)
+  if (message.kind === "request") return isLarge([message.request]) ? message.request : undefined;
+  if (message.kind === "decisions")
+    return message.decisions.find(({ batch }) => isLarge(batch.requests))?.batch;
+  return (message.kind === "prePrepare" || message.kind === "batchAnswer") && isLarge(message.batch.requests)
     ? message.batch
     : undefined;
 }
 
-function isLarge({ requests }: Batch): boolean {
-  return requests.reduce((bytes, { commands }) => bytes + commands.length, 0) > smallBytesMax;
+export function isLarge(requests: readonly Request[]): boolean {
+  return bytesOf(requests) > smallBytesMax;
 }

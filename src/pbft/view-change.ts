@@ -9,6 +9,7 @@ import { restoreOwnVotes } from "./agreement.ts";
 import { encodeNewView, encodeViewChange } from "./fields.ts";
 import type { NewView, ReplicaIndex, SignedViewChange, ViewChange } from "./messages.ts";
 import { takeOver } from "./ordering.ts";
+import { Pace } from "./pace.ts";
 import { resubmitRequests } from "./proposals.ts";
 import { persistView } from "./records.ts";
 import { primaryOf, type PbftState } from "./state.ts";
@@ -158,6 +159,7 @@ function enterView(state: PbftState, newView: NewView, plan: ViewPlan): void {
   state.complains = false;
   state.newViewDue = never;
   state.clock = undefined;
+  state.pace = new Pace();
   state.forwardPause = state.forwardAfter;
   state.requests.clearOrdered();
   adoptPlan(state, newView, plan);
