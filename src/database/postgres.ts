@@ -4,7 +4,7 @@
  * We measured parts without compression, and with lz4: either gains at most 4 %. Smaller batches only make more transactions.
  */
 import pg from "pg";
-import { notDone, type QuorateError } from "../core/errors.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
 import { type DatabaseUrl, escaped, readKeyFile } from "./url.ts";
 import { badOption } from "../core/arguments.ts";
@@ -28,6 +28,8 @@ const values = "$2, $3, $4, $5, $6, $7, $8, $9, $10";
  */
 const returning = `RETURNING CASE current_setting('synchronous_commit') WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END,
   set_config('client_min_messages', 'warning', true)`;
+/** Each read tells whether a standby answers it: behind one name or pooler, the next query may reach another server. */
+const server = "pg_is_in_recovery() AS is_standby";
 const undefinedTable = "42P01";
 /** Another replica has just created the tables. */
 const duplicates = new Set(["23505", "42P07", "42710"]);
@@ -39,6 +41,8 @@ const refusedLogin =
 const answerMsMax = 5000;
 
 type Parameter = boolean | string | number | readonly number[] | Uint8Array;
+/** A key that no part follows has one row, without a text. */
+type PartRow = Omit<Part, "bytes"> & { readonly key: number; readonly text: string | null };
 
 export class Postgres implements Engine {
   readonly name: string;
@@ -91,13 +95,10 @@ export class Postgres implements Engine {
 
   async head(): Promise<Head | undefined> {
     const [row] = await this.#query<Record<string, string>>(
-      `SELECT ${columns}, pg_is_in_recovery() AS is_standby FROM quorate_heads WHERE folder = $1`,
+      `SELECT ${columns}, is_standby FROM ${server} LEFT JOIN quorate_heads ON folder = $1`,
       [this.#folder],
     );
-    if (row === undefined) return undefined;
-    // We could never take over there, and its lag would look like a rollback.
-    if (row["is_standby"])
-      throw notDone("CANNOT_CONNECT", `${this.name} is a read-only standby.`, "Name the primary.");
+    if (row === undefined || row["epoch"] === null) return undefined;
     const {
       epoch,
       number,
@@ -186,17 +187,18 @@ export class Postgres implements Engine {
   async parts(after: readonly PartKey[], count: number): Promise<readonly (readonly Part[])[]> {
     // Bytes come as text. Base64 is a third shorter than the usual hexadecimal, and quicker to decode. The limit comes first, since without
     // statistics Postgres would encode all later rows for each page.
-    const rows = await this.#query<Omit<Part, "bytes"> & { readonly key: number; readonly text: string }>(
-      `SELECT key::int, file::float8, part::float8, at::float8, length, encode(bytes, 'base64') AS text
-       FROM unnest($2::bigint[], $3::bigint[]) WITH ORDINALITY AS k (a, b, key), LATERAL (
+    const rows = await this.#query<PartRow>(
+      `SELECT key::int, file::float8, part::float8, at::float8, length, encode(bytes, 'base64') AS text, ${server}
+       FROM unnest($2::bigint[], $3::bigint[]) WITH ORDINALITY AS k (a, b, key) LEFT JOIN LATERAL (
          SELECT * FROM quorate_parts WHERE folder = $1 AND (file, part) > (a, b) ORDER BY file, part LIMIT $4
-       ) p`,
+       ) p ON true`,
       [this.#folder, after.map(([file]) => file), after.map(([, part]) => part), count],
     );
     const pages = after.map((): Part[] => []);
     // We sort here: Postgres would sort the encoded bytes along, on its disk.
-    for (const { key, text, ...place } of rows.toSorted((a, b) => a.file - b.file || a.part - b.part))
-      pages[key - 1]!.push({ ...place, bytes: Buffer.from(text, "base64") });
+    rows.sort((a, b) => a.file - b.file || a.part - b.part);
+    for (const { key, text, file, part, at, length } of rows)
+      if (text !== null) pages[key - 1]!.push({ file, part, at, length, bytes: Buffer.from(text, "base64") });
     return pages;
   }
 
@@ -259,7 +261,7 @@ export class Postgres implements Engine {
     });
   }
 
-  /** Returns no rows if the tables do not exist. */
+  /** Returns no rows if the primary lacks the tables. Drops the connection on failure, so that the next one looks the name up again. */
   async #query<Row extends object>(
     text: string,
     parameters: Parameter[],
@@ -268,9 +270,17 @@ export class Postgres implements Engine {
     let client = this.#kept;
     this.#kept = undefined;
     try {
-      client ??= await this.#connect();
+      const connected = (client ??= await this.#connect());
       const name = this.#mayPrepare ? transaction?.name : undefined;
-      const { rows } = await client.query<Row>({ text, values: parameters, ...(name && { name }) });
+      const { rows } = await client
+        .query<Row>({ text, values: parameters, ...(name && { name }) })
+        .catch(async (error: pg.DatabaseError) => {
+          if (error.code !== undefinedTable) throw error;
+          return connected.query<Row>(`SELECT is_standby FROM ${server} WHERE is_standby`);
+        });
+      // We could never take over there, and its lag would look like a rollback.
+      if (rows.some((row) => "is_standby" in row && row.is_standby))
+        throw notDone("CANNOT_CONNECT", `${this.name} is a read-only standby.`, "Name the primary.");
       if (this.#unconfirmed.has(client))
         throw new Error("its synchronous standby has not confirmed the commit");
       const isWanted = this.#pool.ending || this.#pool.waitingCount > 0;
@@ -279,8 +289,8 @@ export class Postgres implements Engine {
       return rows;
     } catch (error) {
       client?.release(true);
+      if (error instanceof QuorateError) throw error;
       const { code = "" } = error as pg.DatabaseError;
-      if (code === undefinedTable) return [];
       // The writer retries, without prepared statements from now on.
       if (ofPoolers.has(code)) this.#mayPrepare = false;
       throw this.#failure(error as pg.DatabaseError);

@@ -345,6 +345,29 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     },
   );
 
+  test("E7: reads nothing from a standby, whatever it lacks, and leaves it once the name leads to the primary", async () => {
+    await postgres.query("CREATE DATABASE moved");
+    const url = postgres.url.replace(/postgres$/, "moved");
+    // A connection keeps the settings of its start, as it keeps its server.
+    const leadTo = async (server: string) =>
+      postgres.query(`ALTER DATABASE moved SET test.server = ${server}`);
+    await sqlAt(
+      url,
+      `ALTER DATABASE moved SET search_path = public, pg_catalog;
+       CREATE FUNCTION public.pg_is_in_recovery() RETURNS boolean LANGUAGE sql AS $$ SELECT current_setting('test.server') = 'standby' $$`,
+    );
+    await leadTo("standby");
+    const engine = await openEngine(url);
+    onTestFinished(async () => engine.close());
+    for (const replayed of ["", schema]) {
+      await sqlAt(url, replayed);
+      await expect(engine.head()).rejects.toThrow("is a read-only standby");
+      await expect(engine.parts([[0, 0]], 1)).rejects.toThrow("is a read-only standby");
+    }
+    await leadTo("promoted");
+    expect([await engine.head(), await engine.parts([[0, 0]], 1)]).toEqual([undefined, [[]]]);
+  });
+
   test("leaves no query waiting in Postgres while its table is locked", async () => {
     await postgres.query("CREATE DATABASE locked");
     const dataDir = postgres.url.replace(/postgres$/, "locked");
