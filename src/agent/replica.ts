@@ -140,6 +140,12 @@ export class Replica {
           (error.code === "DATA_LOCKED" ||
             (isStarted && ["CANNOT_CONNECT", "DENIED", "DISK_FULL"].includes(error.code)));
         if (passes) this.#tell("warn", `${error.message} ${error.hint}`);
+        // If we ended now, our successor would not know of the loss, and serve the old data (E5).
+        else if (isStarted && isStopPending(error))
+          this.#tell(
+            "warn",
+            `${error.message} This replica ends once it has stored that. ${error.cause.message}`,
+          );
         else failure = error;
       });
       const { leftMs } = this.#watch;
@@ -362,6 +368,12 @@ export class Replica {
     this.#logger[level](`replica ${this.#options.id}${level === "warn" ? ":" : ""} ${line}`);
     return true;
   }
+}
+
+/** Whether the database has gone back in time, and may take the head that says so at a later try. */
+function isStopPending(error: Error): error is QuorateError & { readonly cause: QuorateError } {
+  const { code, cause } = error as QuorateError;
+  return code === "DIVERGED" && cause instanceof QuorateError && cause.code === "CANNOT_CONNECT";
 }
 
 /** The journal gets no new segment once the next snapshot would not fit: the group then refuses writes, but answers reads. */

@@ -39,7 +39,7 @@ export class HeadWatch {
     this.#known = head;
   }
 
-  /** Reads the head. Calls must not overlap. Rejects with `DIVERGED` or the engine's errors. */
+  /** Reads the head. Calls must not overlap. Rejects with the engine's errors, or `DIVERGED`, whose cause says why we could not stop the folder. */
   async look(): Promise<Head | undefined> {
     const known = this.#known;
     const head = await (known === undefined ? wholeHead(this.#engine) : this.#engine.head());
@@ -50,7 +50,9 @@ export class HeadWatch {
       // Mark the head, so that replicas that never saw the later one stop too. May fail: a client may lack write access.
       // Without a head we keep the known generation: a restore may be under way, and its files must not count as none.
       const marked = { ...(head ?? known), leaseMs: known.leaseMs, writer: "", address: "", stopped };
-      await this.#engine.commit("any", { head: marked, puts: [], deletes: [] }).catch(() => {});
+      await this.#engine.commit("any", { head: marked, puts: [], deletes: [] }).catch((error: Error) => {
+        throw wentBack(this.#engine, stopped, error);
+      });
       throw wentBack(this.#engine, stopped);
     }
     if (head !== undefined) this.remember(head);
@@ -89,10 +91,11 @@ function follows(head: Head | undefined, known: Head): boolean {
   return first === undefined || Number(first) > known.number;
 }
 
-function wentBack({ name }: Engine, how: string): QuorateError {
+function wentBack({ name }: Engine, how: string, cause?: Error): QuorateError {
   return notDone(
     "DIVERGED",
     `${name} has gone back in time: ${how}.`,
     "Put the newer data back if you can. To continue with the data that is there, stop all replicas and run `quorate recover --data URL --force`.",
+    cause,
   );
 }

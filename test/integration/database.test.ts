@@ -222,6 +222,24 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     expect((await state.leases.acquire("lock")).token).toBeGreaterThan(token);
   });
 
+  test("E5: that is rolled back is stopped by its replica once the database takes that write", async () => {
+    await postgres.query("CREATE DATABASE refusing");
+    const dataDir = postgres.url.replace(/postgres$/, "refusing");
+    const [warn, onFatal] = [vi.fn<(line: string) => void>(), vi.fn<() => void>()];
+    await using _ = await Agent.start({ id: "a", dataDir, logger: { ...silentLogger, warn }, onFatal });
+    await sqlAt(
+      dataDir,
+      "ALTER TABLE quorate_heads ADD CONSTRAINT refusal CHECK (stopped = ''); UPDATE quorate_heads SET number = 1",
+    );
+    await vi.waitUntil(
+      () => onFatal.mock.calls.length > 0 || warn.mock.calls.join().includes("it had"),
+      30_000,
+    );
+    await sqlAt(dataDir, "ALTER TABLE quorate_heads DROP CONSTRAINT refusal");
+    await vi.waitUntil(() => onFatal.mock.calls.length > 0, 30_000);
+    await expect(Agent.start({ id: "b", dataDir })).rejects.toThrow("has gone back in time");
+  });
+
   test("E8: that was copied leads neither clients nor replicas to the original's replica", async () => {
     await using place = new Workplace();
     const [data, copy] = [urls.Postgres(), urls.Postgres()];
