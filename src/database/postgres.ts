@@ -301,6 +301,14 @@ export class Postgres implements Engine {
     const { code = "" } = error;
     const message = `${this.name}: ${error.message.replace(/^SASL.*must be a.* string$/, "it wants a password") || code}.`;
     if (code === "53100") return notDone("DISK_FULL", message, "Make room on the database's disk.", error);
+    // Postgres would say that it cannot execute SELECT, which is the last step of our writes.
+    if (code === "25006")
+      return notDone(
+        "CANNOT_CONNECT",
+        `${this.name} is read-only.`,
+        "Name the primary, and let it take writes.",
+        error,
+      );
     // A login, a database or a right is missing.
     if ((/^(28|3D|3F|42)/.test(code) && !ofPoolers.has(code)) || refusedLogin.test(error.message))
       return notDone(

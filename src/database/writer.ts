@@ -211,7 +211,11 @@ export class Writer {
       const fail = (): void =>
         reject(
           this.#lastError ??
-            notDone("CANNOT_CONNECT", `${this.engine.name} does not answer.`, "Check the way to it."),
+            notDone(
+              "CANNOT_CONNECT",
+              `${this.engine.name} has not confirmed a write in time.`,
+              "Check the way to it, and whether it waits for a lock or a synchronous standby.",
+            ),
         );
       timer = setTimeout(() => setImmediate(fail), Math.max(head.leaseMs, leaseMs) + graceMs);
     });

@@ -296,7 +296,9 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     await vi.waitUntil(() => errors.length > 0, 30_000);
     await expect(Agent.start({ id: "b", dataDir })).rejects.toThrow("has gone back in time");
     await sql("ALTER DATABASE gone SET default_transaction_read_only = on");
-    await expect(Agent.start({ id: "c", dataDir: `${dataDir}?folder=other` })).rejects.toThrow("read-only");
+    await expect(Agent.start({ id: "c", dataDir: `${dataDir}?folder=other` })).rejects.toThrow(
+      "is read-only",
+    );
   });
 
   test("keeps the data of a dump that was restored while a replica looked", async () => {
@@ -394,7 +396,13 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     await locker.connect();
     onTestFinished(async () => void (await Promise.all([engine.close(), locker.end()])));
     await locker.query("BEGIN; LOCK TABLE quorate_heads");
-    await expect(engine.head()).rejects.toMatchObject({ code: "CANNOT_CONNECT" });
+    await Promise.all([
+      expect(engine.head()).rejects.toMatchObject({ code: "CANNOT_CONNECT" }),
+      expect(Writer.take(engine, undefined, {})).rejects.toHaveProperty(
+        "hint",
+        expect.stringContaining("a lock"),
+      ),
+    ]);
     const waiting = "SELECT 1 FROM pg_locks WHERE NOT granted AND relation = 'quorate_heads'::regclass";
     await expect.poll(async () => (await locker.query(waiting)).rowCount, { timeout: 10_000 }).toBe(0);
   });
