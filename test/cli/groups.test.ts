@@ -99,6 +99,17 @@ describe("a cluster with several groups", { timeout: 60_000 }, () => {
     expect(stdout).toMatch(/b has nothing of orders\..*Start it with its program/s);
   });
 
+  test("`doctor` finds a problem once a group has no member left, and not before", async () => {
+    const { place, a, joinAs, quorate } = await setUp();
+    const b = await joinAs("b", { joining: true });
+    await quorate("members", "replace", "a", b.named);
+    const doctor = async () => place.run(["doctor", "--agent", b.agent.address]);
+    expect((await doctor()).stdout).toMatch(/group orders.*a leads.*\n0 problems/s);
+    await a.agent.close();
+    const { code, stdout } = await doctor();
+    expect([code, stdout]).toEqual([1, expect.stringMatching(/group orders\n.*no member of it answers/)]);
+  });
+
   test("a change of members names the groups that it leaves out", async () => {
     const { place, joinAs, quorate } = await setUp();
     const b = await joinAs("b", { joining: true });

@@ -48,6 +48,16 @@ test("an agent that knows no members yet is not taken for a group without a lead
   ]);
 });
 
+test("leaders without a common voter are two histories, whatever their terms", () => {
+  const leading = (id: string, term: number, members: string[]): AgentView =>
+    running(id, { status: { role: "leader", leader: id, term, members } });
+  const issues = (...views: AgentView[]): string[] => issuesIn(memberFindings("main", views));
+  expect(issues(leading("a", 3, ["a", "b"]), running("b"), leading("c", 4, ["c"]))).toEqual([
+    "problem: it has two histories, whose members decide without each other: a leads a, b; c leads c",
+  ]);
+  expect(issues(leading("a", 3, ["a", "b"]), leading("c", 4, ["b", "c"])).join()).not.toContain("histories");
+});
+
 test("an agent that has left one group must keep its folder for the others", () => {
   const view = leaderless("c", { members: ["a", "b"] });
   const groups = new Map([...view.groups, ["solo", { ...view.groups.get("main")!, members: ["c"] }]]);

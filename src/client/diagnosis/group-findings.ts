@@ -37,6 +37,21 @@ interface MemberStatus {
 /** Names the agents that are not members of the group, and compares the others. A removed agent may not know of its removal. */
 export function memberFindings(group: string, views: readonly AgentView[]): readonly Finding[] {
   const found = new Findings(`group ${group}`);
+  const apart = leadersApart(group, views);
+  if (apart.length > 0) {
+    const parts = apart.map(({ id, status }) => `${id} leads ${status.members.join(", ")}`);
+    found.problem(
+      `it has two histories, whose members decide without each other: ${parts.join("; ")}`,
+      `Remove nothing, and stop its clients. Save each: quorate backup FILE --group ${group} --agent ADDRESS. Then choose which goes on: docs/operations.md, "Two histories".`,
+    );
+    // All other findings would take one side for the group, and advise to give up the other.
+    return found.list;
+  }
+  if (hasNoMemberLeft(group, views))
+    found.problem(
+      "no member of it answers: the agents here only wait to be added",
+      "Start its members with their data; only they can add others. If they run, name one with --agent. If all are lost for good, restore its backup.",
+    );
   // Without a leader, even the newest status may lack members that were added since.
   const current = findLeader(views, group) && newestOf(views, group);
   const anew = votersMadeAnew(views, group);
@@ -63,6 +78,33 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
   });
   // If no member answers, the others still know who is missing.
   return [...found.list, ...groupFindings(group, newestOf(members, group) === undefined ? views : members)];
+}
+
+/** Two leaders whose voters have nobody in common. Empty if there are no such two. */
+function leadersApart(group: string, views: readonly AgentView[]): readonly MemberStatus[] {
+  const leaders = statusesOf(group, views).filter(({ status }) => status.role === "leader");
+  const votersOf = ({ status }: MemberStatus): string[] => [...status.members, ...(status.outgoing ?? [])];
+  for (const one of leaders) {
+    const other = leaders.find((each) => !votersOf(each).some((id) => votersOf(one).includes(id)));
+    if (other !== undefined) return [one, other];
+  }
+  return [];
+}
+
+/** Nobody knows its members. That is normal for an agent that has just joined, but not once it is a member of another group. */
+function hasNoMemberLeft(group: string, views: readonly AgentView[]): boolean {
+  const statuses = statusesOf(group, views);
+  return (
+    statuses.every(({ status }) => status.members.length === 0) &&
+    statuses.some(({ id }) => groupsWith(id, views).length > 0)
+  );
+}
+
+function statusesOf(group: string, views: readonly AgentView[]): readonly MemberStatus[] {
+  return views.flatMap(({ id, groups }) => {
+    const status = groups.get(group);
+    return status === undefined ? [] : [{ id, status }];
+  });
 }
 
 /** The groups of which any agent says that this one is a member. A stopped agent can't tell us itself. */
@@ -94,10 +136,7 @@ export function groupFindings(group: string, views: readonly AgentView[]): reado
 /** For the members that share one history. */
 function compareMembers(found: Findings, group: string, allViews: readonly AgentView[]): void {
   const views = withoutStopped(group, allViews);
-  const statuses = views.flatMap(({ id, groups }): MemberStatus[] => {
-    const status = groups.get(group);
-    return status === undefined ? [] : [{ id, status }];
-  });
+  const statuses = statusesOf(group, views);
   const newest = newestOf(views, group);
   // An agent that has joined knows no members until it is added.
   if (newest === undefined || newest.members.length === 0) return;

@@ -106,9 +106,11 @@ async function queryTransitively(
     const further = new Map<string, AgentPlace>();
     for (const { report, groups } of asked) {
       const members = membersIn([...groups.values()]);
+      // It does not know the members of a group that it waits to join, so any agent may be one.
+      const mayBeAny = group === allGroups && [...groups.values()].some((one) => one.members.length === 0);
       const listedBy = report?.cluster === undefined ? undefined : clusterIdFrom(report.cluster);
       for (const { id, address } of report?.agents ?? []) {
-        if (!members.has(id) || isSettled(id) || tried.has(`${id} ${address}`)) continue;
+        if (!(mayBeAny || members.has(id)) || isSettled(id) || tried.has(`${id} ${address}`)) continue;
         further.set(`${id} ${address}`, { ...remotePlace(id, address, places[0]?.credentials), listedBy });
       }
     }
