@@ -264,3 +264,12 @@ describe("the configurations that groups commit", () => {
     expect(written()).toEqual({ main: [a, b], one: [c, b] });
   });
 });
+
+test("the advice for a peer with another key has --group, unless main is its only group", () => {
+  const keys = open();
+  keys.admit(b, key(1));
+  keys.decided(main, index(1), membersOf([a, b]));
+  expect(keys.admit(b, key(2))?.hint).toContain("`quorate members remove b`");
+  keys.decided(groupName("orders"), index(1), membersOf([a, b]));
+  expect(keys.admit(b, key(2))?.hint).toContain("remove b --group NAME` for each");
+});

@@ -13,7 +13,7 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { emptyBytes, equalBytes } from "../core/bytes.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
-import type { AgentId, GroupName, LogIndex } from "../core/ids.ts";
+import { type AgentId, groupDefault, type GroupName, type LogIndex } from "../core/ids.ts";
 import { allMembers, type Members } from "../core/members.ts";
 import { checkFormat, corrupt, readJsonFile } from "./cluster-file.ts";
 import { writeFileDurably } from "./durable-file.ts";
@@ -285,9 +285,12 @@ export function forgetPeers(dataFolder: string): void {
 function anotherKey(peer: AgentId, groups: readonly string[]): QuorateError {
   const where =
     groups.length === 0 ? "" : ` Its groups, open or not, include ${groups.slice(0, 5).join(", ")}.`;
+  const remove = groups.every((group) => group === groupDefault)
+    ? `\`quorate members remove ${peer}\``
+    : `\`quorate members remove ${peer} --group NAME\` for each of its groups`;
   return notDone(
     "DENIED",
     `${peer} has another key than before: its data folder was made anew, and it has forgotten what it promised.${where}`,
-    `Put the old folder back as it last was. Where it is lost: \`quorate members remove ${peer}\`, then have it join again (\`quorate init --join\`, \`quorate members add\`).`,
+    `Put the old folder back as it last was. Where it is lost: ${remove}, then have it join again (\`quorate init --join\`, \`quorate members add\`).`,
   );
 }

@@ -94,6 +94,22 @@ test("a voter whose folder was made anew does not count, and the network is not 
   expect(issuesIn(memberFindings("main", [empty, ...all]))).toEqual([anew]);
 });
 
+test("the commands that are advised for another group name it", () => {
+  const empty = { members: [], committed: 0 };
+  const views = [
+    running("a", { status: { learners: ["lost"] }, report: { links: [] } }),
+    running("b", { status: { contradiction }, report: { links: [] } }),
+    leaderless("c", empty),
+    leaderless("new", empty),
+  ].map((view) => {
+    const groups = new Map([["orders", { ...view.groups.get("main")!, group: "orders" }]]);
+    return Object.assign(view, { groups });
+  });
+  const advice = memberFindings("orders", views).map(({ toDo }) => toDo);
+  const commands = advice.join(" ").match(/quorate (members|backup) .*?[.,](?= |$)/g) ?? [];
+  expect(commands.map((command) => command.includes("--group orders"))).toEqual(Array(5).fill(true));
+});
+
 test("a group without any status gives no findings", () => {
   expect(groupFindings("other", all)).toEqual([]);
 });

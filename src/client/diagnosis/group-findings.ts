@@ -72,7 +72,7 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
       `${id} is not a member: it was removed, or is not added yet`,
       others.length > 0
         ? `Add it, or stop hosting ${group} there. Keep its folder: it is a member of ${others.join(", ")}.`
-        : `It decides nothing. Take it in: quorate members add ${added}. If it is not needed: quorate down ${id}, and move its folder away.`,
+        : `It decides nothing. Take it in: quorate members add ${added}${groupOption(group)}. If it is not needed: quorate down ${id}, and move its folder away.`,
     );
     return false;
   });
@@ -116,18 +116,27 @@ function groupsWith(id: string, views: readonly AgentView[]): readonly string[] 
 }
 
 /** What is wrong with an agent that has a voter's name and none of its data, and what to do. */
-export function aboutMadeAnew(view: AgentView): readonly [what: string, toDo: string] {
+export function aboutMadeAnew(
+  view: AgentView,
+  group: string = groupDefault,
+): readonly [what: string, toDo: string] {
   const { id } = view;
+  const option = groupOption(group);
   return [
     `${id} is a voter whose data folder was made anew, so the others refuse it`,
-    `If the old ${id} still runs, give this one another name. Otherwise put the old folder back as it last was. If that is lost for good: quorate members remove ${id}, then quorate members add ${id}=${ownAddress(view)}.`,
+    `If the old ${id} still runs, give this one another name. Otherwise put the old folder back as it last was. If that is lost for good: quorate members remove ${id}${option}, then quorate members add ${id}=${ownAddress(view)}${option}.`,
   ];
+}
+
+/** Without it, a command works on `main`. */
+function groupOption(group: string): string {
+  return group === groupDefault ? "" : ` --group ${group}`;
 }
 
 /** `views`: all agents of the cluster, including those that don't answer. */
 export function groupFindings(group: string, views: readonly AgentView[]): readonly Finding[] {
   const found = new Findings(`group ${group}`);
-  for (const view of votersMadeAnew(views, group)) found.problem(...aboutMadeAnew(view));
+  for (const view of votersMadeAnew(views, group)) found.problem(...aboutMadeAnew(view, group));
   compareHistories(found, group, views);
   compareMembers(found, group, views);
   return found.list;
@@ -365,12 +374,12 @@ function findMembersWithoutGroup(
   found.problem(what, "The program that runs them has to host the group: see agent.group.");
 }
 
-function findLostLearners(found: Findings, { learners }: GroupStatus, { here, views }: Voters): void {
+function findLostLearners(found: Findings, { group, learners }: GroupStatus, { here, views }: Voters): void {
   const lost = learners.filter((id) => !here.has(id) && agentsReaching(id, views).length === 0);
   if (lost.length === 0) return;
   found.warning(
     `learners that do not answer: ${lost.join(", ")}`,
-    "Check whether they run, and the network to them. If one is gone for good: quorate members remove.",
+    `Check whether they run, and the network to them. If one is gone for good: quorate members remove${groupOption(group)}.`,
   );
 }
 
@@ -449,7 +458,7 @@ function compareHistories(found: Findings, group: string, views: readonly AgentV
     const { contradiction, divergedAt, peers = [] } = groups.get(group) ?? {};
     if (contradiction !== undefined) {
       const what = `${id} no longer takes part: ${describeContradiction(id, contradiction)}`;
-      found.problem(what, afterContradiction(address));
+      found.problem(what, afterContradiction(`${address}${groupOption(group)}`));
     } else if (divergedAt !== undefined) {
       found.problem(describeDivergence(id, divergedAt), afterDivergence);
     } else {
@@ -458,7 +467,7 @@ function compareHistories(found: Findings, group: string, views: readonly AgentV
         const isHeard = views.some((view) => view.id === peer.id && view.groups.has(group));
         if (isHeard || peer.objectsAt === undefined) continue;
         const what = `${peer.id} has stopped, because it decided other entries than ${id} up to ${count(peer.objectsAt)}`;
-        found.problem(what, afterContradiction(`<address of ${peer.id}>`));
+        found.problem(what, afterContradiction(`<address of ${peer.id}>${groupOption(group)}`));
       }
     }
   }
