@@ -6,7 +6,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 
-import { Agent, map } from "../../src/index.ts";
+import { Agent, type AgentOptions, map } from "../../src/index.ts";
 import { freePort } from "../support/runtime.ts";
 import { Workplace } from "./harness.ts";
 
@@ -108,6 +108,17 @@ describe("a cluster with several groups", { timeout: 60_000 }, () => {
     await a.agent.close();
     const { code, stdout } = await doctor();
     expect([code, stdout]).toEqual([1, expect.stringMatching(/group orders\n.*no member of it answers/)]);
+  });
+
+  test("`restore` of another group says how a program starts it, and that program gets the data", async () => {
+    const { place, quorate } = await setUp();
+    await quorate("backup", "saved", "--group", "orders");
+    const where = ["--data", join(place.folder, "new"), "--port", String(await freePort())];
+    const { stdout } = await place.run(["restore", "saved", ...where]);
+    expect(stdout).not.toContain("quorate up");
+    await using agent = await Agent.start(JSON.parse(/\{.*\}/.exec(stdout)![0]) as AgentOptions);
+    const orders = agent.group("orders", { ...kind, joining: true });
+    expect((await orders.state.map.get("k", slow))?.value).toBe(1);
   });
 
   test("a change of members names the groups that it leaves out", async () => {

@@ -12,6 +12,7 @@ import { stockMachines } from "../../platform/stock-machines.ts";
 import { standardKinds } from "../../state/machines.ts";
 import { described, lastEntryMs, factsOf } from "./backup.ts";
 import {
+  type AgentFolder,
   dataFoldersIn,
   createClusterFolder,
   type Fill,
@@ -66,16 +67,28 @@ export function restoreCommand(context: CommandContext): Command {
     requireVacant(folder);
     const { agents: count, port, gatesFrom } = options;
     const choice = groupChoice(options);
-    const { report, fill, warnings } = await backupToRestore(file, gatesFrom, context);
+    const { report, fill, warnings, needsProgram } = await backupToRestore(file, gatesFrom, context);
     const made = await createClusterFolder(folder, await localAgents(count, port), { choice, fill });
     const agents = made.map(({ id }) => id);
     context.result({ data: folder, agents, ...factsOf(report) }, [
       `${file}: ${described(report)}.`,
       ...warnings,
-      `${folder} holds the new cluster: ${agents.join(", ")}. Start it:`,
-      `  quorate up${dataHint(folder)}`,
+      ...(needsProgram
+        ? [
+            `${folder} holds the new cluster. Start each agent with Agent.start, and open ${report.snapshot.group} with \`joining: true\`:`,
+            ...made.map((agent) => `  ${startOptions(agent, made)}`),
+          ]
+        : [
+            `${folder} holds the new cluster: ${agents.join(", ")}. Start it:`,
+            `  quorate up${dataHint(folder)}`,
+          ]),
     ]);
   });
+}
+
+function startOptions({ id, dataFolder, address }: AgentFolder, all: readonly AgentFolder[]): string {
+  const join = all.filter((other) => other.id !== id).map((other) => other.address);
+  return JSON.stringify({ id, dataDir: dataFolder, listen: address, join });
 }
 
 async function intoDatabase(
@@ -91,12 +104,12 @@ async function intoDatabase(
     "--port": port,
     "A mechanism": groupChoice(options),
   });
-  const { report, fill, warnings } = await backupToRestore(file, gatesFrom, context);
+  const { report, fill, warnings, needsProgram } = await backupToRestore(file, gatesFrom, context);
   const name = await restoreToDatabase(url, fill, context);
   context.result({ data: name, ...factsOf(report) }, [
     `${file}: ${described(report)}.`,
     ...warnings,
-    `${name} holds it. Start a replica: quorate up --data URL`,
+    `${name} holds it. Start a replica: ${needsProgram ? "Agent.start, with the URL as dataDir" : "quorate up --data URL"}`,
   ]);
 }
 
@@ -118,12 +131,21 @@ function missingDecisions({ snapshot }: BackupReport, gatesFrom?: string): reado
   ];
 }
 
-/** Reads and checks a backup, before any folder is created. `fill` restores it into a new data folder. */
+interface BackupToRestore {
+  readonly report: BackupReport;
+  /** Restores it into a new data folder. */
+  readonly fill: Fill;
+  readonly warnings: readonly string[];
+  /** The agents of `quorate` can't serve its group or its states. */
+  readonly needsProgram: boolean;
+}
+
+/** Reads and checks a backup, before any folder is created. */
 export async function backupToRestore(
   file: string,
   gatesFrom: string | undefined,
   context: CommandContext,
-): Promise<{ readonly report: BackupReport; readonly fill: Fill; readonly warnings: readonly string[] }> {
+): Promise<BackupToRestore> {
   const reader = openBackup(file);
   const { group } = reader.snapshot;
   reader.close();
@@ -150,11 +172,11 @@ export async function backupToRestore(
       `Only the backup's states named gates, queues and statements were taken: ${later} has no record of its kinds.`,
       "If it has other gates or queues, start its program there once with this version, and repeat this.",
     );
-  if (
+  const needsProgram =
     group !== groupDefault ||
     backup.lacked.length > 0 ||
-    backup.report.machines.some((name) => !standardKinds.has(name))
-  )
+    backup.report.machines.some((name) => !standardKinds.has(name));
+  if (needsProgram)
     warnings.push(
       `Your own program has to host the group ${group}: quorate's agents have only ${groupDefault}, with the standard state.`,
     );
@@ -162,7 +184,7 @@ export async function backupToRestore(
     withProgress(context, async (tell) =>
       restoreInto(dataFolder, backup, cluster, backupFollower(tell, context, id)),
     );
-  return { report: backup.report, fill, warnings };
+  return { report: backup.report, fill, warnings, needsProgram };
 }
 
 /** The data folder with the most recent log, of the agents in `folder` or of the single agent there. */
