@@ -1,5 +1,6 @@
 /** The findings from comparing what the agents of a cluster report. */
 import { describe, expect, test } from "vitest";
+import { silentAgent } from "../../client/client-pool.ts";
 import type { AgentView } from "../../client/diagnosis/query-agents.ts";
 import { clusterFindings } from "./cluster-checks.ts";
 import { elsewhere, issuesIn, running, silent, unreached } from "./test-views.ts";
@@ -132,4 +133,12 @@ describe("problems:", () => {
   ])("%s", (_name, views, expected) => {
     expect(issuesIn(clusterFindings(views))).toEqual(expected);
   });
+});
+
+test("an agent that was only waited for too briefly may be far away", () => {
+  const late = { ...silent("b", false), why: silentAgent("127.0.0.1:7409", 1500).message };
+  const advice = (...views: AgentView[]): string => JSON.stringify(clusterFindings(views));
+  expect(advice(late)).toContain("longer --timeout");
+  expect(advice(running("a"), late)).toContain("longer --timeout");
+  expect(advice(running("a"), silent("b", false))).not.toContain("--timeout");
 });

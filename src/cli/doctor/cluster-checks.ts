@@ -5,6 +5,7 @@ import {
   isRemote,
   agentsReaching,
   notReachedText,
+  unlessFarAway,
   votersMadeAnew,
 } from "../../client/diagnosis/query-agents.ts";
 import { counted, duration } from "../../platform/numbers.ts";
@@ -57,7 +58,10 @@ function explainSilence(found: Findings, views: readonly AgentView[], start: str
     found.problem(
       `${who} does not answer${why === "" ? "" : `: ${withoutStop(why)}`}`,
       denied?.hint ??
-        "Check the address and the network to it, and whether the agent runs there: see its log.",
+        unlessFarAway(
+          why,
+          "Check the address and the network to it, and whether the agent runs there: see its log.",
+        ),
     );
   }
 }
@@ -74,7 +78,10 @@ function findMissing(found: Findings, views: readonly AgentView[], running: read
     const reasons = withoutStop(remote.map(({ why }) => why).join(" "));
     found.problem(
       `no other machine is reached from here: ${names(remote)}. ${reasons}`,
-      "Check this machine's network first: address, cable, firewall. The others may run and decide without it; once it reaches them, it catches up.",
+      unlessFarAway(
+        reasons,
+        "Check this machine's network first: address, cable, firewall. The others may run and decide without it; once it reaches them, it catches up.",
+      ),
     );
   }
   found.fine(`${running.length} of ${counted(views.length, "agent")} answer`);
@@ -82,15 +89,19 @@ function findMissing(found: Findings, views: readonly AgentView[], running: read
     const isFar = remote.includes(view);
     if (isCutOff && isFar) continue;
     const what = `${view.id} is ${notReachedText(view.why, agentsReaching(view.id, views))}`;
+    const advice = (toDo: string): string => unlessFarAway(view.why, toDo);
     if (view.denied !== undefined) found[isFar ? "warning" : "problem"](what, view.denied.hint);
     else if (isReached(view))
-      found.warning(what, "It runs: check the network between this machine and that one.");
+      found.warning(what, advice("It runs: check the network between this machine and that one."));
     else if (isFar)
-      found.warning(what, "Check the network to its machine, and whether the agent runs there: see its log.");
+      found.warning(
+        what,
+        advice("Check the network to its machine, and whether the agent runs there: see its log."),
+      );
     else
       found.problem(
         what,
-        "It is stopped or hangs. To see which, name its data folder: quorate doctor --data <folder>.",
+        advice("It is stopped or hangs. To see which, name its data folder: quorate doctor --data <folder>."),
       );
   }
 }

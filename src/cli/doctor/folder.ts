@@ -25,7 +25,12 @@ import { byteSize, count, counted } from "../../platform/numbers.ts";
 import { type Finding, Findings } from "../../client/diagnosis/findings.ts";
 import { dialAddress } from "../../platform/address.ts";
 import { processAt, type SeenProcess } from "../../files/port-holder.ts";
-import { queryAgent, linkedAgents, notReachedText } from "../../client/diagnosis/query-agents.ts";
+import {
+  queryAgent,
+  linkedAgents,
+  notReachedText,
+  unlessFarAway,
+} from "../../client/diagnosis/query-agents.ts";
 
 export interface FolderPlace {
   readonly id: string;
@@ -204,12 +209,15 @@ function explainRunning(
   else if (listener.process?.pid === holder)
     found.problem(
       `${runs} and listens at ${address}, but does not answer`,
-      "It hangs or is suspended: see its log, and restart it.",
+      unlessFarAway(listener.why, "It hangs or is suspended: see its log, and restart it."),
     );
   else
     found.problem(
       `${runs}, but at its address ${address} ${nameOf(listener)} does not answer as an agent`,
-      "If it is this agent, it hangs: see its log, and restart it. Otherwise stop the other program.",
+      unlessFarAway(
+        listener.why,
+        "If it is this agent, it hangs: see its log, and restart it. Otherwise stop the other program.",
+      ),
     );
 }
 
@@ -235,6 +243,7 @@ type Listener =
       readonly kind: "other";
       readonly process: SeenProcess | undefined;
       readonly denied: QuorateError | undefined;
+      readonly why: string;
     };
 
 async function findListener(
@@ -244,8 +253,13 @@ async function findListener(
 ): Promise<Listener> {
   const { host, port } = dialAddress(address, "address of an agent");
   if (!(await accepts(host, port, timeoutMs))) return { kind: "none" };
-  const { id, report, denied } = await queryAgent(remotePlace(undefined, address, credentials), timeoutMs);
-  return report === undefined ? { kind: "other", process: processAt(port), denied } : { kind: "agent", id };
+  const { id, report, denied, why } = await queryAgent(
+    remotePlace(undefined, address, credentials),
+    timeoutMs,
+  );
+  return report === undefined
+    ? { kind: "other", process: processAt(port), denied, why }
+    : { kind: "agent", id };
 }
 
 async function accepts(host: string, port: number, timeoutMs: number): Promise<boolean> {
