@@ -18,3 +18,14 @@ test("a new leader ends the back-off of a refused read, and does not repeat one 
   clock.advance(retryDelayMs.backOffMax);
   expect(gateway.queries).toHaveLength(3);
 });
+
+test("a read that a new leader does not answer in time is a TIMEOUT, though there was none at first", async () => {
+  const [gateway, clock] = [new FakeGateway(), new FakeClock()];
+  const { questions } = new GroupClient({ gateway, proposer: "ann", clock });
+  const question = { machine: "map", bytes: new Uint8Array(), decode: () => 0 };
+  const read = questions.ask(question, checkRead({ timeoutMs: 200 }));
+  gateway.queries[0]!.done({ kind: "refused", refusal: { kind: "notLeader" } });
+  gateway.interrupted();
+  clock.advance(250);
+  await expect(read).rejects.toHaveProperty("code", "TIMEOUT");
+});

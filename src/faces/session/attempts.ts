@@ -63,8 +63,9 @@ export class Attempt<T> extends Waiter {
     this.#timer = clock.after(delayMs, () => this.start());
   }
 
-  /** Ends the back-off, if it is in one. */
+  /** There is a new leader or agent. Ends the back-off, if it is in one. */
   retryNow(): void {
+    if (this.refusal?.kind === "notLeader") this.refusal = undefined;
     if (this.#timer === undefined) return;
     this.#timer.clear();
     this.#backOffMs = retryDelayMs.backOffMin;

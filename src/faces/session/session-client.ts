@@ -203,6 +203,8 @@ export class SessionClient implements CommandOwner {
   interrupted(): void {
     if (this.#closed !== undefined) return;
     this.#wasInterrupted = true;
+    // It is from before the change, and must not explain a later timeout.
+    if (this.#pool.refusal?.kind === "notLeader") this.#pool.refusal = undefined;
     this.#retransmitter.cancelRewind();
     // One election interrupts us two or three times. A large copy for each would overload the new leader.
     if (this.#window.byteLength > limits.appendBytesMax) this.#clock.soon(() => this.#probe());

@@ -85,6 +85,16 @@ describe("refusals", () => {
     expect(texts(it.gateway.applied)).toEqual(["kept"]);
   });
 
+  test("no leader, then one that does not open the session in time: TIMEOUT", async () => {
+    const it = world();
+    const late = rejectionOf(run(it, "late", { timeoutMs: 200 }));
+    it.clock.tick();
+    it.gateway.refuse({ kind: "notLeader" });
+    it.session.interrupted();
+    it.clock.advance(250);
+    expect(await late).toMatchObject({ code: "TIMEOUT", outcome: "notDone" });
+  });
+
   test("a write that is always refused is notDone, although each refusal takes 30 ms", async () => {
     for (let timeoutMs = 200; timeoutMs < 2000; timeoutMs += 20) {
       const it = await opened();
