@@ -30,6 +30,12 @@ describe("connecting", () => {
     await expect(ClientPool.connect({ agents, cluster })).rejects.toHaveProperty("code", "DENIED");
   });
 
+  test("suspects the database if a replica does not answer", async () => {
+    const agents = [`127.0.0.1:${await freePort()}`];
+    const { hint } = await failure(async () => ClientPool.connect({ agents, isMeant: () => false }));
+    expect(hint).toContain("can't use the database");
+  });
+
   test("accepts another cluster at an address that it was given, but not at one that it has only learnt", async () => {
     const [given, learnt] = [await freePort(), await freePort()];
     const strangerAt = async (port: number): Promise<FakeAgent> =>

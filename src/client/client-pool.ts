@@ -28,7 +28,7 @@ export interface ClientOptions {
   readonly cluster?: Uint8Array | undefined;
   /** The cluster whose files list the `host:port` addresses, if the user did not give them. They count as reported ones. */
   readonly listedBy?: Uint8Array | undefined;
-  /** Whether a new cluster at this address is the one that is meant. Default: at `agents` and `others`. */
+  /** Only for replicas in a database: whether a new cluster at this address is the one that is meant. Default: at `agents` and `others`. */
   readonly isMeant?: (address: string) => boolean;
   /** For the agents' logs. */
   readonly name?: string;
@@ -281,7 +281,8 @@ export class ClientPool {
         if (this.#links.get(target) === shared) this.#links.delete(target);
         const left = [...watchers];
         watchers.clear();
-        for (const watcher of left) watcher.lost(isOwnOnly ? unlessForeign(error) : error);
+        const told = isMeant === undefined ? error : ofReplica(error);
+        for (const watcher of left) watcher.lost(isOwnOnly ? unlessForeign(told) : told);
       },
     });
     const shared: SharedLink = { link, watchers };
@@ -332,6 +333,13 @@ function targetOf(agent: string): string | HostPort {
 function unlessForeign(error: QuorateError): QuorateError {
   if (!error.message.includes(ofAnotherCluster)) return error;
   return notDone("CANNOT_CONNECT", error.message, "Start the agents of this client's cluster.", error);
+}
+
+/** A replica that has lost its database runs on, and closes every connection. */
+function ofReplica(error: QuorateError): QuorateError {
+  if (error.code !== "CANNOT_CONNECT") return error;
+  const hint = "If replicas run, their logs say why they can't use the database. Otherwise start one.";
+  return notDone(error.code, error.message, hint, error);
 }
 
 export function silentAgent(target: string, timeoutMs: number): QuorateError {
