@@ -39,7 +39,7 @@ export function closedError(): QuorateError {
   return notDone("CLOSED", closedMessage, "Make a new handle with createConsensus, group or connect.");
 }
 
-/** For calls that are not commands, and so have no request id. */
+/** For calls that have no request id by which they could be repeated. */
 const lookHint = "It may have taken effect: check the current state before you try again.";
 
 export function abortedError(outcome: ErrorOutcome, requestId?: string, cause?: unknown): QuorateError {
@@ -73,9 +73,11 @@ export function unansweredError(
   outcome: ErrorOutcome,
   requestId?: string,
 ): QuorateError {
+  // An id that we have issued ends with its session.
+  const canRepeat = requestId !== undefined && !(code === "SESSION_EXPIRED" && ownRequestId.test(requestId));
   return new QuorateError(code, unansweredMessages[code], {
     outcome,
-    hint: outcome === "unknown" && requestId === undefined ? lookHint : hints[outcome],
+    hint: outcome === "unknown" && !canRepeat ? lookHint : hints[outcome],
     requestId,
     retryAfterMs: code === "OVERLOADED" ? 100 : undefined,
   });
@@ -110,7 +112,7 @@ export function asNotDone(error: unknown): unknown {
   if (!hasUnknownOutcome(error)) return error;
   const { code, message, hint, cause } = error;
   if (code === "ABORTED") return abortedError("notDone", undefined, cause);
-  const truth = hint === hints.unknown ? hints.notDone : hint;
+  const truth = hint === hints.unknown || hint === lookHint ? hints.notDone : hint;
   return new QuorateError(code, message, { outcome: "notDone", hint: truth, cause });
 }
 

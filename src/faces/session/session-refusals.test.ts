@@ -311,6 +311,7 @@ describe("time-outs, aborts and retries by request id", () => {
     const gone = rejectionOf(run(it, "x", { requestId: "@77.1" }));
     it.gateway.deliverAll();
     expect(await gone).toMatchObject({ code: "SESSION_EXPIRED", outcome: "unknown", requestId: "@77.1" });
+    expect((await gone).hint).toContain("check the current state");
     const early = rejectionOf(run(it, "x", { requestId: "@1.9", timeoutMs: 1000 }));
     it.gateway.deliverAll();
     it.clock.advance(1500);
