@@ -1,5 +1,5 @@
 /** An agent in a fleet of Go's memberlist, as in serf or alertmanager: our gossip core with their wire format. */
-import { badOption, isList, shown } from "../../core/arguments.ts";
+import { badOption, isList, isRecord, shown } from "../../core/arguments.ts";
 import { notDone, QuorateError } from "../../core/errors.ts";
 import { utf8Length } from "../../core/text.ts";
 import { isAgentId, type Address, type AgentId } from "../../core/ids.ts";
@@ -235,6 +235,7 @@ export class MemberlistAgent {
 
 /** Checks all options before a port is taken. */
 function readSettings(options: MemberlistOptions) {
+  requireOptions(options);
   const { name, listen, advertise, profile, label = "", keys = [], join = [] } = options;
   checkGossip({ profile: profile ?? undefined });
   if (!isAgentId(name)) {
@@ -298,4 +299,10 @@ function stateOf({ core }: GossipHost, program: MemberlistProgram): Omit<FullSta
 
 function memberOf(card: Card, status: Status): MemberlistMember {
   return { name: card.member, address: card.address, status, tags: tagsOf(card) };
+}
+
+/** Throws `BAD_OPTION`. */
+export function requireOptions(options: unknown): void {
+  if (!isRecord(options))
+    throw badOption(`The options are ${shown(options)}.`, "Give an object with `name` and `listen`.");
 }

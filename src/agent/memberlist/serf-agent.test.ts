@@ -264,6 +264,7 @@ describe("an agent does not start", () => {
 
   test("without options", async () => {
     await expect(SerfAgent.start(undefined as never)).rejects.toMatchObject({ code: "BAD_OPTION" });
+    await expect(MemberlistAgent.start(undefined as never)).rejects.toMatchObject({ code: "BAD_OPTION" });
   });
 
   test("with too many tags, nor send messages that are too long", async () => {

@@ -1,5 +1,5 @@
 /** An agent in a fleet of serf agents, with tags, user events and queries. */
-import { badOption, isList, isRecord, readEntries, shown } from "../../core/arguments.ts";
+import { badOption, isList, readEntries, shown } from "../../core/arguments.ts";
 import { decodeText, encodeText } from "../../core/text.ts";
 import type { Address, AgentId } from "../../core/ids.ts";
 import type { MemberChange, Status } from "../../gossip/index.ts";
@@ -20,7 +20,7 @@ import {
 } from "./serf.ts";
 import { describeError, silentLogger, withoutErrors } from "../../platform/logger.ts";
 import { Timer } from "../../platform/timer.ts";
-import { MemberlistAgent, tooLarge, type MemberlistOptions } from "./memberlist-agent.ts";
+import { MemberlistAgent, requireOptions, tooLarge, type MemberlistOptions } from "./memberlist-agent.ts";
 import type { MemberlistCounts } from "./memberlist-wire.ts";
 
 export type SerfReply = Uint8Array | string | undefined;
@@ -82,8 +82,7 @@ export class SerfAgent {
 
   /** Resolves once the agent listens. Throws `BAD_OPTION` and `ADDRESS_IN_USE`. */
   static async start(options: SerfOptions): Promise<SerfAgent> {
-    if (!isRecord(options))
-      throw badOption(`The options are ${shown(options)}.`, "Give an object with `name` and `listen`.");
+    requireOptions(options);
     const tags = checkTags(options.tags);
     const broadcasts = new SerfBroadcasts(options.name as AgentId, tags);
     const agent = await MemberlistAgent.start(options, {
