@@ -40,7 +40,8 @@ export class Drafts {
   await(start: (done: (error?: Error) => void) => void, then: (error?: Error) => void): void {
     start((error) => {
       this.#pending -= 1;
-      then(error);
+      // A disk may pass our callback to `node:fs`, which reports success as null.
+      then(error ?? undefined);
       this.#tellIfIdle();
     });
     this.#pending += 1;

@@ -325,8 +325,10 @@ export class Journal {
     active.file.sync((error) => this.#onSynced(runs, withDirectory, error));
   }
 
-  #onSynced(runs: readonly BuiltRun[], withDirectory: boolean, error: Error | undefined): void {
+  #onSynced(runs: readonly BuiltRun[], withDirectory: boolean, result: Error | null | undefined): void {
     assert(this.#syncing, "J2: one sync at a time");
+    // A disk may pass our callback to `node:fs`, which reports success as null.
+    const error = result ?? undefined;
     if (error !== undefined || this.#failed) {
       this.#syncing = false;
       if (error !== undefined) this.#fail(error);

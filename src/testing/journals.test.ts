@@ -48,6 +48,21 @@ describe("our journal in a folder", () => {
   runJournalTests(test, { ...journalOn(folder, checksum), seeds: 2 });
 });
 
+/** Calls back as `fs.fdatasync` does. Its files sync through this method, too. */
+class NullDisk extends MemoryDisk {
+  override syncDirectory(done: (error?: Error) => void): void {
+    super.syncDirectory(() => done(null as never));
+  }
+}
+
+describe("our journal on a disk that reports success as null", () => {
+  const place = (): DiskPlace => {
+    const disk = new NullDisk({ soon });
+    return { open: () => disk, crash: () => {} };
+  };
+  runJournalTests(test, { ...journalOn(place), seeds: 1 });
+});
+
 type Flaw = (journal: DriverJournal, callbacks: JournalCallbacks) => Partial<DriverJournal>;
 
 /** For each test of the suite, the flaw that must fail it. */
