@@ -373,7 +373,11 @@ export class Replica {
 /** Whether the database has gone back in time, and may take the head that says so at a later try. */
 function isStopPending(error: Error): error is QuorateError & { readonly cause: QuorateError } {
   const { code, cause } = error as QuorateError;
-  return code === "DIVERGED" && cause instanceof QuorateError && cause.code === "CANNOT_CONNECT";
+  return (
+    code === "DIVERGED" &&
+    cause instanceof QuorateError &&
+    ["CANNOT_CONNECT", "DISK_FULL"].includes(cause.code)
+  );
 }
 
 /** The journal gets no new segment once the next snapshot would not fit: the group then refuses writes, but answers reads. */

@@ -227,15 +227,19 @@ describe.skipIf(missing !== undefined)("a data folder", { timeout: 180_000 }, ()
     const dataDir = postgres.url.replace(/postgres$/, "refusing");
     const [warn, onFatal] = [vi.fn<(line: string) => void>(), vi.fn<() => void>()];
     await using _ = await Agent.start({ id: "a", dataDir, logger: { ...silentLogger, warn }, onFatal });
+    const refusal = (code: string): string =>
+      `CREATE OR REPLACE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ${code}; END'`;
+    const tellsOf = async (cause: string): Promise<boolean> =>
+      vi.waitUntil(() => onFatal.mock.calls.length > 0 || warn.mock.calls.join().includes(cause), 30_000);
     await sqlAt(
       dataDir,
-      "ALTER TABLE quorate_heads ADD CONSTRAINT refusal CHECK (stopped = ''); UPDATE quorate_heads SET number = 1",
+      `${refusal("read_only_sql_transaction")}; UPDATE quorate_heads SET number = 1;
+       CREATE TRIGGER refusal BEFORE UPDATE ON quorate_heads FOR EACH ROW WHEN (NEW.stopped <> '') EXECUTE FUNCTION refuse()`,
     );
-    await vi.waitUntil(
-      () => onFatal.mock.calls.length > 0 || warn.mock.calls.join().includes("it had"),
-      30_000,
-    );
-    await sqlAt(dataDir, "ALTER TABLE quorate_heads DROP CONSTRAINT refusal");
+    await tellsOf("is read-only");
+    await sqlAt(dataDir, refusal("disk_full"));
+    await tellsOf("disk_full");
+    await sqlAt(dataDir, "DROP TRIGGER refusal ON quorate_heads");
     await vi.waitUntil(() => onFatal.mock.calls.length > 0, 30_000);
     await expect(Agent.start({ id: "b", dataDir })).rejects.toThrow("has gone back in time");
   });
