@@ -88,7 +88,7 @@ export async function answer(
       shared: (kind: SharedKindName, state?: string) => callers.shared(group, kind, state),
     } as unknown as Request;
     if (isStream) {
-      const progress = new ProgressSender(response, (index) => `${index}-${markOf(agent)}`);
+      const progress = new ProgressSender(response, markOf(agent));
       const events = route.stream!(Object.assign(call, { onProgress: progress.reached }));
       const resumed = await checkedEvents(events, used, lastEvent, call);
       await sendEvents(response, resumed, signal, progress, () => used && checkMember(agent, used.hub));

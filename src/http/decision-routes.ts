@@ -47,7 +47,7 @@ async function* events({ client }: CallerGroup, request: Request<"", typeof wait
     if (page === undefined) return;
     for (const [at, data] of page.entries.entries()) {
       const hasMore = page.entries[at + 1]?.index === data.index;
-      yield { id: String(hasMore ? data.index : data.index + 1), data };
+      yield { id: hasMore ? data.index : data.index + 1, data };
     }
     from = page.next;
     request.onProgress?.(from);

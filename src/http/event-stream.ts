@@ -15,29 +15,34 @@ const progressMs = 500;
 /** Sends ids without data while a stream is quiet. Otherwise it would resume at an index whose history is gone. */
 export class ProgressSender {
   /** The index in the last id that the client was sent. */
-  sent = -1;
-  readonly idOf: (index: number) => string;
+  #sent = -1;
+  readonly #mark: string;
   readonly #response: ServerResponse;
   #from = 0;
   #isScheduled = false;
 
-  constructor(response: ServerResponse, idOf: (index: number) => string) {
+  constructor(response: ServerResponse, mark: string) {
     this.#response = response;
-    this.idOf = idOf;
+    this.#mark = mark;
+  }
+
+  /** Notes that the client is sent this index, and returns its id. */
+  sending(index: number): string {
+    this.#sent = index;
+    return `${index}-${this.#mark}`;
   }
 
   readonly reached = (from: number): void => {
     this.#from = from;
-    if (from <= this.sent || this.#isScheduled) return;
+    if (from <= this.#sent || this.#isScheduled) return;
     this.#isScheduled = true;
     setTimeout(() => this.#send(), progressMs).unref();
   };
 
   #send(): void {
     this.#isScheduled = false;
-    if (this.#from <= this.sent || this.#response.writableEnded || this.#response.writableNeedDrain) return;
-    this.sent = this.#from;
-    this.#response.write(`id: ${this.idOf(this.sent)}\n\n`);
+    if (this.#from <= this.#sent || this.#response.writableEnded || this.#response.writableNeedDrain) return;
+    this.#response.write(`id: ${this.sending(this.#from)}\n\n`);
   }
 }
 
@@ -69,13 +74,8 @@ export async function sendEvents(
   try {
     for await (const { event, id, data } of events) {
       if (response.writableEnded) return;
-      // The ids of shared values are no indexes.
-      const isIndex = Number.isInteger(Number(id));
-      if (isIndex) progress.sent = Number(id);
-      const text =
-        line("event", event) +
-        line("id", isIndex ? progress.idOf(progress.sent) : id) +
-        line("data", JSON.stringify(data));
+      const idText = typeof id === "number" ? progress.sending(id) : id;
+      const text = line("event", event) + line("id", idText) + line("data", JSON.stringify(data));
       if (response.write(`${text}\n`)) continue;
       await once(response, "drain", { signal: endsWithin(signal, unreadMsMax) });
     }

@@ -18,7 +18,7 @@ const expected = optional(whole, "Only if the key has this version. 0 means that
 async function* events(changes: AsyncIterable<MapChange<Json>>): AsyncIterable<Event> {
   for await (const { more, ...change } of changes) {
     // A client that disconnects in the middle of a transaction gets all of its changes again.
-    yield { id: String(more === true ? change.index : change.index + 1), data: change };
+    yield { id: more === true ? change.index : change.index + 1, data: change };
   }
 }
 

@@ -56,8 +56,7 @@ export async function* eventsOf(
   changes: AsyncIterable<{ readonly index: number }>,
   perIndex: "one" | "several" = "several",
 ): AsyncIterable<Event> {
-  for await (const change of changes)
-    yield { id: String(change.index + Number(perIndex === "one")), data: change };
+  for await (const change of changes) yield { id: change.index + Number(perIndex === "one"), data: change };
 }
 
 /** A stream that begins now unless the query has `from`. It first says where that is, for a client that reconnects before any change. */
@@ -74,7 +73,7 @@ export function fromNow(
     const forEver = { timeoutMs: Number.POSITIVE_INFINITY, signal };
     if (start.index === undefined)
       await client.questions.attempt<void>((attempt) => start.find(() => attempt.succeed()), forEver);
-    yield { id: String(start.index) };
+    yield { id: start.index };
     yield* watch({ from: start.index, signal, onProgress });
   })();
 }

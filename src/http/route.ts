@@ -48,7 +48,8 @@ export type CallRequest = Pick<Request, "timeoutMs" | "requestId" | "signal">;
 export interface Event {
   /** `reset`: the client drops what earlier events told it. */
   readonly event?: "reset";
-  readonly id?: string | undefined;
+  /** A number is an index of the log. */
+  readonly id?: number | string | undefined;
   /** Without it, the client only notes the id. */
   readonly data?: unknown;
 }
