@@ -102,7 +102,6 @@ type Table = TableClient<QueueState>;
 
 export function queueFace<V extends Json>(client: GroupClient, machine: string): QueueFace<V> {
   const table: Table = new TableClient(client, machine, { of: "queue" });
-  const get: QueueFace["get"] = async (queue, call) => stateOf(table, queue, checkRead(call));
   return {
     enqueue: async (queue, value, options) => enqueue(table, queue, value, options),
     claim: async (queue, options) => new TaskClaim<V>(table, queue, options).wait(),
@@ -120,25 +119,28 @@ export function queueFace<V extends Json>(client: GroupClient, machine: string):
         end.abort();
       }
     },
-    get,
+    get: async (queue, call) => {
+      const ask = async (read: CheckedRead): Promise<QueueState[]> => [await stateOf(table, queue, read)];
+      return (await withoutDeadWorkers(table, checkRead(call), ask))[0]!;
+    },
     list: async (call) => {
       const read = checkRead(call);
-      const all = await withoutDeadWorkers(table, read, async () => table.list(read));
+      const all = await withoutDeadWorkers(table, read, async (within) => table.list(within));
       if (read.at !== "local") await removeAbandoned(table, all, read);
       return Promise.all(all.filter(isInUse).map(async (queue) => noticed(table, queue, read)));
     },
     find: async (queue, id, call) => {
       const argument = { name: table.named(queue), id: checkToken(id, "id") };
       // This read makes the machine notice a claim or a delay that has ended.
-      await get(queue, call);
+      await stateOf(table, queue, checkRead(call));
       return (await table.ask<TaskPlace | null>("task", argument, checkRead(call))) ?? undefined;
     },
     blocked: async (queue, call) => {
-      const { name } = await get(queue, call);
+      const { name } = await stateOf(table, queue, checkRead(call));
       return (await table.ask<{ tasks: TaskPlace[] }>("blocked", { name }, checkRead(call))).tasks;
     },
     deadLetters: async (queue, call) => {
-      const { name } = await get(queue, call);
+      const { name } = await stateOf(table, queue, checkRead(call));
       const letters: DeadLetter<V>[] = [];
       for (;;) {
         const argument = { name, after: letters.at(-1)?.id ?? 0 };
@@ -214,9 +216,9 @@ async function noticed(table: Table, seen: QueueState, { at, ...wait }: CheckedR
   return queue;
 }
 
+/** Its `waiting` may count dead workers. */
 async function stateOf(table: Table, queue: string, read: CheckedRead): Promise<QueueState> {
-  const [seen] = await withoutDeadWorkers(table, read, async () => [(await table.get(queue, read))!]);
-  return noticed(table, seen!, read);
+  return noticed(table, (await table.get(queue, read))!, read);
 }
 
 const nextLookMs = new WeakMap<Table, number>();
@@ -227,15 +229,19 @@ const nextLookMs = new WeakMap<Table, number>();
  */
 async function withoutDeadWorkers(
   table: Table,
-  { at, timeoutMs, signal }: CheckedRead,
-  ask: () => Promise<readonly QueueState[]>,
+  read: CheckedRead,
+  ask: (read: CheckedRead) => Promise<readonly QueueState[]>,
 ): Promise<readonly QueueState[]> {
-  const seen = await ask();
+  const seen = await ask(read);
   const nowMs = table.client.clock.nowMs();
   const name = seen.find(({ waiting }) => waiting > 0)?.name;
-  if (name === undefined || at === "local" || nowMs < (nextLookMs.get(table) ?? nowMs)) return seen;
+  if (name === undefined || read.at === "local" || nowMs < (nextLookMs.get(table) ?? nowMs)) return seen;
   nextLookMs.set(table, nowMs + workerCheckMs);
-  return table.commandToRead("look", { name }, { timeoutMs: timeoutMs / 2, signal }).then(ask, () => seen);
+  const brief = { ...read, timeoutMs: Math.ceil(read.timeoutMs / 4) };
+  return table
+    .commandToRead("look", { name }, brief)
+    .then(async () => ask(brief))
+    .catch(() => seen);
 }
 
 /** Few claims last longer. If all seem to, it is worth another query to see whether the group's clock is ahead of ours. */

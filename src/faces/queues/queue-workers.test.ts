@@ -379,6 +379,19 @@ it("a dead worker stops counting as waiting, though nobody else uses the queues"
   }
 });
 
+it("reads that don't tell of waiting workers add nothing to the log", async () => {
+  const { small, join, during } = world();
+  const { queues } = join("reader");
+  void join("worker").queues.claim("mail", long);
+  await small.pass(100);
+  const before = small.state.applied;
+  await during(
+    100,
+    Promise.all([queues.find("mail", 1), queues.blocked("mail"), queues.deadLetters("mail")]),
+  );
+  expect(small.state.applied).toBe(before);
+});
+
 describe("many workers", () => {
   it.each(Array.from({ length: 12 }, (_, seed) => seed))(
     "S24, S25: finish every task, and none under an earlier token, whichever workers are paused or cut off; seed %i",
