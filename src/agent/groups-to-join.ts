@@ -1,5 +1,5 @@
 /**
- * `joins.json`: the groups that the cluster had when `quorate init --join` made a data folder. Its agent joins these, even if its program names
+ * `joins.json`: the groups that the cluster had when `quorate init --join` or `members add` made a data folder. Its agent joins these, even if its program names
  * founders. Otherwise new agents under the founders' names would be a majority, and found a second, empty group of that name.
  */
 import { existsSync } from "node:fs";

@@ -205,7 +205,11 @@ function changing<Given extends readonly unknown[]>(
       const voters = Object.keys(change.members).filter((id) => change.members[id] === "voter");
       if (new Set([...status.members, ...voters]).size > limits.votersMax)
         throw badOption(`A group has at most ${limits.votersMax} voters.`, "Add the others with --learner.");
-      const at = { folder: clusterFolder(options.data), reach: reachOf(options) };
+      const at = {
+        folder: clusterFolder(options.data),
+        reach: reachOf(options),
+        running: agentPlaces(options),
+      };
       const started = await startNewcomers({ ids: here, members: known, ...at }, context);
       addresses = { ...addresses, ...started };
     }

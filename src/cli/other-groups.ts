@@ -73,6 +73,19 @@ function requireReady(
   );
 }
 
+/** Which of `groups` a new agent must not found. It helps to found one that names it and has no entry anywhere: that may need its vote. */
+export async function groupsToJoin(
+  id: string,
+  groups: readonly string[],
+  places: readonly AgentPlace[],
+): Promise<readonly string[]> {
+  const views = await queryAgents(places, answerMsMax, { group: allGroups });
+  return groups.filter((name) => {
+    const statuses = views.flatMap((view) => view.groups.get(name) ?? []);
+    return statuses.some(({ last }) => last > 0) || !statuses.some(({ members }) => members.includes(id));
+  });
+}
+
 /** What the operator still has to do. */
 export function leftOutLines(leftOut: readonly LeftOut[]): readonly string[] {
   if (leftOut.length === 0) return [];

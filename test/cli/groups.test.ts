@@ -74,6 +74,22 @@ describe("a cluster with several groups", { timeout: 60_000 }, () => {
     expect((await b.orders.state.map.get("k", slow))?.value).toBe(1);
   });
 
+  test("a founder whose folder `init --join` made helps to found a group that has not begun", async () => {
+    const { a, joinAs } = await setUp();
+    const founders = { members: ["a", "b"] };
+    a.open("new", founders);
+    const b = await joinAs("b", { joining: true });
+    await expect(b.open("new", founders).state.map.put("k", 1, slow)).resolves.toBeTypeOf("number");
+  });
+
+  test("a folder that `members add` makes founds no second group either", async () => {
+    const { place } = await setUp();
+    await place.json(["members", "add", "b", "--learner", "--data", "."]);
+    await place.json(["down", "b", "--data", "."]);
+    await using b = await Agent.start({ id: "b", dataDir: join(place.folder, "b") });
+    expect(b.group("orders", { ...kind, members: ["b"] }).status().members).toEqual([]);
+  });
+
   test("an agent is not added while it lacks the group, or another group has a voter of its name", async () => {
     const { place, a, joinAs, quorate } = await setUp();
     const old = await joinAs("b", { joining: true });

@@ -9,6 +9,7 @@ import { clusterIdFrom, clusterIdText, newClusterId } from "../../files/cluster-
 import { checkQuorums } from "../../driver/group-options.ts";
 import { agentCredentials, type Credentials } from "../../net/tls/credentials.ts";
 import { writeGroupsToJoin } from "../../agent/groups-to-join.ts";
+import { remotePlace } from "../../client/diagnosis/agent-place.ts";
 import { createAgentFolder, createClusterFolder } from "../cluster/cluster-folder.ts";
 import { requireVacant } from "../../files/new-folder.ts";
 import { fileToJoin } from "../cluster/newcomers.ts";
@@ -25,7 +26,7 @@ import {
   withGroupChoice,
   collected,
 } from "../options.ts";
-import { groupList } from "../other-groups.ts";
+import { groupList, groupsToJoin } from "../other-groups.ts";
 import { backupToRestore, gatesFromOption } from "../data/restore.ts";
 
 interface InitOptions extends GroupChoice {
@@ -204,9 +205,10 @@ async function initJoining(
   requireReach(parseAddress(self.address), credentials, "address");
   requireReach(dialAddress(through, "address to join"), credentials, "address to join");
   const { file, groups } = await fileToJoin({ agents: [through], credentials }, [self]);
+  const toJoin = await groupsToJoin(self.id, groups, [remotePlace(undefined, through, credentials)]);
   await createAgentFolder(options.data, self.id, file, async (dataFolder) => {
     if (credentials !== undefined) copyKeys(credentials, dataFolder);
-    writeGroupsToJoin(dataFolder, file.cluster, groups);
+    writeGroupsToJoin(dataFolder, file.cluster, toJoin);
   });
   const cluster = clusterIdText(file.cluster);
   const others = groups.filter((name) => name !== groupDefault);

@@ -1,6 +1,7 @@
 /** Creates and starts agents that join a running cluster. */
 import { join } from "node:path";
 
+import { writeGroupsToJoin } from "../../agent/groups-to-join.ts";
 import { groupDefault, agentId } from "../../core/ids.ts";
 import type { AgentAddress, ClusterFile } from "../../files/cluster-file.ts";
 import { hostedMechanisms } from "../../driver/group-options.ts";
@@ -11,7 +12,8 @@ import { type GroupStatus, takesPart } from "../../net/gateway.ts";
 import type { CommandContext } from "../context.ts";
 import { refusal, withHint } from "../failure.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
-import type { Reach } from "../../client/diagnosis/agent-place.ts";
+import { groupsToJoin } from "../other-groups.ts";
+import type { AgentPlace, Reach } from "../../client/diagnosis/agent-place.ts";
 import { withProgress } from "../terminal/progress.ts";
 import { linkedAgents, queryFirst } from "../../client/diagnosis/query-agents.ts";
 import { createAgentFolder, isAgentFolder, readClusterFolder, writeAgentFile } from "./cluster-folder.ts";
@@ -25,6 +27,7 @@ export interface Newcomers {
   readonly folder: string;
   /** How to reach the running agents. */
   readonly reach: Reach;
+  readonly running: readonly AgentPlace[];
   /** The current members. */
   readonly members: readonly string[];
 }
@@ -120,7 +123,7 @@ export async function startNewcomers(
 }
 
 /** Creates the missing folders. Agents that are neither members nor running get new ports and the current list of agents. */
-async function makeFolders({ ids, folder, reach, members }: Newcomers): Promise<void> {
+async function makeFolders({ ids, folder, reach, running, members }: Newcomers): Promise<void> {
   const waiting: string[] = [];
   for (const id of ids) {
     const dataFolder = join(folder, id);
@@ -149,11 +152,13 @@ async function makeFolders({ ids, folder, reach, members }: Newcomers): Promise<
   }
   const addresses = await freeAddresses(waiting.length);
   const selves = addresses.map((address, at) => ({ id: agentId(waiting[at]), address }));
-  const { file } = await fileToJoin(reach, selves);
+  const { file, groups } = await fileToJoin(reach, selves);
+  const fill = async (draft: string, _: ClusterFile, id: string): Promise<void> =>
+    writeGroupsToJoin(draft, file.cluster, await groupsToJoin(id, groups, running));
   for (const id of waiting) {
     const dataFolder = join(folder, id);
     if (isAgentFolder(dataFolder)) writeAgentFile(dataFolder, file);
     // oxlint-disable-next-line no-await-in-loop -- one at a time: each is complete or absent
-    else await createAgentFolder(dataFolder, id, file);
+    else await createAgentFolder(dataFolder, id, file, fill);
   }
 }
