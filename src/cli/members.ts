@@ -223,7 +223,11 @@ function changing<Given extends readonly unknown[]>(
     }
     const again = Object.entries(addresses).filter(([id]) => known.includes(id));
     await Promise.all(again.map(async ([id, at]) => requireSameAgent(id, at, options)));
-    const leftOut = await groupsLeftOut({ ...change, group: options.group, addresses }, agentPlaces(options));
+    const leftOut = await groupsLeftOut(
+      { ...change, group: options.group, addresses },
+      agentPlaces(options),
+      (line) => context.remark(line),
+    );
     await withProgress(context, async (tell) => {
       tell(() => progressOf(group.log.status(), ids));
       await group.log.changeMembers(change.members, { ...group.call, addresses });

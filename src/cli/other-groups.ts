@@ -10,7 +10,7 @@ import {
 } from "../client/diagnosis/query-agents.ts";
 import { groupDefault } from "../core/ids.ts";
 import type { MemberRoles } from "../faces/member-changes.ts";
-import { takesPart } from "../net/gateway.ts";
+import { type GroupStatus, takesPart } from "../net/gateway.ts";
 import { refusal } from "./failure.ts";
 
 /** Other groups, in which an agent that is removed stays a member, or which a newcomer hosts without being one. */
@@ -33,6 +33,7 @@ const groupsNamedMax = 10;
 export async function groupsLeftOut(
   { group, members, addresses }: Change,
   places: readonly AgentPlace[],
+  warn: (line: string) => void,
 ): Promise<readonly LeftOut[]> {
   const newcomers = Object.entries(addresses).map(([id, at]) => remotePlace(id, at, places[0]?.credentials));
   const views = await queryAgents([...places, ...newcomers], answerMsMax, { group: allGroups });
@@ -40,7 +41,10 @@ export async function groupsLeftOut(
     .filter((name) => name !== group)
     .flatMap((name) => newestOf(views, name) ?? []);
   const names = others.map((status) => status.group);
-  for (const view of views) if (Object.hasOwn(addresses, view.id)) requireReady(view, group, names, views);
+  for (const view of views.filter(({ id }) => Object.hasOwn(addresses, id))) {
+    requireReady(view, group, names, views);
+    warnOfUnhosted(view, others, warn);
+  }
   return Object.entries(members).flatMap(([agent, role]) => {
     const isMember = role === "removed";
     const hosted = views.find(({ id }) => id === agent)?.groups;
@@ -70,6 +74,22 @@ function requireReady(
     "DENIED",
     `${id} is a voter of ${groupList(keeping)} whose data folder was made anew, so the others refuse it.`,
     `If the old ${id} is lost for good, first remove it from each group: quorate members remove ${id} --group ${keeping[0]}. Otherwise choose another name.`,
+  );
+}
+
+/** Only a warning: of a group that the newcomer has not opened, we can't see whether it still has the data. */
+function warnOfUnhosted(
+  { id, report }: AgentView,
+  others: readonly GroupStatus[],
+  warn: (line: string) => void,
+): void {
+  const hosted = new Set(report?.groups);
+  const names = others
+    .filter((status) => takesPart({ ...status, self: id }) && !hosted.has(status.group))
+    .map(({ group }) => group);
+  if (report === undefined || names.length === 0) return;
+  warn(
+    `${id} is a member of ${groupList(names)}, but does not run there. If its data folder is new, the others refuse it until you remove it from each: quorate members remove ${id} --group ${names[0]}`,
   );
 }
 

@@ -99,10 +99,20 @@ describe("a cluster with several groups", { timeout: 60_000 }, () => {
     await quorate("members", "add", old.named, "--group", "orders");
     await old.agent.close();
     rmSync(join(place.folder, "b"), { recursive: true });
-    const { named } = await joinAs("b", { joining: true });
+    const { named, agent } = await joinAs("b", { joining: true });
     await expect(quorate("members", "add", named, "--timeout", "5s")).rejects.toThrow(
       "remove b --group orders",
     );
+    // Like `quorate agent`, this one hosts only main.
+    await agent.close();
+    await using bare = await Agent.start({
+      id: "b",
+      dataDir: join(place.folder, "b"),
+      listen: agent.address,
+    });
+    bare.group("main", { ...kind, joining: true });
+    const { stderr } = await place.run(["members", "add", named, "--timeout", "1s", "--data", "a"]);
+    expect(stderr).toContain("remove b --group orders");
   });
 
   test("`recover` names the groups that only others have, and does not advise `quorate agent` for several", async () => {
