@@ -285,8 +285,8 @@ export class PbftCore implements LogCore<PbftProtocol> {
   }
 
   /**
-   * Accepts the commands that fit into one request. `overloaded`: more than `limits.uncommittedBytesMax` of this member
-   * is undecided.
+   * Accepts all of the commands or none. `overloaded`: more than `limits.uncommittedBytesMax` of this member is
+   * undecided.
    */
   propose(commands: readonly Uint8Array[], now: Now, out: Outbox<PbftProtocol>): ProposeResult {
     const state = this.#state.begin(now, out);

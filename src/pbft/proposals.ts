@@ -35,30 +35,38 @@ const forwardPauseMax = microsFromMs(limits.statusPauseMsMax);
 
 export function propose(state: PbftState, commands: readonly Uint8Array[]): ProposeResult {
   if (commands.length === 0) return { kind: "accepted", count: 0 };
-  const count = fittingCount(commands, state.requestBytesMax);
-  const bytes = concatBytes(commands.slice(0, count));
+  const parts = partsOf(commands, state.requestBytesMax);
+  const bytes = commands.reduce((sum, { length }) => sum + length, 0);
   const { requests, place } = state;
-  if (!state.woken || !requests.hasRoom(place, bytes.length) || !canSubmit(state)) {
+  if (!state.woken || !requests.hasRoom(place, bytes) || !canSubmit(state, parts.length)) {
     return {
       kind: "overloaded",
       inFlight: requests.bytesOf(place),
       inFlightMax: state.limits.uncommittedBytesMax,
     };
   }
-  submitRequest(state, bytes);
-  return { kind: "accepted", count };
+  for (const part of parts) submitRequest(state, concatBytes(part));
+  return { kind: "accepted", count: commands.length };
 }
 
-/** How many of the commands go into one request. A request crosses a link whole, and timeouts can't tell a slow one from a lost one. */
-function fittingCount(commands: readonly Uint8Array[], bytesMax: number): number {
-  let bytes = 0;
-  const beyond = commands.findIndex(({ length }) => (bytes += length) > bytesMax);
-  return beyond < 0 ? commands.length : Math.max(beyond, 1);
+/** The commands of each request. A request crosses a link whole, and timeouts can't tell a slow one from a lost one. */
+function partsOf(commands: readonly Uint8Array[], bytesMax: number): Uint8Array[][] {
+  const parts: Uint8Array[][] = [];
+  let room = 0;
+  for (const command of commands) {
+    if (parts.length === 0 || command.length > room) {
+      parts.push([]);
+      room = bytesMax;
+    }
+    parts.at(-1)!.push(command);
+    room -= command.length;
+  }
+  return parts;
 }
 
-/** False if this member's oldest waiting request must be executed first. */
-export function canSubmit({ requests, place, nextNumber }: PbftState): boolean {
-  return requests.isWithinWindow({ proposer: place, number: nextNumber });
+/** False if this member's oldest waiting request must be executed before it submits that many more. */
+export function canSubmit({ requests, place, nextNumber }: PbftState, count = 1): boolean {
+  return requests.isWithinWindow({ proposer: place, number: nextNumber + count - 1 });
 }
 
 /** Signs a request and passes it to the primary. A request without commands orders a read. */

@@ -218,11 +218,19 @@ describe("B21: large writes", () => {
 
   test("share a request only once the link has proven fast, and only the oldest late one is broadcast", () => {
     const member = TestMember.woken();
-    expect(member.propose(large, "small", large)).toEqual({ kind: "accepted", count: 2 });
-    member.propose(large);
+    expect(member.propose(large, "small", large)).toEqual({ kind: "accepted", count: 3 });
+    expect(member.sentOf("request", 0)).toHaveLength(2);
     expect(member.advance(forwardAfterMs).sentOf("request", 2)).toHaveLength(1);
     member.decide(1, member.batch([member.sentOf("request")[0]!.request]));
-    expect(member.propose(large, large)).toEqual({ kind: "accepted", count: 2 });
+    member.clearSent().propose(large, large);
+    expect(member.sentOf("request", 0)).toHaveLength(1);
+  });
+
+  test("are all refused if only some of their requests have room", () => {
+    const member = TestMember.woken();
+    for (let count = 1; count < limits.requestNumbersMax / 2; count++) member.propose("small");
+    expect(member.propose(large, large).kind).toBe("overloaded");
+    expect(member.propose(large).kind).toBe("accepted");
   });
 });
 
