@@ -163,6 +163,19 @@ describe("a large batch on a slow link", () => {
     expect(member.advance(1500).sentOf("decisionsRequest")).toHaveLength(1);
     expect(member.advance(3000).sentOf("decisionsRequest").length).toBeGreaterThan(1);
   });
+
+  test.each([
+    ["only a liar claimed to have it", [2], false],
+    ["the link was down meanwhile", [0, 2, 3], true],
+  ])("earns the next peer no time if it came late because %s", (_, ahead, wasDown) => {
+    const member = TestMember.woken();
+    for (const place of ahead) member.receive(place, status({ executed: at(9) }));
+    member.advance(15_000);
+    if (wasDown) member.step((core, now, out) => core.linkChanged("m3" as AgentId, true, now, out));
+    const decisions = [member.messages.decision(1, member.batch(large), [0, 2, 3])];
+    member.receive(2, { kind: "decisions", decisions }).clearSent();
+    expect(member.advance(6000).sentOf("decisionsRequest")).not.toEqual([]);
+  });
 });
 
 describe("a member that waits for another member's request", () => {

@@ -169,7 +169,9 @@ function askForDecisions(state: PbftState, wait: number): void {
   const next = ahead.find(({ place }) => place > state.askedPlace) ?? ahead[0]!;
   state.askedPlace = next.place;
   state.answerDue = (state.now.monotonic + Math.min(wait, answerWaitMax)) as Micros;
-  if (next.asked?.after !== state.executed) next.asked = { after: state.executed, at: state.now.monotonic };
+  // Time an answer only if a correct peer could give it, too. Otherwise a liar could make it as late as it likes.
+  if (ahead.length >= state.quorum.weak && next.asked?.after !== state.executed)
+    next.asked = { after: state.executed, at: state.now.monotonic };
   state.send(next.place, { kind: "decisionsRequest", after: state.executed }, "urgent");
 }
 

@@ -279,6 +279,8 @@ export class PbftCore implements LogCore<PbftProtocol> {
     if (!up || !state.woken) return;
     state.transit.clear();
     state.answerDue = now.monotonic;
+    // The time without a link says nothing about its speed.
+    for (const peer of state.others) peer.asked = undefined;
     state.statusPause = state.statusInterval;
     broadcastStatus(state);
     this.#finish();

@@ -51,7 +51,7 @@ export interface Peer {
   helpedAt: Micros;
   /** The proven snapshot that it offers. Kept per peer, so that a faulty member can't displace the offers of others. */
   offered: SnapshotProof | undefined;
-  /** When we first asked it for the decisions after that number. */
+  /** When we first asked it for the decisions after that number, while f + 1 peers were ahead. */
   asked: { readonly after: Sequence; readonly at: Micros } | undefined;
 }
 
