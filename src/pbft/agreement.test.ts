@@ -274,6 +274,25 @@ describe("a member accepts", () => {
     expect(member.sentOf("prepare"), "it still accepts a valid batch").toHaveLength(1);
   });
 
+  test("B22: a batch that took over ten seconds only if all its requests have waited here since then", () => {
+    const member = TestMember.woken();
+    const { messages } = member;
+    const [known, later] = [messages.request(2, "known"), messages.request(3, "later")];
+    const { time } = member.receive(2, { kind: "request", request: known }).batch([known]);
+    member.timeMs += 15_000;
+    member.receive(3, { kind: "request", request: later });
+    const batches = [
+      { ...member.batch([known]), time: time - 10_000_001 },
+      { ...member.batch([known, later]), time },
+      { ...member.batch([known, messages.request(0, "unknown")]), time },
+      { ...member.batch([messages.request(2, "other", known.number)]), time },
+      { ...member.batch([known]), time },
+    ];
+    for (const [before, batch] of batches.entries())
+      member.receive(0, messages.prePrepare(before + 1, batch));
+    expect(member.sentOf("prepare").map(({ sequence }) => sequence)).toEqual([5]);
+  });
+
   test("pitfall 52: no request that its proposer did not sign, as a backup or as the primary", () => {
     const [member, primary] = [TestMember.woken(), TestMember.woken({ place: 0 })];
     const forged = { ...member.messages.request(2, "x"), signature: new Uint8Array(64) };

@@ -10,7 +10,6 @@ import {
   isRulesEntry,
   limits,
   microsFromMs,
-  type Now,
   type Sequence,
 } from "../core/index.ts";
 import { LeaderClock } from "../log/leader-clock.ts";
@@ -19,6 +18,7 @@ import { detectConflictingPrePrepare } from "./equivocation.ts";
 import { bytesOf, nullBatch } from "./batches.ts";
 import type { Batch, PrePrepare, Request } from "./messages.ts";
 import { persist } from "./records.ts";
+import type { WaitingRequest } from "./requests.ts";
 import { areSigned, bringsRules } from "./rules.ts";
 import type { AcceptedBatch } from "./slots.ts";
 import { primaryOf, type PbftState } from "./state.ts";
@@ -158,29 +158,42 @@ export function takeOver(state: PbftState): void {
 /** Validates a batch that this view's primary proposes for the first time. */
 function isAcceptable(state: PbftState, batch: Batch): boolean {
   const { view, requests } = batch;
-  if (view !== state.view || requests.length === 0 || !isTimely(state, batch, state.now)) return false;
+  if (view !== state.view || requests.length === 0) return false;
   const primary = primaryOf(state);
   // The primary's signature on the pre-prepare covers its own requests, too.
-  return requests.every((request) =>
+  const areValid = requests.every((request) =>
     request.proposer === primary ? isAllowed(state, request) : isAuthentic(state, request),
   );
+  // In this order: only the requests of members can be looked up.
+  return areValid && isTimely(state, batch);
 }
 
 /**
  * The time must be close to this member's clock, or be logged time that an earlier primary pushed ahead. If we accepted
- * old times, logged time could stand still and leases would never expire.
+ * old times, logged time could stand still and leases would never expire. But a large batch may be long on its way, so
+ * its age counts from when this member first saw the newest of its requests (B22).
  */
-function isTimely({ newestTime }: PbftState, { time }: Batch, { wall }: Now): boolean {
-  return time >= wall - clockDifference && time <= Math.max(wall + clockDifference, newestTime);
+function isTimely(state: PbftState, { time, requests }: Batch): boolean {
+  const { wall, monotonic } = state.now;
+  const since = Math.max(...requests.map((request) => waitingCopy(state, request)?.since ?? monotonic));
+  const seen = wall - (monotonic - since);
+  return time >= seen - clockDifference && time <= Math.max(wall + clockDifference, state.newestTime);
+}
+
+/** The same request with the same commands, if it waits here. */
+function waitingCopy({ requests, digests }: PbftState, request: Request): WaitingRequest | undefined {
+  const known = requests.find(request);
+  return known && equalBytes(digests.ofRequest(known.request), digests.ofRequest(request))
+    ? known
+    : undefined;
 }
 
 /** True if the proposer signed the request and may make it. */
 export function isAuthentic(state: PbftState, request: Request): boolean {
   const { proposer, number, signature } = request;
   if (proposer >= state.members.length) return false;
+  if (waitingCopy(state, request) !== undefined) return true;
   const digest = state.digests.ofRequest(request);
-  const known = state.requests.find(request);
-  if (known !== undefined && equalBytes(state.digests.ofRequest(known.request), digest)) return true;
   return (
     isAllowed(state, request) && state.isSigned(proposer, "request", proposer, number, digest, signature)
   );
