@@ -13,6 +13,16 @@ export const pbftBugs = [
     title: "reads alone bring snapshots and compaction, and leave the signed count of bytes as it is",
   },
   {
+    pitfall: 29,
+    bug: "a primary sends more than its links carry",
+    file: "src/pbft/pace.ts",
+    text: "this.#bytesMax = bytesInTime(bytesThrough, now - since);",
+    becomes: "this.#bytesMax = Infinity;",
+    unseen: "simulated PBFT members send only small commands",
+    test: "src/pbft/requests.test.ts",
+    title: "are ordered one at a time on a slow link, and the primary sends no copies of those that wait",
+  },
+  {
     pitfall: 32,
     bug: "two quorums have only liars in common, where there are more members than 3f + 1",
     file: "src/core/quorum.ts",
