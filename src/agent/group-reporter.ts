@@ -72,7 +72,7 @@ export class GroupReporter {
     const what = describeContradiction(self, contradiction);
     const address = addresses?.().get(self) ?? "<address of this agent>";
     this.#log.error(
-      `${this.#group}: ${self} takes no part any more: ${what}. ${afterContradiction(address)}`,
+      `${this.#group}: ${self} takes no part any more: ${what}. ${afterContradiction(address, this.#group)}`,
     );
   }
 

@@ -42,6 +42,11 @@ export function isAgentId(name: unknown): name is AgentId {
 /** The group that `up` and `agent` run, and that clients use unless they name another. */
 export const groupDefault = "main";
 
+/** For a command in a hint. Without it, the command works on `main`. */
+export function groupOption(group: string): string {
+  return group === groupDefault ? "" : ` --group ${group}`;
+}
+
 /** Checks a group's name from outside. Throws `BAD_NAME`. */
 export function groupName(name: unknown): GroupName {
   if (typeof name !== "string" || !namePattern.test(name)) throw badName("a group", name);

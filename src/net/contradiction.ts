@@ -1,6 +1,7 @@
 /** Messages for a member that has stopped answering because its history, or its state, differs from the others'. */
 import type { Contradiction, EntryName } from "../core/boundary.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
+import { groupOption } from "../core/ids.ts";
 import type { GroupStatus } from "./gateway.ts";
 
 /** The evidence of the conflicting history. */
@@ -21,10 +22,10 @@ function named({ term, time }: EntryName): string {
 }
 
 /** Advice for the operator. `agent` is the address of the one that has stopped. */
-export function afterContradiction(agent: string): string {
+export function afterContradiction(agent: string, group: string): string {
   return (
     "Most likely an old copy of a data folder was put back, and members with it lost decisions that this one still has. " +
-    `Remove nothing. Save what it has: quorate backup saved.snapshot --local --agent ${agent}. ` +
+    `Remove nothing. Save what it has: quorate backup saved.snapshot --local --agent ${agent}${groupOption(group)}. ` +
     'Then choose which history goes on: docs/operations.md, "Two histories".'
   );
 }
@@ -51,7 +52,7 @@ export function problemOf({
     const what = describeContradiction(self, contradiction);
     return diverged(
       `Agent ${self} takes no part in the group ${group} any more: ${what}.`,
-      afterContradiction("<its address>"),
+      afterContradiction("<its address>", group),
     );
   }
   if (divergedAt === undefined || (role === "leader" && mechanism !== "pbft")) return undefined;

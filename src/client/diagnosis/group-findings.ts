@@ -1,5 +1,5 @@
 /** Compares what the members say of one group: its leader, quorum, lag and state. */
-import { groupDefault } from "../../core/ids.ts";
+import { groupDefault, groupOption } from "../../core/ids.ts";
 import { byzantineQuorum, neededOf, quorumOf, type QuorumSizes } from "../../core/quorum.ts";
 import {
   afterContradiction,
@@ -126,11 +126,6 @@ export function aboutMadeAnew(
     `${id} is a voter whose data folder was made anew, so the others refuse it`,
     `If the old ${id} still runs, give this one another name. Otherwise put the old folder back as it last was. If that is lost for good: quorate members remove ${id}${option}, then quorate members add ${id}=${ownAddress(view)}${option}.`,
   ];
-}
-
-/** Without it, a command works on `main`. */
-function groupOption(group: string): string {
-  return group === groupDefault ? "" : ` --group ${group}`;
 }
 
 /** `views`: all agents of the cluster, including those that don't answer. */
@@ -458,7 +453,7 @@ function compareHistories(found: Findings, group: string, views: readonly AgentV
     const { contradiction, divergedAt, peers = [] } = groups.get(group) ?? {};
     if (contradiction !== undefined) {
       const what = `${id} no longer takes part: ${describeContradiction(id, contradiction)}`;
-      found.problem(what, afterContradiction(`${address}${groupOption(group)}`));
+      found.problem(what, afterContradiction(address, group));
     } else if (divergedAt !== undefined) {
       found.problem(describeDivergence(id, divergedAt), afterDivergence);
     } else {
@@ -467,7 +462,7 @@ function compareHistories(found: Findings, group: string, views: readonly AgentV
         const isHeard = views.some((view) => view.id === peer.id && view.groups.has(group));
         if (isHeard || peer.objectsAt === undefined) continue;
         const what = `${peer.id} has stopped, because it decided other entries than ${id} up to ${count(peer.objectsAt)}`;
-        found.problem(what, afterContradiction(`<address of ${peer.id}>${groupOption(group)}`));
+        found.problem(what, afterContradiction(`<address of ${peer.id}>`, group));
       }
     }
   }
