@@ -88,7 +88,7 @@ describe("without faults", () => {
     expect(cluster.wire[0]?.message).toMatchObject({ kind: "append", commit: 3 });
   });
 
-  test("R94: a peer whose own callers wait is told at once, others with the next message", () => {
+  test("R94: a peer is told at once if its callers wait or it has much to apply, else with the next message", () => {
     const cluster = started();
     const decided = (): unknown => {
       const news: Envelope[] = [];
@@ -106,6 +106,11 @@ describe("without faults", () => {
       ["a3", "lazy"],
     ]);
     cluster.propose(cluster.agent(2), "forwarded");
+    expect(decided()).toEqual([
+      ["a2", "urgent"],
+      ["a3", "lazy"],
+    ]);
+    cluster.propose(cluster.agent(1), ...Array.from({ length: 16 }, () => "one of many"));
     expect(decided()).toEqual([
       ["a2", "urgent"],
       ["a3", "lazy"],
