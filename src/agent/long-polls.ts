@@ -6,7 +6,7 @@ import { microsFromMs, type Micros } from "../core/ids.ts";
 import type { Clock, Scheduler } from "../driver/world.ts";
 import type { Cancel } from "../net/gateway.ts";
 import { ChangeWaiters, type ChangesWanted, type WatchedState } from "./change-waiters.ts";
-import { timeSlice } from "./time-slice.ts";
+import { timeSlice } from "../driver/time-slice.ts";
 import { WatcherBacklog } from "./watcher-backlog.ts";
 
 interface LongPoll {

@@ -96,8 +96,8 @@ const declared = {
   commandsPerTurnMax: 512,
   /** Reads from the journal in one turn for one group. */
   loadsPerTurnMax: 4,
-  /** Entries that one turn applies in one group. */
-  applySliceEntriesMax: 128,
+  /** Entries that one turn applies in one group; fewer if that takes over 5 ms. */
+  applySliceEntriesMax: 512,
   /** The same in bytes. */
   applySliceBytesMax: 1_048_576, // 1 MiB
   /** Items (map entries, sessions) that one turn reads from a snapshot to restore the state, and at most one piece. */

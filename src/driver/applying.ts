@@ -7,6 +7,11 @@ import { limits } from "../core/limits.ts";
 import { Queue } from "../core/queue.ts";
 import { firstPosition } from "../core/search.ts";
 import type { AppliedState, GroupObserver } from "./hosted.ts";
+import { timeSlice } from "./time-slice.ts";
+import type { Clock } from "./world.ts";
+
+/** Reading the clock for each entry would slow the fast ones. */
+const entriesPerClockRead = 4;
 
 export class Applying {
   applied: LogIndex;
@@ -25,6 +30,7 @@ export class Applying {
   #queued: LogIndex;
   #entriesLeft = 0;
   #bytesLeft = 0;
+  #isTimeOver = (): boolean => false;
 
   constructor(state: AppliedState, observer: GroupObserver, applied: LogIndex, last: LogIndex) {
     this.#lastAtStart = last;
@@ -71,7 +77,8 @@ export class Applying {
   }
 
   /** Starts the slice of a new turn. */
-  refill(): void {
+  refill(clock: Clock): void {
+    this.#isTimeOver = timeSlice(clock);
     this.#entriesLeft = limits.applySliceEntriesMax;
     this.#bytesLeft = limits.applySliceBytesMax;
   }
@@ -89,6 +96,7 @@ export class Applying {
       const length = entryLength(run.bytes, offset);
       offset += length;
       this.#entriesLeft -= 1;
+      if (this.#entriesLeft % entriesPerClockRead === 0 && this.#isTimeOver()) this.#entriesLeft = 0;
       this.#bytesLeft -= length;
       this.appliedBytes += length;
     }

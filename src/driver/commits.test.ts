@@ -50,6 +50,22 @@ describe("commits", () => {
     expect(world.core.heard.at(-1)).toBe(`applied ${2 * sliceMax + 7} with digest`);
   });
 
+  it("D9: a slow state machine gets shorter slices, so that heartbeats go on", () => {
+    const world = new World().host();
+    world.settle();
+    const apply = world.state.apply.bind(world.state);
+    world.state.apply = (bytes, offset) => {
+      world.time += 1000;
+      return apply(bytes, offset);
+    };
+    world.core.onReceive = (_, out) => out.commits.push({ run: runOf(1, 100), digestAfter: false });
+    world.say("backlog");
+    world.turn();
+    expect(world.group.applied).toBe(12);
+    world.settle();
+    expect(world.group.applied).toBe(100);
+  });
+
   it("D9: commits that the core adds in response to its progress are applied too", () => {
     const world = new World().host();
     world.settle();

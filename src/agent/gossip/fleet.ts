@@ -27,7 +27,7 @@ import type {
   Mark,
   SharedChange,
 } from "../../net/fleet-wire.ts";
-import { timeSlice } from "../time-slice.ts";
+import { timeSlice } from "../../driver/time-slice.ts";
 import { GossipHost, type GossipHostOptions } from "./gossip-host.ts";
 import { KeyHistory } from "./key-history.ts";
 import { hostPortOf } from "./streams.ts";

@@ -1,6 +1,6 @@
-/** Limits how long a crowd of watchers holds up the event loop, so that heartbeats and other clients get their turn. */
+/** Limits how long a crowd of watchers or a backlog of entries holds up the event loop, so that heartbeats and other clients get their turn. */
 import { microsFromMs } from "../core/ids.ts";
-import type { Clock } from "../driver/world.ts";
+import type { Clock } from "./world.ts";
 
 /** Far below an election timeout, because HTTP takes several times as long to send the answers of a slice. */
 const sliceMicros = microsFromMs(5);
