@@ -7,11 +7,8 @@ import { limits } from "../core/limits.ts";
 import { Queue } from "../core/queue.ts";
 import { firstPosition } from "../core/search.ts";
 import type { AppliedState, GroupObserver } from "./hosted.ts";
-import { timeSlice } from "./time-slice.ts";
+import { stepsPerClockRead, timeSlice } from "./time-slice.ts";
 import type { Clock } from "./world.ts";
-
-/** Reading the clock for each entry would slow the fast ones. */
-const entriesPerClockRead = 4;
 
 export class Applying {
   applied: LogIndex;
@@ -78,7 +75,7 @@ export class Applying {
 
   /** Starts the slice of a new turn. */
   refill(clock: Clock): void {
-    this.#isTimeOver = timeSlice(clock);
+    this.#isTimeOver = timeSlice(clock, stepsPerClockRead);
     this.#entriesLeft = limits.applySliceEntriesMax;
     this.#bytesLeft = limits.applySliceBytesMax;
   }
@@ -96,7 +93,7 @@ export class Applying {
       const length = entryLength(run.bytes, offset);
       offset += length;
       this.#entriesLeft -= 1;
-      if (this.#entriesLeft % entriesPerClockRead === 0 && this.#isTimeOver()) this.#entriesLeft = 0;
+      if (this.#isTimeOver()) this.#entriesLeft = 0;
       this.#bytesLeft -= length;
       this.appliedBytes += length;
     }

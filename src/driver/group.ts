@@ -120,7 +120,7 @@ export class GroupRunner implements HostedGroup, Timed {
     this.#leaderHeardAt = host.now.monotonic;
     this.applying = new Applying(options.state, options.observer, status.applied, status.last);
     this.applying.appliedBytes = options.appliedBytes ?? 0;
-    this.#queries = new Queries(options.state);
+    this.#queries = new Queries(options.state, host.clock);
     this.#tracking = new Tracking(options.observer);
     this.#snapshots = new GroupSnapshots(this);
     this.#rules = this.#makeRules();

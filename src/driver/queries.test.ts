@@ -5,6 +5,7 @@ import type { Ticket } from "../core/ids.ts";
 import type { AppliedState, QueryAnswer } from "./hosted.ts";
 import { Queries } from "./queries.ts";
 import { peer, World } from "./test-world.ts";
+import type { Clock } from "./world.ts";
 
 describe("queries", () => {
   const ask = (world: World, at: "linearizable" | "local", answers: QueryAnswer[]) =>
@@ -55,8 +56,24 @@ describe("queries", () => {
     expect(answers.filter(({ kind }) => kind === "refused")).toHaveLength(4);
   });
 
+  it("D10: slow queries take several turns, so that heartbeats go on", () => {
+    const world = new World().host();
+    world.settle();
+    vi.spyOn(world.state, "query").mockImplementation(() => {
+      world.time += 1000;
+      return emptyBytes;
+    });
+    const answers: QueryAnswer[] = [];
+    for (let count = 0; count < 30; count++) ask(world, "local", answers);
+    const counts = [1, 2, 3].map(() => {
+      world.turn();
+      return answers.length;
+    });
+    expect(counts).toEqual([12, 24, 30]);
+  });
+
   it("any number of queries can join a ticket", () => {
-    const queries = new Queries({} as AppliedState);
+    const queries = new Queries({} as AppliedState, {} as Clock);
     let refused = 0;
     const done = (): void => void (refused += 1);
     for (const count of [1, 300_000]) {

@@ -6,17 +6,20 @@ import { NumberTable } from "../core/number-table.ts";
 import { pushAll } from "../core/push-all.ts";
 import { Queue } from "../core/queue.ts";
 import type { AppliedState, QueryAnswer } from "./hosted.ts";
+import { stepsPerClockRead, timeSlice } from "./time-slice.ts";
+import type { Clock } from "./world.ts";
 
 interface Query {
   readonly question: Uint8Array;
   readonly done: (answer: QueryAnswer) => void;
 }
 
-/** A thousand large replies in one turn would hold up the heartbeats for seconds. */
+/** A thousand large or slow replies in one turn would hold up the heartbeats for seconds. */
 const batchBytesMax = 512 * 1024;
 
 export class Queries {
   readonly #state: AppliedState;
+  readonly #clock: Clock;
   #local: Query[] = [];
   /** Not yet passed to the core. */
   #new: Query[] = [];
@@ -24,7 +27,8 @@ export class Queries {
   /** Those that did not fit into their batch. A later state has all that they must see. Newer batches don't wait for them. */
   readonly #deferred = new Queue<Query>();
 
-  constructor(state: AppliedState) {
+  constructor(state: AppliedState, clock: Clock) {
+    this.#clock = clock;
     this.#state = state;
   }
 
@@ -42,8 +46,9 @@ export class Queries {
   }
 
   answerReady(): void {
-    for (let bytes = 0; bytes < batchBytesMax && this.#deferred.count > 0;)
-      bytes += this.#reply(this.#deferred.take());
+    const hasRoomAfter = batchBudget(this.#clock);
+    for (let hasRoom = true; hasRoom && this.#deferred.count > 0;)
+      hasRoom = hasRoomAfter(this.#reply(this.#deferred.take()));
     const queries = this.#local;
     this.#local = [];
     this.#answer(queries);
@@ -88,9 +93,10 @@ export class Queries {
   }
 
   #answer(queries: readonly Query[]): void {
-    let bytes = 0;
+    const hasRoomAfter = batchBudget(this.#clock);
+    let hasRoom = true;
     for (const query of queries) {
-      if (bytes < batchBytesMax) bytes += this.#reply(query);
+      if (hasRoom) hasRoom = hasRoomAfter(this.#reply(query));
       else this.#deferred.push(query);
     }
   }
@@ -101,6 +107,13 @@ export class Queries {
     done({ kind: "reply", bytes });
     return bytes.length;
   }
+}
+
+/** The returned function counts a reply, and says whether the batch has bytes and time for another. */
+function batchBudget(clock: Clock): (replyBytes: number) => boolean {
+  const isTimeOver = timeSlice(clock, stepsPerClockRead);
+  let bytes = 0;
+  return (replyBytes) => (bytes += replyBytes) < batchBytesMax && !isTimeOver();
 }
 
 function refuse(queries: readonly Query[], refusal: Refusal): void {
