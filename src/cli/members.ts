@@ -250,8 +250,8 @@ async function requireSameAgent(id: string, address: string, options: MembersOpt
   if (cluster !== undefined && clusters.length > 0 && !clusters.includes(cluster))
     throw refusal("DENIED", `The agent at ${address} is the ${id} of another cluster.`, hint);
   if (!votersMadeAnew([...ours, view], group).includes(view)) return;
-  const [what, toDo] = aboutMadeAnew(view);
-  throw refusal("DENIED", `${what}.`, group === groupDefault ? toDo : `${toDo} Give both --group ${group}.`);
+  const [what, toDo] = aboutMadeAnew(view, group);
+  throw refusal("DENIED", `${what}.`, toDo);
 }
 
 /** A damaged member knows no members until the others have removed it and added it again. Our change would undo that removal. */
