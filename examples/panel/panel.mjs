@@ -37,7 +37,7 @@ await show("weighted majority", { weights });
 await show("at least four of five", { rule: { atLeast: [4, 5] } });
 const { independentVoters } = worthOfVotes(test);
 console.log(`The five are worth ${independentVoters.toFixed(1)} independent voters.`);
-for (const model of models.values()) await model.release();
+// We release no model: if the library takes one for busy (see `answer`), `release` writes to freed memory.
 
 async function show(title, options) {
   let [right, decided, asked] = [0, 0, 0];

@@ -1,5 +1,5 @@
 /** The example of a panel: five real models, installed as its first lines say. */
-import { execFileSync, type ExecFileSyncOptionsWithStringEncoding } from "node:child_process";
+import { execFileSync, type ExecFileSyncOptionsWithStringEncoding, spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -33,7 +33,15 @@ test.runIf(process.platform === "linux" && process.arch === "x64")(
         ...options,
         env: environmentOfUser,
       });
-      const lines = execFileSync(process.execPath, ["panel.mjs"], options);
+      // The library logs over a megabyte.
+      const run = spawnSync(process.execPath, ["panel.mjs"], {
+        ...options,
+        stdio: "pipe",
+        maxBuffer: 2 ** 26,
+      });
+      if (run.status !== 0)
+        throw new Error(`It ended with ${run.signal ?? run.status}: ${run.stderr.slice(-2000)}`);
+      const lines = run.stdout;
       const right = (title: string): number =>
         Number(new RegExp(`^${title} +([\\d.]+) %`, "m").exec(lines)?.[1]);
       expect(right("majority")).toBeGreaterThan(right("add3 alone"));
