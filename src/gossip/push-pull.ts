@@ -2,7 +2,15 @@
  * Push/pull: full exchanges of membership state (memberlist). An agent exchanges with a random member from time to
  * time, with its seeds to join, and with dead members in case they are alive.
  */
-import { limits, never, type Address, type AgentId, type Micros, type Prng } from "../core/index.ts";
+import {
+  limits,
+  microsFromMs,
+  never,
+  type Address,
+  type AgentId,
+  type Micros,
+  type Prng,
+} from "../core/index.ts";
 import { cardOf, type MemberState } from "./claims.ts";
 import type { Membership } from "./membership.ts";
 import { exchangeMs, nextIntervalStart, type GossipTimings } from "./timings.ts";
@@ -56,7 +64,7 @@ export class PushPull {
   #expectAnswers(seeds: readonly Address[], now: Micros): void {
     this.#answersNeeded = seeds.filter((seed) => seed !== this.#options.membership.card.address).length;
     this.#answered.clear();
-    this.#joiningUntil = now + Math.max(seedsAnswerMs, this.#options.timings.probeTimeoutMs) * 1000;
+    this.#joiningUntil = now + microsFromMs(Math.max(seedsAnswerMs, this.#options.timings.probeTimeoutMs));
   }
 
   get deadline(): Micros {
