@@ -186,8 +186,8 @@ function noteCommitSent(state: LogState, peer: Progress, reaches: LogIndex): voi
 /**
  * Sends a peer the new commit index, unless an append just did. Under load this waits for the next append (`lazy`), to save
  * messages. It is urgent if the peer forwarded commands that are now committed, since its callers wait. So is a large commit for
- * a peer of the quorum: if it came with the next append, applying it would delay the acknowledgement. That gains 5 to 10 % with 64 to
- * 256 callers. Telling the spare peer too gains nothing, and applying only after the acknowledgement loses a tenth on two cores.
+ * a peer of the quorum: if it came with the next append, applying it would delay the acknowledgement. Three agents take 6 to 13 %
+ * more locks of 64 callers that way. Telling the spare peer too gains nothing, and applying only after the acknowledgement loses a tenth on two cores.
  */
 function sendCommit(state: LogState, leading: LeaderState, peer: Progress): void {
   const commit = peer.matched < state.commitIndex ? peer.matched : state.commitIndex;
