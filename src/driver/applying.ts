@@ -7,7 +7,7 @@ import { limits } from "../core/limits.ts";
 import { Queue } from "../core/queue.ts";
 import { firstPosition } from "../core/search.ts";
 import type { AppliedState, GroupObserver } from "./hosted.ts";
-import { stepsPerClockRead, timeSlice } from "./time-slice.ts";
+import { stepSlice } from "./time-slice.ts";
 import type { Clock } from "./world.ts";
 
 export class Applying {
@@ -75,7 +75,7 @@ export class Applying {
 
   /** Starts the slice of a new turn. */
   refill(clock: Clock): void {
-    this.#isTimeOver = timeSlice(clock, stepsPerClockRead);
+    this.#isTimeOver = stepSlice(clock);
     this.#entriesLeft = limits.applySliceEntriesMax;
     this.#bytesLeft = limits.applySliceBytesMax;
   }

@@ -61,7 +61,7 @@ describe("commits", () => {
     world.core.onReceive = (_, out) => out.commits.push({ run: runOf(1, 100), digestAfter: false });
     world.say("backlog");
     world.turn();
-    expect(world.group.applied).toBe(12);
+    expect(world.group.applied).toBe(8);
     world.settle();
     expect(world.group.applied).toBe(100);
   });

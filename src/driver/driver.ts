@@ -7,6 +7,7 @@ import { assert } from "../core/assert.ts";
 import { createOutbox, type Hibernation, type Now, type Outbox } from "../core/boundary.ts";
 import { MalformedError, notDone, type QuorateError } from "../core/errors.ts";
 import {
+  microsFromMs,
   never,
   type Address,
   type AgentId,
@@ -25,6 +26,7 @@ import { runToEnd } from "../core/steps.ts";
 import { LeaderSearches, type LeaderSearch } from "./leader-searches.ts";
 import { Slots } from "./slots.ts";
 import type { SnapshotReceiver } from "./snapshot-receiver.ts";
+import { timeSlice } from "./time-slice.ts";
 import type { Clock, DriverJournal, DriverSnapshots, JournalCallbacks, Network, Scheduler } from "./world.ts";
 
 export interface DriverOptions {
@@ -47,6 +49,8 @@ export interface DriverServices {
   readClock(): void;
   /** For use between turns, when `now` may be old. */
   readonly clock: Clock;
+  /** This half of the turn has used up its time. Work that can wait should. */
+  isTurnLong(): boolean;
   readonly out: Outbox<LogProtocol>;
   readonly journal: DriverJournal;
   readonly network: Network;
@@ -79,6 +83,9 @@ interface LinkChange {
   readonly up: boolean;
 }
 
+/** For all groups together, before the first flush of a turn and again after it. A group's own slices are shorter. */
+const halfTurnMicros = microsFromMs(10);
+
 export class Driver {
   readonly self: AgentId;
   readonly #o: DriverOptions;
@@ -96,8 +103,10 @@ export class Driver {
   /** Groups whose core was not woken yet, with their entries in the search queue. */
   readonly #notStarted = new Map<GroupRunner, LeaderSearch>();
   /** Groups to visit in the next turn, each once. */
-  #scheduled = new Queue<GroupRunner>();
-  #current = new Queue<GroupRunner>();
+  readonly #scheduled = new Queue<GroupRunner>();
+  /** Groups that were stepped and wait for their background work, the longest waiting first. */
+  readonly #stepped = new Set<GroupRunner>();
+  #isTurnLong = (): boolean => false;
   readonly #now: { monotonic: Micros; wall: Micros };
   readonly #turn = (): void => this.#runTurn();
   readonly #timer = (): void => this.#timerFired();
@@ -255,13 +264,14 @@ export class Driver {
     this.#inTurn = true;
     try {
       this.#readClock();
+      this.#isTurnLong = timeSlice(this.#o.clock, halfTurnMicros);
       this.#wakeDue();
       this.#takeInputs();
       this.#takeLinkChanges();
       this.#stepScheduled();
       // Apply committed entries while peers and disk process what was just sent.
       if (!this.#flush()) return;
-      while (this.#current.count > 0) this.#doBackgroundWork(this.#current.take());
+      this.#doBackgroundWork();
       // Only now is it known which groups still hibernate.
       if (this.#pulse.deadline <= this.#now.monotonic) this.#pulse.beat(this.#now.monotonic);
       this.#searches.update(this.#now.monotonic);
@@ -322,22 +332,31 @@ export class Driver {
 
   /** Groups scheduled from here on are visited in the next turn. */
   #stepScheduled(): void {
-    const touched = this.#scheduled;
-    this.#scheduled = this.#current;
-    this.#current = touched;
-    for (let at = 0; at < touched.count; at++) {
-      const group = touched.at(at);
+    for (let left = this.#scheduled.count; left > 0; left--) {
+      const group = this.#scheduled.take();
       group.isScheduled = false;
       if (this.#hosts(group)) group.step();
+      this.#stepped.add(group);
     }
   }
 
-  #doBackgroundWork(group: GroupRunner): void {
-    if (!this.#hosts(group)) return;
-    const isLeft = group.work();
+  /** The groups take turns, because a slice for each of many would delay all heartbeats (D61). */
+  #doBackgroundWork(): void {
+    this.#isTurnLong = timeSlice(this.#o.clock, halfTurnMicros);
+    for (const group of this.#stepped) {
+      if (this.#isTurnLong()) break;
+      this.#stepped.delete(group);
+      if (this.#hosts(group) && group.work()) this.#schedule(group);
+      this.#endTurn(group);
+    }
+    if (this.#stepped.size === 0) return;
+    for (const group of this.#stepped) this.#endTurn(group);
+    this.#requestTurn();
+  }
+
+  #endTurn(group: GroupRunner): void {
     // The group may have closed itself.
     if (!this.#hosts(group)) return;
-    if (isLeft) this.#schedule(group);
     group.endTurn();
     if (!this.#notStarted.has(group)) this.#deadlines.set(group, group.nextDeadline);
   }
@@ -446,6 +465,7 @@ export class Driver {
       now: this.#now,
       readClock: () => this.#readClock(),
       clock: this.#o.clock,
+      isTurnLong: () => this.#isTurnLong(),
       // One for all cores: it is drained after each step, so two cores never share it.
       out: createOutbox(),
       journal: this.#journal,

@@ -401,7 +401,7 @@ export class GroupRunner implements HostedGroup, Timed {
   /** False: the group can't continue, because an entry requires rules that this program does not know. */
   #apply(): boolean {
     const applying = this.applying;
-    applying.refill(this.host.clock);
+    if (applying.hasCommits) applying.refill(this.host.clock);
     while (applying.hasCommits && applying.budgetLeft && this.options.observer.pausesApplying !== true) {
       let wantsDigest: boolean;
       try {
@@ -515,7 +515,7 @@ export class GroupRunner implements HostedGroup, Timed {
         }
         return;
       case "readable":
-        this.#queries.readable(event.ticket);
+        this.#queries.readable(event.ticket, this.host.isTurnLong());
         return;
       case "readRefused":
         this.#queries.readRefused(event.ticket, event.refusal);

@@ -65,11 +65,11 @@ describe("queries", () => {
     });
     const answers: QueryAnswer[] = [];
     for (let count = 0; count < 30; count++) ask(world, "local", answers);
-    const counts = [1, 2, 3].map(() => {
+    const counts = [1, 2, 3, 4].map(() => {
       world.turn();
       return answers.length;
     });
-    expect(counts).toEqual([12, 24, 30]);
+    expect(counts).toEqual([8, 16, 24, 30]);
   });
 
   it("any number of queries can join a ticket", () => {

@@ -6,7 +6,7 @@ import { NumberTable } from "../core/number-table.ts";
 import { pushAll } from "../core/push-all.ts";
 import { Queue } from "../core/queue.ts";
 import type { AppliedState, QueryAnswer } from "./hosted.ts";
-import { stepsPerClockRead, timeSlice } from "./time-slice.ts";
+import { stepSlice } from "./time-slice.ts";
 import type { Clock } from "./world.ts";
 
 interface Query {
@@ -68,8 +68,8 @@ export class Queries {
     refuse(queries, refusal);
   }
 
-  readable(ticket: Ticket): void {
-    this.#answer(this.#settle(ticket));
+  readable(ticket: Ticket, isTurnLong = false): void {
+    this.#answer(this.#settle(ticket), !isTurnLong);
   }
 
   readRefused(ticket: Ticket, refusal: Refusal): void {
@@ -92,9 +92,8 @@ export class Queries {
     return queries;
   }
 
-  #answer(queries: readonly Query[]): void {
+  #answer(queries: readonly Query[], hasRoom = true): void {
     const hasRoomAfter = batchBudget(this.#clock);
-    let hasRoom = true;
     for (const query of queries) {
       if (hasRoom) hasRoom = hasRoomAfter(this.#reply(query));
       else this.#deferred.push(query);
@@ -111,7 +110,7 @@ export class Queries {
 
 /** The returned function counts a reply, and says whether the batch has bytes and time for another. */
 function batchBudget(clock: Clock): (replyBytes: number) => boolean {
-  const isTimeOver = timeSlice(clock, stepsPerClockRead);
+  const isTimeOver = stepSlice(clock);
   let bytes = 0;
   return (replyBytes) => (bytes += replyBytes) < batchBytesMax && !isTimeOver();
 }

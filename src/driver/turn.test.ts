@@ -1,6 +1,7 @@
 /** What one turn does, and in which order. */
 import { describe, expect, it } from "vitest";
-import { agentId, groupName, term } from "../core/ids.ts";
+import { emptyBytes } from "../core/bytes.ts";
+import { agentId, groupName, term, type Micros, type Ticket } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { membersOf } from "../core/members.ts";
 import { command, hello, main, peer, promise, runOf, self, World } from "./test-world.ts";
@@ -116,5 +117,64 @@ describe("a turn", () => {
     world.settle();
     world.driver.receive(peer, groupName("other"), { kind: "hello", text: "?" });
     expect(world.soon).toHaveLength(0);
+  });
+});
+
+describe("many groups with slow state machines", () => {
+  /** Each entry and each query takes 20 ms, and notes the number of its group. */
+  function slowGroups() {
+    const world = new World();
+    const served: number[] = [];
+    const groups = [0, 1, 2].map((number) => {
+      const step = (): Uint8Array => {
+        world.time += 20_000;
+        served.push(number);
+        return emptyBytes;
+      };
+      const state = Object.assign(Object.create(world.state), { apply: step, query: step });
+      const group = world.driver.host({ ...world.hosting, name: groupName(`g${number}`), state });
+      const say = (): void => world.driver.receive(peer, groupName(`g${number}`), { kind: "hello" });
+      return { group, core: world.core, say };
+    });
+    world.settle();
+    const servedInTurn = (): number[] => {
+      world.turn();
+      return served.splice(0);
+    };
+    return { world, groups, servedInTurn };
+  }
+
+  it("D61: take turns to apply, even if the first one is always busy", () => {
+    const { groups, servedInTurn } = slowGroups();
+    for (const { core, say } of groups) {
+      core.onReceive = (_, out) => out.commits.push({ run: runOf(1, 2), digestAfter: false });
+      say();
+    }
+    expect(Array.from({ length: 7 }, servedInTurn)).toEqual([[0], [1], [2], [0], [1], [2], []]);
+  });
+
+  it("D61: don't all answer their confirmed queries in one turn", () => {
+    const { world, groups, servedInTurn } = slowGroups();
+    const ticket = 5 as Ticket;
+    for (const { group, core } of groups) {
+      core.onRead = () => ({ kind: "ticket", ticket });
+      core.onReceive = (_, out) => out.events.push({ kind: "readable", ticket });
+      group.query(emptyBytes, "linearizable", () => {});
+    }
+    world.settle();
+    for (const { say } of groups) say();
+    expect(Array.from({ length: 3 }, servedInTurn)).toEqual([[0, 1], [2], []]);
+  });
+
+  it("D61: a group that waits for its turn is still woken at its deadline", () => {
+    const { world, groups, servedInTurn } = slowGroups();
+    const [busy, , waiting] = groups;
+    busy!.core.onReceive = (_, out) => out.commits.push({ run: runOf(1, 1), digestAfter: false });
+    waiting!.core.onReceive = () => void (waiting!.core.deadline = (world.time + 1) as Micros);
+    for (const { say } of groups) say();
+    expect(servedInTurn()).toEqual([0]);
+    waiting!.core.heard.length = 0;
+    world.turn();
+    expect(waiting!.core.heard).toEqual(["wake 20000"]);
   });
 });
