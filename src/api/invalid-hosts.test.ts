@@ -7,7 +7,8 @@ import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { freePort } from "../../test/support/runtime.ts";
 import type { Code } from "../core/errors.ts";
 import { Agent, connect, type Host, type RunningAgent } from "./agent-face.ts";
 import { map } from "../faces/state-kinds.ts";
@@ -340,6 +341,13 @@ const oddGroups: readonly OddRow<ReturnType<typeof untyped<Host>>>[] = [
     "mechanism",
   ],
 ];
+
+test("Agent.start refuses a malformed QUORATE_ACCESS_TOKEN before it starts a replica in a database", async () => {
+  vi.stubEnv("QUORATE_ACCESS_TOKEN", "mistyped");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const options = { id: "a", dataDir: `etcd://127.0.0.1:${await freePort()}` };
+  await expectRefusal(() => Agent.start(options), "BAD_OPTION", "QUORATE_ACCESS_TOKEN");
+});
 
 describe("a host's group()", () => {
   async function both(): Promise<{ agent: RunningAgent; client: Host }> {

@@ -23,6 +23,8 @@ export class ReplicaHost extends ClientHost {
   }
 
   static async start(options: AgentOptions): Promise<ReplicaHost> {
+    // This may throw, so it comes first: the caller could not close a replica that has started.
+    const token = tokenOfEnvironment();
     // Never called before the start has finished, so `pool` is set.
     const onFatal = (error: Error): void => {
       pool.close(error instanceof QuorateError ? error : undefined);
@@ -33,7 +35,7 @@ export class ReplicaHost extends ClientHost {
     const pool = new ClientPool({
       agents: [address],
       credentials,
-      token: tokenOfEnvironment(),
+      token,
       name: options.id,
       pin: true,
       retryMsMax: takeoverRetryMs,
