@@ -5,6 +5,7 @@
 import { badOption, readOptions, shown, type OptionList } from "../core/arguments.ts";
 import { limits } from "../core/limits.ts";
 import { isWellFormed, utf8Length } from "../core/text.ts";
+import type { FaceClock } from "../platform/face-clock.ts";
 import { ownRequestId } from "./call.ts";
 
 /** Options of any call. An unknown option is refused with `BAD_OPTION`. */
@@ -132,6 +133,12 @@ export const ordinaryCall: CheckedCall = Object.freeze({
 
 /** A claim outlasts an outage of any length, and a request for one may be applied after it. So must the command that gives it up. */
 export const undoingCall: CheckedCall = Object.freeze({ ...ordinaryCall, outlivesTimeout: true });
+
+/** For a call of several requests: gives the options for the next one, which may wait only for the time that is left. */
+export function countdown<Wait extends CheckedWait>(clock: FaceClock, wait: Wait): () => Wait {
+  const deadlineMs = clock.nowMs() + wait.timeoutMs;
+  return () => ({ ...wait, timeoutMs: Math.max(1, deadlineMs - clock.nowMs()) });
+}
 
 const ordinaryRead: CheckedRead = Object.freeze({
   timeoutMs: timeoutMsDefault,

@@ -20,6 +20,7 @@ import type { GroupClient } from "./group-client.ts";
 import { askingForChanges, watchMachine } from "./machine-changes.ts";
 import {
   checkName,
+  countdown,
   type CheckedCall,
   type CheckedRead,
   type CheckedWait,
@@ -47,16 +48,20 @@ type Page<T> = Readonly<Record<string, string | readonly T[]>>;
 /** Describes the rows of a table. */
 export interface RowFormat<Row> {
   readonly of: "area" | "gate" | "grant" | "lease" | "motion" | "queue" | "statement";
-  /** When the row is due to change by itself (a holder expires, a motion closes), in milliseconds since 1970. Default: never. */
-  endOf?(row: Row): number;
+  /** Whether the row may be out of date only because time has passed: a holder has expired, a motion has closed. Default: never. */
+  mayBeStale?(row: Row): boolean;
 }
 
 /** Healthy clocks differ by less. */
 const clocksDifferMsMax = 1000;
 
-/** Whether something happened in our future, by logged time. Then only the group can tell what has expired. */
-export function isAhead(loggedMs: number): boolean {
-  return loggedMs > Date.now() + clocksDifferMsMax;
+/**
+ * Whether the group may regard a claim as expired. Both times are the group's, and we can only compare them with our own clock. If
+ * `heardAtMs` lies in our future, that clock is behind, so we must not trust it.
+ */
+export function mayHaveExpired(heardAtMs: number, untilMs: number): boolean {
+  const nowMs = Date.now();
+  return untilMs <= nowMs || heardAtMs > nowMs + clocksDifferMsMax;
 }
 
 export class TableClient<Row extends object = object> {
@@ -124,37 +129,35 @@ export class TableClient<Row extends object = object> {
   /** The row of this name; undefined if the machine has none. */
   async get(name: string, read: CheckedRead): Promise<Row | undefined> {
     const argument = { name: this.named(name) };
-    const endOf = (row: Row | null): number => this.#endOf(row === null ? [] : [row]);
-    return (await this.#view("get", argument, read, endOf)) ?? undefined;
+    const rowsOf = (row: Row | null): readonly Row[] => (row === null ? [] : [row]);
+    return (await this.#view("get", argument, read, rowsOf)) ?? undefined;
   }
 
   /** All rows, sorted by name: reads one page after another. */
   async list(read: CheckedRead, query = "list"): Promise<readonly Row[]> {
     const all: Row[] = [];
     const rowsOf = (page: Page<Row>): readonly Row[] => page[`${this.rows.of}s`] as readonly Row[];
-    const endOf = (page: Page<Row>): number => this.#endOf(rowsOf(page));
     for (let after: string | undefined; ;) {
-      const page = await this.#view(query, after === undefined ? {} : { after }, read, endOf);
+      const page = await this.#view(query, after === undefined ? {} : { after }, read, rowsOf);
       all.push(...rowsOf(page));
       after = page["next"] as string | undefined;
       if (after === undefined) return all;
     }
   }
 
-  #endOf(rows: readonly Row[]): number {
-    return Math.min(...rows.map((row) => this.rows.endOf?.(row) ?? Number.POSITIVE_INFINITY));
-  }
-
   /**
    * Runs a query, and makes sure that the result is up to date. A state machine notices that time has passed only when it
    * applies a command. So if something should have ended by now, we send a `tick` and query again.
    */
-  async #view<T>(query: string, argument: Json, read: CheckedRead, endOf: (seen: T) => number): Promise<T> {
-    const { clock } = this.client;
-    const deadlineMs = clock.nowMs() + read.timeoutMs;
-    const left = (): CheckedRead => ({ ...read, timeoutMs: Math.max(1, deadlineMs - clock.nowMs()) });
+  async #view<T>(
+    query: string,
+    argument: Json,
+    read: CheckedRead,
+    rowsOf: (seen: T) => readonly Row[],
+  ): Promise<T> {
+    const left = countdown(this.client.clock, read);
     const seen = await this.ask<T>(query, argument, read);
-    if (read.at === "local" || endOf(seen) > Date.now()) return seen;
+    if (read.at === "local" || !rowsOf(seen).some((row) => this.rows.mayBeStale?.(row))) return seen;
     await this.commandToRead("tick", {}, left());
     return this.ask(query, argument, left());
   }

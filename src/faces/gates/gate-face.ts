@@ -36,7 +36,7 @@ import {
   type WatchOptions,
 } from "../options.ts";
 import { derived, type Follow } from "../stream.ts";
-import { isAhead, TableClient } from "../table-client.ts";
+import { mayHaveExpired, TableClient } from "../table-client.ts";
 import type { Policy } from "../../attestation/policy.ts";
 import { fetchFile } from "../signed-calls.ts";
 import { checkPolicy, checkReason } from "../statement-face.ts";
@@ -218,12 +218,11 @@ const checkCertificateRule = checker(
 );
 
 export function gateTable(client: GroupClient, machine: string): TableClient<GateState> {
-  return new TableClient(client, machine, { of: "gate", endOf });
+  return new TableClient(client, machine, { of: "gate", mayBeStale });
 }
 
-function endOf(gate: GateState): number {
-  if (gate.kind !== "running") return Number.POSITIVE_INFINITY;
-  return isAhead(gate.since) ? 0 : gate.untilMs;
+function mayBeStale(gate: GateState): boolean {
+  return gate.kind === "running" && mayHaveExpired(gate.since, gate.untilMs);
 }
 
 export function gateFace(client: GroupClient, machine: string): GateFace {

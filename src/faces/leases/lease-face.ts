@@ -26,7 +26,7 @@ import {
   type WatchOptions,
   type ReadCall,
 } from "../options.ts";
-import { type IndexedAnswer, isAhead, TableClient } from "../table-client.ts";
+import { type IndexedAnswer, mayHaveExpired, TableClient } from "../table-client.ts";
 import { LeaseLine } from "./lease-line.ts";
 
 /**
@@ -104,7 +104,7 @@ type InLine = Omit<BusyLease, "kind"> & {
 };
 
 export function leaseFace(client: GroupClient, machine: string): LeaseFace {
-  const table = new TableClient(client, machine, { of: "lease", endOf });
+  const table = new TableClient(client, machine, { of: "lease", mayBeStale });
   const lines = client.siblings.linesOf(machine);
   return {
     acquire: (name, options) => {
@@ -240,9 +240,8 @@ class Acquisition {
   }
 }
 
-function endOf({ holders }: LeaseState): number {
-  if (holders.some(({ sinceMs, heardAtMs = sinceMs }) => isAhead(heardAtMs))) return 0;
-  return Math.min(...holders.map(({ untilMs }) => untilMs));
+function mayBeStale({ holders }: LeaseState): boolean {
+  return holders.some(({ sinceMs, heardAtMs = sinceMs, untilMs }) => mayHaveExpired(heardAtMs, untilMs));
 }
 
 function stillBusy(

@@ -32,7 +32,7 @@ import {
   type ReadCall,
 } from "../options.ts";
 import { checkWork, type ClaimTask, doTasks, type WorkOptions } from "./queue-workers.ts";
-import { isAhead, TableClient } from "../table-client.ts";
+import { mayHaveExpired, TableClient } from "../table-client.ts";
 import { type ClaimOptions, TaskClaim } from "./task-claim.ts";
 
 /** Options of `enqueue`. */
@@ -259,7 +259,7 @@ async function mayBeDue(
   try {
     const { tasks } = await table.ask<{ tasks: ClaimedTask[] }>("claimed", { name }, read);
     // The query leaves out claims that had expired at the last command.
-    return tasks.length === 0 || tasks.some(({ heardAtMs }) => isAhead(heardAtMs));
+    return tasks.length === 0 || tasks.some(({ heardAtMs }) => mayHaveExpired(heardAtMs, dueAtMs));
   } catch (error) {
     if (isNoSuchCall(error)) return false;
     throw error;

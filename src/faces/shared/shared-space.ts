@@ -7,7 +7,7 @@ import type { ValueChange } from "../../gossip/index.ts";
 import type { Mark, SharedChange } from "../../net/fleet-wire.ts";
 import { nodeFaceClock } from "../../platform/face-clock.ts";
 import { unlessEnded } from "../call.ts";
-import type { CheckedWait } from "../options.ts";
+import { countdown } from "../options.ts";
 import { abortable, type OrLeft } from "../stream.ts";
 import type { FleetClient } from "./fleet-client.ts";
 import {
@@ -43,7 +43,7 @@ export class SharedSpace {
 
   async read(key: string, read: SharedRead | undefined): Promise<Json | undefined> {
     const { after, ...wait } = checkSharedRead(read);
-    const rest = countdown(wait);
+    const rest = countdown(nodeFaceClock, wait);
     const whole = this.#whole(key);
     if (after !== undefined) await this.#client.ask("there", { kind: "await", version: after }, wait);
     return (await this.#client.ask("value", { kind: "read", key: whole }, rest())).value;
@@ -51,7 +51,7 @@ export class SharedSpace {
 
   async list(options: SharedList | undefined): Promise<readonly Required<SharedChange>[]> {
     const { prefix: within, ...wait } = checkSharedList(options);
-    const rest = countdown(wait);
+    const rest = countdown(nodeFaceClock, wait);
     const prefix = this.#prefix + within;
     const values = new Map<string, Json>();
     // A long list comes in several answers. The last one reaches the revision that the agent has now.
@@ -118,12 +118,6 @@ export class SharedSpace {
     if (typeof key === "string" && isWellFormed(key)) return this.#prefix + key;
     throw badOption(`The key is ${shown(key)}.`, "Give a well-formed text.");
   }
-}
-
-/** For a call of several requests: each may wait only for the time that is left. */
-function countdown({ timeoutMs, signal }: CheckedWait): () => CheckedWait {
-  const startMs = nodeFaceClock.nowMs();
-  return () => ({ timeoutMs: Math.max(1, timeoutMs - (nodeFaceClock.nowMs() - startMs)), signal });
 }
 
 function checkChange(change: ValueChange): ValueChange {

@@ -140,7 +140,7 @@ const checkWait = checker("outcome", "{ timeoutMs: 60_000 }", {
 const checkList = checker("a list of motions", "{ mine: true }", { ...readChecks, mine: checkFlag });
 
 export function motionFace(client: GroupClient, machine: string): MotionFace {
-  const table = new TableClient(client, machine, { of: "motion", endOf });
+  const table = new TableClient(client, machine, { of: "motion", mayBeStale });
   const { proposer } = client;
   const get: MotionFace["get"] = async (name, call) => {
     const stored = await table.get(name, checkRead(call));
@@ -246,8 +246,8 @@ function seenBy(
   };
 }
 
-function endOf({ outcome, closesAtMs }: StoredMotion): number {
-  return outcome === undefined ? closesAtMs : Number.POSITIVE_INFINITY;
+function mayBeStale({ outcome, closesAtMs }: StoredMotion): boolean {
+  return outcome === undefined && closesAtMs <= Date.now();
 }
 
 /** The motion in the form that the state machine takes. Throws `BAD_OPTION`. */
