@@ -1,8 +1,8 @@
 /** Handles of groups, on agents and clients alike, and `connect`: a client of agents in other processes. */
 import { badOption } from "../core/arguments.ts";
-import { notDone, type QuorateError } from "../core/errors.ts";
+import type { QuorateError } from "../core/errors.ts";
 import { groupDefault, groupName, type GroupName } from "../core/ids.ts";
-import { type ClientOptions, ClientPool, silentAgent } from "../client/client-pool.ts";
+import { withHintIfUnreachable, type ClientOptions, ClientPool, silentAgent } from "../client/client-pool.ts";
 import {
   agentSocketsIn,
   credentialsIn,
@@ -228,6 +228,8 @@ export async function connectNow(options: ConnectOptions, origin: Origin = {}): 
 
 /** The longest retry delay for replicas in a database: a longer one would prolong the outage of a takeover. */
 export const takeoverRetryMs = 150;
+/** A replica that has lost its database keeps running, but closes every connection. So it looks as if none ran. */
+const noReplicaHint = "If replicas run, their logs say why they can't use the database. Otherwise start one.";
 
 /** `ifNone`: what to do while no agent runs. */
 async function openHost(options: HostWanted, ifNone: "wait" | "fail"): Promise<Host> {
@@ -240,9 +242,7 @@ async function openHost(options: HostWanted, ifNone: "wait" | "fail"): Promise<H
       const isNone = error.code === "CANNOT_CONNECT" || error.code === "DATA_MISSING";
       // In a database, another replica may be about to take over.
       if ((ifNone === "fail" && finder === undefined) || !isNone) return attempt.fail(error);
-      const hint = "If replicas run, their logs say why they can't use the database. Otherwise start one.";
-      const isNoReplica = finder !== undefined && error.code === "CANNOT_CONNECT";
-      attempt.whenLate = () => (isNoReplica ? notDone(error.code, error.message, hint, error) : error);
+      attempt.whenLate = () => withHintIfUnreachable(error, finder && noReplicaHint);
       attempt.again(undefined);
     };
     let [isWanted, close] = [true, (): void => {}];
@@ -294,7 +294,8 @@ function poolFor(
       ...common,
       agents: [finder.address],
       others,
-      isMeant: (address) => finder.hasNewClusterAt(address),
+      acceptsNewClusterAt: (address) => finder.hasNewClusterAt(address),
+      hintIfUnreachable: noReplicaHint,
       credentials: keys,
       retryMsMax: takeoverRetryMs,
     });

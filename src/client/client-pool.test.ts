@@ -30,10 +30,11 @@ describe("connecting", () => {
     await expect(ClientPool.connect({ agents, cluster })).rejects.toHaveProperty("code", "DENIED");
   });
 
-  test("suspects the database if a replica does not answer", async () => {
+  test("gives its caller's hint if no agent answers", async () => {
     const agents = [`127.0.0.1:${await freePort()}`];
-    const { hint } = await failure(async () => ClientPool.connect({ agents, isMeant: () => false }));
-    expect(hint).toContain("can't use the database");
+    const hintIfUnreachable = "The replicas can't use the database.";
+    const { hint } = await failure(async () => ClientPool.connect({ agents, hintIfUnreachable }));
+    expect(hint).toBe(hintIfUnreachable);
   });
 
   test("accepts another cluster at an address that it was given, but not at one that it has only learnt", async () => {

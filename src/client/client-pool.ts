@@ -28,8 +28,10 @@ export interface ClientOptions {
   readonly cluster?: Uint8Array | undefined;
   /** The cluster whose files list the `host:port` addresses, if the user did not give them. They count as reported ones. */
   readonly listedBy?: Uint8Array | undefined;
-  /** Only for replicas in a database: whether a new cluster at this address is the one that is meant. Default: at `agents` and `others`. */
-  readonly isMeant?: (address: string) => boolean;
+  /** Whether another cluster than ours may answer at this address. Default: only at `agents` and `others`. */
+  readonly acceptsNewClusterAt?: (address: string) => boolean;
+  /** Replaces the hint of `CANNOT_CONNECT`. */
+  readonly hintIfUnreachable?: string;
   /** For the agents' logs. */
   readonly name?: string;
   /** How long `connect` looks for an agent that answers. Default 5,000 ms. */
@@ -258,11 +260,11 @@ export class ClientPool {
 
   #dial(target: string, { own = this.#cluster, mayChange }: WantedCluster): SharedLink {
     this.#options.credentials?.refresh();
-    const { agents, cluster, listedBy, isMeant } = this.#options;
+    const { agents, cluster, listedBy, acceptsNewClusterAt, hintIfUnreachable } = this.#options;
     const to = targetOf(target);
     const isFromUser = listedBy === undefined ? agents.includes(target) : typeof to === "string";
     // A reported address may have passed to another cluster, such as that of the next project on this machine.
-    const isGiven = isMeant?.(target) ?? (isFromUser || this.#others.includes(target));
+    const isGiven = acceptsNewClusterAt?.(target) ?? (isFromUser || this.#others.includes(target));
     const isOwnOnly = !isGiven || (!mayChange && cluster === undefined);
     const watchers = new Set<LinkWatcher>();
     const link = new ClientLink({
@@ -281,7 +283,7 @@ export class ClientPool {
         if (this.#links.get(target) === shared) this.#links.delete(target);
         const left = [...watchers];
         watchers.clear();
-        const told = isMeant === undefined ? error : ofReplica(error);
+        const told = withHintIfUnreachable(error, hintIfUnreachable);
         for (const watcher of left) watcher.lost(isOwnOnly ? unlessForeign(told) : told);
       },
     });
@@ -335,10 +337,9 @@ function unlessForeign(error: QuorateError): QuorateError {
   return notDone("CANNOT_CONNECT", error.message, "Start the agents of this client's cluster.", error);
 }
 
-/** A replica that has lost its database runs on, and closes every connection. */
-function ofReplica(error: QuorateError): QuorateError {
-  if (error.code !== "CANNOT_CONNECT") return error;
-  const hint = "If replicas run, their logs say why they can't use the database. Otherwise start one.";
+/** Gives `CANNOT_CONNECT` this hint, if there is one. Other errors stay as they are. */
+export function withHintIfUnreachable(error: QuorateError, hint: string | undefined): QuorateError {
+  if (hint === undefined || error.code !== "CANNOT_CONNECT") return error;
   return notDone(error.code, error.message, hint, error);
 }
 
