@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 
+import { limits } from "../core/limits.ts";
 import type { LeaseState } from "../state/index.ts";
 import { marginMsOf, regain, type Lease } from "../faces/leases/held-lease.ts";
 import type { LeaseFace, LeaseOptions } from "../faces/leases/lease-face.ts";
@@ -31,7 +32,6 @@ interface LockOptions extends NamedOptions {
   readonly places: number;
 }
 
-const placesMax = 256;
 const confirmMsMax = 5000;
 
 export function lockCommand(context: CommandContext): Command {
@@ -47,7 +47,7 @@ export function lockCommand(context: CommandContext): Command {
     .option("--wait <time>", "how long to wait for the lease (default: no limit)", timeMs)
     .option("--no-wait", "fail at once if the lease is taken")
     .addOption(timeOption("--ttl <time>", "it expires if this process is silent for this long", "10s"))
-    .option("--places <number>", "how many can hold it at a time", wholeNumber(1, placesMax), 1)
+    .option("--places <number>", "how many can hold it at a time", wholeNumber(1, limits.leasePlacesMax), 1)
     .addHelpText(
       "after",
       `

@@ -26,7 +26,7 @@ export function logCommand(context: CommandContext): Command {
     "quorate log --follow --json >> audit.jsonl",
   ])
     .argument("[prefix]", "how the keys and names begin", "")
-    .option("--from <index>", "begin at this entry", wholeNumber(1, Number.MAX_SAFE_INTEGER))
+    .option("--from <index>", "begin at this entry", wholeNumber(1))
     .option("--by <name>", "only commands of this name, given or proven")
     .option("-f, --follow", "keep showing new commands until Ctrl-C")
     .option("--group <name>", "the group", groupDefault)

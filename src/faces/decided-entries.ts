@@ -1,7 +1,7 @@
 /** Reads a group's decided values from its log. */
 import { entryIndex, entryKind, entryLength, entryPayload } from "../core/entry.ts";
 import { decodeCommandEnvelope, decodeProposal, type Json } from "../state/index.ts";
-import { MalformedError } from "../core/errors.ts";
+import { unlessMalformed } from "../core/errors.ts";
 import type { EntriesResult } from "../net/gateway.ts";
 import type { GroupClient } from "./group-client.ts";
 import type { CheckedWait } from "./options.ts";
@@ -73,12 +73,8 @@ export async function readRun<T>(
   decode: (run: Run) => T,
   position?: PositionCheck,
 ): Promise<T> {
-  const pull = pullRuns(
-    client,
-    () => from,
-    (run) => [decode(run)],
-    position,
-  );
+  const asOneItem = (run: Run): T[] => [decode(run)];
+  const pull = pullRuns(client, () => from, asOneItem, position);
   const [decoded] = await client.questions.attempt(pull, wait);
   return decoded!;
 }
@@ -108,11 +104,9 @@ function pageOf({ bytes, withoutEffect }: Run): EntriesPage {
 
 /** None if the payload is malformed: every member rejected such a command. */
 function valuesIn(payload: Uint8Array): readonly Omit<DecidedEntry, "index">[] {
-  try {
+  const read = (): Omit<DecidedEntry, "index">[] => {
     const { machine, proposer, command } = decodeCommandEnvelope(payload);
     return machine === "" ? decodeProposal(command).map((value) => ({ value, proposer })) : [];
-  } catch (error) {
-    if (error instanceof MalformedError) return [];
-    throw error;
-  }
+  };
+  return unlessMalformed(read) ?? [];
 }

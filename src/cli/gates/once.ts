@@ -85,12 +85,12 @@ export function onceCommand(context: CommandContext): Command {
           timeoutMs,
           signal: context.interrupts,
           whenAsked: options.ask ? "return" : "wait",
+          approvers: approvers.length === 0 ? undefined : approvers,
         } as const;
-        const wanted = approvers.length === 0 ? call : { ...call, approvers };
         const start = async (_: unknown, lease: Lease): Promise<Receipt> =>
           runCommand(program, lease, run, output);
         const outcome = Promise.race([
-          gates.once(name, program, start, wanted),
+          gates.once(name, program, start, call),
           interruptedAfter(run, context),
         ]);
         // The command's output comes before our result or failure.

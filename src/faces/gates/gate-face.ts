@@ -21,6 +21,7 @@ import { GateHold } from "./gate-hold.ts";
 import type { GroupClient } from "../group-client.ts";
 import type { Lease } from "../leases/held-lease.ts";
 import {
+  asGiven,
   callChecks,
   checkCall,
   checker,
@@ -183,7 +184,7 @@ export interface GateFace {
 const checkGateOptions = checker("a gate", "{ timeoutMs: 30_000 }", {
   ...claimChecks,
   approvers: checkApprovers,
-  needed: (needed) => needed,
+  needed: asGiven,
   whenAsked: optional((whenAsked) => {
     if (whenAsked === "wait" || whenAsked === "return") return whenAsked;
     throw badOption(`whenAsked is ${shown(whenAsked)}.`, 'Give "wait" or "return".');
@@ -199,12 +200,12 @@ const checkApprove = checker("an approval", "{ timeoutMs: 30_000 }", {
   runs: optional((runs) => checkWhole("runs", runs, 0, Number.MAX_SAFE_INTEGER)),
 } satisfies Checks<ApproveOptions>);
 
-const checkRefuse = checker("a refusal", "{ timeoutMs: 30_000 }", { ...callChecks, args: (args) => args });
+const checkRefuse = checker("a refusal", "{ timeoutMs: 30_000 }", { ...callChecks, args: asGiven });
 
 const checkRule = checker("a rule", '{ gates: "refund:*", approvers: ["ann", "bob"], needed: 1 }', {
   gates: (gates) => checkName("gate", gates),
   approvers: (approvers) => checkApprovers(approvers ?? null),
-  needed: (needed) => needed,
+  needed: asGiven,
 } satisfies Checks<GateRule>);
 
 const checkCertificateRule = checker(

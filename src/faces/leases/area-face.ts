@@ -125,11 +125,8 @@ export function areaFace(client: GroupClient, machine: string): AreaFace {
       return (await table.list(read)).filter(isMeant);
     },
     evict: async (token, call) => {
-      const { answer } = await table.command<ReleaseAnswer>(
-        "evict",
-        { token: checkToken(token) },
-        checkCall(call),
-      );
+      const argument = { token: checkToken(token) };
+      const { answer } = await table.command<ReleaseAnswer>("evict", argument, checkCall(call));
       return answer.kind === "released";
     },
     watch: (area, options) => {

@@ -152,21 +152,13 @@ export function queueFace<V extends Json>(client: GroupClient, machine: string):
       }
     },
     retry: async (queue, id, call) => {
-      const answer = await table.change<RetryAnswer>(
-        "retry",
-        queue,
-        { id: checkToken(id, "id") },
-        checkCall(call),
-      );
+      const details = { id: checkToken(id, "id") };
+      const answer = await table.change<RetryAnswer>("retry", queue, details, checkCall(call));
       return answer.kind === "enqueued" ? answer.id : undefined;
     },
     remove: async (queue, id, call) => {
-      const { kind } = await table.change<RemoveAnswer>(
-        "remove",
-        queue,
-        { id: checkToken(id, "id") },
-        checkCall(call),
-      );
+      const details = { id: checkToken(id, "id") };
+      const { kind } = await table.change<RemoveAnswer>("remove", queue, details, checkCall(call));
       return kind === "removed";
     },
   };

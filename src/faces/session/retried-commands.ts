@@ -42,10 +42,8 @@ export class RetriedCommands {
   keepLate(session: number, sequence: number, answer: Uint8Array): void {
     this.#late.set(requestIdOf(session, sequence), answer.slice());
     if (this.#late.size <= limits.lateAnswersMax) return;
-    for (const oldest of this.#late.keys()) {
-      this.#late.delete(oldest);
-      break;
-    }
+    const [oldest] = this.#late.keys();
+    this.#late.delete(oldest!);
   }
 
   late(requestId: string): Uint8Array | undefined {

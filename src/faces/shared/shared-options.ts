@@ -3,6 +3,7 @@ import { badOption, shown } from "../../core/arguments.ts";
 import type { SeenBy } from "../../gossip/index.ts";
 import {
   checker,
+  checkFlag,
   checkSignal,
   checkTimeoutMs,
   checkWhole,
@@ -66,7 +67,7 @@ export const checkSharedSet: Check<CheckedChange & Pick<SharedSet, "ttlMs" | "en
   {
     ...change,
     ttlMs: optional((ttlMs) => checkWhole("ttlMs", ttlMs, 1, Number.MAX_SAFE_INTEGER)),
-    endsWithAgent: checkEndsWithAgent,
+    endsWithAgent: optional(checkFlag),
   } satisfies Checks<SharedSet>,
 );
 
@@ -91,11 +92,6 @@ export const checkSharedList: Check<CheckedWait & { readonly prefix: string }> =
 function checkSeenBy(seenBy: unknown = "self"): SeenBy | "self" {
   if (seenBy === "self" || seenBy === "majority" || seenBy === "all") return seenBy;
   throw badOption(`seenBy is ${shown(seenBy)}.`, 'Give "self", which is the default, "majority" or "all".');
-}
-
-function checkEndsWithAgent(value: unknown): boolean | undefined {
-  if (value === undefined || typeof value === "boolean") return value;
-  throw badOption(`endsWithAgent is ${shown(value)}.`, "Give true, or false, which is the default.");
 }
 
 function checkVersion(after: unknown): string | undefined {

@@ -102,10 +102,8 @@ export function createPanel(options: PanelOptions): Panel {
   const electorate: Electorate = { weights, quorum, vetoes: new Set() };
   const error = questionError(question) ?? electorateError(electorate);
   if (error !== undefined) throw badOption(`The panel can't vote: ${error}.`, `Give options like ${like}.`);
-  for (const [name, voter] of [
-    ...voters,
-    ["otherwise", otherwise === undefined ? String : otherwise] as const,
-  ])
+  const all = otherwise === undefined ? voters : [...voters, ["otherwise", otherwise] as const];
+  for (const [name, voter] of all)
     if (typeof voter !== "function")
       throw badOption(`The voter ${name} is ${shown(voter)}.`, "Give a function.");
   const hasOwnQuorum = quorum === checked.quorum;
