@@ -128,17 +128,22 @@ export async function* keep<Held extends { readonly ttlMs: number }>(
   const held = await acquire();
   const { ttlMs } = held;
   let untilMs = performance.now() + ttlMs;
-  for (let isHeld: boolean | undefined = true; isHeld !== false;) {
+  let state: "held" | "unanswered" | "lost" = "held";
+  while (state !== "lost") {
     // A client relies on an event for two thirds of the time. So after a wait in line, or a standstill of this agent, renew first.
-    const isOld = isHeld === true && performance.now() - askedAtMs > ttlMs / 3;
-    if (isHeld === true && !isOld) yield { data: held };
+    const isOld = state === "held" && performance.now() - askedAtMs > ttlMs / 3;
+    if (state === "held" && !isOld) yield { data: held };
     const pauseMs = isOld ? 0 : Math.min(ttlMs / 3, untilMs - performance.now());
     await sleep(Math.max(1, pauseMs), undefined, { signal });
     askedAtMs = performance.now();
     const call = { timeoutMs: Math.max(1, untilMs - askedAtMs), requestId: "", signal };
-    // Without an answer, it is still held until its time is over.
-    isHeld = await renew(held, call).then(Boolean, () => (askedAtMs < untilMs ? undefined : false));
-    if (isHeld === true) untilMs = askedAtMs + ttlMs;
+    try {
+      state = (await renew(held, call)) === undefined ? "lost" : "held";
+    } catch {
+      // Without an answer, it is still held until its time is over.
+      state = askedAtMs < untilMs ? "unanswered" : "lost";
+    }
+    if (state === "held") untilMs = askedAtMs + ttlMs;
   }
   throw new QuorateError("LEASE_LOST", "It is no longer held under this claim and token.", {
     outcome: "unknown",

@@ -171,11 +171,8 @@ export const gateRoutes: readonly Route[] = [
       const table = request.group().gates;
       const name = table.named(request.path.name);
       const argument = { name, claim: request.query.claim, receipt: request.body.receipt ?? null };
-      const { answer } = await table.commandWithClaim<GateHoldAnswer>(
-        "finish",
-        argument,
-        checkedCall(request),
-      );
+      const call = checkedCall(request);
+      const { answer } = await table.commandWithClaim<GateHoldAnswer>("finish", argument, call);
       if (answer.kind === "done") return { name, finished: true };
       const hint =
         "Check the name and the claim. If they are right, it was resolved as not run, and another client may have run it.";
@@ -255,13 +252,8 @@ export const gateRoutes: readonly Route[] = [
     run: async (request) => {
       const { name } = request.path;
       const { gates } = request.group().log.state;
-      return {
-        name,
-        refused: await gates.refuse(name, request.body.reason, {
-          ...callOf(request),
-          args: request.body.args,
-        }),
-      };
+      const { reason, args } = request.body;
+      return { name, refused: await gates.refuse(name, reason, { ...callOf(request), args }) };
     },
   }),
   route({

@@ -107,8 +107,7 @@ async function acquire(request: LeaseRequest): Promise<LeaseBody> {
     asked.wait ?? 0,
     signal,
   );
-  const claimed = { name, claim: own };
-  const answer = await releaseOnFailure(table, asked.claim, claimed, asking);
+  const answer = await releaseOnFailure(table, asked.claim, { name, claim: own }, asking);
   if (answer.kind === "held") return { name, claim: own, token: answer.token, place: answer.place, ttlMs };
   const { kind, ...found } = answer;
   if (kind === "busy" || kind === "waiting") {
@@ -196,11 +195,8 @@ export const leaseRoutes: readonly Route[] = [
       const table = request.group().leases;
       const name = table.named(request.path.name);
       const argument = { name, claim: request.query.claim };
-      const { answer } = await table.commandWithClaim<ReleaseAnswer>(
-        "release",
-        argument,
-        checkedCall(request),
-      );
+      const call = checkedCall(request);
+      const { answer } = await table.commandWithClaim<ReleaseAnswer>("release", argument, call);
       return { name, released: answer.kind === "released" };
     },
   }),

@@ -1,6 +1,6 @@
 /** Long polling: responses that wait for a change. */
 import { QuorateError } from "../core/errors.ts";
-import type { Call, ReadAt, ReadCall, WatchOptions } from "../faces/options.ts";
+import type { Call, ReadCall, WatchOptions } from "../faces/options.ts";
 import { WatchStart } from "../faces/watch-start.ts";
 import type { CallerGroup } from "./callers.ts";
 import type { CallRequest, Event } from "./route.ts";
@@ -17,8 +17,10 @@ export function callOf({ timeoutMs, requestId, signal }: CallRequest): Call {
   return { timeoutMs, requestId, signal: timeoutMs === undefined ? undefined : signal };
 }
 
-export function atOf({ query }: { readonly query: { readonly local: boolean } }): ReadAt {
-  return query.local ? "local" : "linearizable";
+/** The options of a read, for routes that take `?local`. */
+export function readCallOf(request: CallRequest & { readonly query: { readonly local: boolean } }): ReadCall {
+  const { signal, timeoutMs } = callOf(request);
+  return { signal, timeoutMs, at: request.query.local ? "local" : "linearizable" };
 }
 
 /**
@@ -35,8 +37,7 @@ export async function readWithNews<T extends object>(
   if (from !== undefined) await firstOf(changes({ from, signal: within(wait) }));
   const { hub } = group();
   const before = hub.appliedIndex + 1;
-  const { signal, timeoutMs } = callOf(request);
-  const found = await read({ signal, timeoutMs, at: atOf({ query }) });
+  const found = await read(readCallOf(request));
   // This agent may have caught up only during the read. The client has seen every change before `from`.
   const isReached = from !== undefined && from <= hub.appliedIndex + 1;
   return Object.assign(found, { next: isReached ? Math.max(before, from) : before });

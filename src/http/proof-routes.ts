@@ -2,7 +2,7 @@
 import * as v from "valibot";
 
 import { decodeJson } from "../core/json.ts";
-import { atOf, callOf } from "./news.ts";
+import { callOf, readCallOf } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { route, type Route } from "./route.ts";
 import { json } from "./shapes.ts";
@@ -68,9 +68,8 @@ export const proofRoutes: readonly Route[] = [
     answer: envelope,
     run: async (request) => {
       const { policy, ...about } = request.body;
-      const found = await request
-        .group()
-        .log.state.statements.certify(about, policy as string, { ...callOf(request), at: atOf(request) });
+      const { statements } = request.group().log.state;
+      const found = await statements.certify(about, policy as string, readCallOf(request));
       if (found.kind === "certified") return decodeJson(found.certificate) as object;
       throw new HttpError(
         "CONFLICT",
@@ -88,7 +87,7 @@ export const proofRoutes: readonly Route[] = [
     query: reading,
     answer: envelope,
     run: async (request) => {
-      const call = { ...callOf(request), at: atOf(request) };
+      const call = readCallOf(request);
       return decodeJson(await request.group().log.state.gates.receipt(request.path.name, call)) as object;
     },
   }),
@@ -100,7 +99,7 @@ export const proofRoutes: readonly Route[] = [
     query: reading,
     answer: envelope,
     run: async (request) => {
-      const call = { ...callOf(request), at: atOf(request) };
+      const call = readCallOf(request);
       return decodeJson(await request.group().log.state.motions.record(request.path.name, call)) as object;
     },
   }),

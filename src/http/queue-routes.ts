@@ -7,7 +7,7 @@ import { type CheckedCall, ordinaryCall, undoingCall } from "../faces/options.ts
 import type { Details, IndexedAnswer, TableClient } from "../faces/table-client.ts";
 import { queueTopic, type ClaimAnswer, type HeldAnswer } from "../state/index.ts";
 import { askUntil, checkedCall, claiming, newClaim, undoneError, waiterTtlMs } from "./claims.ts";
-import { atOf, callOf, readWithNews } from "./news.ts";
+import { callOf, readCallOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting, whole } from "./query.ts";
 import { route, type Request, type Route } from "./route.ts";
@@ -235,8 +235,7 @@ export const queueRoutes: readonly Route[] = [
     answer: v.object({ name: v.string(), tasks: v.array(deadTask) }),
     run: async (request) => {
       const { name } = request.path;
-      const call = { ...callOf(request), at: atOf(request) };
-      return { name, tasks: await request.group().log.state.queues.deadLetters(name, call) };
+      return { name, tasks: await request.group().log.state.queues.deadLetters(name, readCallOf(request)) };
     },
   }),
   route({
@@ -249,8 +248,7 @@ export const queueRoutes: readonly Route[] = [
       const { name, id: text } = request.path;
       if (!v.safeParse(whole, text).success)
         throw new HttpError("BAD_REQUEST", `${text} is not a task's id.`, "Give a whole number.");
-      const call = { ...callOf(request), at: atOf(request) };
-      const found = await request.group().log.state.queues.find(name, Number(text), call);
+      const found = await request.group().log.state.queues.find(name, Number(text), readCallOf(request));
       if (found !== undefined) return found;
       throw new HttpError(
         "NOT_FOUND",
