@@ -104,7 +104,7 @@ async function acquire(
   const above = tokensAbove("lease", name);
   if (above.length > 0) {
     const { holders } = await leases.get(name, { timeoutMs: timeout, signal: context.interrupts });
-    // With any other holder, a place may still become free.
+    // We would wait for ever only if all holders are commands that we run under. Any other holder may release its place.
     if (holders.length > 0 && holders.every(({ token }) => above.includes(token))) {
       throw refusal(
         "BUSY",

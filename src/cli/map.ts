@@ -209,7 +209,8 @@ export function watchCommand(context: CommandContext): Command {
   return useGroup(context, command, async ({ log }, prefix: string, { from }: { readonly from?: number }) => {
     const { map } = log.state;
     const signal = context.interrupts;
-    // Only a read fails if the group has no map. Without `from`, the watch begins at that read, so it must be current.
+    // If the group has no map, a watch would wait for ever, but a read fails. Without `from`, the watch begins where this read
+    // ends, so the read must be linearizable.
     const at = from === undefined ? "linearizable" : "local";
     await unlessEnded(map.range({ prefix, limit: 1, at, timeoutMs: limits.callTimeoutMsMax, signal }));
     for await (const change of map.watch(prefix, { from, signal })) {

@@ -153,7 +153,8 @@ export class ClientPool {
             errors.set(at, error);
             const all = [...errors.values()];
             const denial = all.findLast(({ code }) => code === "DENIED");
-            // It proves that our own cluster is still there.
+            // An overloaded agent proves that our cluster is still there. Report that, so that the caller does not move to
+            // another cluster.
             const overload = wanted.mayChange ? undefined : all.find(({ code }) => code === "OVERLOADED");
             if (errors.size === agents.length) return end(() => reject(denial ?? overload ?? error));
             if (error.code === "CANNOT_CONNECT") setTimeout(() => ask(at), silenceMs).unref();
@@ -331,7 +332,7 @@ function targetOf(agent: string): string | HostPort {
   return isPath ? agent : dialAddress(agent, "address of an agent");
 }
 
-/** Our own agent may come back to that address, so callers must not take the refusal as final. */
+/** Turns the denial by an agent of another cluster into `CANNOT_CONNECT`: our own agent may come back to that address. */
 function unlessForeign(error: QuorateError): QuorateError {
   if (!error.message.includes(ofAnotherCluster)) return error;
   return notDone("CANNOT_CONNECT", error.message, "Start the agents of this client's cluster.", error);

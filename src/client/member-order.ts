@@ -24,7 +24,7 @@ export class MemberOrder {
   readonly #change: MemberChange;
   /** The status of an agent in whose log the change is complete. */
   #completeStatus: GroupStatus | undefined;
-  /** Tells a removed agent from one that has yet to join, and so knows nothing of the change. */
+  /** Our agent has been a member. Without that, we could not tell a removed agent from one that has yet to join. */
   #wasMember = false;
   #cancel: Cancel | undefined;
 

@@ -265,8 +265,8 @@ export class RemoteGateway extends AskingGateway {
     this.cluster = clusterIdText(id);
     if (before === undefined || before === this.cluster) return;
     this.clusterChanged();
-    // End readers whose index belongs to the old log: they would skip entries, or wait for ever. The indexes of a younger cluster may
-    // be beyond all of the old one's.
+    // End readers whose index belongs to the old log: they would skip entries, or wait for ever. If the new cluster is younger, an
+    // index above `unreached` can't be of the old log, so that reader goes on.
     const unreached = unreachedIndexOf(id);
     const oldIndexMax =
       unreached > unreachedIndexOf(clusterIdFrom(before)) ? unreached : Number.POSITIVE_INFINITY;

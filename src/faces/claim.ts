@@ -108,7 +108,7 @@ export class Claim {
       if (client.isClosing) throw closedError();
       return reply;
     } catch (error) {
-      // A caller may fail again and again in an outage. Only keep the commands that may have something to undo.
+      // Resend without end only if the claim may have been granted. Otherwise these commands would pile up during an outage.
       const call = hasUnknownOutcome(error) ? undoingCall : ordinaryCall;
       if (client.closedBecause === undefined) await client.waitBriefly(this.giveUp(command, call));
       throw asNotDone(error);

@@ -202,7 +202,7 @@ export class GroupClient {
   }
 }
 
-/** For the sessions of collected clients. No caller sees it, and one for each would cost a stack trace. */
+/** Closes the sessions of garbage-collected clients. No caller sees it, so one will do: each new error costs a stack trace. */
 let droppedError: QuorateError | undefined;
 
 /** Refers to the client weakly, so that an unused one is collected: applications may open a group for each request. */

@@ -131,7 +131,10 @@ export const ordinaryCall: CheckedCall = Object.freeze({
   hasDefaultTimeout: true,
 });
 
-/** A claim outlasts an outage of any length, and a request for one may be applied after it. So must the command that gives it up. */
+/**
+ * For a command that gives up a claim. It is resent until it is applied, because the claim may still be granted after a long
+ * outage.
+ */
 export const undoingCall: CheckedCall = Object.freeze({ ...ordinaryCall, outlivesTimeout: true });
 
 /** For a call of several requests: gives the options for the next one, which may wait only for the time that is left. */

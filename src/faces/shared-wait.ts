@@ -47,7 +47,7 @@ export async function askInTurns<Sent extends IndexedAnswer<unknown>>(
   }
 }
 
-/** Settles when its caller must ask again: alone, or with all others. */
+/** Resolves when its caller must ask again. `poll`: only this caller asks, on behalf of the others. `all`: everybody asks. */
 type Turn = Attempt<"poll" | "all">;
 
 export class SharedWait {

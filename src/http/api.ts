@@ -21,7 +21,10 @@ import { deniedError } from "../net/gateway.ts";
 import { type ClientId, clientIds, proofOf } from "../state/access.ts";
 import { endsWithin } from "../platform/ends-within.ts";
 
-/** Short, because the log may grow past an old id once there is a leader. */
+/**
+ * The pause between two tries of `checkResumed`. Short, because a new log soon grows past a foreign id, which then looks
+ * valid.
+ */
 const checkAgainMs = 50;
 
 const table = routes.map((route) => {
@@ -200,7 +203,10 @@ function queryOf(
   return checked("The query", query, asked);
 }
 
-/** Ends the id of an event. A new cluster at the same address has the same indexes, for other writes. The last bytes are random. */
+/**
+ * The suffix of event ids: random bytes of the cluster's id. A new cluster at this address uses the same indexes for other
+ * writes.
+ */
 function markOf({ cluster }: AgentRuntime): string {
   return toHex(cluster.subarray(-4));
 }

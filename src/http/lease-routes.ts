@@ -67,7 +67,7 @@ function renewed(
   );
 }
 
-/** Whether the token belongs to a claim that was just renewed, and not to another place. Only `acquire` tells a claim's token. */
+/** Whether the token is this claim's, and not that of another holder of the semaphore. Only `acquire` tells a claim's token. */
 async function isOwn(
   { group }: LeaseRequest,
   { token: known, ...own }: Renewal,

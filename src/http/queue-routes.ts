@@ -95,7 +95,8 @@ function claimInRounds(
     const requestId = round === 0 ? key : digestOf(`${round} ${key}`);
     round += 1;
     const { answer, index } = await queues.command<ClaimAnswer>("claim", argument, { ...wait, requestId });
-    // Don't wait again after an answer that was given before.
+    // An old index means that a retry got a repeated answer. The first request has waited already, so go on to the next round
+    // at once.
     if (answer.kind === "empty")
       return { answer: index > appliedIndex ? answer : { ...answer, dueMs: 0 }, index };
     // The task of a repeated answer may have expired since, and an agent that lags can't tell a repeat. So we always renew.

@@ -19,7 +19,7 @@ interface WorkOptions extends NamedOptions {
 /** Operating systems limit the size of a variable; the command can also read the task from its input. */
 const variableBytesMax = 64 * 1024;
 
-/** That of a command which SIGPIPE has ended. */
+/** The exit code of a command that SIGPIPE has ended. */
 const brokenPipeExitCode = 141;
 
 const details = `
@@ -64,7 +64,8 @@ export function queueWorkCommand(context: CommandContext): Command {
           err.line(`task ${id} goes back into ${shownText(queue)}: its command was interrupted`);
         else if (exitCode !== exitCodes.ok)
           err.line(`${err.paint("red", "✖")} task ${id}, attempt ${attempt}: ${endedWith(exitCode)}`);
-        // Only a write shows whether the broken pipe is our output. If so, all further tasks would fail, too.
+        // Its broken pipe may be our own output, and then all further tasks would fail, too. Write a line to find out: that
+        // aborts `unread`.
         if (exitCode === brokenPipeExitCode && !context.json) out.line("");
         if (task.signal.aborted && !context.interrupts.aborted)
           err.line(`task ${id} expired while its command ran: another worker may do it again`);
@@ -102,7 +103,7 @@ export function queueWorkCommand(context: CommandContext): Command {
   );
 }
 
-/** The command may have filled our output. The task must be renewed until there is room. */
+/** Writes without blocking: the command may have filled our output, and we must keep renewing the task while we wait. */
 function printLine(text: string): Promise<void> {
   return new Promise((resolve) => void relayTo(process.stdout).end(`${text}\n`, resolve));
 }

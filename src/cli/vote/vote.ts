@@ -211,7 +211,7 @@ function castCommand(context: CommandContext): Command {
           "This vote asks for one number.",
           "Write it in digits, without spaces, like 1500.",
         );
-      // A prompt can stay open for hours, and a ballot names only the vote.
+      // A prompt can stay open for hours. If the vote was replaced meanwhile, the ballot would count for the new question.
       if (given.length === 0 && (await existing(group, name)).question !== motion.question)
         throw refusal("ARGUMENTS_DIFFER", `${shownText(name)} asks another question by now.`, "Vote again.");
       const { motions } = group.log.state;

@@ -21,7 +21,7 @@ import type { IndexedAnswer, Details } from "../table-client.ts";
 /** While we wait for approvals, we ask again this often, in case a notification was lost. */
 const checkIntervalMs = 60_000;
 
-/** `needed` is not checked yet. */
+/** Who must approve. `approvalOf` checks `needed`. */
 interface Approval {
   readonly approvers: readonly string[];
   readonly needed: unknown;
@@ -47,6 +47,7 @@ export function entering<Sent extends IndexedAnswer<EnterAnswer>>(
       details = { ...details, args };
       return ask();
     }
+    // Only our first request may replace other arguments. A later one would undo the correction of another caller.
     details = { ...details, corrects: false };
     return sent as Sent & IndexedAnswer<Answer>;
   };

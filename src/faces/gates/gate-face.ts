@@ -298,7 +298,8 @@ async function once<A extends Plain<A>, R extends Plain<R> | void>(
   );
   const claim = new Claim(table, name, checked);
   for (;;) {
-    // The client may close in the ticks between the end of `enter` and our next line, so cancel this only there.
+    // If the client closes, it must withdraw. So cancel this task only right before we use the answer: `finally` would be
+    // ticks earlier.
     const cancelTask = table.client.beforeClosing(() => claim.giveUp("withdraw"));
     const { answer, askedAtMs } = await enter(claim, ask, whenAsked).catch((error: unknown) => {
       cancelTask();

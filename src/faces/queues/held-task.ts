@@ -153,7 +153,8 @@ export class HeldTask<V extends Json> implements Task<V> {
   }
 
   async #acknowledge(): Promise<boolean> {
-    // The signal may have cut the work short. The group would not refuse: claims don't expire while it is down.
+    // The aborted signal may have cut the work short, so the task must run again. The group might still accept an
+    // acknowledgement, because claims do not expire while it is down.
     if (this.#wasSignalRead && this.isOver && this.#requestId === "") {
       await this.#leave("giveBack", checkGiveBack({ reason: "It could not be renewed in time." }));
       return false;

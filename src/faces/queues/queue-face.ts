@@ -208,7 +208,7 @@ async function noticed(table: Table, seen: QueueState, { at, ...wait }: CheckedR
   return queue;
 }
 
-/** Its `waiting` may count dead workers. */
+/** The state with all expired claims and due tasks noticed. Its `waiting` may still count dead workers. */
 async function stateOf(table: Table, queue: string, read: CheckedRead): Promise<QueueState> {
   return noticed(table, (await table.get(queue, read))!, read);
 }
@@ -216,8 +216,8 @@ async function stateOf(table: Table, queue: string, read: CheckedRead): Promise<
 const nextLookMs = new WeakMap<Table, number>();
 
 /**
- * A dead worker counts as waiting until a command moves the time of the queues on, and no read tells when the last one was. So if
- * workers wait, we send one and ask again, but no more often than a worker does.
+ * The group drops a dead worker from `waiting` only when it applies a command. So if workers seem to wait, we send `look` and ask
+ * again, at most once in `workerCheckMs`. If that fails, the first answer will do.
  */
 async function withoutDeadWorkers(
   table: Table,
@@ -236,7 +236,7 @@ async function withoutDeadWorkers(
     .catch(() => seen);
 }
 
-/** Few claims last longer. If all seem to, it is worth another query to see whether the group's clock is ahead of ours. */
+/** If all claims seem to last longer than this, our clock may be behind the group's. Then we check when they were last renewed. */
 const usualClaimMsMax = 60_000;
 
 async function mayBeDue(

@@ -121,7 +121,7 @@ export class TaskClaim<V extends Json> {
     const { clock } = this.#table.client;
     const { name, worker, ttlMs } = this.#argument;
     const deadlineMs = this.#deadlineMs;
-    // Nobody tells us of another worker's claim. Its TTL is likely ours, so we look often enough to see when it ends.
+    // We get no news when another worker's claim expires. It likely has our TTL, so we ask again at least that often.
     const pauseMs = Math.min(workerCheckMs, Math.max(ttlMs, clockTickMs));
     for (let isFirst = true; ; isFirst = false) {
       const leftMs = deadlineMs - clock.nowMs();
@@ -162,7 +162,7 @@ export class TaskClaim<V extends Json> {
     try {
       if (requestId !== "") await this.#declineAnswerTo(again);
     } catch {
-      // The claim may be applied after an outage of any length (S25). But the process may end, and the client may close.
+      // The claim may still be applied after the outage (S25). Keep asking in the background, so that the process can end.
       this.#declineAnswerTo({ ...again, isInBackground: true }).then(() => this.#leave(), ignore);
       return undefined;
     }

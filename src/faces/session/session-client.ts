@@ -489,7 +489,8 @@ export class SessionClient implements CommandOwner {
   #retransmit(from: number, answerMs = 0): void {
     if (this.#closed !== undefined) return;
     if (this.#nonce !== 0 && this.#queue.count > 0) this.#open();
-    // A retry that is unanswered at its deadline turns "not done" into "unknown". We can leave out only the last ones, because of the order.
+    // Skip refused commands whose deadline is too near for an answer: their outcome would change from "not done" to "unknown".
+    // Only the last ones can be skipped, because the group applies commands in order.
     const answeredAtMs = this.#clock.nowMs() + answerMs;
     const again = [...this.#window.from(from)];
     const last = again.findLastIndex(
