@@ -156,7 +156,7 @@ async function showWaitReason(
   if (run.token > 0 || (gate?.kind !== "open" && gate?.kind !== "running")) return;
   const why =
     gate.kind === "open"
-      ? `waits for ${missingAt(gate).join(", ")} to approve`
+      ? `waits for ${missingAt(gate).map(shownText).join(", ")} to approve`
       : `waits while ${shownText(gate.by)} runs it`;
   context.remark(`${why} …`);
 }
@@ -238,7 +238,7 @@ function show(name: string, outcome: GateOutcome<Receipt> | AskedOutcome, contex
       if (context.json) out.line(JSON.stringify({ gate: name, ...outcome }));
       else
         err.line(
-          `${shownText(name)} waits for ${outcome.needed} of ${outcome.missing.join(", ")} to approve. Run this again then.`,
+          `${shownText(name)} waits for ${outcome.needed} of ${outcome.missing.map(shownText).join(", ")} to approve. Run this again then.`,
         );
       return nothingDoneExitCode;
     case "refused":
