@@ -44,6 +44,13 @@ describe("a scenario", () => {
     expect(played("elect a1", fault).failure).toBeUndefined();
   });
 
+  it("restarts an agent whose sync fails after its end", () => {
+    const lines = ["clients: 0", "put k v", "fail sync all", "put k w without waiting", "wait 1ms"];
+    const { failure, counts } = played(...lines);
+    expect(failure).toBeUndefined();
+    expect(counts.diskFailures).toBe(3);
+  });
+
   it("passes without clients if it ends before the first entry is committed", () => {
     expect(played("clients: 0", "latency: 60ms", "expect a leader within 5s").failure).toBeUndefined();
   });

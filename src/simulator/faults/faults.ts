@@ -131,7 +131,9 @@ export class Faults {
     }
     this.counts.diskFailures += 1;
     this.#stage.trace?.write("diskFailure", agent.name);
-    if (this.disks.areByChance) this.#restartLater(agent, lastsOr(diskFaults.failures, 0.5));
+    // A sync that a scenario made fail may end after its last line.
+    if (this.disks.areByChance || this.#schedule.isOver)
+      this.#restartLater(agent, lastsOr(diskFaults.failures, 0.5));
   }
 
   /** Ends the faults. Returns the agents that stay healthy from then on: a quorum, or all except those with damage that is not repaired. */
