@@ -51,6 +51,20 @@ describe("a scenario", () => {
     expect(counts.diskFailures).toBe(3);
   });
 
+  it("waits for an agent that pauses its snapshots after a full disk", () => {
+    const world = ["clients: 0", "snapshot every: 1B", "log kept: 1B", "log held: 1B", "sleep: yes"];
+    const lines = ["elect a1", "repeat 9 times", "put k v", "end", "wait 100ms", "fill disk a3"];
+    const { failure, counts } = played("newcomers: 1", ...world, ...lines, "add a3", "wait 100ms");
+    expect(failure).toBeUndefined();
+    expect(counts.simulatedSeconds).toBeGreaterThan(30);
+  });
+
+  it("waits for clients that are slow to repeat a lost call", () => {
+    const { failure, counts } = played("clients: 1", "sleep: yes", "patience: 30s", "loss: 100%");
+    expect(failure).toBeUndefined();
+    expect(counts.simulatedSeconds).toBeGreaterThan(10);
+  });
+
   it("passes without clients if it ends before the first entry is committed", () => {
     expect(played("clients: 0", "latency: 60ms", "expect a leader within 5s").failure).toBeUndefined();
   });

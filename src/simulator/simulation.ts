@@ -296,7 +296,11 @@ export class Simulation {
     trace?.write("faultsEnd", undefined, { well: this.#healthy.map((agent) => agent.name) });
     for (const client of this.#clients) client.askLast();
     this.#holders.end();
-    const latest = events.now + options.convergeSeconds * 1_000_000;
+    // The time of random runs allows for this pause, but that of scenarios is shorter.
+    const pausedUntil = Math.max(events.now, ...this.#healthy.map((agent) => agent.refusesSnapshotsUntil));
+    const pauseSeconds = this.#scenario === undefined ? 0 : Math.ceil((pausedUntil - events.now) / 1_000_000);
+    const seconds = options.convergeSeconds + pauseSeconds;
+    const latest = events.now + seconds * 1_000_000;
     const look = (): void => {
       const unanswered = this.#unanswered();
       const waiting = unanswered === undefined ? this.#holders.waiting : undefined;
@@ -304,9 +308,7 @@ export class Simulation {
       if (missing === undefined) this.#end();
       else if (events.now >= latest) {
         const invariant = waiting === undefined ? "convergence" : "waitingEnds";
-        this.#fail(
-          new Violation(invariant, `${options.convergeSeconds} s after the faults ended, ${missing}`),
-        );
+        throw new Violation(invariant, `${seconds} s after the faults ended, ${missing}`);
       } else events.after(convergeCheckMicros, look);
     };
     events.after(convergeCheckMicros, look);

@@ -9,6 +9,7 @@ import type { Channel } from "../../core/boundary.ts";
 import { entryKind, entrySequence, entrySession } from "../../core/entry.ts";
 import { QuorateError } from "../../core/errors.ts";
 import type { AgentId, GroupName, Micros } from "../../core/ids.ts";
+import { limits } from "../../core/limits.ts";
 import { membersOf, unknownMembers, type MemberChange } from "../../core/members.ts";
 import type { Prng } from "../../core/prng.ts";
 import { wireVersionMax, type WireVersion } from "../../core/wire-version.ts";
@@ -74,6 +75,8 @@ export class SimulatedAgent {
   crashes = 0;
   /** Reads in this life that have no answer yet. */
   readsWaiting = 0;
+  /** The end of the driver's pause after a peer's snapshot found no room, in simulated time. */
+  refusesSnapshotsUntil = 0;
   /** Wire version; the newest after a restart. */
   version: WireVersion;
   /**
@@ -565,6 +568,8 @@ export class SimulatedAgent {
       membersChanged: () => this.#stage.stateChanged(this),
       restored: () => this.#stage.stateChanged(this),
       snapshotNews: (news) => {
+        if (news.kind === "notReceived" && news.because === "noRoom")
+          this.refusesSnapshotsUntil = this.#stage.events.now + limits.snapshotPausedMsMax * 1000;
         this.#stage.checker.snapshotNews(news);
         this.#stage.stateChanged(this);
       },

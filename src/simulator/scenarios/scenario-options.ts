@@ -81,7 +81,13 @@ export const options: readonly Option[] = [
   partOption("calls at once: NUMBER", "clients", ({ number }) => ({ inFlightMax: number })),
   partOption("reads: PERCENT", "clients", ({ percent }) => ({ readShare: percent })),
   positive(partOption("keys: NUMBER", "clients", ({ number }) => ({ keys: number }))),
-  positive(partOption("patience: TIME", "clients", ({ time }) => ({ patienceMillis: time * 1000 }))),
+  positive(
+    option("patience: TIME", ({ clients, convergeSeconds }, { time }) => ({
+      clients: { ...clients, patienceMillis: time * 1000 },
+      // A lost call is answered only once its client repeats it, perhaps several times.
+      convergeSeconds: Math.max(convergeSeconds, 10 * time),
+    })),
+  ),
   forAll(
     partOption("latency: TIME", "network", ({ time }) => ({
       delayMinMicros: time * 1_000_000,
