@@ -65,6 +65,32 @@ describe("a scenario", () => {
     expect(counts.simulatedSeconds).toBeGreaterThan(10);
   });
 
+  /** The failure of a quiet world that has `seconds` to converge. */
+  function failureAfter(seconds: number, text: string): RunResult["failure"] {
+    const lines = `title: t; clients: 0; ${text}`.replaceAll("; ", "\n");
+    const scenario = parseScenario(lines, { name: "example", file: "example.txt" });
+    const options = { ...drawOptions(1, { scenario }), convergeSeconds: seconds };
+    return new Simulation(options, { scenario }).run().failure;
+  }
+
+  it.each([
+    ["put k v; corrupt {a1,a2} journal last; restart all", "journal of a1, a2 leaves too few voters"],
+    ["put k v; remove a3; corrupt a3 journal last; restart a3; add a3", "change of members waits for a3"],
+    ["priorities: 0, 0, 0", "priority 0"],
+    ["mechanism: paxos; agents: 2; first versions: 1", "no quorum without a1"],
+    ["first versions: 1; affirm at a2", "an upgrade of a1"],
+    ["latency: 200ms", "a round trip takes 440 ms"],
+  ])("names the cause if it asks too much: %s", (text, cause) => {
+    const failure = failureAfter(1, text);
+    expect(failure?.invariant).toBe("tolerance");
+    expect(failure?.detail).toMatch(cause);
+  });
+
+  it("is not blamed for damage that the group tolerates", () => {
+    const text = "priorities: 1, 0, 1; put k v; corrupt a1 journal last; restart all";
+    expect(failureAfter(0, text)?.invariant).toBe("convergence");
+  });
+
   it("passes without clients if it ends before the first entry is committed", () => {
     expect(played("clients: 0", "latency: 60ms", "expect a leader within 5s").failure).toBeUndefined();
   });

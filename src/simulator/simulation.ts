@@ -29,6 +29,7 @@ import { OldLeaderReads } from "./watches/old-leader-reads.ts";
 import { failureOf, type Failure } from "./tracing/failure-report.ts";
 import { agentLine } from "./tracing/report.ts";
 import { RunningHash } from "./tracing/running-hash.ts";
+import { deadEnd } from "./scenarios/dead-ends.ts";
 import type { Scenario } from "./scenarios/parser.ts";
 import { runScript, ScenarioRun } from "./scenarios/run.ts";
 import { SleepWatch } from "./watches/sleep-watch.ts";
@@ -307,6 +308,8 @@ export class Simulation {
       const missing = unanswered ?? waiting ?? this.#missing();
       if (missing === undefined) this.#end();
       else if (events.now >= latest) {
+        const cause = this.#scenario && deadEnd(this.#stage, this.#healthy, this.#clients);
+        if (cause !== undefined) throw new Violation("tolerance", `the scenario asks too much: ${cause}`);
         const invariant = waiting === undefined ? "convergence" : "waitingEnds";
         throw new Violation(invariant, `${seconds} s after the faults ended, ${missing}`);
       } else events.after(convergeCheckMicros, look);

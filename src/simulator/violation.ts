@@ -76,6 +76,8 @@ export const invariants = {
     "A writer that waits until a majority or all have seen its value continues only when they have (G12).",
   noCrash: "No agent fails by itself: no broken assertion, no unexpected error.",
   convergence: "Once the faults end, a quorum decides all that clients ask for, in bounded time.",
+  tolerance:
+    "A scenario leaves a group that can go on. If it takes more than the protocol tolerates, the agents are not at fault.",
   expectation: "What a scenario expects happens within the given time.",
 } as const;
 

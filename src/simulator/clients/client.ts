@@ -102,6 +102,11 @@ export class SimulatedClient {
     return this.#unsettled.size === 0 && this.#read === undefined;
   }
 
+  /** Whether a command for another machine than the map has no answer yet. */
+  get waitsForMachine(): boolean {
+    return [...this.#unsettled.values()].some(({ input }) => input?.kind === "machine");
+  }
+
   /** `random`: makes random calls. `scripted`: only makes the calls that it is asked for. */
   start(how: "random" | "scripted"): void {
     this.#openSession();
