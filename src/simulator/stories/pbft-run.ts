@@ -1,5 +1,6 @@
 /** Plays a story with a PBFT group. */
 import { entryKind, entryPayload } from "../../core/entry.ts";
+import { byzantineQuorum } from "../../core/quorum.ts";
 import { decodeText } from "../../core/text.ts";
 import { ByzantineGroup } from "../byzantine/group.ts";
 import { Collusion } from "../byzantine/liars/liar-tools.ts";
@@ -48,6 +49,13 @@ export class PbftRun extends SmallRun {
     return this.agents
       .filter((agent) => this.#member(agent).core?.role === "leader")
       .toSorted((a, b) => viewOf(b) - viewOf(a))[0];
+  }
+
+  override get excess(): string | undefined {
+    const { liars, names } = this.#group;
+    const { faulty } = byzantineQuorum(names.length);
+    if (liars.size <= faulty) return undefined;
+    return `the scenario lets ${liars.size} of ${names.length} members lie, but PBFT tolerates ${faulty}`;
   }
 
   crash(agent: Actor): void {

@@ -81,7 +81,9 @@ class SmallPlay implements Play {
       if (this.#phase === "story") return true;
       this.#run.converge();
     } catch (error) {
-      this.#failure = failureOf(error, []);
+      const failure = failureOf(error, []);
+      const { excess } = this.#run;
+      this.#failure = excess === undefined ? failure : { ...failure, detail: `${failure.detail}; ${excess}` };
     }
     this.#phase = "over";
     this.#run.trace?.end(this.#hash.digest(), this.#failure);

@@ -76,6 +76,11 @@ test("a line that needs Raft or Paxos is refused for other mechanisms, with its 
   );
 });
 
+test("a failure says so if a story has more liars than PBFT tolerates", () => {
+  const { end } = played("title: x\nlet a1 lie", "pbft", Infinity);
+  expect(end?.["detail"]).toMatch("lets 1 of 3 members lie, but PBFT tolerates 0");
+});
+
 test.each(["pbft", "gossip"] as const)("the loss of messages ends with a story for %s", (mechanism) => {
   const { end } = played("title: x\nloss: 100%\nput k v at a1\nwait 1s", mechanism, Infinity);
   expect(end).not.toHaveProperty("violated");

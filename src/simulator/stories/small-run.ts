@@ -48,6 +48,11 @@ export abstract class SmallRun implements StoryRun {
   abstract converge(): void;
   protected abstract put(agent: Actor, key: string, value: string, told: () => void): void;
 
+  /** Says so if the story has more faults than the mechanism tolerates. */
+  get excess(): string | undefined {
+    return undefined;
+  }
+
   partition(linked: (from: Actor, to: Actor) => boolean): void {
     for (const from of this.agents)
       for (const to of this.agents) if (from !== to) this.setLost(from, to, !linked(from, to));
