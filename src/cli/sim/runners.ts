@@ -123,12 +123,7 @@ function byzantineRunner(
   { agents: members, liars, lies }: WorldOptions,
   trace: TraceSink | undefined,
 ): SeedRunner<ByzantineResult> {
-  const choices = {
-    trace,
-    ...(members !== undefined && { members }),
-    ...(liars !== undefined && { liars }),
-    ...(lies !== undefined && { lies: lies.filter(isLie) }),
-  };
+  const choices = { trace, members, liars, lies: lies?.filter(isLie) };
   return {
     // These runs are short, so Ctrl-C can wait for the next one.
     runSeed: (seed) => loopTurn().then(() => playByzantine(seed, choices)),

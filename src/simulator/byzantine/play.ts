@@ -14,10 +14,10 @@ import type { TraceSink } from "../tracing/trace.ts";
 
 /** Anything that is not chosen is drawn from the seed. */
 export interface ByzantineChoices {
-  readonly members?: number;
+  readonly members?: number | undefined;
   /** Number of liars. More than the group tolerates are allowed, to test the checks. */
-  readonly liars?: number;
-  readonly lies?: readonly LieName[];
+  readonly liars?: number | undefined;
+  readonly lies?: readonly LieName[] | undefined;
   /** Number of requests and reads before the faults end. */
   readonly steps?: number;
   /** `none`: no random loss, duplication or initial clock error. Crashes, cuts and other faults still happen. */

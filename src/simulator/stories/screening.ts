@@ -60,13 +60,7 @@ export class Screening {
       this.#play = new Simulation(options, { kept, scenario, trace });
     } else if (scenario !== undefined) this.#play = playStory(scenario, seed, mechanism, trace);
     else if (mechanism === "gossip") playFleet({ seed, agents, trace });
-    else if (mechanism === "pbft")
-      playByzantine(seed, {
-        trace,
-        ...(agents !== undefined && { members: agents }),
-        ...(liars !== undefined && { liars }),
-        ...(lies && { lies }),
-      });
+    else if (mechanism === "pbft") playByzantine(seed, { trace, members: agents, liars, lies });
     else this.#play = new Simulation(drawOptions(seed, { ...screenplay, mechanism }), { trace });
   }
 
