@@ -76,6 +76,10 @@ test("a line that needs Raft or Paxos is refused for other mechanisms, with its 
   );
 });
 
+test.each(mechanisms)("a run of %s without agents is refused", (mechanism) => {
+  expect(() => new Screening({ seed: 1, mechanism, agents: 0 })).toThrow("at least one agent");
+});
+
 test("a failure says so if a story has more liars than PBFT tolerates", () => {
   const { end } = played("title: x\nlet a1 lie", "pbft", Infinity);
   expect(end?.["detail"]).toMatch("lets 1 of 3 members lie, but PBFT tolerates 0");

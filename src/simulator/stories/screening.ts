@@ -41,6 +41,7 @@ export class Screening {
   /** Throws a `ScenarioError`. A run of PBFT or gossip without a story is played whole, at once. */
   constructor(screenplay: Screenplay) {
     const { seed, story, ends, plan, agents, liars, lies } = screenplay;
+    if (agents === 0 && (story ?? plan) === undefined) throw new Error("A run needs at least one agent.");
     const scenario =
       story === undefined
         ? undefined
