@@ -1,9 +1,10 @@
 /** Goal: a group that has lost its quorum for good continues from one survivor's disk, and no old member can rejoin it. Method: three real agents, two of whose folders are deleted. */
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import type { GroupStatus } from "../../src/net/gateway.ts";
+import { freePort } from "../support/runtime.ts";
 import { Workplace, allGone } from "./harness.ts";
 
 interface Shown {
@@ -108,6 +109,28 @@ describe("quorate recover", { timeout: 120_000 }, () => {
     await place.json(["put", "later", "1"]);
     const forced = await place.run(["recover", "--data", join(".quorate", followers[0]!), "--force"]);
     expect([forced.code, forced.stderr]).toEqual([1, expect.stringContaining("NOT_LOST")]);
+  });
+
+  test("a member that wants keys does not pass for lost, and --keys asks it", async () => {
+    await using place = new Workplace();
+    const port = await freePort(2);
+    await place.json([
+      "init",
+      `a=127.0.0.1:${port}`,
+      `b=127.0.0.1:${port + 1}`,
+      "--data",
+      "f",
+      "--keys",
+      "keys",
+    ]);
+    await place.json(["up", "--detach", "--data", "f"]);
+    await place.json(["down", "a", "--data", "f"]);
+    renameSync(join(place.folder, "f/a/keys.pem"), join(place.folder, "elsewhere.pem"));
+    const recover = ["recover", "--data", "f/a"];
+    expect((await place.run(recover)).stdout).toMatch(/b was not asked: it may be running.*--keys/);
+    expect((await place.run([...recover, "--force", "--keys", "elsewhere.pem"])).stderr).toContain(
+      "NOT_LOST",
+    );
   });
 
   test("a folder without an agent is refused, and nothing is created", async () => {

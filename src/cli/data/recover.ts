@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 
+import { withoutStop } from "../../core/arguments.ts";
 import { groupDefault } from "../../core/ids.ts";
 import { neededOf, quorumOf } from "../../core/quorum.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
@@ -28,6 +29,7 @@ interface RecoverOptions {
   readonly data: string;
   readonly database?: string;
   readonly force?: boolean;
+  readonly keys?: string;
 }
 
 export function recoverCommand(context: CommandContext): Command {
@@ -40,6 +42,7 @@ export function recoverCommand(context: CommandContext): Command {
       "data folder of a surviving agent, which must be stopped; or the URL of a database that went back in time",
     )
     .option("--force", "do it: what only lost members had is gone, and old members must never start again")
+    .option("--keys <file>", "keys with which to ask the other members (default: those of --data)")
     .addHelpText(
       "after",
       `
@@ -59,9 +62,11 @@ also the other survivors: quorate init --join, quorate members add.`,
     }
     refuseWithPbft("recover", clusterFileIfAny(options.data)?.mechanism);
     const survivor = await inspectSurvivor(options.data);
-    const { others, unasked, canDecide, lacked } = await askMembers(options.data, survivor);
+    const answers = await askMembers(options, survivor);
+    const { others, canDecide } = answers;
+    const unasked = [...answers.unasked.keys()];
     const start = agentCommandFor(options.data, survivor);
-    const doubts = doubtLines(survivor, { unasked, lacked });
+    const doubts = doubtLines(survivor, answers);
     if (options.force !== true) {
       const { agent, groups } = survivor;
       context.result({ agent, groups: groups.map(jsonOf), others, unasked, changed: false }, [
@@ -107,15 +112,10 @@ const adviceIfLost = [
   "use the one whose last entry has the highest term, and of those the one with the longest log.",
 ] as const;
 
-function doubtLines(
-  { agent }: Survivor,
-  { unasked, lacked }: Pick<MemberAnswers, "unasked" | "lacked">,
-): readonly string[] {
+function doubtLines({ agent }: Survivor, { unasked, lacked }: MemberAnswers): readonly string[] {
   const save = "Save that before you give up the others: quorate backup FILE --local --group NAME";
   return [
-    ...unasked.map(
-      (id) => `${id} was not asked: this folder lacks its address. Make sure that it never runs again.`,
-    ),
+    ...[...unasked].map(([id, why]) => `${id} was not asked: ${why}`),
     ...(lacked.length === 0 ? [] : [`${agent} has nothing of ${groupList(lacked)}. ${save}`]),
   ];
 }
@@ -134,16 +134,16 @@ function startInstead(command: string | undefined): string {
 interface MemberAnswers {
   /** Other members of the same cluster that answer. */
   readonly others: readonly Pick<AgentView, "id" | "address">[];
-  /** Voters without a known address. */
-  readonly unasked: readonly string[];
+  /** Voters that may be running although they did not answer, and why we can't tell. */
+  readonly unasked: ReadonlyMap<string, string>;
   readonly canDecide: boolean;
   /** Groups of which others have entries, and the survivor has none. */
   readonly lacked: readonly string[];
 }
 
-async function askMembers(data: string, survivor: Survivor): Promise<MemberAnswers> {
+async function askMembers({ data, keys }: RecoverOptions, survivor: Survivor): Promise<MemberAnswers> {
   const { agent, groups } = survivor;
-  const credentials = credentialsFor(undefined, data);
+  const credentials = credentialsFor(keys, data);
   const decided = groups.flatMap(({ before }) => [...before.members.addresses]);
   const addresses = new Map<string, string>([
     ...(clusterFileIfAny(data)?.agents ?? []).map(({ id, address }) => [id, address] as const),
@@ -160,10 +160,18 @@ async function askMembers(data: string, survivor: Survivor): Promise<MemberAnswe
   const voters = new Set(groups.flatMap(({ before }) => before.members.voters));
   const own = new Set<string>(groups.flatMap(({ group, before }) => (before.last > 0 ? [group] : [])));
   const theirs = answering.flatMap((view) => [...view.groups.values()]).filter(({ last }) => last > 0);
+  const unasked = new Map<string, string>();
+  for (const id of voters) {
+    const denied = views.find((view) => view.id === id)?.denied;
+    if (denied !== undefined)
+      unasked.set(id, `it may be running. ${withoutStop(denied.message)}. Give valid keys with --keys.`);
+    else if (id !== agent && !addresses.has(id))
+      unasked.set(id, "this folder lacks its address. Make sure that it never runs again.");
+  }
   return {
     lacked: [...new Set(theirs.map(({ group }) => group))].filter((group) => !own.has(group)),
     others: answering.map(({ id, address }) => ({ id, address })),
-    unasked: [...voters].filter((id) => id !== agent && !addresses.has(id)),
+    unasked,
     canDecide: hasQuorum(survivor, answering),
   };
 }
