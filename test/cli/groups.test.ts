@@ -136,16 +136,23 @@ describe("a cluster with several groups", { timeout: 60_000 }, () => {
     expect([code, stdout]).toEqual([1, expect.stringMatching(/group orders\n.*no member of it answers/)]);
   });
 
-  test("`restore` of another group says how a program starts it, and that program gets the data", async () => {
-    const { place, quorate } = await setUp();
-    await quorate("backup", "saved", "--group", "orders");
-    const where = ["--data", join(place.folder, "new"), "--port", String(await freePort())];
-    const { stdout } = await place.run(["restore", "saved", ...where]);
-    expect(stdout).not.toContain("quorate up");
-    await using agent = await Agent.start(JSON.parse(/\{.*\}/.exec(stdout)![0]) as AgentOptions);
-    const orders = agent.group("orders", { ...kind, joining: true });
-    expect((await orders.state.map.get("k", slow))?.value).toBe(1);
-  });
+  test.each([
+    "restore saved --port PORT",
+    "init x=127.0.0.1:PORT --from saved",
+    "init --id x --listen 127.0.0.1:PORT --from saved",
+  ])(
+    "`%s` of another group says how a program starts it, and that program gets the data",
+    async (command) => {
+      const { place, quorate } = await setUp();
+      await quorate("backup", "saved", "--group", "orders");
+      const args = command.replace("PORT", String(await freePort())).split(" ");
+      const { stdout } = await place.run([...args, "--data", join(place.folder, "new")]);
+      expect(stdout).not.toMatch(/quorate (up|agent)/);
+      await using agent = await Agent.start(JSON.parse(/\{.*\}/.exec(stdout)![0]) as AgentOptions);
+      const orders = agent.group("orders", { ...kind, joining: true });
+      expect((await orders.state.map.get("k", slow))?.value).toBe(1);
+    },
+  );
 
   test("a change of members names the groups that it leaves out", async () => {
     const { place, joinAs, quorate } = await setUp();

@@ -4,13 +4,13 @@ import { agentId, groupDefault } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { dialAddress, isEverywhere, isLoopback, parseAddress, requireReach } from "../../platform/address.ts";
-import type { AgentAddress, ClusterFile, GroupChoice } from "../../files/cluster-file.ts";
+import type { AgentAddress, GroupChoice } from "../../files/cluster-file.ts";
 import { clusterIdFrom, clusterIdText, newClusterId } from "../../files/cluster-id.ts";
 import { checkQuorums } from "../../driver/group-options.ts";
 import { agentCredentials, type Credentials } from "../../net/tls/credentials.ts";
 import { writeGroupsToJoin } from "../../agent/groups-to-join.ts";
 import { remotePlace } from "../../client/diagnosis/agent-place.ts";
-import { createAgentFolder, createClusterFolder } from "../cluster/cluster-folder.ts";
+import { type AgentFolder, createAgentFolder, createClusterFolder } from "../cluster/cluster-folder.ts";
 import { requireVacant } from "../../files/new-folder.ts";
 import { fileToJoin } from "../cluster/newcomers.ts";
 import type { CommandContext } from "../context.ts";
@@ -27,7 +27,7 @@ import {
   collected,
 } from "../options.ts";
 import { groupList, groupsToJoin } from "../other-groups.ts";
-import { backupToRestore, gatesFromOption } from "../data/restore.ts";
+import { type BackupToRestore, backupToRestore, gatesFromOption, programLines } from "../data/restore.ts";
 
 interface InitOptions extends GroupChoice {
   readonly id?: string;
@@ -134,20 +134,28 @@ async function initCluster(
   context.result({ data, agents, keys: keyFolder }, [
     ...places.map(({ id: agent, address, dataFolder }) => `${dataFolder} is for ${agent}, at ${address}`),
     ...(restored?.warnings ?? []),
-    ...(isBeyond
-      ? [
-          "Move (don't copy) each folder to its machine, into a folder .quorate. Then run there:",
-          `  quorate agent --data .quorate/${names[0]}`,
-        ]
-      : [
-          "Start each in a terminal of its own:",
-          `  quorate agent --data ${shellQuoted(places[0]?.dataFolder ?? data)}`,
-        ]),
+    ...startLines(places, isBeyond ? "elsewhere" : "here", restored),
     ...(keyFolder === undefined
       ? ["They have no keys, and need none on this machine. To practise with keys, add --keys keys."]
       : []),
     ...(made?.newAuthority === undefined ? [] : [aboutAuthority(made.newAuthority)]),
   ]);
+}
+
+function startLines(
+  made: readonly AgentFolder[],
+  where: "here" | "elsewhere",
+  restored: BackupToRestore | undefined,
+): readonly string[] {
+  const isHere = where === "here";
+  const move = "Move (don't copy) each folder to its machine, into a folder .quorate.";
+  const places = isHere ? made : made.map((place) => ({ ...place, dataFolder: `.quorate/${place.id}` }));
+  if (restored?.needsProgram === true)
+    return [...(isHere ? [] : [move]), ...programLines(restored.report, places)];
+  return [
+    isHere ? "Start each in a terminal of its own:" : `${move} Then run there:`,
+    `  quorate agent --data ${shellQuoted(places[0]!.dataFolder)}`,
+  ];
 }
 
 async function initOne(options: OwnOptions, context: CommandContext): Promise<void> {
@@ -164,15 +172,23 @@ async function initOne(options: OwnOptions, context: CommandContext): Promise<vo
   const cluster = options.cluster === undefined ? newClusterId() : clusterFrom(options.cluster);
   const choice = groupChoice(options);
   checkQuorums(choice?.mechanism ?? "raft", agents.length, options);
-  const warnings = await createFolder(options, { cluster, agents, ...choice }, credentials, context);
+  const { data, from, gatesFrom } = options;
+  const restored = from === undefined ? undefined : await backupToRestore(from, gatesFrom, context);
+  await createAgentFolder(data, options.id, { cluster, agents, ...choice }, async (dataFolder, ...about) => {
+    if (credentials !== undefined) copyKeys(credentials, dataFolder);
+    await restored?.fill(dataFolder, ...about);
+  });
   const id = clusterIdText(cluster);
-  context.result({ id: options.id, data: options.data, cluster: id, agents }, [
-    `${options.data} is the data folder of ${options.id}, cluster ${id}.`,
-    ...warnings,
+  const self = { id: options.id, address: options.listen, dataFolder: data };
+  context.result({ id: options.id, data, cluster: id, agents }, [
+    `${data} is the data folder of ${options.id}, cluster ${id}.`,
+    ...(restored?.warnings ?? []),
     ...(agents.length > 1 && options.cluster === undefined
-      ? [`Create the others with --cluster ${id}${flagsOf(choice)}, then start each:`]
-      : ["Start it:"]),
-    `  quorate agent --data ${shellQuoted(options.data)}`,
+      ? [`Create the others with --cluster ${id}${flagsOf(choice)}`]
+      : []),
+    ...(restored?.needsProgram === true
+      ? programLines(restored.report, [self], agents)
+      : ["Start it:", `  quorate agent --data ${shellQuoted(data)}`]),
   ]);
 }
 
@@ -224,22 +240,6 @@ async function initJoining(
           "and add it to each group: --group NAME.",
         ]),
   ]);
-}
-
-/** Also copies its keys and restores a backup, if given. Returns the warnings about that backup. */
-async function createFolder(
-  options: OwnOptions,
-  file: ClusterFile,
-  credentials: Credentials | undefined,
-  context: CommandContext,
-): Promise<readonly string[]> {
-  const { data, id, from, gatesFrom } = options;
-  const restored = from === undefined ? undefined : await backupToRestore(from, gatesFrom, context);
-  await createAgentFolder(data, id, file, async (dataFolder, ...about) => {
-    if (credentials !== undefined) copyKeys(credentials, dataFolder);
-    await restored?.fill(dataFolder, ...about);
-  });
-  return restored?.warnings ?? [];
 }
 
 function agentFrom(text: string): AgentAddress {

@@ -74,10 +74,7 @@ export function restoreCommand(context: CommandContext): Command {
       `${file}: ${described(report)}.`,
       ...warnings,
       ...(needsProgram
-        ? [
-            `${folder} holds the new cluster. Start each agent with Agent.start, and open ${report.snapshot.group} with \`joining: true\`:`,
-            ...made.map((agent) => `  ${startOptions(agent, made)}`),
-          ]
+        ? [`${folder} holds the new cluster.`, ...programLines(report, made)]
         : [
             `${folder} holds the new cluster: ${agents.join(", ")}. Start it:`,
             `  quorate up${dataHint(folder)}`,
@@ -86,9 +83,19 @@ export function restoreCommand(context: CommandContext): Command {
   });
 }
 
-function startOptions({ id, dataFolder, address }: AgentFolder, all: readonly AgentFolder[]): string {
-  const join = all.filter((other) => other.id !== id).map((other) => other.address);
-  return JSON.stringify({ id, dataDir: dataFolder, listen: address, join });
+/** How a program starts the agents that were `made` from a backup. `all`: every agent of their cluster. */
+export function programLines(
+  { snapshot }: BackupReport,
+  made: readonly Omit<AgentFolder, "logFile">[],
+  all: readonly Pick<AgentFolder, "id" | "address">[] = made,
+): readonly string[] {
+  return [
+    `Start each agent with Agent.start, and open ${snapshot.group} with \`joining: true\`:`,
+    ...made.map(({ id, dataFolder, address }) => {
+      const join = all.filter((other) => other.id !== id).map((other) => other.address);
+      return `  ${JSON.stringify({ id, dataDir: dataFolder, listen: address, join })}`;
+    }),
+  ];
 }
 
 async function intoDatabase(
@@ -131,7 +138,7 @@ function missingDecisions({ snapshot }: BackupReport, gatesFrom?: string): reado
   ];
 }
 
-interface BackupToRestore {
+export interface BackupToRestore {
   readonly report: BackupReport;
   /** Restores it into a new data folder. */
   readonly fill: Fill;
