@@ -92,6 +92,8 @@ describe("backup and restore", { timeout: 60_000 }, () => {
     await agent.shows(/listens on/);
     expect(await place.run(["get", "k", "--data", "a"])).toMatchObject({ stdout: "v\n" });
     expect(await agent.end("SIGTERM")).toBe(0);
+    const withPeer = await place.run([...init, "b", "--data", "of two", "--peer", "c=127.0.0.1:7401"]);
+    expect(withPeer.stdout).toMatch(/Create the others with --cluster \w+ --from b\n/);
     // An existing folder is never filled.
     expectRefused(await place.run([...init, "b"]), 1, "DATA_EXISTS");
 

@@ -184,7 +184,7 @@ async function initOne(options: OwnOptions, context: CommandContext): Promise<vo
     `${data} is the data folder of ${options.id}, cluster ${id}.`,
     ...(restored?.warnings ?? []),
     ...(agents.length > 1 && options.cluster === undefined
-      ? [`Create the others with --cluster ${id}${flagsOf(choice)}`]
+      ? [`Create the others with --cluster ${id}${flagsOf(options)}`]
       : []),
     ...(restored?.needsProgram === true
       ? programLines(restored.report, [self], agents)
@@ -192,11 +192,17 @@ async function initOne(options: OwnOptions, context: CommandContext): Promise<vo
   ]);
 }
 
-/** All founding members need the same options. */
-function flagsOf({ mechanism, replicationQuorum, electionQuorum }: GroupChoice = {}): string {
-  const flags = { mechanism, "replication-quorum": replicationQuorum, "election-quorum": electionQuorum };
+/** All founding members need the same options. Those without the backup would found an empty group. */
+function flagsOf({ mechanism, replicationQuorum, electionQuorum, from, gatesFrom }: InitOptions): string {
+  const flags = {
+    mechanism,
+    "replication-quorum": replicationQuorum,
+    "election-quorum": electionQuorum,
+    from,
+    "gates-from": gatesFrom,
+  };
   return Object.entries(flags)
-    .map(([name, value]) => (value === undefined ? "" : ` --${name} ${value}`))
+    .map(([name, value]) => (value === undefined ? "" : ` --${name} ${shellQuoted(String(value))}`))
     .join("");
 }
 
