@@ -93,17 +93,17 @@ function warnOfUnhosted(
   );
 }
 
-/** Which of `groups` a new agent must not found. It helps to found one that names it and has no entry anywhere: that may need its vote. */
+/** Tells which of `groups` a new agent must not found. It helps to found one that names it and has no entry anywhere: that may need its vote. */
 export async function groupsToJoin(
-  id: string,
   groups: readonly string[],
   places: readonly AgentPlace[],
-): Promise<readonly string[]> {
+): Promise<(id: string) => readonly string[]> {
   const views = await queryAgents(places, answerMsMax, { group: allGroups });
-  return groups.filter((name) => {
-    const statuses = views.flatMap((view) => view.groups.get(name) ?? []);
-    return statuses.some(({ last }) => last > 0) || !statuses.some(({ members }) => members.includes(id));
-  });
+  return (id) =>
+    groups.filter((name) => {
+      const statuses = views.flatMap((view) => view.groups.get(name) ?? []);
+      return statuses.some(({ last }) => last > 0) || !statuses.some(({ members }) => members.includes(id));
+    });
 }
 
 /** What the operator still has to do. */

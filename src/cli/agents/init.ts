@@ -227,10 +227,10 @@ async function initJoining(
   requireReach(parseAddress(self.address), credentials, "address");
   requireReach(dialAddress(through, "address to join"), credentials, "address to join");
   const { file, groups } = await fileToJoin({ agents: [through], credentials }, [self]);
-  const toJoin = await groupsToJoin(self.id, groups, [remotePlace(undefined, through, credentials)]);
+  const toJoin = await groupsToJoin(groups, [remotePlace(undefined, through, credentials)]);
   await createAgentFolder(options.data, self.id, file, async (dataFolder) => {
     if (credentials !== undefined) copyKeys(credentials, dataFolder);
-    writeGroupsToJoin(dataFolder, file.cluster, toJoin);
+    writeGroupsToJoin(dataFolder, file.cluster, toJoin(self.id));
   });
   const cluster = clusterIdText(file.cluster);
   const others = groups.filter((name) => name !== groupDefault);

@@ -153,8 +153,9 @@ async function makeFolders({ ids, folder, reach, running, members }: Newcomers):
   const addresses = await freeAddresses(waiting.length);
   const selves = addresses.map((address, at) => ({ id: agentId(waiting[at]), address }));
   const { file, groups } = await fileToJoin(reach, selves);
+  const toJoin = await groupsToJoin(groups, running);
   const fill = async (draft: string, _: ClusterFile, id: string): Promise<void> =>
-    writeGroupsToJoin(draft, file.cluster, await groupsToJoin(id, groups, running));
+    writeGroupsToJoin(draft, file.cluster, toJoin(id));
   for (const id of waiting) {
     const dataFolder = join(folder, id);
     if (isAgentFolder(dataFolder)) writeAgentFile(dataFolder, file);
