@@ -1,7 +1,7 @@
 /** What one turn does, and in which order. */
 import { describe, expect, it } from "vitest";
 import { emptyBytes } from "../core/bytes.ts";
-import { agentId, groupName, term, type Micros, type Ticket } from "../core/ids.ts";
+import { agentId, groupName, never, term, type Micros, type Ticket } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { membersOf } from "../core/members.ts";
 import { command, hello, main, peer, promise, runOf, self, World } from "./test-world.ts";
@@ -169,6 +169,9 @@ describe("many groups with slow state machines", () => {
   it("D61: a group that waits for its turn is still woken at its deadline", () => {
     const { world, groups, servedInTurn } = slowGroups();
     const [busy, , waiting] = groups;
+    waiting!.core.deadline = never;
+    waiting!.say();
+    world.settle();
     busy!.core.onReceive = (_, out) => out.commits.push({ run: runOf(1, 1), digestAfter: false });
     waiting!.core.onReceive = () => void (waiting!.core.deadline = (world.time + 1) as Micros);
     for (const { say } of groups) say();
