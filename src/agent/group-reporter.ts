@@ -61,9 +61,12 @@ export class GroupReporter {
       return;
     }
     const { by, index, term } = event;
-    const decided = `up to entry ${index}, of term ${term}, its decisions differ from this agent's`;
+    const what =
+      term === undefined
+        ? `${by} has decided entries up to ${index}, which this leader lacks`
+        : `${by} has stopped: up to entry ${index}, of term ${term}, its decisions differ from this agent's`;
     this.#log.error(
-      `${this.#group}: ${by} has stopped: ${decided}. Members forgot decisions: remove nothing, and run quorate doctor`,
+      `${this.#group}: ${what}. Members forgot decisions: remove nothing, and run quorate doctor`,
     );
   }
 

@@ -7,8 +7,13 @@ import type { Members } from "./members.ts";
 export type ContradictionEvent =
   /** The leader lacks entries that are decided here. This member has stopped, answers no peer, and keeps its data (R99). */
   | { readonly kind: "contradicted"; readonly contradiction: Contradiction }
-  /** That member has stopped because this leader lacks entries that are decided there. The last one has this `index` and `term`. */
-  | { readonly kind: "objected"; readonly by: AgentId; readonly index: LogIndex; readonly term: Term };
+  /** This leader lacks entries that are decided at that member, up to `index`. With the `term` of that entry, the member has stopped. */
+  | {
+      readonly kind: "objected";
+      readonly by: AgentId;
+      readonly index: LogIndex;
+      readonly term?: Term | undefined;
+    };
 
 export type LogEvent =
   /** Role, term or leader changed. */

@@ -51,7 +51,9 @@ export function receiveAppend(state: LogState, from: AgentId, message: Append): 
   if (!takeEntries(state, from, message)) return;
   const last = lastOf(message);
   state.commitThrough(message.commit < last ? message.commit : last);
-  state.sendPromise(from, { kind: "appendMatched", term: state.term, matched: last });
+  // Entries before the start of our log were not compared. So we name the start, which a leader of our history has (R99).
+  const matched = last < state.log.start ? state.log.start : last;
+  state.sendPromise(from, { kind: "appendMatched", term: state.term, matched });
 }
 
 function lastOf({ runs, prevIndex }: Append): LogIndex {

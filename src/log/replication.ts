@@ -9,6 +9,7 @@ import {
   type LogIndex,
   type Run,
   sliceRun,
+  type Term,
 } from "../core/index.ts";
 import { entryIn } from "./contradiction.ts";
 import type { Append, AppendMatched, AppendRejected } from "./messages.ts";
@@ -225,11 +226,12 @@ export function receiveMatched(
   peer: Progress,
   message: AppendMatched,
 ): void {
+  const { last, start } = state.log;
+  if (message.matched > last) return noteObjection(state, peer, message.matched);
   peer.heard(state.now.monotonic);
   peer.lastAnswerBeat = leading.beat;
-  const { last, start } = state.log;
   const probed = peer.mode === "probe" ? ((peer.next - 1) as LogIndex) : undefined;
-  if (message.matched > last || !peer.acknowledged(message.matched, start)) return;
+  if (!peer.acknowledged(message.matched, start)) return;
   if (probed !== undefined && peer.mode === "replicate") peer.entryToCompare = probed;
   peer.isSpare = peer.matched <= state.commitIndex;
   if (!peer.isSpare) advanceCommitIndex(state, leading);
@@ -269,20 +271,20 @@ function isObjection({ log }: LogState, { prevIndex, hintIndex, hintTerm }: Appe
   return log.termAt(hintIndex) !== hintTerm;
 }
 
+/** The peer has another history, so it does not count as heard. */
+function noteObjection(state: LogState, peer: Progress, index: LogIndex, term?: Term): void {
+  if (peer.objectsAt !== undefined) return;
+  peer.objectsAt = index;
+  state.out.events.push({ kind: "objected", by: peer.id, index, term });
+}
+
 export function receiveRejected(
   state: LogState,
   leading: LeaderState,
   peer: Progress,
   message: AppendRejected,
 ): void {
-  if (isObjection(state, message)) {
-    // The peer has stopped, so do not count it as heard.
-    if (peer.objectsAt !== undefined) return;
-    const { hintIndex: index, hintTerm: term } = message;
-    peer.objectsAt = index;
-    state.out.events.push({ kind: "objected", by: peer.id, index, term });
-    return;
-  }
+  if (isObjection(state, message)) return noteObjection(state, peer, message.hintIndex, message.hintTerm);
   peer.heard(state.now.monotonic);
   peer.lastAnswerBeat = leading.beat;
   const agreeing = state.log.lastOfTermAtMost(message.hintTerm, message.hintIndex);

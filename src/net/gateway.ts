@@ -60,7 +60,7 @@ export interface GroupStatus {
   readonly snapshotFailure?: string;
   /** Set if it has stopped because others have lost entries that it knows to be decided. */
   readonly contradiction?: Contradiction;
-  /** At the leader: each peer's progress. `objectsAt`: the peer has stopped, with other entries decided up to that index. */
+  /** At the leader: each peer's progress. `objectsAt`: the peer has decided other entries up to that index. */
   readonly peers: readonly {
     readonly id: string;
     readonly matched: number;

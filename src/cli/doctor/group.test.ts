@@ -237,9 +237,18 @@ describe("problems:", () => {
         silent("c"),
       ],
       [
-        "problem: c has stopped, because it decided other entries than a up to 700",
+        "problem: c has decided other entries than a up to 700, and does not count",
         "warning: 2 of 3 voters here, 2 needed; missing: c",
       ],
+    ],
+    [
+      "only the leader knows that a member has another history",
+      [
+        running("a", { status: { peers: [{ id: "c", matched: 0, mode: "probe", objectsAt: 700 }] } }),
+        running("b"),
+        running("c"),
+      ],
+      ["problem: c has decided other entries than a up to 700, and does not count"],
     ],
     [
       "snapshots fail",

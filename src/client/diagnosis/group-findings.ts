@@ -458,11 +458,11 @@ function compareHistories(found: Findings, group: string, views: readonly AgentV
       found.problem(describeDivergence(id, divergedAt), afterDivergence);
     } else {
       for (const peer of peers) {
-        // Members that answer report it themselves.
-        const isHeard = views.some((view) => view.id === peer.id && view.groups.has(group));
-        if (isHeard || peer.objectsAt === undefined) continue;
-        const what = `${peer.id} has stopped, because it decided other entries than ${id} up to ${count(peer.objectsAt)}`;
-        found.problem(what, afterContradiction(`<address of ${peer.id}>`, group));
+        const own = views.find((view) => view.id === peer.id);
+        // A member that has stopped reports it itself.
+        if (peer.objectsAt === undefined || own?.groups.get(group)?.contradiction !== undefined) continue;
+        const what = `${peer.id} has decided other entries than ${id} up to ${count(peer.objectsAt)}, and does not count`;
+        found.problem(what, afterContradiction(own?.address ?? `<address of ${peer.id}>`, group));
       }
     }
   }

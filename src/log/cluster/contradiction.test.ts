@@ -8,7 +8,7 @@ import { never, stampEntry, type LogIndex, type Run, type Term, type Ticket } fr
 import type { Append } from "../messages.ts";
 import { append, command, runOf, TestCluster, texts, type TestAgent } from "./test-cluster.ts";
 import { preVoteRequestOf, voteRequest } from "./test-mechanism.ts";
-import { anchorOf, decide, started as startedSmall } from "./test-stories.ts";
+import { anchorOf, decide, snapshotFor, started as startedSmall } from "./test-stories.ts";
 
 /** Agent 2 follows a1 and knows that three entries of term 1 are committed. Only the last one stays in memory. */
 function decided(): { readonly cluster: TestCluster; readonly agent: TestAgent } {
@@ -262,6 +262,21 @@ describe("an old copy and a lagging member elect a leader", () => {
     cluster.tellLink(leader, follower, true);
     cluster.settle();
     expect(firstSent.filter((first) => first <= 2)).toEqual([2]);
+  });
+
+  test("pitfall 26: R99: a member whose log starts after the leader's ends does not count for a quorum", () => {
+    const { cluster: earlier, leader: founder, left: ahead, file } = snapshotFor();
+    earlier.snapshots.arrive(ahead, founder.id, file);
+    words(earlier, ahead);
+    const cluster = startedSmall();
+    const leader = cluster.agent(1);
+    cluster.propose(leader, "x");
+    cluster.sync(leader);
+    for (const { message } of cluster.take(({ to }) => to === "a3")) earlier.tell(ahead, "a1", message);
+    earlier.sync(ahead);
+    for (const { message } of earlier.take(() => true)) cluster.tell(leader, "a3", message);
+    expect(leader.core.status()).toMatchObject({ last: 2, committed: 1 });
+    expect(leader.eventsOf("objected")).toEqual([{ kind: "objected", by: "a3", index: 7 }]);
   });
 
   test("a late rejection is no objection, even if it names an entry that the leader has compacted", () => {

@@ -183,6 +183,16 @@ export const diskBugs = [
   },
   {
     pitfall: 26,
+    bug: "a follower acknowledges entries before the start of its log",
+    file: "src/log/following.ts",
+    text: "last < state.log.start ? state.log.start : last",
+    becomes: "last",
+    unseen: "simulated members all start with the same history",
+    test: "src/log/cluster/contradiction.test.ts",
+    title: "pitfall 26: R99: a member whose log starts after the leader's ends does not count for a quorum",
+  },
+  {
+    pitfall: 26,
     bug: "a member is known by its name alone",
     file: "src/files/peer-keys.ts",
     text: "if (this.#isConsistent(peer, key)) return undefined;",
