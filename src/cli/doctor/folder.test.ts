@@ -44,6 +44,14 @@ describe("an agent that does not run", () => {
     expect(readdirSync(place.dataFolder)).toEqual(before);
   });
 
+  test("a damaged list of groups to join", async () => {
+    writeFileSync(join(place.dataFolder, "joins.json"), "{");
+    expect(await found()).toEqual([
+      expect.stringMatching(/^problem: .*joins\.json.*DATA_CORRUPT/),
+      stopped(),
+    ]);
+  });
+
   test.runIf(process.platform !== "win32")("a key and a folder that other users can read", async () => {
     chmodSync(join(place.dataFolder, "key.pem"), 0o640);
     chmodSync(place.dataFolder, 0o755);

@@ -3,6 +3,7 @@ import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:net";
 
+import { readGroupsToJoin } from "../../agent/groups-to-join.ts";
 import type { QuorateError } from "../../core/errors.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { agentSocketName, findSocketPath } from "../../files/socket-path.ts";
@@ -79,6 +80,7 @@ function checkParts(found: Findings, { dataFolder }: FolderPlace): boolean {
   try {
     const identity = readIdentity(dataFolder);
     readKey(dataFolder, identity);
+    readGroupsToJoin(dataFolder, identity.cluster);
     const { file } = readAgentFolder(dataFolder);
     if (file.agents.some((agent) => agent.id === identity.agent)) {
       const cluster = clusterIdText(identity.cluster);
