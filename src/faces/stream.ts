@@ -174,10 +174,12 @@ export class PositionCheck {
 }
 
 export function compactedError(from: number, earliest: number): QuorateError {
-  const why =
-    earliest > from ? `it begins at ${earliest}` : "another cluster has replaced the one that had it";
+  const [why, where] =
+    earliest > from
+      ? [`it begins at ${earliest}`, `an index of at least ${earliest}`]
+      : ["another cluster has replaced the one that had it", "there"];
   return new QuorateError("COMPACTED", `The history at index ${from} is gone; ${why}.`, {
     outcome: "notDone",
-    hint: `Read the present state, then resume from an index of at least ${earliest}.`,
+    hint: `Read the present state, then resume from ${where}.`,
   });
 }
