@@ -200,6 +200,16 @@ describe("a machine with numbers that a changed bit only spells differently, a d
   });
 });
 
+describe("a machine in its third version, which deletes a key and then throws", () => {
+  const sell = (state: { items: Record<string, number> }, { item }: { item: string }) => {
+    delete state.items[item];
+    throw new Error("The shop is closed.");
+  };
+  const commands = { ...stock.commands, take: sell };
+  const third = { ...stock, version: 3, commands, earlier: { ...stock, version: 2, earlier: stock } };
+  runStateMachineTests(test, { ...ofStock, create: () => machineFrom(third), commands: 10, seeds: 10 });
+});
+
 type Flaw = (machine: PlainMachine) => Partial<PlainMachine>;
 
 const draw: MachineCall = { name: "draw", argument: undefined };

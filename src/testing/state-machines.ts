@@ -15,6 +15,7 @@ import {
   shown,
   type StateMachine,
 } from "../core/index.ts";
+import { isPlainSnapshot } from "../state/define-machine.ts";
 import { rangeOf } from "../state/machines.ts";
 import { inOtherEnvironment } from "./other-environment.ts";
 import { demand, forSeeds, type Seeds, type TestFunction } from "./cases.ts";
@@ -122,6 +123,12 @@ class TestReplica {
     return new Uint8Array(this.machine.digest());
   }
 
+  /** Whether `machineFrom` writes its snapshots. */
+  get isPlain(): boolean {
+    const whole = joined(this.machine.snapshot());
+    return isPlainSnapshot(whole, whole.length);
+  }
+
   /** Returns a function that checks whether the state is still the same, by digest and snapshot. */
   mark(): () => boolean {
     const digest = this.digest();
@@ -224,10 +231,12 @@ const machineTests: MachineTests = {
   "a refused command changes nothing": (subject, prng, commands) => {
     const replica = new TestReplica(subject);
     for (let count = 1; count <= commands; count++) {
-      const isAsBefore = replica.mark();
+      const [isAsBefore, digest] = [replica.mark(), replica.digest()];
       const answer = replica.apply(replica.command(prng), prng.uint32());
-      if (typeof answer !== "string") continue;
-      demand(isAsBefore(), `command ${count} was ${answer}, and has changed the state`);
+      if (typeof answer !== "string" || isAsBefore()) continue;
+      // The rollback of `defineMachine` may reorder keys. Its digest covers all else.
+      const isReordered = replica.isPlain && equalBytes(digest, replica.digest());
+      demand(isReordered, `command ${count} was ${answer}, and has changed the state`);
     }
   },
 
@@ -303,9 +312,12 @@ const machineTests: MachineTests = {
     const whole = joined(replica.machine.snapshot());
     const copy = replicaAfter(commands, subject, prng);
     const before = copy.digest();
+    const { isPlain } = replica;
     for (let count = 0; count < 50 && whole.length > 0; count++) {
       const isCut = prng.chance(0.3);
       const damaged = isCut ? whole.slice(0, prng.between(0, whole.length - 1)) : flipped(whole, prng);
+      // With another version number it is a valid snapshot of that version. Checksums catch that.
+      if (!isCut && isPlain && !equalBytes(plainVersion(damaged), plainVersion(whole))) continue;
       let digest: Uint8Array | undefined;
       try {
         digest = runToEnd(copy.machine.restoring([damaged])).digest;
@@ -393,6 +405,11 @@ function changesTest(filter: Uint8Array): MachineTests {
       demand(result?.kind === "compacted", "`changes` continues from an index before `moveTo`");
     },
   };
+}
+
+/** The bytes that hold the version in a snapshot of `machineFrom`. */
+function plainVersion(snapshot: Uint8Array): Uint8Array {
+  return snapshot.subarray(4, 8);
 }
 
 function refusalText(thrown: unknown): string {
