@@ -261,6 +261,8 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
   "older versions, and the change to the newest, give every agent the same state": {
     "its migration reads a clock": () =>
       versionsOf({ migrate: () => ({ items: {}, taken: new Date().getTime() }) }),
+    "its earlier version answers with Math.random": () =>
+      versionsOf({ earlier: { ...stock, commands: { draw: () => Math.random() } } }),
     "its earlier version uses Math.random": () =>
       versionsOf({ earlier: { ...stock, initial: () => ({ items: {}, taken: Math.random() }) } }),
   },
@@ -274,6 +276,11 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
     }),
   },
   "a question changes nothing": {
+    "a query of defineMachine assigns": () =>
+      withFlaw(
+        machineFrom({ ...stock, queries: { left: (state: { taken: number }) => (state.taken = 0) } }),
+        {},
+      ),
     "a query applies a command": (machine) => ({
       query: (question) => {
         machine.apply(draw, anyContext);
@@ -296,6 +303,16 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
         return { ...(yield* machine.restoring(pieces)), digest: new Uint8Array(16) };
       },
     }),
+    "it lacks what only queries read": (machine) => {
+      let last = "";
+      return {
+        apply: (command, context) => {
+          last = JSON.stringify(command);
+          return machine.apply(command, context);
+        },
+        query: () => last,
+      };
+    },
     "it lacks what a jump of the logged time has changed": (machine) => {
       let jumpedAt = 0;
       return {
@@ -397,6 +414,13 @@ describe("a machine with a flaw fails the test for that flaw", () => {
     };
     const title = "after `moveTo`, earlier changes are reported as compacted";
     expect(await failures((collect) => runStateMachineTests(collect, subject), title)).toEqual([title]);
+  });
+
+  it("a failure names the command and its likely cause", async () => {
+    const create = () => machineFrom({ ...stock, commands: { draw: () => Date.now() } });
+    const runs: (() => Promise<void>)[] = [];
+    runStateMachineTests((_title, run) => runs.push(run), { ...ofStock, create });
+    await expect(runs[0]!()).rejects.toThrow(/answer to command \d+, { name: 'draw'.* a clock/);
   });
 
   it("each test of the suite has a flaw that fails it", () => {

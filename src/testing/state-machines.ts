@@ -2,6 +2,8 @@
  * Acceptance tests for state machines. A machine that breaks one of these rules lets the members' states diverge, which
  * may show only after the next change of leader. `docs/testing.md` shows how to run them.
  */
+import { inspect } from "node:util";
+
 import {
   type AnyStateMachine,
   type ApplyContext,
@@ -45,6 +47,23 @@ const jumpEvery = 8;
 
 type Subject = StateMachineSubject<unknown, unknown, unknown, unknown>;
 
+/** A command, and a question to ask after it. */
+interface Step {
+  readonly command: Uint8Array;
+  readonly question: Uint8Array;
+  readonly random32: number;
+}
+
+interface StepResult {
+  readonly answer: Uint8Array | string;
+  readonly digest: Uint8Array;
+  readonly reply: Uint8Array | string;
+}
+
+const outsideHint =
+  "Does it use a clock, random numbers, the locale, the time zone, or a variable or object outside its state?";
+const snapshotHint = "If the machine is deterministic, its snapshot or `install` misses a part of the state.";
+
 /** A machine that gets its commands as bytes, as from a log. */
 class TestReplica {
   readonly machine: StateMachine<unknown, unknown, unknown, unknown>;
@@ -55,6 +74,7 @@ class TestReplica {
   constructor(subject: Subject) {
     this.#subject = subject;
     this.machine = subject.create();
+    demand("apply" in this.machine, "`create` gives no `StateMachine`: pass a definition to `machineFrom`");
   }
 
   /** A random command. */
@@ -65,6 +85,39 @@ class TestReplica {
   /** A random question. */
   question(prng: Prng): Uint8Array {
     return encodeWith(this.machine.questions, this.#subject.question(prng));
+  }
+
+  /** Random steps. */
+  steps(count: number, prng: Prng): readonly Step[] {
+    return Array.from({ length: count }, () => ({
+      command: this.command(prng),
+      question: this.question(prng),
+      random32: prng.uint32(),
+    }));
+  }
+
+  run(steps: readonly Step[]): readonly StepResult[] {
+    return steps.map(({ command, question, random32 }) => {
+      this.mayJump(random32);
+      const answer = this.apply(command.slice(), random32);
+      return { answer, digest: this.digest(), reply: this.ask(question) };
+    });
+  }
+
+  /** How the results of two runs of these steps first differ, in words. */
+  difference(
+    steps: readonly Step[],
+    own: readonly StepResult[],
+    other: readonly StepResult[],
+  ): string | undefined {
+    for (const [at, { command, question }] of steps.entries()) {
+      const named = (): string => `command ${at + 1}, ${described(this.machine.commands, command)}`;
+      if (!isSame(own[at]!.answer, other[at]!.answer)) return `in their answer to ${named()}`;
+      if (!equalBytes(own[at]!.digest, other[at]!.digest)) return `in state after ${named()}`;
+      if (!isSame(own[at]!.reply, other[at]!.reply))
+        return `in their answer to the question ${described(this.machine.questions, question)} after ${named()}`;
+    }
+    return undefined;
   }
 
   get index(): number {
@@ -182,22 +235,11 @@ const machineTests: MachineTests = {
     commands,
   ) => {
     const here = new TestReplica(subject);
-    const inputs = Array.from({ length: commands }, () => [here.command(prng), prng.uint32()] as const);
-    const question = here.question(prng);
-    const runOn = (replica: TestReplica) => ({
-      steps: inputs.map(([command, random32]) => {
-        replica.mayJump(random32);
-        return { answer: replica.apply(command.slice(), random32), digest: replica.digest() };
-      }),
-      reply: replica.ask(question),
-    });
-    const own = runOn(here);
-    const other = inOtherEnvironment(() => runOn(new TestReplica(subject)));
-    for (const [at, { answer, digest }] of other.steps.entries()) {
-      demand(isSame(answer, own.steps[at]!.answer), `two agents answer command ${at + 1} differently`);
-      demand(equalBytes(digest, own.steps[at]!.digest), `two agents differ in state after command ${at + 1}`);
-    }
-    demand(isSame(own.reply, other.reply), "two agents in the same state answer a question differently");
+    const steps = here.steps(commands, prng);
+    const own = here.run(steps);
+    const other = inOtherEnvironment(() => new TestReplica(subject).run(steps));
+    const how = here.difference(steps, own, other);
+    demand(how === undefined, `two agents differ ${how}. ${outsideHint}`);
   },
 
   "older versions, and the change to the newest, give every agent the same state": (
@@ -209,11 +251,12 @@ const machineTests: MachineTests = {
     const { oldest, newest } = rangeOf(here.machine);
     if (oldest === newest) return;
     demand(here.machine.follow !== undefined, "the machine has `versionAt`, but no `follow`");
-    const inputs = Array.from({ length: commands }, () => [here.command(prng), prng.uint32()] as const);
-    const runOn = (replica: TestReplica): readonly [before: Uint8Array, after: Uint8Array | string] => {
+    const steps = here.steps(commands, prng);
+    const runOn = (
+      replica: TestReplica,
+    ): readonly [before: readonly StepResult[], after: Uint8Array | string] => {
       replica.machine.follow?.(oldest);
-      for (const [command, random32] of inputs) replica.apply(command.slice(), random32);
-      const before = replica.digest();
+      const before = replica.run(steps);
       try {
         replica.machine.follow?.(newest);
         return [before, replica.digest()];
@@ -224,7 +267,8 @@ const machineTests: MachineTests = {
     };
     const own = runOn(here);
     const other = inOtherEnvironment(() => runOn(new TestReplica(subject)));
-    demand(isSame(own[0], other[0]), `two agents differ in state under version ${oldest}`);
+    const how = here.difference(steps, own[0], other[0]);
+    demand(how === undefined, `under version ${oldest}, two agents differ ${how}. ${outsideHint}`);
     demand(isSame(own[1], other[1]), `two agents differ in state after the change to version ${newest}`);
   },
 
@@ -232,11 +276,15 @@ const machineTests: MachineTests = {
     const replica = new TestReplica(subject);
     for (let count = 1; count <= commands; count++) {
       const [isAsBefore, digest] = [replica.mark(), replica.digest()];
-      const answer = replica.apply(replica.command(prng), prng.uint32());
+      const command = replica.command(prng);
+      const answer = replica.apply(command, prng.uint32());
       if (typeof answer !== "string" || isAsBefore()) continue;
       // The rollback of `defineMachine` may reorder keys. Its digest covers all else.
       const isReordered = replica.isPlain && equalBytes(digest, replica.digest());
-      demand(isReordered, `command ${count} was ${answer}, and has changed the state`);
+      demand(
+        isReordered,
+        `command ${count}, ${described(replica.machine.commands, command)}, was ${answer}, and has changed the state`,
+      );
     }
   },
 
@@ -246,6 +294,12 @@ const machineTests: MachineTests = {
     for (let count = 1; count <= commands; count++) {
       const question = replica.question(prng);
       const reply = replica.ask(question);
+      // `defineMachine` keeps the state as it is, but every caller of this query would get the error.
+      if (reply === "refused: A query can't change the state.")
+        demand(
+          false,
+          `the question ${described(replica.machine.questions, question)} tries to change the state`,
+        );
       demand(isSame(reply, replica.ask(question)), "the same question has another answer the second time");
     }
     demand(isAsBefore(), "a question has changed the state");
@@ -274,15 +328,14 @@ const machineTests: MachineTests = {
     copy.apply(copy.command(prng), 0);
     copy.restore(recut(joined(replica.machine.snapshot()), prng), replica);
     demand(equalBytes(copy.digest(), replica.digest()), "a restored state has another digest");
-    for (let count = 1; count <= commands; count++) {
-      const command = replica.command(prng);
-      const random32 = prng.uint32();
-      demand(
-        isSame(replica.apply(command, random32), copy.apply(command, random32)),
-        `a restored state answers command ${count} after it differently`,
-      );
-    }
-    demand(equalBytes(copy.digest(), replica.digest()), "a restored state differs after the same commands");
+    const steps = replica.steps(commands, prng);
+    // Ask first: a command may overwrite what the snapshot lacks.
+    const other = steps.find(({ question }) => !isSame(replica.ask(question), copy.ask(question)));
+    const how =
+      other === undefined
+        ? replica.difference(steps, replica.run(steps), copy.run(steps))
+        : `in their answer to the question ${described(copy.machine.questions, other.question)}`;
+    demand(how === undefined, `a restored state and its original differ ${how}. ${snapshotHint}`);
   },
 
   "a snapshot does not change after it was taken": (subject, prng, commands) => {
@@ -334,7 +387,7 @@ const machineTests: MachineTests = {
       restored.restore([damaged], replica);
       demand(
         equalBytes(joined(restored.machine.snapshot()), whole),
-        `a ${isCut ? "cut" : "changed"} snapshot is accepted as intact`,
+        `a ${isCut ? "cut" : "changed"} snapshot is accepted as intact. Does the digest cover the whole state?`,
       );
     }
   },
@@ -410,6 +463,11 @@ function changesTest(filter: Uint8Array): MachineTests {
 /** The bytes that hold the version in a snapshot of `machineFrom`. */
 function plainVersion(snapshot: Uint8Array): Uint8Array {
   return snapshot.subarray(4, 8);
+}
+
+/** A command or question, short enough for a message. */
+function described(codec: Codec<unknown>, bytes: Uint8Array): string {
+  return inspect(codec.decode(bytes), { breakLength: Infinity, compact: true }).slice(0, 200);
 }
 
 function refusalText(thrown: unknown): string {
