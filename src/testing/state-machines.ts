@@ -310,7 +310,7 @@ const machineTests: MachineTests = {
     /** Digests by snapshot: equal snapshots mean equal states, which must have equal digests. */
     const digests = new Map<string, string>();
     for (let count = 1; count <= commands; count++) {
-      const state = joined(replica.machine.snapshot()).join();
+      const state = Buffer.from(joined(replica.machine.snapshot())).toString("latin1");
       const digest = replica.digest().join();
       demand((digests.get(state) ?? digest) === digest, "one state has two digests");
       digests.set(state, digest);
