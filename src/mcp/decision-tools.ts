@@ -52,8 +52,10 @@ export const gateTools: readonly Tool[] = [
     },
     run: async ({ name, args = {} }, context) => {
       const { session } = context;
-      if (session.gates.has(name) || session.beginning.has(name))
+      if (session.gates.has(name))
         return `You have begun ${name} already. Don't do it twice: call once_finish.`;
+      if (session.beginning.has(name))
+        return `DON'T RUN: another call of yours waits for ${name}. Go by its answer.`;
       session.beginning.add(name);
       const begun = await begin(session, name, args, context).finally(() => session.beginning.delete(name));
       if ("end" in begun) {
@@ -86,7 +88,7 @@ export const gateTools: readonly Tool[] = [
       const gate = session.gates.get(name);
       if (gate === undefined)
         throw badOption(
-          `You have not begun ${name}, or it is in doubt by now. If you did it, tell the user.`,
+          `You have not begun ${name}, have finished it already, or it is in doubt by now. If you did it and it was not recorded, tell the user.`,
           `Begun: ${[...session.gates.keys()].join(", ") || "nothing"}.`,
         );
       session.gates.delete(name);
@@ -116,7 +118,7 @@ export const voteTools: readonly Tool[] = [
       name: text("Like merge:17"),
       question: v.string(),
       choices: v.array(v.string()),
-      voters: v.array(v.string()),
+      voters: v.pipe(v.array(v.string()), v.description("Their names, like claude-2")),
     },
     run: async ({ name, ...motion }, { session }) => {
       const { kind } = await session.state.motions.open(name, motion);
@@ -135,6 +137,7 @@ export const voteTools: readonly Tool[] = [
     },
     run: async ({ name, choice, reason }, { session }) => {
       const { motions } = session.state;
+      if (name === undefined && choice !== undefined) return "Not counted: give the name of the vote.";
       if (name === undefined || choice === undefined) {
         const open = await motions.list({ mine: true });
         const lines = open.map((motion) =>

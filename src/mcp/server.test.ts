@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { notDone, QuorateError } from "../core/errors.ts";
-import { gateTools } from "./decision-tools.ts";
+import { gateTools, voteTools } from "./decision-tools.ts";
 import { ToolRunner, type McpOptions } from "./server.ts";
 import type { Open } from "./session.ts";
 import type { Tool, ToolContext } from "./tool.ts";
@@ -52,4 +52,40 @@ test("take_area reports the areas that it took, even if the group fails right af
   } as unknown as ToolContext;
   const take = workTools.find(({ name }) => name === "take_area")!;
   expect(await take.run({ areas: ["db:users"], intent: "Migrate" }, context)).toMatch(/^You have db:users/);
+});
+
+async function run(name: string, input: Record<string, unknown>, session: object): Promise<string> {
+  const context = { session, cancelled: new AbortController().signal } as unknown as ToolContext;
+  return [...workTools, ...gateTools, ...voteTools].find((tool) => tool.name === name)!.run(input, context);
+}
+
+test("a model that still waits at a gate hears neither that it has begun, nor that nothing was done", async () => {
+  const gates = { once: async () => new Promise(() => {}) };
+  const session = { state: { gates }, gates: new Map(), beginning: new Set() };
+  void run("once_begin", { name: "pay" }, session);
+  expect(await run("once_begin", { name: "pay" }, session)).toMatch(/^DON'T RUN/);
+  const late = notDone("TIMEOUT", "Another runs it.", "");
+  expect(await answerTo(late, gateTools[0])).toMatch(/^Another runs it. Don't run the action now/);
+});
+
+test("a lost lock that has yet to expire is not the model's turn", async () => {
+  const leases = { get: async () => ({ holders: [{ holder: "claude-1" }] }) };
+  const session = {
+    name: "claude-1",
+    state: { leases },
+    locks: new Map(),
+    lockLine: { wait: async () => {} },
+  };
+  expect(await run("lock", { name: "merge" }, session)).toMatch(/^Not yet. You are in line/);
+});
+
+test("a task that is on its way back no longer counts as held, so it can't be reported as lost", () => {
+  const tasks = new Map([[7, { task: { giveBack: async () => new Promise(() => {}) } }]]);
+  void run("task_done", { id: 7, failed: "no time" }, { tasks });
+  expect(tasks.size).toBe(0);
+});
+
+test("a ballot without the name of its vote is said not to count", async () => {
+  const motions = { list: async () => [] };
+  expect(await run("vote_cast", { choice: "yes" }, { state: { motions } })).toMatch(/^Not counted/);
 });

@@ -138,7 +138,9 @@ export class ToolRunner {
 /** The library's hints name options that a model does not have. */
 function hintFor({ code, outcome, hint }: QuorateError, tool: Tool): string {
   if (code === "DEADLOCK") return "Call leave_area, then take all that you need in one call.";
-  if (code === "TIMEOUT" && outcome === "notDone") return "Nothing was done. Call again to wait longer.";
+  if (code === "TIMEOUT" && outcome === "notDone")
+    // At a gate, "nothing was done" would read as news of the action, which another agent may be running.
+    return `${gateTools.includes(tool) ? "Don't run the action now" : "Nothing was done"}. Call again to wait longer.`;
   if (outcome === "unknown" && gateTools.includes(tool))
     return "Don't run the action now. Ask the user to check what was done, and to look at: quorate gates";
   return outcome === "unknown" ? "It may have taken effect: call who to find out." : hint;
@@ -153,7 +155,12 @@ function schemaOf({ input }: Tool) {
     if (success) return { value: { ...output, ...(given as object) } };
     const [issue] = issues;
     const path = v.getDotPath(issue) ?? "input";
-    return { issues: [{ message: `${path.slice(0, 50)}: ${issue.message.slice(0, 200)}` }] };
+    // Valibot says "Expected never".
+    const fault =
+      issue.expected === "never"
+        ? `No such argument. There are: ${Object.keys(input).join(", ")}`
+        : issue.message;
+    return { issues: [{ message: `${path.slice(0, 50)}: ${fault.slice(0, 200)}` }] };
   };
   return { "~standard": { ...toStandardJsonSchema(schema)["~standard"], validate } };
 }
@@ -173,7 +180,7 @@ export async function serveMcp(options: McpOptions): Promise<void> {
       server.registerTool(tool.name, config, async (input, { mcpReq }) => {
         const sessionId = mcpReq["_meta"]?.["sessionId"];
         const { text, isError } = await runner.call(tool, input, sessionId, mcpReq.signal);
-        return { content: [{ type: "text", text }], isError };
+        return { content: [{ type: "text", text: text }], isError };
       });
     }
     return server;

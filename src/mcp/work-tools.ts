@@ -173,6 +173,8 @@ export const workTools: readonly Tool[] = [
           `Task ${id} is not yours.`,
           `Yours: ${[...session.tasks.keys()].join(", ") || "none; call next_task"}.`,
         );
+      // `giveBack` aborts the task's signal at once, so a call beside this one would report the task as lost.
+      if (failed !== undefined) session.tasks.delete(id);
       const isDone =
         failed === undefined ? await task.acknowledge() : await task.giveBack({ reason: failed });
       session.tasks.delete(id);
@@ -216,10 +218,10 @@ export const workTools: readonly Tool[] = [
       const lease = session.locks.get(name) ?? (await session.lockLine.wait(name, acquire, context));
       if (lease === undefined) {
         const { holders } = await leases.get(name);
-        if (holders.some(({ holder }) => holder === session.name))
-          return `It is your turn at ${name}: call lock again.`;
-        const who = oneLine(holders.map(({ holder }) => holder).join(", ")) || "Another agent";
-        return `Not yet: ${who} has ${name}. You are in line: call lock again within a minute, or unlock to give up.`;
+        // Our own name may be there because of a grant that has just come, or a lost lease that has yet to expire.
+        const others = holders.map(({ holder }) => holder).filter((holder) => holder !== session.name);
+        const who = others.length > 0 ? `: ${oneLine(others.join(", "))} has ${name}` : "";
+        return `Not yet${who}. You are in line: call lock again within a minute, or unlock to give up.`;
       }
       session.locks.set(name, lease);
       return `You have the lock ${name}, with the fencing token ${lease.token}. Call unlock when you are done.`;

@@ -76,7 +76,10 @@ test(
       [{ areas: ["../other"], intent: "x" }, "outside the project"],
       [{ areas: ["src/*.ts"], intent: "x" }, "name the folder"],
       [{ areas: ["a"], intent: "x".repeat(100_000) }, "intent"],
-      [{ areas: ["a"], intent: "x", holder: "claude-1" }, "holder"],
+      [
+        { areas: ["a"], intent: "x", holder: "claude-1" },
+        "holder: No such argument. There are: areas, intent",
+      ],
     ] as const) {
       const answer = await bob.call("take_area", input);
       expect(answer).toMatch(new RegExp(`^ERROR .*${reason}`));
