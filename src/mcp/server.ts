@@ -146,6 +146,11 @@ function hintFor({ code, outcome, hint }: QuorateError, tool: Tool): string {
   return outcome === "unknown" ? "It may have taken effect: call who to find out." : hint;
 }
 
+/** A text that was cut may end in half an emoji. Strict JSON parsers refuse the whole message for that. */
+function wellFormed(text: string): string {
+  return text.replaceAll(/\p{Surrogate}/gu, "\uFFFD");
+}
+
 /** Reports only the first fault of the input, shortened. The SDK would list all, with their values, however long. */
 function schemaOf({ input }: Tool) {
   const schema = v.strictObject(input);
@@ -160,7 +165,7 @@ function schemaOf({ input }: Tool) {
       issue.expected === "never"
         ? `No such argument. There are: ${Object.keys(input).join(", ")}`
         : issue.message;
-    return { issues: [{ message: `${path.slice(0, 50)}: ${fault.slice(0, 200)}` }] };
+    return { issues: [{ message: wellFormed(`${path.slice(0, 50)}: ${fault.slice(0, 200)}`) }] };
   };
   return { "~standard": { ...toStandardJsonSchema(schema)["~standard"], validate } };
 }
@@ -180,7 +185,7 @@ export async function serveMcp(options: McpOptions): Promise<void> {
       server.registerTool(tool.name, config, async (input, { mcpReq }) => {
         const sessionId = mcpReq["_meta"]?.["sessionId"];
         const { text, isError } = await runner.call(tool, input, sessionId, mcpReq.signal);
-        return { content: [{ type: "text", text: text }], isError };
+        return { content: [{ type: "text", text: wellFormed(text) }], isError };
       });
     }
     return server;

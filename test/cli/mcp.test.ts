@@ -185,6 +185,16 @@ test("once_begin keeps every argument, whatever its name", slow, async () => {
   }
 });
 
+test("a text that is cut within an emoji reaches the host as valid Unicode", slow, async () => {
+  await using place = new Workplace();
+  await using ann = await host(place.folder);
+  const emojis = "😀".repeat(200);
+  await ann.call("add_tasks", { tasks: [`a${emojis}`] });
+  await ann.call("next_task");
+  expect(await ann.call("who")).toMatch(/😀\uFFFD/u);
+  expect(await ann.call("add_tasks", { tasks: emojis })).toMatch(/😀\uFFFD/u);
+});
+
 test("who, asked about a path, shows its holders in every worktree", slow, async () => {
   await using place = new Workplace();
   const git = (...args: string[]) =>
