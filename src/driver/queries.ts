@@ -69,7 +69,9 @@ export class Queries {
   }
 
   readable(ticket: Ticket, isTurnLong = false): void {
-    this.#answer(this.#settle(ticket), !isTurnLong);
+    const queries = this.#settle(ticket);
+    if (isTurnLong) for (const query of queries) this.#deferred.push(query);
+    else this.#answer(queries);
   }
 
   readRefused(ticket: Ticket, refusal: Refusal): void {
@@ -92,8 +94,9 @@ export class Queries {
     return queries;
   }
 
-  #answer(queries: readonly Query[], hasRoom = true): void {
+  #answer(queries: readonly Query[]): void {
     const hasRoomAfter = batchBudget(this.#clock);
+    let hasRoom = true;
     for (const query of queries) {
       if (hasRoom) hasRoom = hasRoomAfter(this.#reply(query));
       else this.#deferred.push(query);

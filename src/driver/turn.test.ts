@@ -131,7 +131,7 @@ describe("many groups with slow state machines", () => {
         served.push(number);
         return emptyBytes;
       };
-      const state = Object.assign(Object.create(world.state), { apply: step, query: step });
+      const state = Object.assign(new World().state, { apply: step, query: step });
       const group = world.driver.host({ ...world.hosting, name: groupName(`g${number}`), state });
       const say = (): void => world.driver.receive(peer, groupName(`g${number}`), { kind: "hello" });
       return { group, core: world.core, say };
