@@ -5,9 +5,10 @@ import { badOption } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
 import type { AskedOutcome, GateOutcome } from "../faces/gates/gate-face.ts";
 import { NothingDone, unconfirmed } from "../faces/gates/gate-hold.ts";
+import type { Lease } from "../faces/leases/held-lease.ts";
 import type { MotionState } from "../faces/votes/motion-face.ts";
 import { typedBallot } from "../faces/votes/typed-ballot.ts";
-import type { Json } from "../state/index.ts";
+import type { GateState, Json } from "../state/index.ts";
 import { type OpenGate, type ToolSession, ttlMs } from "./session.ts";
 import { text, tool, type Tool, type ToolContext } from "./tool.ts";
 import { oneLine } from "../platform/one-line.ts";
@@ -20,9 +21,10 @@ function begin(
   { waitMs, cancelled }: ToolContext,
 ): Promise<OpenGate | GateOutcome<Json> | AskedOutcome> {
   return new Promise((resolve, reject) => {
-    const act = (): Promise<Json> =>
+    const act = (_args: Json, { token }: Lease): Promise<Json> =>
       new Promise((finish, fail) => {
         resolve({
+          token,
           end: async (outcome) => {
             if (outcome instanceof Error) fail(outcome);
             else finish(outcome.receipt);
@@ -38,6 +40,19 @@ function begin(
     });
     ran.then(resolve, reject);
   });
+}
+
+/** What the model hears if its run `token` could not be resolved. */
+function notInDoubt(name: string, token: number, gate: GateState | undefined): string {
+  if (gate !== undefined && "token" in gate && gate.token === token)
+    return `${name} is not recorded yet. Call once_finish again in ${ttlMs / 1000} seconds.`;
+  const now =
+    gate === undefined || gate.kind === "open"
+      ? "It counts as not done."
+      : gate.kind === "ran"
+        ? `It counts as done by ${oneLine(gate.by)}. Receipt: ${JSON.stringify(gate.receipt)}`
+        : `${oneLine(gate.by)} has begun it again.`;
+  return `${name} was settled before this call. Tell the user unless this is what you reported: ${now}`;
 }
 
 export const gateTools: readonly Tool[] = [
@@ -60,6 +75,7 @@ export const gateTools: readonly Tool[] = [
       const begun = await begin(session, name, args, context).finally(() => session.beginning.delete(name));
       if ("end" in begun) {
         session.gates.set(name, begun);
+        context.runs.set(name, begun.token);
         return `RUN: do ${name} now, once. Then call once_finish with what came of it.`;
       }
       if (begun.kind === "asked")
@@ -84,17 +100,26 @@ export const gateTools: readonly Tool[] = [
       ),
       receipt: v.optional(text("What others should know, like an id", 10_000)),
     },
-    run: async ({ name, outcome, receipt }, { session }) => {
-      const gate = session.gates.get(name);
-      if (gate === undefined)
+    run: async ({ name, outcome, receipt }, { session, runs, cancelled }) => {
+      const token = runs.get(name);
+      if (token === undefined)
         throw badOption(
-          `You have not begun ${name}, have finished it already, or it is in doubt by now. If you did it and it was not recorded, tell the user.`,
-          `Begun: ${[...session.gates.keys()].join(", ") || "nothing"}.`,
+          `You have not begun ${name}, or have finished it already. If you did it and it was not recorded, tell the user.`,
+          `Begun: ${[...runs.keys()].join(", ") || "nothing"}.`,
         );
+      const gate = session.gates.get(name);
       session.gates.delete(name);
       const failure =
         outcome === "nothingDone" ? new NothingDone() : new Error(receipt ?? "the model is unsure");
-      await gate.end(outcome === "done" ? { receipt: receipt ?? null } : failure);
+      if (gate !== undefined) await gate.end(outcome === "done" ? { receipt: receipt ?? null } : failure);
+      else if (outcome !== "unsure") {
+        // The session has ended, or an earlier call has failed. The model still knows what came of its own run.
+        const { gates } = session.state;
+        if (!(await gates.resolve(name, token, outcome === "done" ? { ran: receipt ?? null } : "notRun")))
+          return notInDoubt(name, token, await gates.get(name));
+      }
+      // The model never sees the answer to a cancelled call, and may repeat it.
+      if (!cancelled.aborted) runs.delete(name);
       if (outcome === "unsure")
         return `${name} is in doubt, and nobody runs it again. Ask the user to check.`;
       if (unconfirmed.has(failure))

@@ -89,3 +89,15 @@ test("a ballot without the name of its vote is said not to count", async () => {
   const motions = { list: async () => [] };
   expect(await run("vote_cast", { choice: "yes" }, { state: { motions } })).toMatch(/^Not counted/);
 });
+
+test.each([
+  [{ kind: "running", token: 7 }, "Call once_finish again"],
+  [{ kind: "running", token: 8, by: "bob" }, "bob has begun it again"],
+  [{ kind: "ran", by: "bob", receipt: "r-2" }, 'done by bob. Receipt: "r-2"'],
+  [{ kind: "open" }, "counts as not done"],
+])("a late receipt that finds the gate %o is not said to be recorded", async (gate, words) => {
+  const gates = { resolve: async () => false, get: async () => gate };
+  const context = { session: { state: { gates }, gates: new Map() }, runs: new Map([["pay", 7]]) };
+  const answer = gateTools[1]!.run({ name: "pay", outcome: "done" }, context as unknown as ToolContext);
+  expect(await answer).toContain(words);
+});

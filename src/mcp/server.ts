@@ -35,6 +35,7 @@ const checkMs = 1000;
 /** Runs the calls of one model. Connects only at the first call, so that listing the tools is fast. */
 export class ToolRunner {
   readonly #options: McpOptions;
+  readonly #runs = new Map<string, number>();
   #session: Promise<ToolSession> | undefined;
   #id: string | undefined;
   #runningCount = 0;
@@ -61,7 +62,7 @@ export class ToolRunner {
     try {
       const session = await this.#open();
       this.#lost.push(...session.takeLost());
-      text = await tool.run(input, { session, tree, waitMs, cancelled });
+      text = await tool.run(input, { session, tree, runs: this.#runs, waitMs, cancelled });
     } catch (error) {
       isError = true;
       text = await this.#explain(error, tool);
@@ -72,7 +73,8 @@ export class ToolRunner {
     // The answer to a cancelled call is dropped, so the next one has to warn.
     if (cancelled.aborted || this.#lost.length === 0) return { text, isError };
     const lost = this.#lost.splice(0).join(", ");
-    const advice = "Take areas and locks again before you go on. Never repeat an action.";
+    const advice =
+      "Take areas and locks again before you go on. Never repeat an action; once_finish still takes its result.";
     return { text: `You no longer hold ${lost}: others may have it now. ${advice}\n${text}`, isError };
   }
 

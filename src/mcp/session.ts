@@ -18,6 +18,7 @@ export const ttlMs = 10_000;
 
 /** An action that the model runs behind a gate. */
 export interface OpenGate {
+  readonly token: number;
   /** With an error, the gate is in doubt, unless it is `NothingDone`. */
   end(outcome: { readonly receipt: Json } | Error): Promise<void>;
 }

@@ -7,6 +7,8 @@ import type { Worktree } from "../coding/worktree.ts";
 export interface ToolContext {
   readonly session: ToolSession;
   readonly tree: Worktree;
+  /** The tokens of the actions that the model has begun and not reported, by name. They outlive a session. */
+  readonly runs: Map<string, number>;
   /** How long a call may wait: hosts cut calls off after a minute or less. */
   readonly waitMs: number;
   /** Aborts if the host cancels the call. The model then never sees the answer, so nothing may be taken. */

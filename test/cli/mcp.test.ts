@@ -170,8 +170,10 @@ test.concurrent.for(["its input ends", "it is killed", "its model is silent"])(
     check(await bob.call("once_begin", { name: "refund:7", args: { cents: 900 } })).toContain(
       "may or may not",
     );
-    if (how === "its model is silent")
-      check(await ann.call("who")).toMatch(/^You no longer hold src\/auth, task/);
+    if (how !== "its model is silent") return;
+    check(await ann.call("who")).toMatch(/^You no longer hold src\/auth, task/);
+    await ann.call("once_finish", { name: "refund:7", outcome: "done", receipt: "r-1" });
+    check(await bob.call("once_begin", { name: "refund:7", args: { cents: 900 } })).toContain('"r-1"');
   },
 );
 
