@@ -38,7 +38,9 @@ export function mcpCommand(context: CommandContext): Command {
         "30m",
       ),
     )
-    .addOption(timeOption("--wait <time>", "how long one tool call may wait", "20s"));
+    .addOption(
+      timeOption("--wait <time>", "how long one tool call may wait; it answers at most 5s later", "20s"),
+    );
   return context.act(withConnection(command), async (options: McpOptions) => {
     const { serveMcp } = await import("../mcp/server.ts");
     const tree = new Worktree(process.cwd());

@@ -1,4 +1,4 @@
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { notDone, QuorateError } from "../core/errors.ts";
 import { gateTools, voteTools } from "./decision-tools.ts";
 import { ToolRunner, type McpOptions } from "./server.ts";
@@ -11,14 +11,14 @@ test("a call that found no agent says to repeat it, once the agent runs again", 
     .fn<Open>()
     .mockRejectedValueOnce(notDone("CANNOT_CONNECT", "No agent runs.", "Start one."))
     .mockResolvedValueOnce({ [Symbol.asyncDispose]: async () => {} } as unknown as Awaited<ReturnType<Open>>);
-  const caller = new ToolRunner({ open, kind: "agent", idleMs: 1 } as unknown as McpOptions);
+  const caller = new ToolRunner({ open, kind: "agent", idleMs: 1, waitMs: 1 } as unknown as McpOptions);
   const answer = await caller.call({} as Tool, {}, undefined, new AbortController().signal);
   expect(answer).toEqual({ text: "Quorate had stopped, and runs again. Repeat the call.", isError: true });
 });
 
 async function answerTo(error: Error, tool = {} as Tool): Promise<string> {
   const open = vi.fn<Open>().mockRejectedValue(error);
-  const caller = new ToolRunner({ open, kind: "agent", idleMs: 1 } as unknown as McpOptions);
+  const caller = new ToolRunner({ open, kind: "agent", idleMs: 1, waitMs: 1 } as unknown as McpOptions);
   return (await caller.call(tool, {}, undefined, new AbortController().signal)).text;
 }
 
@@ -100,4 +100,20 @@ test.each([
   const context = { session: { state: { gates }, gates: new Map() }, runs: new Map([["pay", 7]]) };
   const answer = gateTools[1]!.run({ name: "pay", outcome: "done" }, context as unknown as ToolContext);
   expect(await answer).toContain(words);
+});
+
+test("a call that hangs is answered five seconds after its wait, and takes nothing later", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const areas = { list: async () => [], tryAcquire: async () => ({ kind: "held", lease }) };
+  const lease = { signal: new AbortController().signal };
+  const open = async () => ({ log: { state: { areas } } });
+  const caller = new ToolRunner({ open, kind: "agent", waitMs: 3000 } as unknown as McpOptions);
+  const hangs = vi.fn<Tool["run"]>(async () => new Promise(() => {}));
+  const answer = caller.call({ run: hangs } as unknown as Tool, {}, undefined, new AbortController().signal);
+  vi.advanceTimersByTime(8000);
+  await new Promise((resolve) => process.nextTick(resolve));
+  expect((await answer).text).toMatch(/^Quorate has not answered within 8 s. It is unknown whether/);
+  await new Promise((resolve) => process.nextTick(resolve));
+  expect(hangs.mock.calls[0]![1].cancelled.aborted).toBe(true);
 });

@@ -8,6 +8,7 @@ import { thrownMessage } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
 import { processExists } from "../platform/process-exists.ts";
 import { programVersion } from "../platform/program-version.ts";
+import { controllerUnder } from "../platform/signals.ts";
 import { gateTools, voteTools } from "./decision-tools.ts";
 import { McpServer, serveStdio } from "./sdk.ts";
 import { type Open, ToolSession } from "./session.ts";
@@ -31,6 +32,15 @@ const instructions =
 
 /** How often we check that the host, the model and the agent are still there. */
 const checkMs = 1000;
+/** How long a call may take beyond its wait. */
+const answerMsMax = 5000;
+
+type Input = Parameters<Tool["run"]>[0];
+
+interface Answer {
+  readonly text: string;
+  readonly isError: boolean;
+}
 
 /** Runs the calls of one model. Connects only at the first call, so that listing the tools is fast. */
 export class ToolRunner {
@@ -48,28 +58,20 @@ export class ToolRunner {
     this.#options = options;
   }
 
-  async call(
-    tool: Tool,
-    input: Parameters<Tool["run"]>[0],
-    sessionId: unknown,
-    cancelled: AbortSignal,
-  ): Promise<{ readonly text: string; readonly isError: boolean }> {
-    const { tree, waitMs } = this.#options;
+  /** Answers in time, whatever the agent does. A call that takes longer goes on as a cancelled one. */
+  async call(tool: Tool, input: Input, sessionId: unknown, cancelled: AbortSignal): Promise<Answer> {
     if (typeof sessionId === "string") this.#id ??= sessionId;
-    this.#runningCount += 1;
-    let text: string;
-    let isError = false;
-    try {
-      const session = await this.#open();
-      this.#lost.push(...session.takeLost());
-      text = await tool.run(input, { session, tree, runs: this.#runs, waitMs, cancelled });
-    } catch (error) {
-      isError = true;
-      text = await this.#explain(error, tool);
-    } finally {
-      this.#runningCount -= 1;
-      this.#activeAtMs = performance.now();
-    }
+    const unheard = controllerUnder(cancelled);
+    const limitMs = this.#options.waitMs + answerMsMax;
+    const { text, isError } = await new Promise<Answer>((resolve, reject) => {
+      const timer = setTimeout(() => {
+        resolve({ text: unanswered(tool, limitMs), isError: true });
+        unheard.abort();
+      }, limitMs);
+      this.#run(tool, input, unheard.signal)
+        .finally(() => clearTimeout(timer))
+        .then(resolve, reject);
+    });
     // The answer to a cancelled call is dropped, so the next one has to warn.
     if (cancelled.aborted || this.#lost.length === 0) return { text, isError };
     const lost = this.#lost.splice(0).join(", ");
@@ -96,6 +98,22 @@ export class ToolRunner {
     const session = await opening?.catch(() => undefined);
     this.#lost.push(...(session?.held ?? []));
     await session?.close();
+  }
+
+  async #run(tool: Tool, input: Input, cancelled: AbortSignal): Promise<Answer> {
+    const { tree, waitMs } = this.#options;
+    this.#runningCount += 1;
+    try {
+      const session = await this.#open();
+      this.#lost.push(...session.takeLost());
+      const text = await tool.run(input, { session, tree, runs: this.#runs, waitMs, cancelled });
+      return { text, isError: false };
+    } catch (error) {
+      return { text: await this.#explain(error, tool), isError: true };
+    } finally {
+      this.#runningCount -= 1;
+      this.#activeAtMs = performance.now();
+    }
   }
 
   async #explain(error: unknown, tool: Tool): Promise<string> {
@@ -135,6 +153,12 @@ export class ToolRunner {
     if (this.#session === opening) await this.close();
     return this.#open();
   }
+}
+
+function unanswered(tool: Tool, limitMs: number): string {
+  const unknown = tool.changesNothing ? "" : " It is unknown whether this call takes effect.";
+  const action = gateTools.includes(tool) ? " Don't run the action now." : "";
+  return `Quorate has not answered within ${Math.round(limitMs / 1000)} s.${unknown}${action} Repeat this call. If that fails too, tell the user to run: quorate doctor`;
 }
 
 /** The library's hints name options that a model does not have. */
