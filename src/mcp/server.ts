@@ -10,6 +10,7 @@ import { processExists } from "../platform/process-exists.ts";
 import { programVersion } from "../platform/program-version.ts";
 import { controllerUnder } from "../platform/signals.ts";
 import { gateTools, voteTools } from "./decision-tools.ts";
+import { LongAnswers } from "./long-answers.ts";
 import { McpServer, serveStdio } from "./sdk.ts";
 import { type Open, ToolSession } from "./session.ts";
 import type { Tool } from "./tool.ts";
@@ -199,6 +200,7 @@ function schemaOf({ input }: Tool) {
 /** Resolves once the host is gone or `signal` aborts, and everything is released. */
 export async function serveMcp(options: McpOptions): Promise<void> {
   const runner = new ToolRunner(options);
+  const answers = new LongAnswers();
   const tools = [...workTools, ...gateTools, ...(options.hasVotes ? voteTools : [])];
   const handle = serveStdio(() => {
     const server = new McpServer({ name: "quorate", version: programVersion }, { instructions });
@@ -211,7 +213,7 @@ export async function serveMcp(options: McpOptions): Promise<void> {
       server.registerTool(tool.name, config, async (input, { mcpReq }) => {
         const sessionId = mcpReq["_meta"]?.["sessionId"];
         const { text, isError } = await runner.call(tool, input, sessionId, mcpReq.signal);
-        return { content: [{ type: "text", text: wellFormed(text) }], isError };
+        return { content: [{ type: "text", text: answers.fit(wellFormed(text)) }], isError };
       });
     }
     return server;
@@ -220,7 +222,7 @@ export async function serveMcp(options: McpOptions): Promise<void> {
   await hostGone(options.signal);
   clearTimeout(checks);
   await handle.close();
-  await runner.close();
+  await Promise.all([runner.close(), answers.removeFiles()]);
 }
 
 function hostGone(signal: AbortSignal): Promise<unknown> {

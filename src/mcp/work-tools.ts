@@ -29,6 +29,11 @@ const areas = v.pipe(
 );
 const queue = v.optional(text("The list of tasks"), "tasks");
 
+function firstOf(lines: readonly string[]): readonly string[] {
+  if (lines.length <= linesMax) return lines;
+  return [...lines.slice(0, linesMax), `And ${lines.length - linesMax} more: ask who for one area.`];
+}
+
 function areasIn(tree: Worktree, given: readonly string[]): readonly string[] {
   return checkAreas(
     given.map((typed) => {
@@ -58,8 +63,7 @@ export const workTools: readonly Tool[] = [
       // One shell command may edit more files than we show, so those come last.
       const isEdit = (line: string): boolean => line.includes(`: ${edited} (`);
       const lines = [...all.filter((line) => !isEdit(line)), ...all.filter(isEdit)];
-      const more = lines.length > linesMax ? [`And ${lines.length - linesMax} more: ask for one area.`] : [];
-      return [`You are ${session.name}.`, ...lines.slice(0, linesMax), ...more].join("\n");
+      return [`You are ${session.name}.`, ...firstOf(lines)].join("\n");
     },
   }),
   tool({
@@ -102,7 +106,7 @@ export const workTools: readonly Tool[] = [
         if (repeated !== lease) await repeated?.release();
         // The areas are taken, so the call must not fail with "Nothing was done".
         const holders = await face.list().catch(() => []);
-        const elsewhere = inOtherWorktrees(holders, session.name, wanted).slice(0, linesMax);
+        const elsewhere = firstOf(inOtherWorktrees(holders, session.name, wanted));
         return [`You have ${wanted.join(", ")}. Call leave_area when you are done there.`, ...elsewhere].join(
           "\n",
         );
@@ -111,8 +115,8 @@ export const workTools: readonly Tool[] = [
         tried === undefined
           ? "You are in line. Call take_area again with the same areas within a minute, or leave_area to give up."
           : "Work on something else, or call again with wait: true.";
-      const lines = (await inTheWay()).slice(0, linesMax).map((other) => holderLine(other, oneLine));
-      return ["Not yours: don't edit there.", ...lines, next].join("\n");
+      const lines = firstOf((await inTheWay()).map((other) => holderLine(other, oneLine)));
+      return [`Not yours: don't edit there. ${next}`, ...lines].join("\n");
     },
   }),
   tool({

@@ -3,7 +3,7 @@
  * SDK's client, in both generations of the protocol, with real servers and agents.
  */
 import { execFileSync, spawn } from "node:child_process";
-import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 
@@ -195,6 +195,25 @@ test("a text that is cut within an emoji reaches the host as valid Unicode", slo
   await ann.call("next_task");
   expect(await ann.call("who")).toMatch(/😀\uFFFD/u);
   expect(await ann.call("add_tasks", { tasks: emojis })).toMatch(/😀\uFFFD/u);
+});
+
+test("a long answer is cut, and is whole in a file until the server ends", slow, async () => {
+  await using place = new Workplace();
+  await using ann = await host(place.folder);
+  await Promise.all(
+    Array.from({ length: 61 }, async (_, at) => ann.call("take_area", { areas: [`a/${at}`], intent: "x" })),
+  );
+  await using bob = await host(place.folder);
+  expect(await bob.call("take_area", { areas: ["a"], intent: "x" })).toContain("And 1 more");
+
+  const task = "😀".repeat(10_000);
+  await place.run(["queue", "enqueue", "tasks", task]);
+  const answer = await ann.call("next_task");
+  expect(Buffer.byteLength(answer)).toBeLessThanOrEqual(32_000);
+  const [, file = ""] = /^This answer is cut.* are in (.+)\nTask \d+ is yours.*\n😀+$/u.exec(answer) ?? [];
+  expect(readFileSync(file, "utf8").split("\n")[1]).toBe(task);
+  await ann.client.close();
+  await expect.poll(() => existsSync(file), soon).toBe(false);
 });
 
 test("who, asked about a path, shows its holders in every worktree", slow, async () => {
