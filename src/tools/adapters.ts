@@ -13,6 +13,9 @@ type Method = (...values: unknown[]) => unknown;
 /** The guard has not run the tool. The message tells the model what to do. */
 export class NotRun extends Error {}
 
+/** The errors of a guard whose tool has returned, so that the model must not hear that it failed. */
+export const afterRun: WeakSet<Error> = new WeakSet();
+
 /** What a tool of `@openai/agents` answers by default, instead of throwing. */
 const swallowedError = "An error occurred while running the tool.";
 
@@ -44,6 +47,8 @@ function hidesErrors(tool: object): boolean {
 
 /** The tool's own errors stay hidden from the model, as they are by default. */
 function errorFunction(_context: unknown, error: unknown): string {
+  if (error instanceof Error && afterRun.has(error))
+    return `${error.message} Don't try again; tell the user.`;
   return error instanceof NotRun ? error.message : `${swallowedError} Please try again.`;
 }
 

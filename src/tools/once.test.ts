@@ -102,6 +102,17 @@ test("the options of a tool of @openai/agents show the model a refusal, and no o
   expect(once({ ...tool, errorFunction: null }, options).errorFunction).toBeNull();
 });
 
+test("with @openai/agents, a tool whose result can't be kept is not said to have failed", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  const tool = { parameters: {}, execute: async () => 1n };
+  const pay = once<typeof tool & { errorFunction?: (context: null, error: unknown) => string }>(tool, {
+    key: () => "pay",
+    gates: group.state.gates,
+  });
+  const answer = await pay.execute().catch((error: unknown) => pay.errorFunction?.(null, error));
+  expect(answer).toMatch(/has run.*Don't try again/);
+});
+
 test("the function keeps its name, after which @openai/agents names the tool", () => {
   expect(once({ execute: Math.abs }, { key: () => "pay" }).execute.name).toBe("abs");
 });

@@ -4,7 +4,7 @@ import { badOption, isRecord } from "../core/arguments.ts";
 import { assert } from "../core/assert.ts";
 import type { GateFace } from "../faces/gates/gate-face.ts";
 import type { Json } from "../state/index.ts";
-import { guarded, NotRun } from "./adapters.ts";
+import { afterRun, guarded, NotRun } from "./adapters.ts";
 
 /** Options of `once`. `Input`: what the model gives the tool. */
 export interface OnceOptions<Input> {
@@ -49,7 +49,13 @@ async function runOnce<Input>(
   const name = key(input);
   const args = asJson(bind === undefined ? input : await bind(input));
   let result: unknown;
-  const outcome = await gates.once(name, args, async () => receiptOf((result = await act())), {
+  let hasRun = false;
+  const run = async (): Promise<Json> => {
+    result = await act();
+    hasRun = true;
+    return receiptOf(result);
+  };
+  const running = gates.once(name, args, run, {
     signal,
     whenAsked: "wait",
     look: async () => {
@@ -57,6 +63,10 @@ async function runOnce<Input>(
       // The gate refuses any other answer, like `false`: it must not count as a run.
       return isRecord(found) && "ran" in found ? { ran: asJson(found.ran) } : found;
     },
+  });
+  const outcome = await running.catch((error: unknown) => {
+    if (hasRun && error instanceof Error) afterRun.add(error);
+    throw error;
   });
   assert(outcome.kind !== "asked", "a call that waits for approvers gets their answer");
   if (outcome.kind === "refused")
