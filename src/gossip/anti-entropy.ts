@@ -69,7 +69,7 @@ export class AntiEntropy {
     }
     if (deltas.length === 0) return;
     const message: Deltas = { kind: "deltas", deltas, wantsReceipt: why === "forReceipt" };
-    this.#sender.send(to, message, byteLength <= limits.newsBytesMax ? "datagram" : "stream");
+    this.#sender.send(to, message, byteLength <= limits.newsBytesMax ? this.#sender.channelTo(to) : "stream");
   }
 
   #descend(to: Address, nodes: readonly number[]): void {
@@ -89,7 +89,7 @@ export class AntiEntropy {
 
   #say(to: Address, message: Compare | Versions): void {
     const isShort = encodeGossip(message).length <= limits.newsBytesMax;
-    this.#sender.send(to, message, isShort ? "datagram" : "stream");
+    this.#sender.send(to, message, isShort ? this.#sender.channelTo(to) : "stream");
   }
 }
 

@@ -430,7 +430,8 @@ export class Gossip implements Core<GossipProtocol> {
     if (known === undefined) return;
     const { address } = cardOf(known);
     const { through } = this.values.ledgers.get({ writer, generation }) ?? { through: 0 };
-    this.#sender.send(address, { kind: "receipt", from: this.#options.self, generation, through });
+    const receipt = { kind: "receipt", from: this.#options.self, generation, through } as const;
+    this.#sender.send(address, receipt, this.#sender.channelTo(address));
   }
 
   // ── start and end of an input ──

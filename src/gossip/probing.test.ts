@@ -8,6 +8,7 @@ import type { Card } from "./claims.ts";
 import { encodeGossip } from "./codec.ts";
 import type { Ping } from "./messages.ts";
 import { aCard, accuse, addressOf, cardsOf, SteppedAgent } from "./test-members.ts";
+import { keyFor } from "./test-values.ts";
 import { gossipProfiles } from "./timings.ts";
 
 const noNews = { news: [] };
@@ -53,6 +54,24 @@ describe("a probe", () => {
     agent.runTo(sentAtMs + 1000);
     expect(request!.message.target).toBe(ping.to);
     expect(agent.changes).toEqual([]);
+  });
+
+  test("G14: that is answered late moves values and receipts to streams, until one is answered in time", () => {
+    const { agent, target, ping, sentAtMs } = probing(1);
+    agent.act((core, now, out) => core.write(keyFor("max/m"), 1, now, out));
+    const delta = { ...agent.core.values.own!.since(0), writer: ping.to };
+    const channelsAfter = (answered: Ping): string[] => {
+      agent.hear(target, { kind: "ack", sequence: answered.sequence, ...noNews });
+      agent.sent.length = 0;
+      agent.hear(target, { kind: "compare", hashes: [{ node: 0, hash: 1 }] });
+      agent.hear(target, { kind: "deltas", deltas: [delta], wantsReceipt: true });
+      agent.act((core, now, out) => core.leave(now, out));
+      return agent.sent.flatMap(({ message, channel }) => ("news" in message ? [] : channel));
+    };
+    agent.runTo(sentAtMs + 600);
+    expect(channelsAfter(ping)).toEqual(["stream", "stream", "stream"]);
+    agent.runTo(sentAtMs + 1001);
+    expect(channelsAfter(agent.said("ping")[0]!.message)).toEqual(["datagram", "datagram", "datagram"]);
   });
 
   test("ignores the answer to an earlier one", () => {

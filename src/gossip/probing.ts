@@ -86,6 +86,8 @@ export class Probing {
       const { sender } = this.#options;
       sender.send(relayed.requester, { kind: "ack", sequence: relayed.sequence, news: sender.news() });
     } else if (this.#probe?.sequence === sequence) {
+      const { address, nextStepAt, endsAt } = this.#probe;
+      this.#options.sender.noteAnswer(address, nextStepAt === endsAt ? "late" : "inTime");
       this.#probe = undefined;
       this.#options.health.change(-1);
     }

@@ -19,6 +19,8 @@ export class Sender {
   readonly #options: SenderOptions;
   readonly #claims = new RetransmitQueue();
   readonly #writes = new RetransmitQueue();
+  /** Members that answered their last probe only indirectly or over a stream, oldest first. */
+  readonly #lossy = new Set<Address>();
   #out: Outbox<GossipProtocol> | undefined;
 
   constructor(options: SenderOptions) {
@@ -37,6 +39,19 @@ export class Sender {
   /** Dropped if the outbox is full, as when thousands of writers want receipts. The protocol repeats what gets lost. */
   send(to: Address, message: GossipMessage, channel: Channel = "datagram"): void {
     if (this.out.sends.count < limits.laneEffectsMax) this.out.sends.push({ to, channel, message });
+  }
+
+  /** A probe was answered. `late`: only after we asked helpers and pinged over a stream. */
+  noteAnswer(from: Address, when: "inTime" | "late"): void {
+    this.#lossy.delete(from);
+    if (when === "late") this.#lossy.add(from);
+    const [oldest] = this.#lossy;
+    if (oldest !== undefined && this.#lossy.size > limits.gossipStreamsMax) this.#lossy.delete(oldest);
+  }
+
+  /** For short messages about values. A member that gets no datagrams stays alive by streams, so its values must use them, too (G14). */
+  channelTo(to: Address): Channel {
+    return this.#lossy.has(to) ? "stream" : "datagram";
   }
 
   // ── rumours ──
