@@ -3,7 +3,7 @@ import { assert } from "../core/index.ts";
 import { bytesOf, isCheckpoint, runOfBatch, stampOf } from "./batches.ts";
 import { nextDecision } from "./agreement.ts";
 import type { Decision } from "./messages.ts";
-import { bytesInTime } from "./pace.ts";
+import { bytesInTime, partWithin } from "./pace.ts";
 import { persistExecuted } from "./records.ts";
 import { bringsRules } from "./rules.ts";
 import type { PbftState } from "./state.ts";
@@ -38,8 +38,11 @@ export function execute(state: PbftState, decision: Decision): void {
   }
   const own = batch.requests.filter(({ proposer }) => proposer === state.place);
   const since = own[0] && state.requests.find(own[0])?.since;
-  // Half of it, so that the primary can have two requests in flight.
-  if (since !== undefined) state.requestBytesMax = bytesInTime(bytesOf(own) / 2, state.now.monotonic - since);
+  if (since !== undefined) {
+    // Half of it, so that the primary can have two requests in flight.
+    const bytes = bytesInTime(bytesOf(own) / 2, state.now.monotonic - since);
+    state.requestBytesMax = Math.min(bytes, partWithin(state.forwardAfter, 2 * bytes));
+  }
   for (const request of batch.requests) state.requests.executed(request);
   if (isLast) state.requests.forgetExecuted(state.numbers);
 }

@@ -33,7 +33,10 @@ export function order(state: PbftState): void {
   const { pace } = state;
   pace.executedThrough(state.executed, state.now.monotonic);
   while (canPropose(state)) {
-    const requests = state.requests.takeBatch(pace.room, pace.isIdle ? Infinity : pace.room);
+    const requests = state.requests.takeBatch(
+      pace.roomWithin(state.forwardAfter),
+      pace.isIdle ? Infinity : pace.room,
+    );
     if (requests.length === 0) return;
     const sequence = (state.proposedThrough + 1) as Sequence;
     state.proposedThrough = sequence;

@@ -14,6 +14,11 @@ export function bytesInTime(bytes: number, took: number): number {
   return Math.max(paceBytesMin, (bytes * flightTime) / Math.max(took, 1));
 }
 
+/** The part of such an amount that links carry within `timeout`. Members see no progress until a request or batch has arrived whole. */
+export function partWithin(timeout: Micros, bytes: number): number {
+  return Math.max(paceBytesMin, (bytes * timeout) / flightTime);
+}
+
 interface Flight {
   readonly sequence: Sequence;
   readonly since: Micros;
@@ -34,6 +39,11 @@ export class Pace {
   /** The bytes that the next batch may have. */
   get room(): number {
     return Math.min(this.#bytesMax - this.#bytes, limits.batchBytesMax);
+  }
+
+  /** The bytes up to which requests may share the next batch. */
+  roomWithin(timeout: Micros): number {
+    return Math.min(this.room, partWithin(timeout, this.#bytesMax));
   }
 
   proposed(sequence: Sequence, bytes: number, now: Micros): void {

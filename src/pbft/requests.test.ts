@@ -216,12 +216,23 @@ describe("B21: large writes", () => {
     expect([requests().length, primary.sentOf("request").length]).toEqual([ordered, 0]);
   });
 
+  test("B23: share a batch or a request only as far as the link carries it within the first timeout", () => {
+    const primary = TestMember.woken({ place: 0 });
+    const batches = (): Batch[] => primary.recordsOf("accepted").map(({ batch }) => batch);
+    for (let count = 0; count < 4; count++) primary.propose(large);
+    primary.timeMs += forwardAfterMs;
+    primary.decide(1, batches()[0]!).propose(large, large);
+    expect(batches().map(({ requests }) => requests.length)).toEqual([1, 1, 1, 1, 1, 1]);
+  });
+
   test("share a request only once the link has proven fast, and only the oldest late one is broadcast", () => {
     const member = TestMember.woken();
     expect(member.propose(large, "small", large)).toEqual({ kind: "accepted", count: 3 });
     expect(member.sentOf("request", 0)).toHaveLength(2);
     expect(member.advance(forwardAfterMs).sentOf("request", 2)).toHaveLength(1);
     member.decide(1, member.batch([member.sentOf("request")[0]!.request]));
+    member.clearSent().propose(large);
+    member.decide(2, member.batch([member.sentOf("request")[0]!.request]));
     member.clearSent().propose(large, large);
     expect(member.sentOf("request", 0)).toHaveLength(1);
   });
