@@ -164,6 +164,23 @@ describe("a large batch on a slow link", () => {
     expect(member.advance(3000).sentOf("decisionsRequest").length).toBeGreaterThan(1);
   });
 
+  test("B24: is not awaited from a peer whose link broke, nor asked of it until it reports again", () => {
+    const member = TestMember.woken();
+    const askedWithin = (ms: number): Set<string> => {
+      const { sent } = member.clearSent().advance(ms);
+      return new Set(sent.flatMap(({ to, message }) => (message.kind === "decisionsRequest" ? [to] : [])));
+    };
+    for (const place of member.others) member.receive(place, status({ executed: at(9) }));
+    const decisions = [member.messages.decision(1, member.batch(large), [0, 2, 3])];
+    member.advance(15_000).clearSent().receive(2, { kind: "decisions", decisions });
+    const { to } = member.sent.find(({ message }) => message.kind === "decisionsRequest")!;
+    member.step((core, now, out) => core.linkChanged(to, false, now, out));
+    const asked = askedWithin(15_000);
+    expect([asked.size, asked.has(to)]).toEqual([2, false]);
+    member.receive(member.messages.names.indexOf(to), status({ executed: at(9) }));
+    expect(askedWithin(15_000)).toContain(to);
+  });
+
   test.each([
     ["only a liar claimed to have it", [2], false],
     ["the link was down meanwhile", [0, 2, 3], true],

@@ -80,6 +80,7 @@ function isUpToDate(state: PbftState): boolean {
 
 export function receiveStatus(state: PbftState, peer: Peer, status: Status): void {
   peer.status = status;
+  peer.isCutOff = false;
   if (status.asks) state.send(peer.place, statusOf(state, false), "urgent");
   if (state.now.monotonic - peer.helpedAt < state.statusInterval / 2) return;
   peer.helpedAt = state.now.monotonic;
@@ -164,7 +165,9 @@ export function receiveBatchRequest(
  */
 function askForDecisions(state: PbftState, wait: number): void {
   if (state.delivery.isPaused) return;
-  const ahead = state.others.filter(({ status }) => (status?.executed ?? 0) > state.executed);
+  const ahead = state.others.filter(
+    ({ status, isCutOff }) => !isCutOff && (status?.executed ?? 0) > state.executed,
+  );
   if (ahead.length === 0) return;
   const next = ahead.find(({ place }) => place > state.askedPlace) ?? ahead[0]!;
   state.askedPlace = next.place;
@@ -173,6 +176,12 @@ function askForDecisions(state: PbftState, wait: number): void {
   if (ahead.length >= state.quorum.weak && next.asked?.after !== state.executed)
     next.asked = { after: state.executed, at: state.now.monotonic };
   state.send(next.place, { kind: "decisionsRequest", after: state.executed }, "urgent");
+}
+
+/** No answer comes over a broken link, so wait for none (B24). */
+export function linkBroke(state: PbftState, peer: Peer): void {
+  peer.isCutOff = true;
+  if (peer.place === state.askedPlace) state.answerDue = state.now.monotonic;
 }
 
 export function receiveDecisionsRequest(state: PbftState, from: ReplicaIndex, after: Sequence): void {

@@ -30,6 +30,7 @@ import { reportLeadership } from "../log/member-state.ts";
 import { receiveCommit, receivePrepare } from "./agreement.ts";
 import {
   broadcastStatus,
+  linkBroke,
   withdrawComplaint,
   recalled,
   receiveBatchRequest,
@@ -274,8 +275,10 @@ export class PbftCore implements LogCore<PbftProtocol> {
     this.#finish();
   }
 
-  linkChanged(_peer: AgentId, up: boolean, now: Now, out: Outbox<PbftProtocol>): void {
+  linkChanged(id: AgentId, up: boolean, now: Now, out: Outbox<PbftProtocol>): void {
     const state = this.#state.begin(now, out);
+    const changed = state.peers[state.placeOf(id)];
+    if (!up && changed !== undefined) linkBroke(state, changed);
     if (!up || !state.woken) return;
     state.transit.clear();
     state.answerDue = now.monotonic;

@@ -47,6 +47,8 @@ export interface Peer {
   readonly place: ReplicaIndex;
   readonly id: AgentId;
   status: Status | undefined;
+  /** Its link broke, and no status has come since. */
+  isCutOff: boolean;
   /** When we last resent messages to it. Rate limited, so that a faulty member can't keep us busy. */
   helpedAt: Micros;
   /** The proven snapshot that it offers. Kept per peer, so that a faulty member can't displace the offers of others. */
@@ -226,6 +228,7 @@ export class PbftState extends MemberState<PbftProtocol> {
       place,
       id,
       status: undefined,
+      isCutOff: false,
       helpedAt: Number.NEGATIVE_INFINITY as Micros,
       offered: undefined,
       asked: undefined,
