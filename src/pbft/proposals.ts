@@ -1,7 +1,7 @@
 /**
  * Submits and receives requests (paper, sections 4.1 and 4.4). A member signs its request and sends it to the primary.
  * If that takes too long, it broadcasts the request, so that all members wait for it and complain if the primary
- * ignores it.
+ * ignores it. Requests use the bulk connection, so that votes do not wait behind them (B25).
  */
 import {
   concatBytes,
@@ -115,7 +115,7 @@ function mayBeSent(state: PbftState, { proposer, number }: Request): boolean {
 function passToPrimary(state: PbftState, waiting: WaitingRequest): void {
   if (!state.isActive) return;
   if (state.isPrimary) state.requests.enqueue(waiting);
-  else state.send(primaryOf(state), { kind: "request", request: waiting.request }, "stream");
+  else state.send(primaryOf(state), { kind: "request", request: waiting.request }, "bulk");
 }
 
 /** Resubmits waiting requests in a new view, except those that the view re-proposes. */
@@ -142,7 +142,7 @@ export function broadcastLateRequests(state: PbftState): void {
     if (told === lateRequestsMax) return;
     if (ordered !== undefined || !mayBeSent(state, request)) continue;
     told += 1;
-    state.broadcast({ kind: "request", request }, "stream");
+    state.broadcast({ kind: "request", request }, "bulk");
     // It may only wait behind our earlier ones on a slow link, which further copies would fill.
     if (isLarge([request])) return;
   }
@@ -170,7 +170,7 @@ export function broadcastOldestRequest(state: PbftState): void {
   if (oldest === undefined) return;
   const { request, ordered } = oldest;
   if (request.proposer === state.place && ordered === undefined) return;
-  state.broadcast({ kind: "request", request }, "stream");
+  state.broadcast({ kind: "request", request }, "bulk");
 }
 
 // ── requests of other members ──
@@ -187,6 +187,6 @@ export function receiveRequest(state: PbftState, from: ReplicaIndex, request: Re
   }
   // The proposer broadcasts its request, so it may be unable to reach the primary: forward it.
   if (from === proposer && known?.ordered === undefined && state.isActive && !state.isPrimary) {
-    state.send(primaryOf(state), { kind: "request", request }, "stream");
+    state.send(primaryOf(state), { kind: "request", request }, "bulk");
   }
 }

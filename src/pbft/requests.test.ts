@@ -4,9 +4,9 @@
  */
 import { describe, expect, test } from "vitest";
 import { limits } from "../core/limits.ts";
-import type { LogIndex, Micros, Term } from "../core/index.ts";
+import { createOutbox, type LogIndex, type Micros, type Term } from "../core/index.ts";
 import { stampOf } from "./batches.ts";
-import type { Batch, Request, Stamp } from "./messages.ts";
+import type { Batch, PbftProtocol, Request, Stamp } from "./messages.ts";
 import { RequestNumbers } from "./request-numbers.ts";
 import { Requests } from "./requests.ts";
 import { forwardAfterMs, TestMember, viewChangeTimeoutMs } from "./test-member.ts";
@@ -223,6 +223,13 @@ describe("B21: large writes", () => {
     primary.timeMs += forwardAfterMs;
     primary.decide(1, batches()[0]!).propose(large, large);
     expect(batches().map(({ requests }) => requests.length)).toEqual([1, 1, 1, 1, 1, 1]);
+  });
+
+  test("B25: go to the primary in their order, and not on the connection of the votes", () => {
+    const { core, messages, now } = TestMember.woken();
+    const out = createOutbox<PbftProtocol>();
+    for (const text of [large, "small"]) core.propose([messages.request(1, text).commands], now, out);
+    expect(out.sends.toArray().map(({ channel }) => channel)).toEqual(["bulk", "bulk"]);
   });
 
   test("share a request only once the link has proven fast, and only the oldest late one is broadcast", () => {
