@@ -1,8 +1,10 @@
 /** Reads and writes `cluster.json`: a cluster's agents and their addresses. All founders have the same file. */
 import { readFileSync } from "node:fs";
+import { toHex } from "../core/byte-text.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
 import { agentId, publicKeyBytes, type AgentId } from "../core/ids.ts";
 import type { Members } from "../core/members.ts";
+import { quorumOf } from "../core/quorum.ts";
 import { unusable } from "./access.ts";
 import { parseAddress } from "../platform/address.ts";
 import {
@@ -49,6 +51,18 @@ export function foundersIn({ agents, mechanism = "raft", ...given }: Founding): 
     agents.map(({ id }) => id),
     given,
   );
+}
+
+/**
+ * What founders must have in common, for `newClusterIdFor`: names, mechanism, quorums, and the digest of the state that they begin with.
+ * Not addresses: a wrong one does no harm.
+ */
+export function foundingText(founding: Founding, digest?: Uint8Array): string {
+  const { voters, quorums } = foundersIn(founding);
+  const sizes = (["replication", "election"] as const).map((phase) =>
+    quorumOf(voters.length, quorums, phase),
+  );
+  return JSON.stringify([voters.toSorted(), founding.mechanism ?? "raft", sizes, digest && toHex(digest)]);
 }
 
 /** The public keys in the file, by agent. Undefined if there are none. */

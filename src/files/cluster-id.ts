@@ -1,5 +1,6 @@
 /** Cluster ids. An id also encodes what all agents must know before they exchange any message. */
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
+import { equalBytes } from "../core/bytes.ts";
 import { MalformedError } from "../core/errors.ts";
 import { logIndex, type LogIndex } from "../core/ids.ts";
 import { rulesNumberMax } from "../core/rules.ts";
@@ -31,6 +32,9 @@ const idMark = [0x51, 0x55, 0x4f] as const;
 const idMsMax = 2 ** 42;
 /** Added to the time if the cluster replaces another one. */
 const replacesMark = 2 ** 47;
+/** Added to the time if the id ends with a checksum of how the cluster is founded. */
+const foundingMark = 2 ** 46;
+const foundingBytes = 3;
 
 /** `replaces`: clients may still hold versions from an earlier group of the same name. */
 export function newClusterId(rules: number = rulesNumberMax, replaces = false): Uint8Array {
@@ -42,13 +46,32 @@ export function newClusterId(rules: number = rulesNumberMax, replaces = false): 
   return new Uint8Array(id);
 }
 
+/** An id for founders that are created one by one. `founding`: all that they must have in common. */
+export function newClusterIdFor(founding: string): Uint8Array {
+  const id = Buffer.from(newClusterId());
+  id.writeUIntBE(timeIn(id) + foundingMark, idMark.length + 1, 6);
+  id.set(checksumOf(founding), clusterIdBytes - foundingBytes);
+  return new Uint8Array(id);
+}
+
+/** Whether `newClusterIdFor` made the id for another founding. Other ids say nothing of theirs. */
+export function isOfAnotherFounding(cluster: Uint8Array, founding: string): boolean {
+  const hasChecksum = firstRulesOf(cluster) > 1 && timeIn(cluster) % replacesMark >= foundingMark;
+  return hasChecksum && !equalBytes(cluster.subarray(-foundingBytes), checksumOf(founding));
+}
+
+/** Never change it: founders may be created by different versions. */
+function checksumOf(founding: string): Uint8Array {
+  return createHash("sha256").update(founding).digest().subarray(0, foundingBytes);
+}
+
 /**
  * An index that no group can have reached when the cluster was created: the microseconds since 1970, since no group commits
  * a million entries per second all the time. 0 if the id has no time.
  */
 export function unreachedIndexOf(cluster: Uint8Array): number {
   if (firstRulesOf(cluster) === 1) return 0;
-  const ms = timeIn(cluster) % replacesMark;
+  const ms = timeIn(cluster) % foundingMark;
   return ms < idMsMax ? ms * 1000 : 0;
 }
 

@@ -33,6 +33,16 @@ async function makeAgent(
 }
 
 describe("init and agent", { timeout: 60_000 }, () => {
+  test("a founder with other agents or options than the first is refused, and gets no folder", async () => {
+    await using place = new Workplace();
+    const { cluster } = await place.json("init --id a --listen 127.0.0.1:7400 --data a".split(" "));
+    const second = "init --id b --listen 127.0.0.1:7401 --peer a=127.0.0.1:7400 --data b --cluster".split(
+      " ",
+    );
+    expectClear(await place.run([...second, String(cluster)]), 2, "other agents or options", "a, b.");
+    expect(existsSync(join(place.folder, "b"))).toBe(false);
+  });
+
   test("two agents made by hand find each other, serve clients by address, and stop cleanly", async () => {
     await using place = new Workplace();
     const [a, b] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];

@@ -94,6 +94,12 @@ describe("backup and restore", { timeout: 60_000 }, () => {
     expect(await agent.end("SIGTERM")).toBe(0);
     const withPeer = await place.run([...init, "b", "--data", "of two", "--peer", "c=127.0.0.1:7401"]);
     expect(withPeer.stdout).toMatch(/Create the others with --cluster \w+ --from b\n/);
+    const other = `init --id c --listen 127.0.0.1:7401 --peer a=127.0.0.1:${port} --data c --cluster`.split(
+      " ",
+    );
+    other.push(/--cluster (\w+)/.exec(withPeer.stdout)![1]!);
+    expect(await place.run(other)).toMatchObject({ code: 2 });
+    expect(await place.run([...other, "--from", "b"])).toMatchObject({ code: 0 });
     // An existing folder is never filled.
     expectRefused(await place.run([...init, "b"]), 1, "DATA_EXISTS");
 

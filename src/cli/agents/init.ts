@@ -4,8 +4,13 @@ import { agentId, groupDefault } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
 import { dialAddress, isEverywhere, isLoopback, parseAddress, requireReach } from "../../platform/address.ts";
-import type { AgentAddress, GroupChoice } from "../../files/cluster-file.ts";
-import { clusterIdFrom, clusterIdText, newClusterId } from "../../files/cluster-id.ts";
+import { type AgentAddress, foundingText, type GroupChoice } from "../../files/cluster-file.ts";
+import {
+  clusterIdFrom,
+  clusterIdText,
+  isOfAnotherFounding,
+  newClusterIdFor,
+} from "../../files/cluster-id.ts";
 import { checkQuorums } from "../../driver/group-options.ts";
 import { agentCredentials, type Credentials } from "../../net/tls/credentials.ts";
 import { writeGroupsToJoin } from "../../agent/groups-to-join.ts";
@@ -169,11 +174,22 @@ async function initOne(options: OwnOptions, context: CommandContext): Promise<vo
   checkAddress(options.listen);
   for (const { address } of agents) requireReach(parseAddress(address), credentials, "address");
   checkAgents(agents);
-  const cluster = options.cluster === undefined ? newClusterId() : clusterFrom(options.cluster);
+  const given = options.cluster === undefined ? undefined : clusterFrom(options.cluster);
   const choice = groupChoice(options);
   checkQuorums(choice?.mechanism ?? "raft", agents.length, options);
   const { data, from, gatesFrom } = options;
   const restored = from === undefined ? undefined : await backupToRestore(from, gatesFrom, context);
+  const digest = restored && (restored.report.laterDigest ?? restored.report.snapshot.digest);
+  const founding = foundingText({ agents, ...choice }, digest);
+  const cluster = given ?? newClusterIdFor(founding);
+  // Running founders can't tell that they differ, and would lose or contradict each other's decisions.
+  if (isOfAnotherFounding(cluster, founding)) {
+    const own = `${agents.map((agent) => agent.id).join(", ")}${flagsOf(options)}`;
+    throw usageFailure(
+      `The first agent of this cluster was created with other agents or options than this one: ${own}.`,
+      "Give all founders the same agents, --mechanism, quorums, --from and --gates-from. To add an agent to a running cluster, use --join instead.",
+    );
+  }
   await createAgentFolder(data, options.id, { cluster, agents, ...choice }, async (dataFolder, ...about) => {
     if (credentials !== undefined) copyKeys(credentials, dataFolder);
     await restored?.fill(dataFolder, ...about);

@@ -48,6 +48,8 @@ export interface BackupReport {
    * that are unknown here, so only checksums and format were checked.
    */
   readonly proven: "state" | "bytes";
+  /** The digest of the state after `addLaterActions`. */
+  readonly laterDigest?: Uint8Array;
 }
 
 /** How the machines that read a snapshot relate to those of its group. */

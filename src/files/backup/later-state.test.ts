@@ -52,7 +52,8 @@ test("the request ids of a user's machine are kept, although the agent's log beg
   const backup = withCounter();
   const { log } = backup;
   log.open(6);
-  const { state } = await addFrom(log.entries, backup);
+  const { state, report } = await addFrom(log.entries, backup);
+  expect(report.laterDigest).toEqual(state.digest());
   const snapshot = Buffer.concat([...state.snapshot()]);
   expect([state.applied, snapshot.includes("request counter")]).toEqual([log.state.applied, true]);
 });

@@ -43,7 +43,8 @@ export async function addLaterActions(
   const names = shared.flatMap(([name, machine]) => (onceOnlyKinds.has(stockKindOf(machine)) ? [name] : []));
   // Roles too: what was revoked since the backup must stay so.
   state.copyMachinesFrom(later, [...names, accessMachine]);
-  return { ...backup, end: { index: log.last, time: log.time } };
+  const end = { index: log.last, time: log.time };
+  return { ...backup, report: { ...report, laterDigest: state.digest() }, end };
 }
 
 /**
