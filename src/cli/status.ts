@@ -11,6 +11,8 @@ import type { QuorateError } from "../core/errors.ts";
 import type { AgentPlace } from "../client/diagnosis/agent-place.ts";
 import { agentPlaces, startCommand } from "./places.ts";
 import { type AgentView, answerMsMax, queryAgents, findLeader } from "../client/diagnosis/query-agents.ts";
+import { disagreementsIn } from "../client/diagnosis/group-findings.ts";
+import type { Paint } from "./terminal/colours.ts";
 import { addressOf, servesPage, urlOf } from "./page-url.ts";
 
 interface StatusOptions extends ConnectionOptions {
@@ -76,9 +78,14 @@ function show(group: string, views: readonly AgentView[], context: CommandContex
   const leader = findLeader(views, group)?.id ?? null;
   context.result({ group, leader, term, agents }, [
     ...agentsTable(rows, paint),
+    ...disagreementLines(group, views, paint),
     ...mechanismLines(rows, paint),
     ...snapshotLines(rows, paint),
   ]);
+}
+
+function disagreementLines(group: string, views: readonly AgentView[], paint: Paint): string[] {
+  return disagreementsIn(group, views).map((what) => paint("red", `${what}. See: quorate doctor`));
 }
 
 async function watch(
@@ -100,7 +107,11 @@ async function watch(
       const text = JSON.stringify(rows.map(({ status, ...row }) => ({ ...row, ...status, ...steady })));
       if (region.isLive) {
         const hint = out.paint("dim", "Ctrl-C ends this view; the agents keep running.");
-        region.draw([...agentsTable(rows, out.paint), hint]);
+        region.draw([
+          ...agentsTable(rows, out.paint),
+          ...disagreementLines(options.group, views, out.paint),
+          hint,
+        ]);
       } else if (text !== last) show(options.group, views, context);
       last = text;
       const answered = views.find(({ report }) => report !== undefined)?.report?.cluster;

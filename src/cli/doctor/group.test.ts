@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { notDone } from "../../core/errors.ts";
 import { agentId, type LogIndex, type Term } from "../../core/ids.ts";
 import type { AgentView } from "../../client/diagnosis/query-agents.ts";
-import { groupFindings, memberFindings } from "../../client/diagnosis/group-findings.ts";
+import { disagreementsIn, groupFindings, memberFindings } from "../../client/diagnosis/group-findings.ts";
 import { clusterFindings } from "./cluster-checks.ts";
 import { elsewhere, issuesIn, leaderless, running, silent, unreached } from "./test-views.ts";
 
@@ -262,8 +262,26 @@ describe("problems:", () => {
     ],
     [
       "two members disagree about the members",
-      [running("a"), running("b"), running("c", { status: { members: ["a", "b"], learners: ["c"] } })],
+      [
+        running("a"),
+        running("b"),
+        running("c", { status: { members: ["a", "b"], learners: ["c"], last: 11 } }),
+      ],
       ["warning: they disagree about the members: a, b: a, b, c; c: a, b, c (learner)"],
+    ],
+    [
+      "the same log, and other founders",
+      [running("a"), running("b", { status: { members: ["a", "b"] } }), running("c")],
+      ["problem: they disagree about the members: a, c: a, b, c; b: a, b"],
+    ],
+    [
+      "one was created with other quorums",
+      [
+        running("a"),
+        running("b"),
+        running("c", { status: { quorums: { replicationQuorum: 1, electionQuorum: 1 } } }),
+      ],
+      ["problem: they use different quorums: a, b: 2 to store, 2 to elect; c: 1 to store, 3 to elect"],
     ],
     [
       "the same entries, and another state",
@@ -283,6 +301,17 @@ describe("problems:", () => {
   ])("%s", (_name, views, expected) => {
     expect(issuesIn(groupFindings("main", views))).toEqual(expected);
   });
+});
+
+test("status shows what members have not noticed themselves, but no lag", () => {
+  const leader = running("a", { status: { peers: [{ id: "b", matched: 0, mode: "probe", objectsAt: 99 }] } });
+  expect(disagreementsIn("main", [leader, running("c", { status: { digest: "d2" } })])).toEqual([
+    "b has decided other entries than a up to 99, and does not count",
+    "after entry 10 their states differ: a: d1; c: d2",
+  ]);
+  const behind = running("b", { status: { members: ["a", "b"], last: 9, committed: 9, applied: 9 } });
+  const joining = running("d", { status: { members: [] } });
+  expect(disagreementsIn("main", [running("a"), behind, joining, silent("c")])).toEqual([]);
 });
 
 test("quorate recover is suggested only if the data of too many is here and damaged", () => {

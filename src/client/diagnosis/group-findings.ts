@@ -80,6 +80,17 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
   return [...found.list, ...groupFindings(group, newestOf(members, group) === undefined ? views : members)];
 }
 
+/** How running members contradict each other, although none of them has noticed. */
+export function disagreementsIn(group: string, views: readonly AgentView[]): readonly string[] {
+  const found = new Findings(`group ${group}`);
+  const statuses = statusesOf(group, withoutStopped(group, views));
+  for (const view of views) findObjections(found, group, view, views);
+  compareMechanisms(found, statuses);
+  compareMemberships(found, statuses);
+  compareDigests(found, statuses);
+  return found.list.flatMap(({ level, what }) => (level === "problem" ? [what] : []));
+}
+
 /** Two leaders whose voters have nobody in common. Empty if there are no such two. */
 function leadersApart(group: string, views: readonly AgentView[]): readonly MemberStatus[] {
   const leaders = statusesOf(group, views).filter(({ status }) => status.role === "leader");
@@ -382,11 +393,39 @@ function compareMemberships(found: Findings, statuses: readonly MemberStatus[]):
   const byMembers = grouped(statuses, ({ status }) =>
     [...status.members, ...status.learners.map((id) => `${id} (learner)`)].toSorted().join(", "),
   );
-  if (byMembers.size < 2) return;
+  if (byMembers.size < 2) return compareQuorums(found, statuses);
   const parts = [...byMembers].map(([members, those]) => `${names(those)}: ${members}`);
-  found.warning(
-    `they disagree about the members: ${parts.join("; ")}`,
-    "During a membership change this is normal for a moment: look again. If it stays, the member that is behind does not hear the leader.",
+  const what = `they disagree about the members: ${parts.join("; ")}`;
+  // With the same log, only their founders can differ. An agent that joins knows no members at first.
+  const logs = [...byMembers.values()].flatMap((those) => {
+    const settled = those.filter(
+      ({ status }) => status.last === status.committed && status.members.length > 0,
+    );
+    return [...new Set(settled.map(({ status }) => status.last))];
+  });
+  if (new Set(logs).size < logs.length)
+    found.problem(
+      what,
+      "They were founded with different members (--peer, or `members` in a program), so decisions can get lost. Back up the group, and restore it as a new cluster.",
+    );
+  else
+    found.warning(
+      what,
+      "During a membership change this is normal for a moment: look again. If it stays, the member that is behind does not hear the leader.",
+    );
+}
+
+/** For agents that agree about the members. */
+function compareQuorums(found: Findings, statuses: readonly MemberStatus[]): void {
+  const bySizes = grouped(statuses, ({ status: { members, quorums } }) => {
+    const store = quorumOf(members.length, quorums, "replication");
+    return `${store} to store, ${quorumOf(members.length, quorums, "election")} to elect`;
+  });
+  if (bySizes.size < 2) return;
+  const parts = [...bySizes].map(([sizes, those]) => `${names(those)}: ${sizes}`);
+  found.problem(
+    `they use different quorums: ${parts.join("; ")}`,
+    "They can never elect each other. Back up the group, and restore it as a new cluster.",
   );
 }
 
@@ -430,7 +469,7 @@ function compareDigests(found: Findings, statuses: readonly MemberStatus[]): voi
     const parts = [...byDigest].map(([digest, same]) => `${names(same)}: ${digest.slice(0, 12)}`);
     found.problem(
       `after entry ${count(applied)} their states differ: ${parts.join("; ")}`,
-      "A state machine is not deterministic, the programs differ, or memory is damaged. Stop the member whose state differs from the others', keep its folder, and report it.",
+      "A state machine is not deterministic, the programs or the founders' backups differ, or memory is damaged. Stop the member whose state differs from the others', keep its folder, and report it.",
     );
   }
   const compared = Math.max(...byEntry.map(({ size }) => size));
@@ -449,22 +488,31 @@ function withoutStopped(group: string, views: readonly AgentView[]): readonly Ag
 
 /** Members that stopped taking part because their log contradicts that of the others. */
 function compareHistories(found: Findings, group: string, views: readonly AgentView[]): void {
-  for (const { id, address, groups } of views) {
-    const { contradiction, divergedAt, peers = [] } = groups.get(group) ?? {};
+  for (const view of views) {
+    const { id, address, groups } = view;
+    const { contradiction, divergedAt } = groups.get(group) ?? {};
     if (contradiction !== undefined) {
       const what = `${id} no longer takes part: ${describeContradiction(id, contradiction)}`;
       found.problem(what, afterContradiction(address, group));
     } else if (divergedAt !== undefined) {
       found.problem(describeDivergence(id, divergedAt), afterDivergence);
-    } else {
-      for (const peer of peers) {
-        const own = views.find((view) => view.id === peer.id);
-        // A member that has stopped reports it itself.
-        if (peer.objectsAt === undefined || own?.groups.get(group)?.contradiction !== undefined) continue;
-        const what = `${peer.id} has decided other entries than ${id} up to ${count(peer.objectsAt)}, and does not count`;
-        found.problem(what, afterContradiction(own?.address ?? `<address of ${peer.id}>`, group));
-      }
-    }
+    } else findObjections(found, group, view, views);
+  }
+}
+
+/** The peers that this leader leaves out. */
+function findObjections(
+  found: Findings,
+  group: string,
+  { id, groups }: AgentView,
+  views: readonly AgentView[],
+): void {
+  for (const peer of groups.get(group)?.peers ?? []) {
+    const own = views.find((view) => view.id === peer.id);
+    // A member that has stopped reports it itself.
+    if (peer.objectsAt === undefined || own?.groups.get(group)?.contradiction !== undefined) continue;
+    const what = `${peer.id} has decided other entries than ${id} up to ${count(peer.objectsAt)}, and does not count`;
+    found.problem(what, afterContradiction(own?.address ?? `<address of ${peer.id}>`, group));
   }
 }
 
