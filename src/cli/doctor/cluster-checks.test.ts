@@ -70,6 +70,11 @@ describe("problems:", () => {
       ],
     ],
     [
+      "a copy of b runs in the place of c",
+      [running("a"), running("b"), { ...running("b"), address: "127.0.0.1:7402" }],
+      ["problem: b runs more than once: at 127.0.0.1:7401, 127.0.0.1:7402"],
+    ],
+    [
       "they belong to two clusters",
       [running("a"), running("b", { report: { cluster: "c2" } }), running("c")],
       ["problem: they belong to several clusters: a, c to c1; b to c2"],
@@ -141,4 +146,10 @@ test("an agent that was only waited for too briefly may be far away", () => {
   expect(advice(late)).toContain("longer --timeout");
   expect(advice(running("a"), late)).toContain("longer --timeout");
   expect(advice(running("a"), silent("b", false))).not.toContain("--timeout");
+});
+
+test("an agent that answers for another cluster is not taken for stopped", () => {
+  const foreign = { ...silent("b", false), why: "The agent refuses: this agent belongs to another cluster" };
+  const toDo = clusterFindings([running("a"), foreign]).flatMap((finding) => finding.toDo ?? []);
+  expect(toDo).toEqual([expect.stringContaining("init --cluster")]);
 });

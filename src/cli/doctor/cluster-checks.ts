@@ -5,9 +5,11 @@ import {
   isRemote,
   agentsReaching,
   notReachedText,
+  ownAddress,
   unlessFarAway,
   votersMadeAnew,
 } from "../../client/diagnosis/query-agents.ts";
+import { ofAnotherCluster } from "../../files/cluster-id.ts";
 import { counted, duration } from "../../platform/numbers.ts";
 import { findSyncTimes } from "./disk.ts";
 import { type Finding, Findings, names } from "../../client/diagnosis/findings.ts";
@@ -29,6 +31,7 @@ export function clusterFindings(
   }
   findMissing(found, views, running);
   findOtherClusters(found, running);
+  findCopies(found, running);
   compareVersions(found, running);
   findBrokenLinks(found, running);
   compareClocks(found, running);
@@ -93,6 +96,11 @@ function findMissing(found: Findings, views: readonly AgentView[], running: read
     if (view.denied !== undefined) found[isFar ? "warning" : "problem"](what, view.denied.hint);
     else if (isReached(view))
       found.warning(what, advice("It runs: check the network between this machine and that one."));
+    else if (view.why.includes(ofAnotherCluster))
+      found.problem(
+        what,
+        "Check the address. If it is right, that agent was created without this cluster's id (init --cluster), or one of them was restored or recovered.",
+      );
     else if (isFar)
       found.warning(
         what,
@@ -118,6 +126,25 @@ function findOtherClusters(found: Findings, running: readonly AgentView[]): void
   );
 }
 
+/** Agents that run twice. */
+function findCopies(found: Findings, running: readonly AgentView[]): void {
+  const anew = madeAnew(running);
+  const others = running.filter(({ id }) => !anew.has(id));
+  for (const those of grouped(others, ({ id, report }) => `${id} ${report?.cluster}`).values()) {
+    if (those.length < 2) continue;
+    found.problem(
+      `${those[0]?.id} runs more than once: at ${those.map(ownAddress).join(", ")}`,
+      "A copy of a data folder is no new agent, and can undo the original's promises. Stop the copy, and create an agent with quorate init.",
+    );
+  }
+}
+
+/** The findings of their groups say what is wrong with these. */
+function madeAnew(running: readonly AgentView[]): ReadonlySet<string> {
+  const groups = new Set(running.flatMap((view) => [...view.groups.keys()]));
+  return new Set([...groups].flatMap((group) => votersMadeAnew(running, group)).map(({ id }) => id));
+}
+
 function compareVersions(found: Findings, running: readonly AgentView[]): void {
   const byVersion = grouped(running, ({ report }) => report?.version ?? "an earlier version");
   const byWire = grouped(running, ({ report }) => report?.wireVersionMax ?? 1);
@@ -138,9 +165,7 @@ function compareVersions(found: Findings, running: readonly AgentView[]): void {
 
 /** Links that are down although both ends answer. */
 function findBrokenLinks(found: Findings, running: readonly AgentView[]): void {
-  const groups = new Set(running.flatMap((view) => [...view.groups.keys()]));
-  // The findings of their groups say why these have no links.
-  const anew = new Set([...groups].flatMap((group) => votersMadeAnew(running, group)).map(({ id }) => id));
+  const anew = madeAnew(running);
   const here = new Set(running.map(({ id }) => id).filter((id) => !anew.has(id)));
   const broken = running.flatMap(({ id, report }) =>
     (report?.links ?? [])

@@ -34,3 +34,11 @@ test("a stopped agent that is given by its address is listed once, by its name",
   const views = await queryAgents(places, 5000);
   expect(views.map(({ id }) => id)).toEqual(["agent_2", "agent_1"]);
 });
+
+test("two agents of one name are both listed, and one that is asked twice only once", async () => {
+  const twins = (await Promise.all([fakeCluster(1), fakeCluster(1)])).map(({ agents }) => agents[0]!);
+  for (const twin of twins) twin.agents = [{ id: twin.id, address: twin.address }];
+  const places = [...twins, ...twins].map(({ address }) => remotePlace(undefined, address, undefined));
+  const views = await queryAgents(places, 5000);
+  expect(views.map(({ address }) => address)).toEqual(twins.map(({ address }) => address));
+});

@@ -100,8 +100,11 @@ async function queryTransitively(
     // oxlint-disable-next-line no-await-in-loop -- the first answers name the next agents
     const asked = await Promise.all(next.map(async (place) => queryAgent(place, timeoutMs, group)));
     for (const view of asked) {
-      // A member that has moved may have been asked at its old address too.
-      if (view.report !== undefined || found.get(view.id)?.report === undefined) found.set(view.id, view);
+      const before = found.get(view.id);
+      if (before?.report === undefined) found.set(view.id, view);
+      // A member that has moved is silent at its old address. An answer from both places means two agents of that name.
+      else if (view.report !== undefined)
+        found.set(ownAddress(view) === ownAddress(before) ? view.id : `${view.id} ${ownAddress(view)}`, view);
     }
     const further = new Map<string, AgentPlace>();
     for (const { report, groups } of asked) {
