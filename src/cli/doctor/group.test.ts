@@ -371,3 +371,9 @@ test("an agent of the first version is checked, too, although it does not report
   ];
   expect(issuesIn(groupFindings("main", views))).toEqual([]);
 });
+
+test("a stopped member's history does not say who is a member", () => {
+  const stopped = running("b", { status: { contradiction, members: ["b"], committed: 700 } });
+  const issues = issuesIn(memberFindings("main", [running("a"), stopped, running("c")]));
+  expect(issues.filter((issue) => issue.includes("not a member"))).toEqual([]);
+});

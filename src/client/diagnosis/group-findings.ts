@@ -53,7 +53,7 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
       "Start its members with their data; only they can add others. If they run, name one with --agent. If all are lost for good, restore its backup.",
     );
   // Without a leader, even the newest status may lack members that were added since.
-  const current = findLeader(views, group) && newestOf(views, group);
+  const current = findLeader(views, group) && newestOf(withoutStopped(group, views), group);
   const anew = votersMadeAnew(views, group);
   const members = views.filter((view) => {
     if (anew.includes(view)) return true;
