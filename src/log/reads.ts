@@ -176,7 +176,12 @@ export function releaseConfirmed(state: LogState, leading: LeaderState): void {
 }
 
 export function receiveReadRequest(state: LogState, from: AgentId, { ticket }: ReadRequest): void {
-  if (state.role.kind !== "leader" || !state.isMember(from)) {
+  // A member with another history would answer from that (R99).
+  if (
+    state.role.kind !== "leader" ||
+    !state.isMember(from) ||
+    state.role.peers.get(from)?.objectsAt !== undefined
+  ) {
     state.send(from, { kind: "readAnswer", ticket, outcome: notLeader(state.leader) });
     return;
   }

@@ -228,6 +228,9 @@ export function receiveMatched(
 ): void {
   const { last, start } = state.log;
   if (message.matched > last) return noteObjection(state, peer, message.matched);
+  // Our log has grown up to the start of the peer's, which has still compared nothing. A probe at that entry lets it compare (R99).
+  if (message.matched === peer.objectsAt && message.matched > peer.matched)
+    return peer.probeFrom((message.matched + 1) as LogIndex);
   peer.heard(state.now.monotonic);
   peer.lastAnswerBeat = leading.beat;
   const probed = peer.mode === "probe" ? ((peer.next - 1) as LogIndex) : undefined;

@@ -264,19 +264,41 @@ describe("an old copy and a lagging member elect a leader", () => {
     expect(firstSent.filter((first) => first <= 2)).toEqual([2]);
   });
 
-  test("pitfall 26: R99: a member whose log starts after the leader's ends does not count for a quorum", () => {
+  /** Agent 3 has a snapshot up to entry 7 of another history. It has answered the leader's second entry. */
+  function behindItsFollower(): { cluster: TestCluster; leader: TestAgent; exchange: () => void } {
     const { cluster: earlier, leader: founder, left: ahead, file } = snapshotFor();
     earlier.snapshots.arrive(ahead, founder.id, file);
     words(earlier, ahead);
     const cluster = startedSmall();
     const leader = cluster.agent(1);
+    const exchange = (): void => {
+      cluster.sync(leader);
+      for (const { message } of cluster.take(({ to }) => to === "a3")) earlier.tell(ahead, "a1", message);
+      earlier.sync(ahead);
+      for (const { message } of earlier.take(() => true)) cluster.tell(leader, "a3", message);
+    };
     cluster.propose(leader, "x");
-    cluster.sync(leader);
-    for (const { message } of cluster.take(({ to }) => to === "a3")) earlier.tell(ahead, "a1", message);
-    earlier.sync(ahead);
-    for (const { message } of earlier.take(() => true)) cluster.tell(leader, "a3", message);
+    exchange();
+    return { cluster, leader, exchange };
+  }
+
+  test("pitfall 26: R99: a member whose log starts after the leader's ends does not count for a quorum", () => {
+    const { cluster, leader, exchange } = behindItsFollower();
     expect(leader.core.status()).toMatchObject({ last: 2, committed: 1 });
     expect(leader.eventsOf("objected")).toEqual([{ kind: "objected", by: "a3", index: 7 }]);
+    // Nor once the leader's log has grown up to that start.
+    for (const text of ["3", "4", "5", "6", "7"]) cluster.propose(leader, text);
+    exchange();
+    expect(leader.core.status()).toMatchObject({ last: 7, committed: 1 });
+    cluster.propose(leader, "8");
+    expect(cluster.take(({ to }) => to === "a3")).toMatchObject([{ message: { prevIndex: 7 } }]);
+  });
+
+  test("R99: the leader confirms no read of a member with another history", () => {
+    const { cluster, leader } = behindItsFollower();
+    cluster.tell(leader, "a3", { kind: "readRequest", ticket: 1 as Ticket });
+    const answers = cluster.take(({ message }) => message.kind === "readAnswer");
+    expect(answers).toMatchObject([{ to: "a3", message: { outcome: { kind: "notLeader" } } }]);
   });
 
   test("a late rejection is no objection, even if it names an entry that the leader has compacted", () => {
