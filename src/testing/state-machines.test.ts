@@ -423,6 +423,13 @@ describe("a machine with a flaw fails the test for that flaw", () => {
     await expect(runs[0]!()).rejects.toThrow(/answer to command \d+, { name: 'draw'.* a clock/);
   });
 
+  it("a restored state gets few questions, since each may read all of it", async () => {
+    let count = 0;
+    const title = Object.keys(flaws).find((each) => each.startsWith("a snapshot restores"));
+    expect(await failedBy(() => ({ query: () => void count++ }), title)).toEqual([]);
+    expect(count).toBeLessThan(200);
+  });
+
   it("each test of the suite has a flaw that fails it", () => {
     const titles: string[] = [];
     runStateMachineTests((title) => titles.push(title), ofStock);

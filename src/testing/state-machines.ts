@@ -44,6 +44,8 @@ const indexGapMax = 3;
 const timeStepMsMax = 5000;
 /** Average number of commands between two jumps of the logged time. */
 const jumpEvery = 8;
+/** A question and a digest may each read the whole state. With more of them after a restore, test runners would time out. */
+const restoredStepsMax = 20;
 
 type Subject = StateMachineSubject<unknown, unknown, unknown, unknown>;
 
@@ -328,7 +330,7 @@ const machineTests: MachineTests = {
     copy.apply(copy.command(prng), 0);
     copy.restore(recut(joined(replica.machine.snapshot()), prng), replica);
     demand(equalBytes(copy.digest(), replica.digest()), "a restored state has another digest");
-    const steps = replica.steps(commands, prng);
+    const steps = replica.steps(Math.min(commands, restoredStepsMax), prng);
     // Ask first: a command may overwrite what the snapshot lacks.
     const other = steps.find(({ question }) => !isSame(replica.ask(question), copy.ask(question)));
     const how =
@@ -336,6 +338,14 @@ const machineTests: MachineTests = {
         ? replica.difference(steps, replica.run(steps), copy.run(steps))
         : `in their answer to the question ${described(copy.machine.questions, other.question)}`;
     demand(how === undefined, `a restored state and its original differ ${how}. ${snapshotHint}`);
+    for (let count = steps.length + 1; count <= commands; count++) {
+      const [command, random32] = [replica.command(prng), prng.uint32()];
+      demand(
+        isSame(replica.apply(command, random32), copy.apply(command, random32)),
+        `a restored state answers command ${count} after it differently. ${snapshotHint}`,
+      );
+    }
+    demand(equalBytes(copy.digest(), replica.digest()), "a restored state differs after the same commands");
   },
 
   "a snapshot does not change after it was taken": (subject, prng, commands) => {
