@@ -1,4 +1,5 @@
 /** Runs the suite on our own machines, and shows that each of its tests fails for a machine with the matching flaw. */
+import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it, test } from "vitest";
 import { encodeText, type Prng, type StateMachine } from "../core/index.ts";
 import {
@@ -420,7 +421,7 @@ describe("a machine with a flaw fails the test for that flaw", () => {
     const create = () => machineFrom({ ...stock, commands: { draw: () => Date.now() } });
     const runs: (() => Promise<void>)[] = [];
     runStateMachineTests((_title, run) => runs.push(run), { ...ofStock, create });
-    await expect(runs[0]!()).rejects.toThrow(/answer to command \d+, { name: 'draw'.* a clock/);
+    await expect(runs[0]!()).rejects.toThrow(/answer to command \d+, {"name":"draw".* a clock/);
   });
 
   it("a restored state gets few questions, since each may read all of it", async () => {
@@ -435,4 +436,12 @@ describe("a machine with a flaw fails the test for that flaw", () => {
     runStateMachineTests((title) => titles.push(title), ofStock);
     expect(Object.keys(flaws)).toEqual(titles);
   });
+});
+
+test("the suites import nothing of Node: the build puts them into one file with the simulator, which browsers load", () => {
+  const folder = new URL(".", import.meta.url);
+  const published = readdirSync(folder).filter((name) => !/^test-|\.test\.ts$/.test(name));
+  const importsNode = (name: string): boolean =>
+    /^(import|}).* "node:/m.test(readFileSync(new URL(name, folder), "utf8"));
+  expect(published.filter(importsNode)).toEqual([]);
 });

@@ -2,8 +2,6 @@
  * Acceptance tests for state machines. A machine that breaks one of these rules lets the members' states diverge, which
  * may show only after the next change of leader. `docs/testing.md` shows how to run them.
  */
-import { inspect } from "node:util";
-
 import {
   type AnyStateMachine,
   type ApplyContext,
@@ -477,7 +475,11 @@ function plainVersion(snapshot: Uint8Array): Uint8Array {
 
 /** A command or question, short enough for a message. */
 function described(codec: Codec<unknown>, bytes: Uint8Array): string {
-  return inspect(codec.decode(bytes), { breakLength: Infinity, compact: true }).slice(0, 200);
+  const decoded = codec.decode(bytes);
+  const text = JSON.stringify(decoded, (_, part: unknown) =>
+    typeof part === "bigint" || part instanceof Uint8Array ? String(part) : part,
+  ) as string | undefined;
+  return (text ?? shown(decoded)).slice(0, 200);
 }
 
 function refusalText(thrown: unknown): string {
