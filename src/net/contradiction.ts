@@ -25,6 +25,7 @@ function named({ term, time }: EntryName): string {
 export function afterContradiction(agent: string, group: string): string {
   return (
     "Most likely an old copy of a data folder was put back, and members with it lost decisions that this one still has. " +
+    "In a new group, its founders may differ. " +
     `Remove nothing. Save what it has: quorate backup saved.snapshot --local --agent ${agent}${groupOption(group)}. ` +
     'Then choose which history goes on: docs/operations.md, "Two histories".'
   );
