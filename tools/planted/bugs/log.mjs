@@ -273,7 +273,7 @@ export const logBugs = [
     pitfall: 6,
     bug: "a follower acknowledges all of its log",
     file: "src/log/following.ts",
-    text: '{ kind: "appendMatched", term: state.term, matched: last }',
+    text: '{ kind: "appendMatched", term: state.term, matched }',
     becomes: '{ kind: "appendMatched", term: state.term, matched: state.log.last }',
     test: "src/log/cluster/replication.test.ts",
     title: "an append before the commit index is acknowledged",
