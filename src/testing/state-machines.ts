@@ -182,11 +182,14 @@ class TestReplica {
     return isPlainSnapshot(whole, whole.length);
   }
 
-  /** Returns a function that checks whether the state is still the same, by digest and snapshot. */
-  mark(): () => boolean {
+  /** Returns a function that says what has changed since. */
+  mark(): () => "nothing" | "digest" | "onlySnapshot" {
     const digest = this.digest();
     const snapshot = joined(this.machine.snapshot());
-    return () => equalBytes(digest, this.digest()) && equalBytes(snapshot, joined(this.machine.snapshot()));
+    return () => {
+      if (!equalBytes(digest, this.digest())) return "digest";
+      return equalBytes(snapshot, joined(this.machine.snapshot())) ? "nothing" : "onlySnapshot";
+    };
   }
 }
 
@@ -275,12 +278,14 @@ const machineTests: MachineTests = {
   "a refused command changes nothing": (subject, prng, commands) => {
     const replica = new TestReplica(subject);
     for (let count = 1; count <= commands; count++) {
-      const [isAsBefore, digest] = [replica.mark(), replica.digest()];
+      const changes = replica.mark();
       const command = replica.command(prng);
       const answer = replica.apply(command, prng.uint32());
-      if (typeof answer !== "string" || isAsBefore()) continue;
+      if (typeof answer !== "string") continue;
+      const changed = changes();
+      if (changed === "nothing") continue;
       // The rollback of `defineMachine` may reorder keys. Its digest covers all else.
-      const isReordered = replica.isPlain && equalBytes(digest, replica.digest());
+      const isReordered = changed === "onlySnapshot" && replica.isPlain;
       demand(
         isReordered,
         `command ${count}, ${described(replica.machine.commands, command)}, was ${answer}, and has changed the state`,
@@ -290,7 +295,7 @@ const machineTests: MachineTests = {
 
   "a question changes nothing": (subject, prng, commands) => {
     const replica = replicaAfter(commands, subject, prng);
-    const isAsBefore = replica.mark();
+    const changes = replica.mark();
     for (let count = 1; count <= commands; count++) {
       const question = replica.question(prng);
       const reply = replica.ask(question);
@@ -302,7 +307,7 @@ const machineTests: MachineTests = {
         );
       demand(isSame(reply, replica.ask(question)), "the same question has another answer the second time");
     }
-    demand(isAsBefore(), "a question has changed the state");
+    demand(changes() === "nothing", "a question has changed the state");
   },
 
   "the digest tells different states apart": (subject, prng, commands) => {
