@@ -68,7 +68,7 @@ export class Queries {
     refuse(queries, refusal);
   }
 
-  readable(ticket: Ticket, isTurnLong = false): void {
+  readable(ticket: Ticket, isTurnLong: boolean): void {
     const queries = this.#settle(ticket);
     if (isTurnLong) for (const query of queries) this.#deferred.push(query);
     else this.#answer(queries);
