@@ -8,7 +8,7 @@ import { crc32 } from "../../core/checksum.ts";
 import type { Channel } from "../../core/boundary.ts";
 import { entryKind, entrySequence, entrySession } from "../../core/entry.ts";
 import { QuorateError } from "../../core/errors.ts";
-import type { AgentId, GroupName, Micros } from "../../core/ids.ts";
+import { microsFromMs, type AgentId, type GroupName, type Micros } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import { membersOf, unknownMembers, type MemberChange } from "../../core/members.ts";
 import type { Prng } from "../../core/prng.ts";
@@ -569,7 +569,7 @@ export class SimulatedAgent {
       restored: () => this.#stage.stateChanged(this),
       snapshotNews: (news) => {
         if (news.kind === "notReceived" && news.because === "noRoom")
-          this.refusesSnapshotsUntil = this.#stage.events.now + limits.snapshotPausedMsMax * 1000;
+          this.refusesSnapshotsUntil = this.#stage.events.now + microsFromMs(limits.snapshotPausedMsMax);
         this.#stage.checker.snapshotNews(news);
         this.#stage.stateChanged(this);
       },
