@@ -98,12 +98,9 @@ function noteChanges(state: LogState, run: Run): void {
       const members = decodeMembers(entryPayload(bytes, offset));
       // The configuration before this one is unknown until recovery reaches the base.
       const isUnknown = state.baseRecord === 0 || state.base.index < state.log.start;
-      const isFree = isUnknown || entryKind(bytes, offset) === "forcedMembers";
-      // The first entry may have other quorum sizes than this agent's options, which its own snapshots repeat. The entry's take precedence.
-      const isFounding = state.configurations.previous === undefined;
-      const before = isFounding ? { ...state.members, quorums: members.quorums } : state.members;
+      const isFree = isUnknown || mayHaveWrongFounders(state) || entryKind(bytes, offset) === "forcedMembers";
       assert(
-        isFree || mayFollow(before, members),
+        isFree || mayFollow(state.members, members),
         "R24: majorities of neighbouring configurations share a voter",
       );
       assert(isFree || keepsKeys(state.members, members), "R28: a member's key does not change");
@@ -111,6 +108,16 @@ function noteChanges(state: LogState, run: Run): void {
     }
     offset += entryLength(bytes, offset);
   }
+}
+
+/**
+ * The founders and their quorum sizes come from this agent's options, and its own snapshots repeat them. They are wrong if a new member
+ * names itself a founder, so the leader's entry takes precedence. A configuration with keys comes from an entry (R28).
+ */
+function mayHaveWrongFounders({ role, configurations }: LogState): boolean {
+  return (
+    role.kind !== "leader" && configurations.previous === undefined && configurations.newest.keys.size === 0
+  );
 }
 
 /** Folds a record into the state and writes it. Returns its number. */
