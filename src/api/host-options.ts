@@ -42,7 +42,7 @@ export interface GroupSpec<M extends Mechanism = Mechanism, S = StateKinds> exte
   readonly mechanism: M;
   /**
    * The ids of the agents that found the group as its voters. An agent that does not host the group yet needs them, or
-   * `joining: true`.
+   * `joining: true`. Once the group exists, only `changeMembers` changes its members.
    */
   readonly members?: readonly string[] | undefined;
   /**

@@ -14,6 +14,7 @@ import { haveSameQuorums, type AgentId, type Term } from "../core/index.ts";
 import {
   becomeCandidate,
   becomePreCandidate,
+  isOutsider,
   isWithoutLeader,
   learnVoterKeys,
   mayLackAcknowledged,
@@ -28,6 +29,7 @@ import { becomeLeader } from "../log/leadership.ts";
 import type {
   BallotAnswer,
   BallotRequest,
+  LogEnd,
   Prepare,
   Promised,
   Suffix,
@@ -52,6 +54,11 @@ export const paxosElection: Election = {
   handlers,
 };
 
+/** A candidate may be behind, since it copies the newest log. These two cases are the exceptions. */
+function isEligible(state: LogState, candidate: AgentId, end: LogEnd): boolean {
+  return !mayLackAcknowledged(state, end) && !isOutsider(state, candidate, end);
+}
+
 // ── pre-vote ──
 
 function startPreVote(state: LogState): void {
@@ -70,7 +77,7 @@ function startPreVote(state: LogState): void {
 /** Answers non-members, too: the sender may know of newer members (thesis, section 4.1). */
 function receiveBallotRequest(state: LogState, from: AgentId, { ticket, end }: BallotRequest): void {
   const hasNoLeader = isWithoutLeader(state);
-  const isFree = hasNoLeader && !mayLackAcknowledged(state, end);
+  const isFree = hasNoLeader && isEligible(state, from, end);
   // The sender may reach no other voter, or be refused by this one. Then this agent has to lead, whatever its priority.
   if (hasNoLeader && state.isVoter(state.self)) state.isNeededAsLeader = true;
   state.send(from, { kind: "ballotAnswer", ticket, term: state.term, isFree, end: state.logEnd });
@@ -132,7 +139,7 @@ function askForPromises(state: LogState, transfer: Pick<Prepare, "transfer">): v
 function receivePrepare(state: LogState, from: AgentId, message: Prepare): void {
   // A new voter's log may end before the first entry with members. It can't compare, and the group may need its promise.
   const agreesOnQuorums = state.members.voters.length === 0 || haveSameQuorums(state.members, message);
-  const isElectable = !mayLackAcknowledged(state, message.end) && agreesOnQuorums;
+  const isElectable = isEligible(state, from, message.end) && agreesOnQuorums;
   const granted = voteFor(state, from, message, isElectable);
   if (granted === undefined) return;
   state.sendPromise(from, { kind: "promised", term: state.term, granted, end: state.logEnd });

@@ -3,6 +3,7 @@ import { type AgentId, type Term } from "../core/index.ts";
 import {
   becomeCandidate,
   becomePreCandidate,
+  isOutsider,
   isWithoutLeader,
   mayLackAcknowledged,
   recordVote,
@@ -74,15 +75,17 @@ function countVotes(state: LogState): void {
 /** Whether a log with this end has everything that this agent may have committed (paper, section 5.4.1). */
 function isUpToDate(
   state: LogState,
+  candidate: AgentId,
   { lastTerm, lastIndex }: Pick<VoteRequest, "lastTerm" | "lastIndex">,
 ): boolean {
   const end = { term: lastTerm, index: lastIndex };
+  if (isOutsider(state, candidate, end)) return false;
   return !mayLackAcknowledged(state, end) && !endsBefore(end, state.logEnd);
 }
 
 /** Answers non-members, too: the sender may know of newer members (thesis, section 4.1). */
 function receivePreVoteRequest(state: LogState, from: AgentId, message: PreVoteRequest): void {
-  const hasEnough = isUpToDate(state, message);
+  const hasEnough = isUpToDate(state, from, message);
   const granted = message.term > state.term && isWithoutLeader(state) && hasEnough;
   // The sender's log is older than ours, so it may never win, and this agent may have to lead (R45).
   if (!state.hearsLeader && !hasEnough) state.isNeededAsLeader = true;
@@ -91,7 +94,7 @@ function receivePreVoteRequest(state: LogState, from: AgentId, message: PreVoteR
 }
 
 function receiveVoteRequest(state: LogState, from: AgentId, message: VoteRequest): void {
-  const granted = voteFor(state, from, message, isUpToDate(state, message));
+  const granted = voteFor(state, from, message, isUpToDate(state, from, message));
   if (granted === undefined) return;
   state.sendPromise(from, { kind: "voteAnswer", term: state.term, granted });
 }

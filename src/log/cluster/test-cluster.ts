@@ -422,16 +422,16 @@ export class TestCluster {
     this.settle();
   }
 
-  /** Adds an agent that is about to join and knows nothing of the group. */
-  join(): TestAgent {
-    const agent = this.joinUnwoken();
+  /** Adds an agent that is about to join and knows nothing of the group. `founding`: it takes itself for a founder. */
+  join(founding?: Members): TestAgent {
+    const agent = this.joinUnwoken(founding);
     this.wake(agent);
     return agent;
   }
 
   /** The same, before its first wake. */
-  joinUnwoken(): TestAgent {
-    return this.#add(agentId(`a${this.agents.length + 1}`), unknownMembers);
+  joinUnwoken(founding: Members = unknownMembers): TestAgent {
+    return this.#add(agentId(`a${this.agents.length + 1}`), founding);
   }
 
   /** Replaces an agent with a lost disk by a new one of the same name. */

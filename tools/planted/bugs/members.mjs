@@ -25,6 +25,16 @@ export const memberBugs = [
   },
   {
     pitfall: 26,
+    bug: "a non-member gets votes with the same log as the voter's",
+    file: "src/log/election.ts",
+    text: "!state.isMember(candidate) && !endsBefore(state.logEnd, end);",
+    becomes: "candidate === state.self && !endsBefore(state.logEnd, end);",
+    test: "src/log/cluster/newcomers.test.ts",
+    title: "R103: a non-member gets a vote only if its log is newer",
+    unseen: "all simulated founders have the same options",
+  },
+  {
+    pitfall: 26,
     bug: "a member with an empty log votes for any candidate",
     file: "src/log/election.ts",
     text: "if (votesFrom === undefined) return log.last === 0 && members.voters.length === 0;",
