@@ -18,6 +18,12 @@ test.skipIf(process.platform === "win32")("a read-only file and a broken link ar
   expect(() => checkWritable(path("absent/file"))).not.toThrow();
 });
 
+test("a folder, and a file that is not UTF-8, are refused", () => {
+  writeFileSync(path("latin"), "# café", "latin1");
+  expect(() => checkWritable(path("latin"))).toThrow("not UTF-8");
+  expect(() => checkWritable(folder)).toThrow("not a file");
+});
+
 test.runIf(process.getuid?.() === 0)("root leaves a user's files to that user", () => {
   writeFileSync(path("old"), "");
   chownSync(path("old"), 1234, 1234);

@@ -1,4 +1,5 @@
 /** `quorate setup`: gives coding agents the tools and hooks. */
+import { isUtf8 } from "node:buffer";
 import {
   chmodSync,
   existsSync,
@@ -102,14 +103,16 @@ export function setupCommand(context: CommandContext): Command {
 }
 
 function textOf({ path }: FileEdit): string | undefined {
-  return existsSync(path) ? readFileSync(path, "utf8") : undefined;
+  return existsSync(path) && statSync(path).isFile() ? readFileSync(path, "utf8") : undefined;
 }
 
-/** `write` renames, which would replace a read-only file or a broken link. */
+/** `write` renames, which would replace a read-only file or a broken link. And it would damage text in another encoding. */
 export function checkWritable(path: string): void {
   if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return;
   if (!existsSync(path)) throw unchangeable(path, "it links to a file that does not exist");
+  if (!statSync(path).isFile()) throw unchangeable(path, "it is not a file");
   if ((statSync(path).mode & 0o200) === 0) throw unchangeable(path, "it is read-only");
+  if (!isUtf8(readFileSync(path))) throw unchangeable(path, "it is not UTF-8");
 }
 
 /** Keeps the file's permissions, its owner, and a link to it. What root creates goes to the folder's owner. */
