@@ -203,9 +203,11 @@ class HookSession {
   /** Holds the files that session `name` has changed, replacing its earlier holds. If another session has one, notifies both. */
   async #holdEdited(name: string, files: readonly string[]): Promise<void> {
     if (files.length === 0) return;
-    const [holders, taken] = [await this.#holders(), files.slice(0, filesMax)];
-    const earlier = editsOf(name, holders).filter(({ areas }) => taken.includes(areas[0]!));
+    const holders = await this.#holders();
     const answers = await this.#take(files, edited, name);
+    // If the table of areas is full, the earlier hold stays.
+    const taken = files.filter((_, at) => answers[at]!.kind === "held");
+    const earlier = editsOf(name, holders).filter(({ areas }) => taken.includes(areas[0]!));
     await this.#evict(earlier);
     if (surplusEdits(holders, taken.length - earlier.length).length > 0) {
       // Committed files go first.

@@ -336,6 +336,8 @@ test(
       await server.call("take_area", { areas: many(`n${at}:`, length), intent: "x" });
     expect(await server.call("take_area", { areas: ["c.ts"], intent: "x" })).toContain("At most 1000 areas");
     expect([await bob.edit("a.ts"), await bob.edit("c.ts")]).toEqual([expect.stringContaining('"deny"'), ""]);
+    await bob.edit("b.ts");
+    expect(await ann.edit("b.ts")).toContain('"deny"');
     git("add", "z1");
     git("commit", "-qm", "z1");
     const both = await bob.use(
