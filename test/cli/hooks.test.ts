@@ -372,6 +372,18 @@ test("the hooks of a worktree find an agent in the same subfolder of the main on
   expect(await session("bob", { cwd }).edit("a.ts")).toContain('"deny"');
 });
 
+test("the hooks of a submodule's worktree find the agent of the repository around it", slow, async () => {
+  await using place = new Workplace();
+  const session = await project(place);
+  git("clone", "-q", ".", "app");
+  git("-C", "app", "-c", "protocol.file.allow=always", "submodule", "add", place.folder, "sub");
+  const cwd = join(place.folder, "trees/one");
+  git("-C", "app/sub", "worktree", "add", "-q", cwd);
+  await place.up("--agents", "1", "--data", "app/.quorate");
+  await session("ann", { cwd }).edit("a.ts");
+  expect(await session("bob", { cwd }).edit("a.ts")).toContain('"deny"');
+});
+
 test("a shell that makes a link has not changed its target", slow, async () => {
   await using place = new Workplace();
   const session = await project(place);

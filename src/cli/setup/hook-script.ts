@@ -6,6 +6,7 @@ export const hookScript: string = `#!/bin/sh
 url="http://localhost/v1/hooks/$1?worktrees=$3"
 [ "$CLAUDE_PID" = "$2" ] && url="$url&pid=$2"
 event=$(cat)
+unset CDPATH
 
 ask() {
   [ -d "$1" ] || return
@@ -29,6 +30,14 @@ ask() {
   exit 0
 }
 
+# Prints the main worktree of a linked one, as Quorate's commands find it. Fails for a submodule, which has no commondir.
+main_of() {
+  cd "$1" && cd "$(sed -n 's/^gitdir: //p' .git)" && common=$(cat commondir) && cd "$common" || return
+  named=$(sed -n 's/^[[:space:]]*worktree = //p' config)
+  case \${PWD##*/} in .*) named=\${named:-..} ;; esac
+  cd "\${named:-.}" && pwd
+}
+
 case $QUORATE_DATA in *://*)
   echo '{"systemMessage":"Quorate did not check this: hooks need an agent with a data folder on this machine, and QUORATE_DATA names a database."}'
   exit 0 ;;
@@ -39,16 +48,13 @@ start=$(pwd -P)
 folder=$start
 while [ -n "$folder" ]; do
   ask "$folder/.quorate"
-  if [ -f "$folder/.git" ]; then
-    # A linked worktree uses the agent of the main one.
-    common=$(cd "$folder" && cd "$(git rev-parse --git-common-dir 2>/dev/null)" && pwd)
-    below=\${start#"$folder"}
-    while [ -n "$below" ]; do
-      ask "\${common%/*}$below/.quorate"
-      below=\${below%/*}
+  if [ -f "$folder/.git" ] && same=$(main_of "$folder" 2>/dev/null); then
+    # A linked worktree uses the agent that the same place in the main one would use.
+    same=$same\${start#"$folder"}
+    while [ -n "$same" ]; do
+      ask "$same/.quorate"
+      same=\${same%/*}
     done
-    ask "\${common%/*}/.quorate"
-    ask "$common/.quorate"
   fi
   folder=\${folder%/*}
 done
