@@ -384,6 +384,20 @@ test("the hooks of a submodule's worktree find the agent of the repository aroun
   expect(await session("bob", { cwd }).edit("a.ts")).toContain('"deny"');
 });
 
+test("an agent that stood still does not run the hooks that gave up on it", slow, async () => {
+  await using place = new Workplace();
+  const session = await project(place);
+  const { pids } = await place.up("--agents", "1");
+  const script = join(homeOf(place).HOME, ".claude/quorate-hook.sh");
+  writeFileSync(script, readFileSync(script, "utf8").replace("--max-time 8", "--max-time 1.5"));
+  process.kill(pids[0]!, "SIGSTOP");
+  const late = await session("ann")
+    .send("PreToolUse", { tool_name: "Write", tool_input: { file_path: "a.ts" } })
+    .finally(() => process.kill(pids[0]!, "SIGCONT"));
+  expect(late).toContain("gave no answer");
+  expect((await place.runProcess(["who"])).stdout).not.toContain("a.ts");
+});
+
 test("a shell that makes a link has not changed its target", slow, async () => {
   await using place = new Workplace();
   const session = await project(place);

@@ -16,7 +16,9 @@ ask() {
     socket=agent.sock
     [ -f agent.sock.path ] && [ ! -d /proc/self/fd ] && socket=$(cat agent.sock.path)
     [ -S "$socket" ] || continue
+    # Send the event only when the agent asks for it. One that hangs would handle it later, when it is out of date.
     printf %s "$event" | curl -q -sf --noproxy '*' --max-time 8 --unix-socket "$socket" \\
+      -H 'Expect: 100-continue' --expect100-timeout 9 \\
       -H 'Content-Type: application/json' --data-binary @- "$url"
     case $? in
       0) exit 0 ;;
