@@ -4,6 +4,7 @@ import { editedFiles } from "./hook-event.ts";
 
 test.each([
   ["apply_patch", ["a.ts"]],
+  ["applypatch", ["a.ts"]],
   ["cd sub && apply_patch", [join("sub", "a.ts")]],
   ["cd 'my sub' && apply_patch", [join("my sub", "a.ts")]],
   ["cd sub && cat", []],

@@ -37,7 +37,7 @@ export function editedFiles({ tool_name: tool = "", tool_input: input }: HookEve
   const { success, output } = v.safeParse(editInput, input);
   if (!success) return [];
   const { file_path, notebook_path, command } = output;
-  const [call, , folder = ""] = /^\s*(?:cd (["']?)([^\n&]+?)\1 ?&&\s*)?apply_patch\b/.exec(command) ?? [];
+  const [call, , folder = ""] = /^\s*(?:cd (["']?)([^\n&]+?)\1 ?&&\s*)?apply_?patch\b/.exec(command) ?? [];
   const inFolder = (path: string): string => (folder === "" || isAbsolute(path) ? path : join(folder, path));
   const isPatch = tool === "apply_patch" || call !== undefined;
   const patched = isPatch
