@@ -1,6 +1,6 @@
 /** One checkout of a project: the areas of its files, and what git says has changed. */
 import { execFile } from "node:child_process";
-import { existsSync, statSync } from "node:fs";
+import { existsSync, readlinkSync, statSync } from "node:fs";
 import { lstat } from "node:fs/promises";
 import { dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import { promisify } from "node:util";
@@ -15,6 +15,8 @@ import { limits } from "../core/limits.ts";
 const gitMsMax = 2000;
 /** With more changed files, checking each after every tool call would take too long. */
 const changesMax = 2000;
+/** Links may form a circle. */
+const linksMax = 8;
 
 const linked = /^worktree:[^/]+\/?/;
 
@@ -47,7 +49,7 @@ export class Worktree {
    * Undefined if it is in no worktree of this repository, or no area can have its name.
    */
   areaOf(path: string): string | undefined {
-    const file = realPath(resolve(this.root, path.replaceAll("\\", "/")));
+    const file = targetOf(resolve(this.root, path.replaceAll("\\", "/")));
     const around = new Worktree(file);
     return (around.main === this.main ? around : this).#areaAt(file);
   }
@@ -123,6 +125,16 @@ export class Worktree {
     } catch {
       return Infinity;
     }
+  }
+}
+
+/** The file that a write to this path changes. Unlike `realPath`, it follows a link to a file that does not exist yet. */
+function targetOf(path: string, linksLeft: number = linksMax): string {
+  const file = realPath(path);
+  try {
+    return linksLeft === 0 ? file : targetOf(resolve(dirname(file), readlinkSync(file)), linksLeft - 1);
+  } catch {
+    return file;
   }
 }
 

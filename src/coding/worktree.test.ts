@@ -1,0 +1,20 @@
+/** Goal: a file has one area, and counts as clean only if git would show its changes. Method: a real repository. */
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+
+import { Worktree } from "./worktree.ts";
+
+const cwd = mkdtempSync(join(tmpdir(), "quorate-worktree-"));
+const git = (...words: readonly string[]) =>
+  execFileSync("git", ["-c", "user.name=ann", "-c", "user.email=ann@example.com", ...words], { cwd });
+git("init", "-q");
+afterAll(() => rmSync(cwd, { recursive: true }));
+
+test.skipIf(process.platform === "win32")("a link stands for its target before that exists", () => {
+  symlinkSync("AGENTS.md", join(cwd, "CLAUDE.md"));
+  symlinkSync("loop", join(cwd, "loop"));
+  expect(["CLAUDE.md", "loop"].map((path) => new Worktree(cwd).areaOf(path))).toEqual(["AGENTS.md", "loop"]);
+});
