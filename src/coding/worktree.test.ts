@@ -1,6 +1,6 @@
 /** Goal: a file has one area, and counts as clean only if git would show its changes. Method: a real repository. */
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
@@ -17,4 +17,15 @@ test.skipIf(process.platform === "win32")("a link stands for its target before t
   symlinkSync("AGENTS.md", join(cwd, "CLAUDE.md"));
   symlinkSync("loop", join(cwd, "loop"));
   expect(["CLAUDE.md", "loop"].map((path) => new Worktree(cwd).areaOf(path))).toEqual(["AGENTS.md", "loop"]);
+});
+
+test("a file whose changes git does not show is never clean", async () => {
+  const files = ["plain", "skipped", "assumed"];
+  for (const name of files) writeFileSync(join(cwd, name), "1");
+  git("add", ...files);
+  git("commit", "-qm", "first");
+  git("update-index", "--skip-worktree", "skipped");
+  git("update-index", "--assume-unchanged", "assumed");
+  const clean = await new Worktree(cwd).cleanAmong([...files, ".git/config", "absent"]);
+  expect([...clean]).toEqual(["plain", "absent"]);
 });

@@ -81,11 +81,18 @@ export class Worktree {
     const clean = new Set<string>();
     for (const [root, those] of grouped(files, (file) => file.root)) {
       const paths = those.map(({ path }) => path);
-      // oxlint-disable-next-line no-await-in-loop -- one git at a time
-      const changed = await gitStatus(root, ["--ignored", "--", ...paths]);
+      // oxlint-disable-next-line no-await-in-loop -- one repository at a time
+      const [changed, listed] = await Promise.all([
+        gitStatus(root, ["--", ...paths]),
+        git(root, ["ls-files", "-vz", "--", ...paths]),
+      ]);
       // If git spells a name differently, we can't tell which file it means.
       if (changed === undefined || !changed.every((path) => anyOverlap([path], paths))) continue;
-      for (const { area, path } of those) if (!anyOverlap([path], changed)) clean.add(area);
+      // `H`: git compares the file. It never shows a change in one that is ignored, in `.git`, or marked as with `--skip-worktree`.
+      const isWatched = (path: string): boolean =>
+        listed?.includes(`H ${path}`) === true || !existsSync(join(root, path));
+      for (const { area, path } of those)
+        if (isWatched(path) && !anyOverlap([path], changed)) clean.add(area);
     }
     return clean;
   }
