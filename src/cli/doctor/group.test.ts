@@ -248,7 +248,10 @@ describe("problems:", () => {
         running("b"),
         running("c"),
       ],
-      ["problem: c has decided other entries than a up to 700, and does not count"],
+      [
+        "problem: c has decided other entries than a up to 700, and does not count",
+        "warning: 2 of 3 voters here, 2 needed; missing: c",
+      ],
     ],
     [
       "snapshots fail",

@@ -301,9 +301,11 @@ function countVoters(
 ): void {
   const quorums = sizesIn(status);
   const needed = neededOf(voters.length, quorums);
-  const links = views.find(({ id }) => id === leader?.id)?.report?.links ?? [];
-  // It answers us, but acknowledges nothing: its disk hangs, or the leader has no link to it.
+  const leading = views.find(({ id }) => id === leader?.id);
+  const links = leading?.report?.links ?? [];
+  // It answers us, but acknowledges nothing: it has another history, its disk hangs, or the leader has no link to it.
   const isMute = (id: string): boolean =>
+    leading?.groups.get(status.group)?.peers.find((peer) => peer.id === id)?.objectsAt !== undefined ||
     views.some((view) => view.id === id && view.report?.diskHangsMs !== undefined) ||
     (here.has(id) && links.some((link) => link.id === id && !link.up));
   const away = voters.filter((id) => !here.has(id) || isMute(id));
@@ -340,12 +342,12 @@ function countVoters(
   else found.problem(what, withoutQuorum(status, voters.length - needed, missing, views));
 }
 
-/** Each answers, refuses us, or holds its data folder. */
+/** Each answers us or others, refuses us, or holds its data folder. */
 function allRun(ids: readonly string[], views: readonly AgentView[]): boolean {
   const running = views.filter(
     ({ report, denied, isHeld }) => (report ?? denied) !== undefined || isHeld === true,
   );
-  return ids.every((id) => running.some((view) => view.id === id));
+  return ids.every((id) => running.some((view) => view.id === id) || agentsReaching(id, views).length > 0);
 }
 
 /** All voters are on this machine, so we know what is wrong with each. `spare`: how many the group can do without. */
