@@ -142,14 +142,16 @@ function load(link) {
 
 /** @param {URLSearchParams} link @param {string} mechanism */
 function screenplayOf(link, mechanism) {
-  const number = (/** @type {string} */ name, /** @type {number} */ most) => {
+  const number = (/** @type {string} */ name, /** @type {number} */ most, least = 0) => {
     const value = link.has(name) ? Number(link.get(name)) : undefined;
     if (
       value === undefined ||
-      (value >= 0 && value <= most && (name === "seconds" || Number.isInteger(value)))
+      (value >= least && value <= most && (name === "seconds" || Number.isInteger(value)))
     )
       return value;
-    throw new Error(`${name} has to be a ${name === "seconds" ? "" : "whole "}number from 0 to ${most}.`);
+    throw new Error(
+      `${name} has to be a ${name === "seconds" ? "" : "whole "}number from ${least} to ${most}.`,
+    );
   };
   return /** @type {Screenplay} */ ({
     mechanism,
@@ -157,7 +159,7 @@ function screenplayOf(link, mechanism) {
     story: link.get("text") ?? undefined,
     ends: link.has("ends"),
     plan: link.get("plan") ?? undefined,
-    agents: number("agents", mechanism === "gossip" ? 100 : 7),
+    agents: number("agents", mechanism === "gossip" ? 100 : 7, 1),
     seconds: number("seconds", 3600),
     profile: link.get("profile") ?? undefined,
     liars: number("liars", 7),

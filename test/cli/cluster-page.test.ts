@@ -122,6 +122,7 @@ describe.skipIf(missing !== undefined)("a cluster to break", { timeout: 120_000 
 
   test.each([
     ["seed=seven", "seed has to be a whole number"],
+    ["agents=8", "agents has to be a whole number from 1 to 7"],
     ["story=zab", "There is no story zab"],
     ["mechanism=zab", "There is no mechanism zab"],
     ["text=title: x%0Acrush a1", /story:2:1.*crash/],

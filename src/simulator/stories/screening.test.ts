@@ -80,6 +80,14 @@ test.each(mechanisms)("a run of %s without agents is refused", (mechanism) => {
   expect(() => new Screening({ seed: 1, mechanism, agents: 0 })).toThrow("at least one agent");
 });
 
+test.each(["", "null", "{}"])("the plan '%s' is refused in plain words", (plan) => {
+  expect(() => new Screening({ seed: 1, mechanism: "raft", plan })).toThrow("no run that this version");
+});
+
+test("an unknown lie is refused by its name", () => {
+  expect(() => new Screening({ seed: 1, mechanism: "pbft", lies: ["fib" as never] })).toThrow('no lie "fib"');
+});
+
 test("a failure says so if a story has more liars than PBFT tolerates", () => {
   const { end } = played("title: x\nlet a1 lie", "pbft", Infinity);
   expect(end?.["detail"]).toMatch("lets 1 of 3 members lie, but PBFT tolerates 0");

@@ -1,6 +1,6 @@
 /** One run for the page: defined by a link, and simulated only as far as the viewer has watched. */
 import { playByzantine } from "../byzantine/play.ts";
-import type { LieName } from "../byzantine/liars/lies.ts";
+import { type LieName, lieNames } from "../byzantine/liars/lies.ts";
 import { drawOptions } from "../draw-options.ts";
 import { playFleet } from "../fleet/fleet-storm.ts";
 import { worldOf } from "../option-differences.ts";
@@ -42,6 +42,9 @@ export class Screening {
   constructor(screenplay: Screenplay) {
     const { seed, story, ends, plan, agents, liars, lies } = screenplay;
     if (agents === 0 && (story ?? plan) === undefined) throw new Error("A run needs at least one agent.");
+    const unknown = lies?.find((name) => !lieNames.includes(name));
+    if (unknown !== undefined)
+      throw new Error(`There is no lie "${unknown}". There are ${lieNames.join(", ")}.`);
     const scenario =
       story === undefined
         ? undefined
@@ -57,8 +60,12 @@ export class Screening {
         this.toldAt ??= line.time;
     };
     if (plan !== undefined) {
-      const { options, kept } = worldOf(plan) as RunPlan;
-      this.#play = new Simulation(options, { kept, scenario, trace });
+      try {
+        const { options, kept } = worldOf(plan) as RunPlan;
+        this.#play = new Simulation(options, { kept, scenario, trace });
+      } catch (cause) {
+        throw new Error("The plan in this link has no run that this version can replay.", { cause });
+      }
     } else if (scenario !== undefined) this.#play = playStory(scenario, seed, mechanism, trace);
     else if (mechanism === "gossip") playFleet({ seed, agents, trace });
     else if (mechanism === "pbft") playByzantine(seed, { trace, members: agents, liars, lies });
