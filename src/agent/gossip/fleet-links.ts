@@ -54,7 +54,10 @@ export class FleetLinks {
 
   /** Stops dialling an agent that only gossip has named. */
   #unlink(peer: AgentId): void {
-    const { network, sharesGroupWith } = this.#options;
-    if (!sharesGroupWith(peer) && this.#onlyFromFleet.delete(peer)) network.remove(peer);
+    const { network, sharesGroupWith, hint } = this.#options;
+    if (sharesGroupWith(peer) || !this.#onlyFromFleet.delete(peer)) return;
+    // The network does not report this. A leader that has just removed the peer must forget its acknowledgements (R95).
+    if (network.isUp(peer)) hint(peer, false);
+    network.remove(peer);
   }
 }
