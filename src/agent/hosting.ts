@@ -246,9 +246,15 @@ export class Hosting {
   #mayComeBack(group: CheckedGroup, hub: GroupHub): void {
     const isFounder = group.members.voters.length > 0;
     const repairs = this.#options.memory?.repairs;
-    if (hub.status()?.members.length !== 0) repairs?.note(group.name, undefined);
-    else if (isFounder || repairs?.partIn(group.name) !== undefined)
+    const status = hub.status();
+    if (status?.members.length !== 0) repairs?.note(group.name, undefined);
+    // An emptied member has a term (R95). One without has only waited to join, and must not add itself.
+    else if ((isFounder && status.term > 0) || repairs?.partIn(group.name) !== undefined)
       this.#options.repair?.(group.name, undefined);
+    else if (isFounder)
+      this.#log.warn(
+        `${group.name}: this agent first opened the group with \`joining\`, so \`members\` has no effect: it waits until a member adds it`,
+      );
   }
 
   #bringUp(group: CheckedGroup, hub: GroupHub, removedAt: LogEnd | undefined, warm?: WarmState): void {

@@ -14,6 +14,8 @@ import { systemClock } from "../platform/clock.ts";
 import { createDataFolder } from "../files/data-folder.ts";
 import { GroupHub } from "./group-hub.ts";
 import { LoopScheduler } from "../platform/scheduler.ts";
+import { silentLogger } from "../platform/logger.ts";
+import { Reconfiguration } from "./reconfiguration.ts";
 import { askForKeys } from "../net/identify-peer.ts";
 
 const [a, b, c] = ["a", "b", "c"] as AgentId[] as [AgentId, AgentId, AgentId];
@@ -46,6 +48,29 @@ test("R102: an agent that cuts a peer off drops its queued messages at once", as
   onTestFinished(async () => agent.close());
   (started.mock.contexts[0] as TcpNetwork).cutOff(b);
   expect(dropped.mock.calls).toEqual([[b]]);
+});
+
+test("an agent that waited to join does not add itself once its program names it a founder", async () => {
+  using repair = vi.spyOn(Reconfiguration.prototype, "repair");
+  const warn = vi.fn<(line: string) => void>();
+  const dataDir = join(temporaryFolder(), a);
+  createDataFolder(dataDir, { agent: a, cluster: testCluster });
+  for (const joining of [true, false]) {
+    const groups = [{ name: "main", mechanism: "raft" as const, members: [a, b], joining }];
+    const logger = { ...silentLogger, warn };
+    const agent = await AgentRuntime.start({
+      id: a,
+      dataDir,
+      listen: "127.0.0.1:0",
+      groups,
+      logger,
+      gossip: false,
+    });
+    onTestFinished(async () => agent.close());
+    await agent.close();
+  }
+  expect(repair).not.toHaveBeenCalled();
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("waits until a member adds it")]]);
 });
 
 test("an agent shares a group with its learners, so gossip keeps their links", async () => {
