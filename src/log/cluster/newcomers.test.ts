@@ -373,6 +373,29 @@ describe("a new agent that was started as a founder", () => {
     expect(cluster.leader).toBeUndefined();
   });
 
+  test("R103: it does not lead while it catches up, although its log is newer than a lagging voter's", () => {
+    const cluster = started({ limits: { appendBytesMax: 100, inFlightAppendsMax: 1 } });
+    const leader = cluster.agent(1);
+    cutOff(cluster, 2);
+    for (let count = 0; count < 10; count++) cluster.propose(leader, "x");
+    cluster.settle();
+    const newcomer = cluster.join(wrongFounders);
+    const change = { ...changeOf("+a4"), keys: new Map([[newcomer.id, new Uint8Array(32).fill(4)]]) };
+    cluster.step(leader, (core, out) => core.changeMembers(change, cluster.now, out));
+    stepUntil(cluster, () => {
+      cluster.apply(leader);
+      return newcomer.core.durableIndex > 2;
+    });
+    cluster.wire = [];
+    cluster.heal();
+    cutOff(cluster, 1, 3);
+    cluster.run(2000);
+    expect(cluster.leader).toBeUndefined();
+    cluster.heal();
+    cluster.run(5000);
+    expect(inForce(newcomer)).toBe("a1 a2 a3 a4");
+  });
+
   test("R24: once it is added, it takes the members from the log, also after a restart", () => {
     const cluster = started();
     const newcomer = cluster.join(wrongFounders);
