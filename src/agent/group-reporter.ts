@@ -20,6 +20,8 @@ export class GroupReporter {
   readonly #group: GroupName;
   readonly #agent: HostingOptions;
   readonly #log: Logger;
+  /** Candidates with other founders. They ask again and again, so we report each once. */
+  #refused: Set<AgentId> | undefined;
 
   constructor(group: GroupName, agent: HostingOptions) {
     this.#group = group;
@@ -53,8 +55,17 @@ export class GroupReporter {
     this.#log.error(`${this.#group}: ${describeDivergence(this.#agent.self, index)}. ${afterDivergence}`);
   }
 
-  /** Two members have decided different entries. */
+  /** Two members have decided different entries, or would. */
   contradicted(event: ContradictionEvent): void {
+    if (event.kind === "otherFounders") {
+      const { candidate, theirs, own } = event;
+      if (this.#refused?.has(candidate) === true) return;
+      (this.#refused ??= new Set()).add(candidate);
+      this.#log.error(
+        `${this.#group}: ${candidate} gets no vote here: it was founded with ${theirs.join(", ")}, and this agent with ${own.join(", ")}. See docs/operations.md, "Other founders"`,
+      );
+      return;
+    }
     if (event.kind === "contradicted") {
       this.#agent.memory?.stop(this.#group, event.contradiction);
       this.stopped(event.contradiction);

@@ -13,6 +13,13 @@ export type ContradictionEvent =
       readonly by: AgentId;
       readonly index: LogIndex;
       readonly term?: Term | undefined;
+    }
+  /** The candidate was founded with other voters than this member, and gets no vote from it (R103). */
+  | {
+      readonly kind: "otherFounders";
+      readonly candidate: AgentId;
+      readonly theirs: readonly AgentId[];
+      readonly own: readonly AgentId[];
     };
 
 export type LogEvent =

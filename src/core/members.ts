@@ -254,6 +254,7 @@ function isKey(key: Uint8Array): boolean {
   return key.length === publicKeyBytes;
 }
 
-function areSameNames(left: readonly string[], right: readonly string[]): boolean {
+/** In any order. */
+export function areSameNames(left: readonly string[], right: readonly string[]): boolean {
   return left.length === right.length && left.every((id) => right.includes(id));
 }

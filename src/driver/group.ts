@@ -531,6 +531,7 @@ export class GroupRunner implements HostedGroup, Timed {
         else this.options.observer.contradicted(event);
         return;
       case "objected":
+      case "otherFounders":
         this.options.observer.contradicted?.(event);
         return;
       case "rules":

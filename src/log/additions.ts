@@ -1,6 +1,6 @@
 /**
  * Additions to the wire format since version 1: messages (`message`), fields (`message.field`), refusals (`refusal.kind`) and
- * entries (`entry.kind`). `docs/wire.md` has the same table, and a test compares them.
+ * entries (`entry.kind`). `candidacy` stands for all requests of candidates. `docs/wire.md` has the same table, and a test compares them.
  *
  * For a peer with an older version, we do not send messages that it does not know; they count as lost. We leave out unknown
  * fields, and replace unknown refusals. An append with an entry of an unknown kind is not sent, so that peer stops before the
@@ -31,6 +31,7 @@ export const addedIn = {
   promised: 2,
   suffixRequest: 2,
   suffix: 2,
+  "candidacy.base": 3,
 } as const;
 
 export type Addition = keyof typeof addedIn;

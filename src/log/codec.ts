@@ -56,6 +56,7 @@ import { readRun, readRuns } from "./runs.ts";
 import type {
   Append,
   BaseRecord,
+  BaseVoters,
   Checkpoint,
   CommandName,
   EntriesRecord,
@@ -76,6 +77,7 @@ const vote: Layout<Omit<VoteAnswer, "kind">> = struct({ term, granted: boolean }
 const end: Layout<LogEnd> = struct({ term, index });
 const micros = uint53 as Layout<Micros>;
 const commandName: Layout<CommandName> = struct({ session: uint53, sequence: uint53 });
+const baseVoters: Layout<BaseVoters> = struct({ index, voters: list(agent, limits.votersMax) });
 const transfer = orNone(boolean, false) as Layout<true | undefined>;
 
 const checkpoint: Layout<Checkpoint> = checked(struct<Checkpoint>({ index, digest: bytes }), ({ digest }) => {
@@ -122,6 +124,7 @@ function withRuns<T extends WithRuns>(fields: Layout<Omit<T, "runs">>, checksum:
 function messageLayout(version: WireVersion, checksum: RangeChecksum): Layout<LogMessage | LogPromise> {
   const since = <T>(addition: Addition, layout: Layout<T | undefined>): Layout<T | undefined> =>
     has(version, addition) ? layout : constant(undefined);
+  const candidacy = { base: since("candidacy.base", optional(baseVoters)) };
   const refusal: Layout<Refusal> = {
     write: (value, head) => writeRefusal(head, value, version),
     read: (head) => readRefusal(head, version),
@@ -137,9 +140,12 @@ function messageLayout(version: WireVersion, checksum: RangeChecksum): Layout<Lo
       boolean.read(head, tail) ? { kind: "index", index: index.read(head, tail) } : refusal.read(head, tail),
   };
   return union("a message", {
-    preVoteRequest: [1, struct(lastEntry)],
+    preVoteRequest: [1, struct({ ...lastEntry, ...candidacy })],
     preVoteAnswer: [2, vote],
-    voteRequest: [3, struct({ ...lastEntry, transfer: since("voteRequest.transfer", transfer) })],
+    voteRequest: [
+      3,
+      struct({ ...lastEntry, transfer: since("voteRequest.transfer", transfer), ...candidacy }),
+    ],
     voteAnswer: [4, vote],
     append: [5, withRuns(struct({ term, prevIndex: index, prevTerm: term, commit: index }), checksum)],
     appendMatched: [6, struct({ term, matched: index })],
@@ -173,9 +179,9 @@ function messageLayout(version: WireVersion, checksum: RangeChecksum): Layout<Lo
     hibernate: [16, struct({ term, last: index })],
     hibernating: [17, struct({ term, last: index })],
     wakeUp: [18, struct({ term })],
-    ballotRequest: [19, struct({ ticket, end })],
+    ballotRequest: [19, struct({ ticket, end, ...candidacy })],
     ballotAnswer: [20, struct({ ticket, term, isFree: boolean, end })],
-    prepare: [21, struct({ term, end, transfer, quorums })],
+    prepare: [21, struct({ term, end, transfer, quorums, ...candidacy })],
     promised: [22, struct({ term, granted: boolean, end })],
     suffixRequest: [23, struct({ ticket, term, index, indexTerm: term })],
     suffix: [24, withRuns(struct({ ticket, term, prevIndex: index, prevTerm: term }), checksum)],

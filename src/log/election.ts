@@ -207,14 +207,6 @@ export function mayLackAcknowledged({ votesFrom, log, members }: LogState, end: 
 }
 
 /**
- * A candidate that is not a member here may know of newer members, but only from a newer log. Any other one was removed, or was
- * started as a founder by mistake, and would count its quorums among the wrong members (R103).
- */
-export function isOutsider(state: LogState, candidate: AgentId, end: LogEnd): boolean {
-  return state.members.voters.length > 0 && !state.isMember(candidate) && !endsBefore(state.logEnd, end);
-}
-
-/**
  * Handles a request for this agent's vote. Returns whether the vote is granted; undefined: send no answer. `isElectable`: the
  * mechanism accepts the candidate's log. The answer must wait until the records are durable.
  */

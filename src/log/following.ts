@@ -64,7 +64,6 @@ function lastOf({ runs, prevIndex }: Append): LogIndex {
 function takeEntries(state: LogState, from: AgentId, message: Append): boolean {
   const { prevIndex, prevTerm, runs } = message;
   const { log, commitIndex } = state;
-  if (log.last === 0 && state.leadsFrom < message.commit) state.leadsFrom = message.commit;
   // Entries before the start of the log are in a snapshot and can't be compared.
   if (prevIndex >= log.start && log.termAt(prevIndex) !== prevTerm) {
     if (prevIndex > commitIndex) {

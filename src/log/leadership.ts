@@ -19,8 +19,6 @@ import { becomeFollower } from "./transitions.ts";
 export function becomeLeader(state: LogState): void {
   assert(state.role.kind === "candidate", "only a candidate becomes leader");
   assert(state.votedFor === state.self, "R3: a leader has its own vote");
-  // Its log lacks committed entries, so it has counted its votes among the wrong founders (R103).
-  if (state.log.last < state.leadsFrom) return becomeFollower(state, undefined);
   const idle = newIdleState(state, (state.log.last + 1) as LogIndex);
   const leading = new LeaderState(state, initialPeers(state), idle);
   state.role = leading;

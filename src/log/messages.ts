@@ -22,8 +22,20 @@ import type {
   Ticket,
 } from "../core/index.ts";
 
+/** The voters as of a log's base. */
+export interface BaseVoters {
+  readonly index: LogIndex;
+  readonly voters: readonly AgentId[];
+}
+
+/** Part of every request for a vote or a pre-vote. */
+export interface Candidacy {
+  /** Absent if the sender's log has a change of members after its base. A receiver with other voters refuses (R103). */
+  readonly base?: BaseVoters | undefined;
+}
+
 /** Asks whether the receiver would vote for the sender. Changes no state (thesis, section 9.6). */
-export interface PreVoteRequest {
+export interface PreVoteRequest extends Candidacy {
   readonly kind: "preVoteRequest";
   /** The term in which the sender would campaign: its own plus one. */
   readonly term: Term;
@@ -160,7 +172,7 @@ export interface ReadAnswer {
 }
 
 /** A candidate asks for votes. This is a promise: the candidate has voted for itself, so its own vote must be durable first. */
-export interface VoteRequest {
+export interface VoteRequest extends Candidacy {
   readonly kind: "voteRequest";
   readonly term: Term;
   readonly lastIndex: LogIndex;
@@ -197,7 +209,7 @@ export interface AppendRejected {
 // ── elections in Multi-Paxos; a term is a ballot ──
 
 /** Asks whether the receiver hears a leader. Changes no state. */
-export interface BallotRequest {
+export interface BallotRequest extends Candidacy {
   readonly kind: "ballotRequest";
   readonly ticket: Ticket;
   readonly end: LogEnd;
@@ -213,7 +225,7 @@ export interface BallotAnswer {
 }
 
 /** Phase 1a: a candidate asks for promises. It has already voted for itself. */
-export interface Prepare {
+export interface Prepare extends Candidacy {
   readonly kind: "prepare";
   readonly term: Term;
   readonly end: LogEnd;

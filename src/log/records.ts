@@ -22,6 +22,7 @@ import {
 } from "../core/index.ts";
 import { badOption } from "../core/arguments.ts";
 import { decodeMembers, encodeAnchor } from "./fields.ts";
+import { mayHaveWrongFounders } from "./founders.ts";
 import type { BaseRecord, HardState, LogEnd, LogProtocol, LogRecord } from "./messages.ts";
 import { PendingRecords } from "./pending-records.ts";
 import type { LogState } from "./state.ts";
@@ -108,16 +109,6 @@ function noteChanges(state: LogState, run: Run): void {
     }
     offset += entryLength(bytes, offset);
   }
-}
-
-/**
- * The founders and their quorum sizes come from this agent's options, and its own snapshots repeat them. They are wrong if a new member
- * names itself a founder, so the leader's entry takes precedence. A configuration with keys comes from an entry (R28).
- */
-function mayHaveWrongFounders({ role, configurations }: LogState): boolean {
-  return (
-    role.kind !== "leader" && configurations.previous === undefined && configurations.newest.keys.size === 0
-  );
 }
 
 /** Folds a record into the state and writes it. Returns its number. */

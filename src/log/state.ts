@@ -248,8 +248,6 @@ export class LogState extends MemberState<LogProtocol> {
   role: LeaderState | CandidateState | PreCandidateState | FollowerState = followerOf(undefined);
   /** Never falls, never beyond the end of the log. */
   commitIndex = 0 as LogIndex;
-  /** The highest commit index that a leader named while this log was empty. It does not lead with a shorter log (R103). */
-  leadsFrom = 0 as LogIndex;
   /** If set, this member keeps its data and takes no part any more (R99). */
   contradiction: Contradiction | undefined;
   /** An entry is being read from the journal, to compare it with a leader's. */

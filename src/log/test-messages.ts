@@ -115,14 +115,21 @@ export const run = fc
 const pledge = fc.integer({ min: 1 }) as fc.Arbitrary<Micros>;
 const end = fc.record({ term, index });
 const logEnd = { term, lastIndex: index, lastTerm: term };
+const base = fc.record({ index, voters: ids(7) });
 export const word: fc.Arbitrary<Word> = fc.oneof(
-  fc.record({ kind: fc.constant("preVoteRequest" as const), ...logEnd }),
   fc.record(
-    { kind: fc.constant("voteRequest" as const), ...logEnd, transfer: fc.constant(true as const) },
+    { kind: fc.constant("preVoteRequest" as const), ...logEnd, base },
+    { requiredKeys: ["kind", "term", "lastIndex", "lastTerm"] },
+  ),
+  fc.record(
+    { kind: fc.constant("voteRequest" as const), ...logEnd, transfer: fc.constant(true as const), base },
     { requiredKeys: ["kind", "term", "lastIndex", "lastTerm"] },
   ),
   fc.record({ kind: fc.constant("campaignNow" as const), term }),
-  fc.record({ kind: fc.constant("ballotRequest" as const), ticket, end }),
+  fc.record(
+    { kind: fc.constant("ballotRequest" as const), ticket, end, base },
+    { requiredKeys: ["kind", "ticket", "end"] },
+  ),
   fc.record({ kind: fc.constant("ballotAnswer" as const), ticket, term, isFree: fc.boolean(), end }),
   fc.record(
     {
@@ -131,6 +138,7 @@ export const word: fc.Arbitrary<Word> = fc.oneof(
       end,
       transfer: fc.constant(true as const),
       quorums: fc.constant({ replicationQuorum: 2, electionQuorum: 4 }),
+      base,
     },
     { requiredKeys: ["kind", "term", "end"] },
   ),

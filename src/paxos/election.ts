@@ -14,7 +14,6 @@ import { haveSameQuorums, type AgentId, type Term } from "../core/index.ts";
 import {
   becomeCandidate,
   becomePreCandidate,
-  isOutsider,
   isWithoutLeader,
   learnVoterKeys,
   mayLackAcknowledged,
@@ -25,11 +24,11 @@ import {
   type Handlers,
   type CampaignReason,
 } from "../log/election.ts";
+import { candidacyOf, hasOtherVoters } from "../log/founders.ts";
 import { becomeLeader } from "../log/leadership.ts";
 import type {
   BallotAnswer,
   BallotRequest,
-  LogEnd,
   Prepare,
   Promised,
   Suffix,
@@ -55,8 +54,8 @@ export const paxosElection: Election = {
 };
 
 /** A candidate may be behind, since it copies the newest log. These two cases are the exceptions. */
-function isEligible(state: LogState, candidate: AgentId, end: LogEnd): boolean {
-  return !mayLackAcknowledged(state, end) && !isOutsider(state, candidate, end);
+function isEligible(state: LogState, candidate: AgentId, { end, base }: BallotRequest | Prepare): boolean {
+  return !mayLackAcknowledged(state, end) && !hasOtherVoters(state, candidate, base);
 }
 
 // ── pre-vote ──
@@ -69,15 +68,16 @@ function startPreVote(state: LogState): void {
   becomePreCandidate(state, { kind: "preCandidate", votes, ballots });
   const end = state.logEnd;
   for (const to of state.otherVoters) {
-    state.send(to, { kind: "ballotRequest", ticket, end });
+    state.send(to, { kind: "ballotRequest", ticket, end, ...candidacyOf(state) });
   }
   countPreVotes(state);
 }
 
 /** Answers non-members, too: the sender may know of newer members (thesis, section 4.1). */
-function receiveBallotRequest(state: LogState, from: AgentId, { ticket, end }: BallotRequest): void {
+function receiveBallotRequest(state: LogState, from: AgentId, request: BallotRequest): void {
+  const { ticket } = request;
   const hasNoLeader = isWithoutLeader(state);
-  const isFree = hasNoLeader && isEligible(state, from, end);
+  const isFree = hasNoLeader && isEligible(state, from, request);
   // The sender may reach no other voter, or be refused by this one. Then this agent has to lead, whatever its priority.
   if (hasNoLeader && state.isVoter(state.self)) state.isNeededAsLeader = true;
   state.send(from, { kind: "ballotAnswer", ticket, term: state.term, isFree, end: state.logEnd });
@@ -132,14 +132,21 @@ function askForPromises(state: LogState, transfer: Pick<Prepare, "transfer">): v
   const end = state.logEnd;
   for (const to of state.otherVoters) {
     if (role.votes.has(to)) continue;
-    state.sendPromise(to, { kind: "prepare", term, end, ...transfer, quorums: members.quorums });
+    state.sendPromise(to, {
+      kind: "prepare",
+      term,
+      end,
+      ...transfer,
+      quorums: members.quorums,
+      ...candidacyOf(state),
+    });
   }
 }
 
 function receivePrepare(state: LogState, from: AgentId, message: Prepare): void {
   // A new voter's log may end before the first entry with members. It can't compare, and the group may need its promise.
   const agreesOnQuorums = state.members.voters.length === 0 || haveSameQuorums(state.members, message);
-  const isElectable = isEligible(state, from, message.end) && agreesOnQuorums;
+  const isElectable = isEligible(state, from, message) && agreesOnQuorums;
   const granted = voteFor(state, from, message, isElectable);
   if (granted === undefined) return;
   state.sendPromise(from, { kind: "promised", term: state.term, granted, end: state.logEnd });

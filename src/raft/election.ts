@@ -3,7 +3,6 @@ import { type AgentId, type Term } from "../core/index.ts";
 import {
   becomeCandidate,
   becomePreCandidate,
-  isOutsider,
   isWithoutLeader,
   mayLackAcknowledged,
   recordVote,
@@ -13,6 +12,7 @@ import {
   type Handlers,
   type CampaignReason,
 } from "../log/election.ts";
+import { candidacyOf, hasOtherVoters } from "../log/founders.ts";
 import { becomeLeader } from "../log/leadership.ts";
 import type { PreVoteAnswer, PreVoteRequest, VoteAnswer, VoteRequest } from "../log/messages.ts";
 import { endsBefore, followerOf, type LogState } from "../log/state.ts";
@@ -38,7 +38,7 @@ function startPreVote(state: LogState): void {
   const { last, lastTerm } = state.log;
   const term = (state.term + 1) as Term;
   for (const to of state.otherVoters) {
-    state.send(to, { kind: "preVoteRequest", term, lastIndex: last, lastTerm });
+    state.send(to, { kind: "preVoteRequest", term, lastIndex: last, lastTerm, ...candidacyOf(state) });
   }
   countPreVotes(state);
 }
@@ -59,6 +59,7 @@ function startElection(state: LogState, because: CampaignReason): void {
       term,
       lastIndex: last,
       lastTerm,
+      ...candidacyOf(state),
       ...(because === "transfer" && { transfer: true }),
     });
   }
@@ -72,14 +73,14 @@ function countVotes(state: LogState): void {
 
 // ── voting ──
 
-/** Whether a log with this end has everything that this agent may have committed (paper, section 5.4.1). */
+/** Whether a log with this end has everything that this agent may have committed (paper, section 5.4.1), and the same voters. */
 function isUpToDate(
   state: LogState,
   candidate: AgentId,
-  { lastTerm, lastIndex }: Pick<VoteRequest, "lastTerm" | "lastIndex">,
+  { lastTerm, lastIndex, base }: PreVoteRequest | VoteRequest,
 ): boolean {
   const end = { term: lastTerm, index: lastIndex };
-  if (isOutsider(state, candidate, end)) return false;
+  if (hasOtherVoters(state, candidate, base)) return false;
   return !mayLackAcknowledged(state, end) && !endsBefore(end, state.logEnd);
 }
 

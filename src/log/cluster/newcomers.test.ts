@@ -20,7 +20,7 @@ import {
   type Content,
   type TestCluster,
 } from "./test-cluster.ts";
-import { grants, mechanism, preVoteRequestOf, voteRequest } from "./test-mechanism.ts";
+import { grants, mechanism, voteRequest } from "./test-mechanism.ts";
 import { accepted, cutOff, decides, inForce, planned, started, stepUntil } from "./test-membership.ts";
 
 describe("R25: new voters have caught up", () => {
@@ -342,69 +342,5 @@ describe("R102: votes count only under the voter's current key", () => {
     expect([inForce(agent), agent.core.role]).toEqual(["a1 a2 a3 a4", "follower"]);
     cluster.elect(agent);
     expect(agent.core.role).toBe("leader");
-  });
-});
-
-describe("a new agent that was started as a founder", () => {
-  const wrongFounders = membersOf(["a1", "a2", "a4"].map((id) => agentId(id)));
-
-  test.each([
-    ["pre-vote", preVoteRequestOf],
-    ["vote", voteRequest],
-  ])("R103: a non-member gets a %s only if its log is newer", (_, request) => {
-    const isGranted = (lastIndex: number): boolean => {
-      const cluster = started();
-      cutOff(cluster, 2);
-      cluster.run(1000);
-      cluster.heal();
-      cluster.tell(cluster.agent(2), "a4", request(9, [lastIndex, 1]));
-      cluster.sync(cluster.agent(2));
-      return cluster.wire.some(({ to, message }) => to === "a4" && grants(message));
-    };
-    expect([1, 2].map(isGranted)).toEqual([false, true]);
-  });
-
-  test("R103: it does not lead, although it reaches a majority of the founders that it names", () => {
-    const cluster = started();
-    cutOff(cluster, 1, 3);
-    const outsider = cluster.join(wrongFounders);
-    cluster.run(5000);
-    expect(outsider.core.term).toBeLessThanOrEqual(1);
-    expect(cluster.leader).toBeUndefined();
-  });
-
-  test("R103: it does not lead while it catches up, although its log is newer than a lagging voter's", () => {
-    const cluster = started({ limits: { appendBytesMax: 100, inFlightAppendsMax: 1 } });
-    const leader = cluster.agent(1);
-    cutOff(cluster, 2);
-    for (let count = 0; count < 10; count++) cluster.propose(leader, "x");
-    cluster.settle();
-    const newcomer = cluster.join(wrongFounders);
-    const change = { ...changeOf("+a4"), keys: new Map([[newcomer.id, new Uint8Array(32).fill(4)]]) };
-    cluster.step(leader, (core, out) => core.changeMembers(change, cluster.now, out));
-    stepUntil(cluster, () => {
-      cluster.apply(leader);
-      return newcomer.core.durableIndex > 2;
-    });
-    cluster.wire = [];
-    cluster.heal();
-    cutOff(cluster, 1, 3);
-    cluster.run(2000);
-    expect(cluster.leader).toBeUndefined();
-    cluster.heal();
-    cluster.run(5000);
-    expect(inForce(newcomer)).toBe("a1 a2 a3 a4");
-  });
-
-  test("R24: once it is added, it takes the members from the log, also after a restart", () => {
-    const cluster = started();
-    const newcomer = cluster.join(wrongFounders);
-    const change = { ...changeOf("+a4"), keys: new Map([[newcomer.id, new Uint8Array(32).fill(4)]]) };
-    cluster.step(cluster.agent(1), (core, out) => core.changeMembers(change, cluster.now, out));
-    cluster.run(500);
-    expect(inForce(newcomer)).toBe("a1 a2 a3 a4");
-    cluster.crash(newcomer);
-    cluster.restart(newcomer);
-    expect(inForce(newcomer)).toBe("a1 a2 a3 a4");
   });
 });

@@ -435,8 +435,8 @@ export class TestCluster {
   }
 
   /** Replaces an agent with a lost disk by a new one of the same name. */
-  replace(number: number): TestAgent {
-    const agent = this.#add(this.agent(number).id, unknownMembers, number - 1);
+  replace(number: number, founding: Members = unknownMembers): TestAgent {
+    const agent = this.#add(this.agent(number).id, founding, number - 1);
     this.wake(agent);
     return agent;
   }

@@ -94,8 +94,9 @@ describe("from one leader to the next", () => {
     cluster.onSent = (one) => sent.push(one);
     cluster.settle();
     expect(sent.filter(is(kindOf.preVoteRequestOf))).toEqual([]);
+    const base = { index: 0, voters: ["a1", "a2", "a3"] };
     expect(sent.filter(is(kindOf.voteRequest)).map(({ from, message }) => [from, message])).toEqual(
-      ["a1", "a3"].map(() => ["a2", voteRequest(2, [1, 1], "transfer")]),
+      ["a1", "a3"].map(() => ["a2", { ...voteRequest(2, [1, 1], "transfer"), base }]),
     );
   });
 

@@ -25,12 +25,12 @@ export const memberBugs = [
   },
   {
     pitfall: 26,
-    bug: "a non-member gets votes with the same log as the voter's",
-    file: "src/log/election.ts",
-    text: "!state.isMember(candidate) && !endsBefore(state.logEnd, end);",
-    becomes: "candidate === state.self && !endsBefore(state.logEnd, end);",
-    test: "src/log/cluster/newcomers.test.ts",
-    title: "R103: a non-member gets a vote only if its log is newer",
+    bug: "a candidate with other founders gets votes",
+    file: "src/log/founders.ts",
+    text: "base.index > state.commitIndex",
+    becomes: "base.index >= 0",
+    test: "src/log/cluster/founders.test.ts",
+    title: "R103: a candidate with other founders gets no vote",
     unseen: "all simulated founders have the same options",
   },
   {

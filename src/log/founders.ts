@@ -1,0 +1,36 @@
+/**
+ * A group's founders are not in its log: each agent has them from its own options, and its own snapshots repeat them. So they may differ,
+ * for example if a program names a new member among them. Such an agent would count its quorums among the wrong voters (R103).
+ */
+import type { AgentId } from "../core/index.ts";
+import { areSameNames } from "../core/members.ts";
+import type { BaseVoters, Candidacy } from "./messages.ts";
+import type { LogState } from "./state.ts";
+
+/** For a candidate's requests. Empty if an entry has set its members: that is the same in all logs. */
+export function candidacyOf({ base, configurations }: LogState): Candidacy {
+  if (configurations.previous !== undefined) return {};
+  return { base: { index: base.index, voters: base.members.voters } };
+}
+
+/**
+ * Whether the candidate counts among other voters than those committed here. Then one of us has the wrong founders. Or we have compacted a
+ * removal that the candidate lacks, which looks the same; a voter that has it can lead instead.
+ */
+export function hasOtherVoters(state: LogState, candidate: AgentId, base: BaseVoters | undefined): boolean {
+  if (base === undefined || base.index > state.commitIndex) return false;
+  const isCompacted = base.index < state.base.index;
+  const { voters, keys } = state.configurations.at(isCompacted ? state.base.index : base.index);
+  // A new member knows no voters at first. Keys come from an entry, and no candidate wins before it has that.
+  if (voters.length === 0 || keys.size > 0 || areSameNames(voters, base.voters)) return false;
+  if (!isCompacted)
+    state.out.events.push({ kind: "otherFounders", candidate, theirs: base.voters, own: voters });
+  return true;
+}
+
+/** Then the leader's first configuration takes precedence over this agent's. One with keys comes from an entry (R28). */
+export function mayHaveWrongFounders({ role, configurations }: LogState): boolean {
+  return (
+    role.kind !== "leader" && configurations.previous === undefined && configurations.newest.keys.size === 0
+  );
+}
