@@ -128,6 +128,11 @@ export function isPlainSnapshot(first: Uint8Array, byteLength: number): boolean 
   return restBytes === byteLength - first.length;
 }
 
+/** The bytes that hold the version in a snapshot of {@link machineFrom}: the first field of the head, after its length. */
+export function plainVersion(snapshot: Uint8Array): Uint8Array {
+  return snapshot.subarray(4, 8);
+}
+
 class PlainMachine implements CallMachine {
   readonly version: number;
   readonly commands = callCodec;

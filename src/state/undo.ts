@@ -16,6 +16,9 @@ interface UndoEntry {
 
 type Container = Record<string, unknown>;
 
+/** The refusal of a query that writes. */
+export const queryWritesMessage = "A query can't change the state.";
+
 /**
  * Calls `run` with a writable view of `data`. Rethrows its errors, and throws `NotPlainError` if it stored anything but
  * plain data.
@@ -151,7 +154,7 @@ class UndoRecorder implements ProxyHandler<object> {
 
   #checkWrite(target: object, key: PropertyKey): string {
     if (this.#ended) throw new NotPlainError("The state is changed only while its command runs.");
-    if (this.#mode === "read") throw new NotPlainError("A query can't change the state.");
+    if (this.#mode === "read") throw new NotPlainError(queryWritesMessage);
     if (typeof key === "symbol") throw new NotPlainError("A key of the state is a string.");
     const name = String(key);
     if (Array.isArray(target) && name !== "length" && !isArrayIndex(name)) {

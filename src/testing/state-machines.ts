@@ -15,8 +15,9 @@ import {
   shown,
   type StateMachine,
 } from "../core/index.ts";
-import { isPlainSnapshot } from "../state/define-machine.ts";
+import { isPlainSnapshot, plainVersion } from "../state/define-machine.ts";
 import { rangeOf } from "../state/machines.ts";
+import { queryWritesMessage } from "../state/undo.ts";
 import { inOtherEnvironment } from "./other-environment.ts";
 import { demand, forSeeds, type Seeds, type TestFunction } from "./cases.ts";
 import { flipped, joined, noise, recut } from "./damage.ts";
@@ -300,7 +301,7 @@ const machineTests: MachineTests = {
       const question = replica.question(prng);
       const reply = replica.ask(question);
       // `defineMachine` keeps the state as it is, but every caller of this query would get the error.
-      if (reply === "refused: A query can't change the state.")
+      if (reply === `refused: ${queryWritesMessage}`)
         demand(
           false,
           `the question ${described(replica.machine.questions, question)} tries to change the state`,
@@ -471,11 +472,6 @@ function changesTest(filter: Uint8Array): MachineTests {
       demand(result?.kind === "compacted", "`changes` continues from an index before `moveTo`");
     },
   };
-}
-
-/** The bytes that hold the version in a snapshot of `machineFrom`. */
-function plainVersion(snapshot: Uint8Array): Uint8Array {
-  return snapshot.subarray(4, 8);
 }
 
 /** A command or question, short enough for a message. */
