@@ -36,7 +36,8 @@ export function watchMachine<T>(
         attempt.succeed([]);
         return () => {};
       }
-      asking ??= askingForChanges(client, filter, first, (changes, answered, after) => {
+      const position = { index: first, clusterChanges: beginning.clusterChanges };
+      asking ??= askingForChanges(client, filter, position, (changes, answered, after) => {
         next = after;
         give(answered, () => read(changes));
       });
@@ -47,15 +48,15 @@ export function watchMachine<T>(
   return stream(client.questions, start, signal);
 }
 
-/** Polls for changes from index `first` on. An answer may have none. Each later call continues at its `next`. */
+/** Polls for changes from `first` on. An answer may have none. Each later call continues at its `next`. */
 export function askingForChanges<T>(
   client: GroupClient,
   filter: Uint8Array,
-  first: number,
+  first: { readonly index: number; readonly clusterChanges?: number },
   found: (changes: readonly MachineChange[], attempt: Attempt<T>, next: number) => void,
 ): (attempt: Attempt<T>) => Cancel {
-  let next = first;
-  const position = new PositionCheck(client);
+  let next = first.index;
+  const position = new PositionCheck(client, first.clusterChanges);
   return (attempt) => {
     const asked = next;
     if (position.fails(attempt, asked)) return () => {};

@@ -155,9 +155,10 @@ export class PositionCheck {
   readonly #client: { readonly clusterChanges: number };
   #clusterChanges: number;
 
-  constructor(client: { readonly clusterChanges: number }) {
+  /** `clusterChanges`: those of the client when the reader got its first position. */
+  constructor(client: { readonly clusterChanges: number }, clusterChanges: number = client.clusterChanges) {
     this.#client = client;
-    this.#clusterChanges = client.clusterChanges;
+    this.#clusterChanges = clusterChanges;
   }
 
   /** Call it when an answer gives the next position. */

@@ -220,7 +220,7 @@ export class TableClient<Row extends object = object> {
     found: (changes: readonly MachineChange[], attempt: Attempt<void>) => void,
   ): (attempt: Attempt<void>) => Cancel {
     const filter = encodeQuestion(this.machine, encodeMapFilter(topic));
-    return askingForChanges(this.client, filter, after + 1, (changes, attempt) =>
+    return askingForChanges(this.client, filter, { index: after + 1 }, (changes, attempt) =>
       changes.length > 0 ? found(changes, attempt) : attempt.start(),
     );
   }

@@ -23,10 +23,13 @@ export class WatchStart {
   #indexMax = Number.POSITIVE_INFINITY;
   /** The first index to report; undefined until it is known. */
   index: number | undefined;
+  /** The client's `clusterChanges` when `index` was found. The reader may ask for its first item much later. */
+  clusterChanges: number;
 
   constructor(client: GroupClient, from: number | undefined, signal?: AbortSignal) {
     this.#client = client;
     this.#signal = signal;
+    this.clusterChanges = client.clusterChanges;
     this.#seenAfterMs = client.clock.nowMs() - followsMs;
     const seen = client.lastSeen.since(this.#seenAfterMs);
     this.index = from ?? (seen === undefined ? undefined : seen + 1);
@@ -68,6 +71,7 @@ export class WatchStart {
       // A read that was answered in the meantime may have seen an earlier index.
       const seen = lastSeen.since(this.#seenAfterMs) ?? result.index;
       this.index = Math.min(result.index, seen, this.#indexMax) + 1;
+      this.clusterChanges = this.#client.clusterChanges;
       this.#end();
       for (const done of this.#waiting) done();
       this.#waiting.clear();

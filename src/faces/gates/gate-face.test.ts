@@ -436,6 +436,21 @@ describe("a caller that is told that nothing was done leaves no doubt", () => {
   });
 });
 
+it("a watch ends if the cluster is replaced while its reader handles the requests that waited", async () => {
+  const { small, join, during } = world();
+  const { gates, connection } = join("ann");
+  const asking = { approvers: ["eve"], whenAsked: "return" } as const;
+  await during(
+    100,
+    gates.once("refund", 1, () => {}, asking),
+  );
+  const requests = gates.watch()[Symbol.asyncIterator]();
+  await during(100, requests.next());
+  connection.clusterChanged();
+  const late = small.pass(100);
+  await expect(Promise.race([requests.next(), late])).rejects.toMatchObject({ code: "COMPACTED" });
+});
+
 it("NothingDone frees the gate after an outage of any length", async () => {
   const { small, join, during } = world();
   const ann = join("ann");

@@ -367,18 +367,23 @@ async function* requests(
   table.client.questions.requireOpen();
   // A long timeout, so that the watch survives an election.
   const read = checkRead({ signal, timeoutMs: silenceMsMax });
-  let next = from ?? 0;
+  const isFromStart = (from ?? 0) <= 1;
+  const now = isFromStart ? await unlessEnded(table.commandToRead("tick", {}, read)) : undefined;
+  if (isFromStart && now === undefined) return;
+  // Before we yield: the index belongs to this cluster, which may be replaced while the reader is busy.
+  const news = table.news<GateNews>("", {
+    from: now === undefined ? from : now.index + 1,
+    signal,
+    onProgress,
+  });
   // All requests since the log began that still wait: the table has them, even if the log is compacted.
-  if (next <= 1) {
-    const now = await unlessEnded(table.commandToRead("tick", {}, read));
-    if (now === undefined) return;
+  if (isFromStart) {
     for (const gate of (await unlessEnded(table.list(read, "unfinished").catch(tooOld))) ?? []) {
       if (signal?.aborted === true) return;
       yield* requestOf(gate, 0);
     }
-    next = now.index + 1;
   }
-  for await (const { asks, index } of follow(table.news<GateNews>("", { from: next, signal, onProgress })))
+  for await (const { asks, index } of follow(news))
     if (asks !== undefined) yield* requestOf(await unlessEnded(table.get(asks, read)), index);
 }
 
