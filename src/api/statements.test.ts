@@ -298,7 +298,7 @@ describe("a gate", () => {
       throw new NothingDone();
     };
     await expect(bot.gates.once("release:1", { version: 1 }, early)).rejects.toThrow("sha256");
-    expect(await release(early)).toMatchObject({ kind: "asked", needed: 2 });
+    expect(await release(early)).toMatchObject({ kind: "asked", needed: 2, statements: /^still needs 2 of/ });
     await Promise.all([bot, ann].map(async (each) => each.statements.affirm(about)));
     expect(await release(early)).toMatchObject({ kind: "asked", needed: 1 });
     const { id } = await bob.statements.affirm(about);

@@ -78,6 +78,8 @@ export const gateTools: readonly Tool[] = [
         context.runs.set(name, begun.token);
         return `RUN: do ${name} now, once. Then call once_finish with what came of it.`;
       }
+      if (begun.kind === "asked" && begun.statements !== undefined)
+        return `DON'T RUN YET: a rule wants statements (quorate attest affirm), and ${oneLine(begun.statements)}. Nobody was asked. Tell the user; call once_begin again later.`;
       if (begun.kind === "asked")
         return `DON'T RUN YET: ${oneLine(begun.missing.join(", "))} were asked to approve these args. Tell the user; call once_begin again later.`;
       if (begun.kind === "refused")

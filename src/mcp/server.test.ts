@@ -68,6 +68,12 @@ test("a model that still waits at a gate hears neither that it has begun, nor th
   expect(await answerTo(late, gateTools[0])).toMatch(/^Another runs it. Don't run the action now/);
 });
 
+test("under a policy, a model does not hear that people were asked to approve", async () => {
+  const gates = { once: async () => ({ kind: "asked", missing: ["ann"], statements: "still needs ann" }) };
+  const session = { state: { gates }, gates: new Map(), beginning: new Set() };
+  expect(await run("once_begin", { name: "pay" }, session)).toMatch(/still needs ann. Nobody was asked/);
+});
+
 test("a lost lock that has yet to expire is not the model's turn", async () => {
   const leases = { get: async () => ({ holders: [{ holder: "claude-1" }] }) };
   const session = {

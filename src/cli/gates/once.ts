@@ -153,12 +153,10 @@ async function showWaitReason(
 ): Promise<void> {
   if (context.json) return;
   const gate = await gates.get(name).catch(() => undefined);
-  if (run.token > 0 || (gate?.kind !== "open" && gate?.kind !== "running")) return;
-  const why =
-    gate.kind === "open"
-      ? `waits for ${missingAt(gate).map(shownText).join(", ")} to approve`
-      : `waits while ${shownText(gate.by)} runs it`;
-  context.remark(`${why} …`);
+  if (run.token > 0 || gate === undefined) return;
+  const missing = missingAt(gate).map(shownText);
+  if (missing.length > 0) context.remark(`waits for ${missing.join(", ")} to approve …`);
+  if (gate.kind === "running") context.remark(`waits while ${shownText(gate.by)} runs it …`);
 }
 
 /** The state of our own run. */
@@ -236,10 +234,7 @@ function show(name: string, outcome: GateOutcome<Receipt> | AskedOutcome, contex
       });
     case "asked":
       if (context.json) out.line(JSON.stringify({ gate: name, ...outcome }));
-      else
-        err.line(
-          `${shownText(name)} waits for ${outcome.needed} of ${outcome.missing.map(shownText).join(", ")} to approve. Run this again then.`,
-        );
+      else err.line(`${shownText(name)} waits for ${awaited(outcome)}. Run this again then.`);
       return nothingDoneExitCode;
     case "refused":
       throw refusal(
@@ -254,6 +249,11 @@ function show(name: string, outcome: GateOutcome<Receipt> | AskedOutcome, contex
         "See what it has done: quorate gates. Use another name only for another action.",
       );
   }
+}
+
+function awaited({ needed, missing, statements }: Extract<AskedOutcome, { readonly kind: "asked" }>): string {
+  if (statements !== undefined) return `statements (quorate attest affirm), and ${shownText(statements)}`;
+  return `${needed} of ${missing.map(shownText).join(", ")} to approve`;
 }
 
 /** A gate that was settled by hand, or run by a program, may have another kind of receipt. */

@@ -60,8 +60,16 @@ export type GateOutcome<R> =
 
 /** What `once` also resolves to if it is called with `whenAsked`. */
 export type AskedOutcome =
-  /** `needed` more approvals are required, from the clients in `missing`. Call `once` again later, in any process. */
-  | { readonly kind: "asked"; readonly missing: readonly string[]; readonly needed: number }
+  /**
+   * `needed` more approvals are required, from the clients in `missing`. Call `once` again later, in any process. With
+   * `statements`, a rule wants their statements instead, and nobody was asked: it says what the rule's policy still needs.
+   */
+  | {
+      readonly kind: "asked";
+      readonly missing: readonly string[];
+      readonly needed: number;
+      readonly statements?: string;
+    }
   | { readonly kind: "refused"; readonly by: string; readonly reason: string };
 
 /** A gate that waits for approval of these arguments. `by`: the client that asks. */
@@ -329,7 +337,7 @@ async function once<A extends Plain<A>, R extends Plain<R> | void>(
         };
       }
       case "uncertified":
-        return { kind: "asked", missing: answer.from, needed: answer.needed };
+        return { kind: "asked", missing: answer.from, needed: answer.needed, statements: answer.because };
       case "refused":
         if (whenAsked !== undefined) return answer;
         throw notDone(
