@@ -3,7 +3,7 @@ import * as v from "valibot";
 
 import { badOption } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
-import type { AskedOutcome, GateOutcome } from "../faces/gates/gate-face.ts";
+import { type AskedOutcome, type GateOutcome, isDoubtGone } from "../faces/gates/gate-face.ts";
 import { NothingDone, unconfirmed } from "../faces/gates/gate-hold.ts";
 import type { Lease } from "../faces/leases/held-lease.ts";
 import type { MotionState } from "../faces/votes/motion-face.ts";
@@ -42,6 +42,8 @@ function begin(
   });
 }
 
+const settled = "was settled before this call, or its cluster was replaced";
+
 /** What the model hears if its run `token` could not be resolved. */
 function notInDoubt(name: string, token: number, gate: GateState | undefined): string {
   if (gate !== undefined && "token" in gate && gate.token === token)
@@ -52,7 +54,7 @@ function notInDoubt(name: string, token: number, gate: GateState | undefined): s
       : gate.kind === "ran"
         ? `It counts as done by ${oneLine(gate.by)}. Receipt: ${JSON.stringify(gate.receipt)}`
         : `${oneLine(gate.by)} has begun it again.`;
-  return `${name} was settled before this call. Tell the user unless this is what you reported: ${now}`;
+  return `${name} ${settled}. Tell the user unless this is what you reported: ${now}`;
 }
 
 export const gateTools: readonly Tool[] = [
@@ -123,7 +125,9 @@ export const gateTools: readonly Tool[] = [
       // The model never sees the answer to a cancelled call, and may repeat it.
       if (!cancelled.aborted) runs.delete(name);
       if (outcome === "unsure")
-        return `${name} is in doubt, and nobody runs it again. Ask the user to check.`;
+        return (await isDoubtGone(session.state.gates, name, token))
+          ? `${name} ${settled}, so it may run again. Don't run it. Ask the user to check.`
+          : `${name} is in doubt, and nobody runs it again. Ask the user to check.`;
       if (unconfirmed.has(failure))
         return `Quorate has not confirmed that, so ${name} may be in doubt. Tell the user that nothing was done.`;
       return outcome === "done" ? `${name} is recorded as done.` : `${name} may be tried again.`;

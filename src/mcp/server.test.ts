@@ -108,6 +108,16 @@ test.each([
   expect(await answer).toContain(words);
 });
 
+test.each([
+  [{ kind: "inDoubt", token: 7 }, "nobody runs it again"],
+  [{ kind: "running", token: 8 }, "it may run again"],
+  [undefined, "it may run again"],
+])("a model that is unsure, and finds the gate %o, hears that %s", async (gate, words) => {
+  const session = { state: { gates: { get: async () => gate } }, gates: new Map() };
+  const context = { session, runs: new Map([["pay", 7]]), cancelled: {} } as unknown as ToolContext;
+  expect(await gateTools[1]!.run({ name: "pay", outcome: "unsure" }, context)).toContain(words);
+});
+
 test("a call that hangs is answered five seconds after its wait, and takes nothing later", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());

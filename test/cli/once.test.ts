@@ -109,6 +109,17 @@ describe("quorate once", { timeout: 60_000 }, () => {
     expect(nothing).toMatchObject({ code: 75, stderr: /may be in doubt[^]*gates resolve a \d+ --not-run/ });
   });
 
+  test("does not say that the gate is in doubt if a cluster without it has taken over", async () => {
+    await using place = new Workplace();
+    await place.json(["up", "--detach"]);
+    const running = place.start(["once", "a", "--", "sh", "-c", "echo runs; read line; exit 1"]);
+    await running.shows(/runs/);
+    await place.json(["down"]);
+    await place.json(["up", "--detach", "--fresh", "--yes"]);
+    running.child.stdin?.end("go on\n");
+    await running.shows(/The gate is not in doubt/);
+  });
+
   test("waits for approvals, and says whose are missing", async () => {
     await using place = new Workplace();
     await place.up();

@@ -2,7 +2,12 @@ import type { Writable } from "node:stream";
 import { type Command, Option } from "commander";
 
 import { shellQuoted } from "../../core/shell-quoted.ts";
-import type { AskedOutcome, GateFace, GateOutcome } from "../../faces/gates/gate-face.ts";
+import {
+  type AskedOutcome,
+  type GateFace,
+  type GateOutcome,
+  isDoubtGone,
+} from "../../faces/gates/gate-face.ts";
 import type { Lease } from "../../faces/leases/held-lease.ts";
 import { NothingDone, unconfirmed } from "../../faces/gates/gate-hold.ts";
 import type { Call } from "../../faces/options.ts";
@@ -102,7 +107,7 @@ export function onceCommand(context: CommandContext): Command {
         if (run.exitCode === undefined || run.exitCode === 0) throw error;
         const isInDoubt = run.exitCode !== nothingDoneExitCode;
         const [became, hint] = isInDoubt
-          ? ["The gate is in doubt.", resolveHint(name, run.token)]
+          ? await afterFailure(gates, name, run.token)
           : afterNothingDone(name, run.token, error as Error);
         const failure = {
           code: "PROGRAM_FAILED",
@@ -261,6 +266,18 @@ function printed(receipt: Json): string | Buffer {
   const { output, encoding } = Object(receipt) as { readonly output?: Json; readonly encoding?: Json };
   if (typeof output === "string" && encoding === "base64") return Buffer.from(output, encoding);
   return output === undefined ? `${textFromValue(receipt)}\n` : textFromValue(output);
+}
+
+async function afterFailure(
+  gates: GateFace,
+  name: string,
+  token: number,
+): Promise<readonly [became: string, hint: string]> {
+  if (!(await isDoubtGone(gates, name, token))) return ["The gate is in doubt.", resolveHint(name, token)];
+  return [
+    "The gate is not in doubt: a client has settled this run, or the cluster was replaced.",
+    "It may run again, or have run twice: check what was done, and see quorate gates.",
+  ];
 }
 
 function afterNothingDone(

@@ -226,6 +226,17 @@ const checkCertificateRule = checker(
   } satisfies Checks<CertificateRule>,
 );
 
+/**
+ * For the caller whose run `token` has failed: whether the gate is known to hold no doubt about it, so that the action may
+ * run again. A client has settled the run, or the cluster was replaced. False if the group does not answer soon.
+ */
+export function isDoubtGone(gates: GateFace, name: string, token: number): Promise<boolean> {
+  return gates.get(name, { timeoutMs: 1000 }).then(
+    (gate) => gate === undefined || !("token" in gate) || gate.token !== token,
+    () => false,
+  );
+}
+
 export function gateTable(client: GroupClient, machine: string): TableClient<GateState> {
   return new TableClient(client, machine, { of: "gate", mayBeStale });
 }
