@@ -38,6 +38,7 @@ function begin(
       signal: cancelled,
       whenAsked: "return",
     });
+    ran.catch(() => (session.failedGate = name));
     ran.then(resolve, reject);
   });
 }

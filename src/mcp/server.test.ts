@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { notDone, QuorateError } from "../core/errors.ts";
 import { gateTools, voteTools } from "./decision-tools.ts";
 import { ToolRunner, type McpOptions } from "./server.ts";
-import type { Open } from "./session.ts";
+import { type Open, ToolSession } from "./session.ts";
 import type { Tool, ToolContext } from "./tool.ts";
 import { workTools } from "./work-tools.ts";
 
@@ -116,6 +116,30 @@ test.each([
   const session = { state: { gates: { get: async () => gate } }, gates: new Map() };
   const context = { session, runs: new Map([["pay", 7]]), cancelled: {} } as unknown as ToolContext;
   expect(await gateTools[1]!.run({ name: "pay", outcome: "unsure" }, context)).toContain(words);
+});
+
+test("a session that has lost its name stays connected until the group can hear that it left a gate", async () => {
+  const lease = { signal: AbortSignal.abort() };
+  const areas = { list: async () => [], tryAcquire: async () => ({ kind: "held", lease }) };
+  let answer!: () => void;
+  const gates = {
+    once: async () => Promise.reject(notDone("TIMEOUT", "No answer.", "")),
+    get: async () => new Promise<void>((resolve) => (answer = resolve)),
+  };
+  const disconnect = vi.fn<() => Promise<void>>();
+  const open = async () => ({ log: { state: { areas, gates } }, [Symbol.asyncDispose]: disconnect });
+  const session = await ToolSession.open(open as unknown as Open, {
+    kind: "agent",
+    id: "1",
+    side: "server",
+    pid: undefined,
+  });
+  await expect(run("once_begin", { name: "pay" }, session)).rejects.toThrow("No answer.");
+  await session.close();
+  expect(disconnect).not.toHaveBeenCalled();
+  answer();
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(disconnect).toHaveBeenCalled();
 });
 
 test("a call that hangs is answered five seconds after its wait, and takes nothing later", async () => {

@@ -39,6 +39,8 @@ export class ToolSession {
   readonly tasks: Map<number, { readonly task: Task; readonly area: AreaLease | undefined }> = new Map();
   readonly gates: Map<string, OpenGate> = new Map();
   readonly beginning: Set<string> = new Set();
+  /** The last gate at which `once_begin` failed. The client resends its withdrawal until the group gets it. */
+  failedGate: string | undefined;
   readonly areaLine: Line<AreaLease> = new Line();
   readonly lockLine: Line<Lease> = new Line();
   /** The lease on this name. Once it is lost, another session may get the same name. */
@@ -137,6 +139,15 @@ export class ToolSession {
         task.giveBack({ reason: "its session ended", delayMs: 0 }),
       ),
     ]);
+    if (!this.isOver || this.failedGate === undefined) return this.#disconnect();
+    // An agent that hangs may still grant that gate. Stay until it answers, or an action that never ran would go into doubt.
+    const disconnect = async (): Promise<void> => this.#disconnect();
+    void this.state.gates
+      .get(this.failedGate, { timeoutMs: limits.callTimeoutMsMax })
+      .then(disconnect, disconnect);
+  }
+
+  async #disconnect(): Promise<void> {
     // oxlint-disable-next-line no-await-in-loop -- the name is free only after all else
     for (const connection of this.#connections) await connection[Symbol.asyncDispose]();
   }
