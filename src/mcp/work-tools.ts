@@ -242,7 +242,7 @@ export const workTools: readonly Tool[] = [
       await lease?.release();
       return lease === undefined
         ? `You neither have the lock ${name} nor wait for it now.`
-        : `The lock ${name} is released.`;
+        : `You have given up the lock ${name}.`;
     },
   }),
 ];
