@@ -5,7 +5,7 @@ import { writeGroupsToJoin } from "../../agent/groups-to-join.ts";
 import { groupDefault, agentId } from "../../core/ids.ts";
 import type { AgentAddress, ClusterFile } from "../../files/cluster-file.ts";
 import { hostedMechanisms } from "../../driver/group-options.ts";
-import { lockHolder } from "../../files/folder-lock.ts";
+import { LockHolder } from "../../files/folder-lock.ts";
 import { clusterIdFrom } from "../../files/cluster-id.ts";
 import type { StatusReport } from "../../net/client-wire.ts";
 import { type GroupStatus, takesPart } from "../../net/gateway.ts";
@@ -34,6 +34,8 @@ export interface Newcomers {
 
 /** An agent that just answered gives its status quickly. */
 const statusMsMax = 5000;
+/** A new agent whose parent is gone ends within this time. */
+const orphanMsMax = 1000;
 
 /** Asks a running agent, and builds the `cluster.json` for agents that join. `groups`: those that it hosts. Rejects if none answers. */
 export async function fileToJoin(
@@ -103,7 +105,7 @@ export async function startNewcomers(
   context: CommandContext,
 ): Promise<Readonly<Record<string, string>>> {
   const { ids, folder } = newcomers;
-  await makeFolders(newcomers);
+  await makeFolders(newcomers, context.interrupts);
   const places = (readClusterFolder(folder) ?? []).filter(({ id }) => ids.includes(id));
   const cluster = new Cluster(places, { outlives: true });
   // Those that run already are not started again.
@@ -122,8 +124,17 @@ export async function startNewcomers(
   return Object.fromEntries(places.map(({ id, address }) => [id, address]));
 }
 
+/** If an earlier command was killed while it started this agent, the agent still loads its data, and then stops. */
+async function keepsRunning(dataFolder: string, signal: AbortSignal): Promise<boolean> {
+  const holder = await LockHolder.of(dataFolder);
+  return holder !== undefined && !(await holder.endsWithin(orphanMsMax, signal));
+}
+
 /** Creates the missing folders. Agents that are neither members nor running get new ports and the current list of agents. */
-async function makeFolders({ ids, folder, reach, running, members }: Newcomers): Promise<void> {
+async function makeFolders(
+  { ids, folder, reach, running, members }: Newcomers,
+  signal: AbortSignal,
+): Promise<void> {
   const waiting: string[] = [];
   for (const id of ids) {
     const dataFolder = join(folder, id);
@@ -136,9 +147,8 @@ async function makeFolders({ ids, folder, reach, running, members }: Newcomers):
         `It may run elsewhere: see quorate status. Choose another name; or, only if its data is lost for good, remove it first: quorate members remove ${id}.`,
       );
     }
-    // oxlint-disable-next-line no-await-in-loop -- only a few small files
-    const isRunning = isThere && (await lockHolder(dataFolder)) !== undefined;
-    if (!members.includes(id) && !isRunning) waiting.push(id);
+    // oxlint-disable-next-line no-await-in-loop -- only a few agents
+    if (!members.includes(id) && !(isThere && (await keepsRunning(dataFolder, signal)))) waiting.push(id);
   }
   const [first] = waiting;
   if (first === undefined) return;

@@ -1,0 +1,19 @@
+/** Goal: `members add` can be repeated after it was killed. Method: a lock holder that ends while the command looks at it. */
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { temporaryFolder } from "../../../test/support/runtime.ts";
+import { createDataFolder } from "../../files/data-folder.ts";
+import { LockHolder } from "../../files/folder-lock.ts";
+import type { CommandContext } from "../context.ts";
+import { type Newcomers, startNewcomers } from "./newcomers.ts";
+
+test("a newcomer that is about to end does not count as running", async () => {
+  const folder = temporaryFolder();
+  createDataFolder(join(folder, "b"), { agent: "b" });
+  const ending = { pid: 1, endsWithin: async () => true } as unknown as LockHolder;
+  const looking = vi.spyOn(LockHolder, "of").mockResolvedValue(ending);
+  onTestFinished(() => looking.mockRestore());
+  // With keys, the command refuses as soon as it finds an agent to start.
+  const newcomers = { ids: ["b"], folder, reach: { credentials: {} }, members: [] } as unknown as Newcomers;
+  await expect(startNewcomers(newcomers, {} as CommandContext)).rejects.toThrow("b has none");
+});
