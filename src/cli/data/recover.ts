@@ -66,26 +66,18 @@ also the other survivors: quorate init --join, quorate members add.`,
     const { others, canDecide } = answers;
     const unasked = [...answers.unasked.keys()];
     const start = agentCommandFor(options.data, survivor);
-    const doubts = doubtLines(survivor, answers);
     if (options.force !== true) {
       const { agent, groups } = survivor;
       context.result({ agent, groups: groups.map(jsonOf), others, unasked, changed: false }, [
         ...groups.map((group) => `${agent} has ${lineOf(group)}`),
         ...others.map(({ id, address }) => `${id} answers, at ${address}: it is not lost`),
-        ...doubts,
+        ...doubtLines(survivor, answers, "Give valid keys with --keys."),
         "Nothing was changed.",
         ...(canDecide ? [startInstead(start)] : adviceIfLost),
       ]);
       return;
     }
-    if (canDecide) {
-      const there = others.map(({ id, address }) => `${id} (${address})`).join(", ");
-      throw refusal(
-        "NOT_LOST",
-        `No recovery is needed: ${there} and ${survivor.agent} are enough to decide.`,
-        `${startInstead(start)} If a group still can't, stop them all and repeat this. For a separate cluster with the same data: quorate backup, quorate restore.`,
-      );
-    }
+    requireLost(options, survivor, answers);
     const done = await recoverByForce(options.data, Date.now());
     writeSingleMemberFile(options.data);
     const { agent, groups, unmoved } = done;
@@ -95,7 +87,7 @@ also the other survivors: quorate init --join, quorate members add.`,
       ...unmoved.map(
         (group) => `${group} may give out lost versions again: restart its clients, so that they read anew.`,
       ),
-      ...doubts,
+      ...doubtLines(survivor, answers, "If it is of the old cluster, stop it now."),
       `It is alone in the new cluster ${cluster}. Never start an agent of the old cluster again:`,
       "move their folders away. Start this agent, then let others join with empty folders (quorate init --join):",
       `  ${start ?? "(with the program that hosts its groups)"}`,
@@ -106,16 +98,45 @@ also the other survivors: quorate init --join, quorate members add.`,
 type Group = RecoveredByForce["groups"][number];
 type Survivor = Pick<RecoveredByForce, "agent" | "groups">;
 
+function requireLost(
+  { data, keys }: RecoverOptions,
+  survivor: Survivor,
+  { others, refusing, canDecide, mayDecide }: MemberAnswers,
+): void {
+  if (canDecide) {
+    const there = others.map(({ id, address }) => `${id} (${address})`).join(", ");
+    throw refusal(
+      "NOT_LOST",
+      `No recovery is needed: ${there} and ${survivor.agent} are enough to decide.`,
+      `${startInstead(agentCommandFor(data, survivor))} If a group still can't, stop them all and repeat this. For a separate cluster with the same data: quorate backup, quorate restore.`,
+    );
+  }
+  // With --keys, the operator has tried: agents of another cluster may have those addresses now.
+  if (mayDecide && keys === undefined) {
+    throw refusal(
+      "NOT_LOST",
+      `Agents run at the addresses of ${refusing.join(", ")}, but refuse to be asked. They may be enough to decide.`,
+      "Give valid keys with --keys, or stop those agents. Without --force, this command shows why they refuse.",
+    );
+  }
+}
+
 /** Advice if too few members answer for a quorum. The others may still be intact, which can't be seen from here. */
 const adviceIfLost = [
   "Use --force only if too many disks are lost for good, not if agents are just stopped or unreachable. Look at every survivor first:",
   "use the one whose last entry has the highest term, and of those the one with the longest log.",
 ] as const;
 
-function doubtLines({ agent }: Survivor, { unasked, lacked }: MemberAnswers): readonly string[] {
+function doubtLines(
+  { agent }: Survivor,
+  { unasked, refusing, lacked }: MemberAnswers,
+  ifRefusing: string,
+): readonly string[] {
   const save = "Save that before you give up the others: quorate backup FILE --local --group NAME";
   return [
-    ...[...unasked].map(([id, why]) => `${id} was not asked: ${why}`),
+    ...[...unasked].map(
+      ([id, why]) => `${id} was not asked: ${why}${refusing.includes(id) ? ` ${ifRefusing}` : ""}`,
+    ),
     ...(lacked.length === 0 ? [] : [`${agent} has nothing of ${groupList(lacked)}. ${save}`]),
   ];
 }
@@ -136,7 +157,11 @@ interface MemberAnswers {
   readonly others: readonly Pick<AgentView, "id" | "address">[];
   /** Voters that may be running although they did not answer, and why we can't tell. */
   readonly unasked: ReadonlyMap<string, string>;
+  /** The voters at whose address an agent refuses us. */
+  readonly refusing: readonly string[];
   readonly canDecide: boolean;
+  /** Like `canDecide`, if those that refuse us are the members. */
+  readonly mayDecide: boolean;
   /** Groups of which others have entries, and the survivor has none. */
   readonly lacked: readonly string[];
 }
@@ -163,16 +188,18 @@ async function askMembers({ data, keys }: RecoverOptions, survivor: Survivor): P
   const unasked = new Map<string, string>();
   for (const id of voters) {
     const denied = views.find((view) => view.id === id)?.denied;
-    if (denied !== undefined)
-      unasked.set(id, `it may be running. ${withoutStop(denied.message)}. Give valid keys with --keys.`);
+    if (denied !== undefined) unasked.set(id, `it may be running. ${withoutStop(denied.message)}.`);
     else if (id !== agent && !addresses.has(id))
       unasked.set(id, "this folder lacks its address. Make sure that it never runs again.");
   }
+  const refusing = views.filter(({ id, denied }) => denied !== undefined && unasked.has(id));
   return {
     lacked: [...new Set(theirs.map(({ group }) => group))].filter((group) => !own.has(group)),
     others: answering.map(({ id, address }) => ({ id, address })),
     unasked,
+    refusing: refusing.map(({ id }) => id),
     canDecide: hasQuorum(survivor, answering),
+    mayDecide: hasQuorum(survivor, [...answering, ...refusing]),
   };
 }
 
