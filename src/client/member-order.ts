@@ -18,6 +18,8 @@ export type MemberOrderStep =
 export class MemberOrder {
   /** The change may have begun. */
   begun = false;
+  /** It has begun for certain. */
+  isAccepted = false;
   /** The last order has no answer yet. */
   awaitsAnswer = false;
   readonly #gateway: Gateway;
@@ -49,7 +51,7 @@ export class MemberOrder {
     this.#cancel = this.#gateway.order({ kind: "members", change: this.#change }, (result) => {
       this.awaitsAnswer = false;
       if (result.kind === "accepted") {
-        this.begun = true;
+        this.begun = this.isAccepted = true;
         if (this.#completeStatus !== undefined) done({ kind: "decided", seen: this.#completeStatus });
         else this.#check(done);
         return;

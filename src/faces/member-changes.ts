@@ -118,14 +118,17 @@ function faultError(fault: MemberFault): QuorateError {
   return badOption(...faults[fault]);
 }
 
-function lateError(refusal: Refusal | undefined, { begun, awaitsAnswer }: MemberOrder): QuorateError {
-  if (begun) {
+function lateError(
+  refusal: Refusal | undefined,
+  { isAccepted, begun, awaitsAnswer }: MemberOrder,
+): QuorateError {
+  if (isAccepted) {
     return new QuorateError("TIMEOUT", "The change of members has begun but is not finished yet.", {
       outcome: "unknown",
       hint: "It goes on by itself once the newcomers run, can be reached and have caught up. Ask again to wait for it, or name them `removed` to take it back.",
     });
   }
-  if (awaitsAnswer) return unansweredError("TIMEOUT", "unknown");
+  if (begun || awaitsAnswer) return unansweredError("TIMEOUT", "unknown");
   return new QuorateError("NO_QUORUM", `The change of members could not begin in time${because(refusal)}.`, {
     outcome: "notDone",
     hint: "Start the members that are missing, upgrade those of an earlier version, or wait until a leader is found, and try again.",
