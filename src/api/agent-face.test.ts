@@ -306,3 +306,19 @@ describe("what is refused", () => {
     expect(["CANNOT_CONNECT", "NO_QUORUM", "TIMEOUT"]).toContain(error.code);
   });
 });
+
+test("calls at an agent that is not a member say so, and don't advise to wait", async () => {
+  const { agent } = await oneAgent();
+  const { state } = agent.group("other", { mechanism: "raft", joining: true, state: { map: map() } });
+  const brief = { timeoutMs: 20 };
+  const errors = await Promise.all([
+    rejectionOf(state.map.put("k", 1, brief)),
+    rejectionOf(state.map.get("k", brief)),
+  ]);
+  for (const { code, message, hint } of errors)
+    expect([code, message, hint]).toEqual([
+      "NO_QUORUM",
+      expect.stringContaining("not added yet"),
+      expect.stringContaining("changeMembers"),
+    ]);
+});

@@ -83,6 +83,24 @@ export function unansweredError(
   });
 }
 
+/** Names the cause if the program's own agent is not a member: the usual advice, to wait, would never help. */
+export function withMembership(error: QuorateError, gateway: Gateway): QuorateError {
+  if (gateway.isMember?.() !== false) return error;
+  const { code, outcome, requestId } = error;
+  return new QuorateError(
+    code,
+    "No answer came: this agent was removed from the group, or is not added yet.",
+    {
+      outcome,
+      hint:
+        outcome === "unknown"
+          ? error.hint
+          : "Use another agent, or have a member add this one with changeMembers.",
+      requestId,
+    },
+  );
+}
+
 /** Whether the last refusal, or the last status that is known, names no leader. */
 export function isLeaderless(gateway: Gateway, refusal: Refusal | undefined): boolean {
   if (refusal?.kind === "notLeader" && refusal.leader === undefined) return true;

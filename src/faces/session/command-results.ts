@@ -9,6 +9,7 @@ import {
   rejectedError,
   unansweredError,
   unknownMachineError,
+  withMembership,
 } from "../call.ts";
 import type { Refusal } from "../../core/boundary.ts";
 import type { Gateway } from "../../net/gateway.ts";
@@ -72,7 +73,7 @@ export function timeoutError(
     if (refusal.kind === "diskFull") return unansweredError("DISK_FULL", outcome, requestId);
   }
   if (isLeaderless(gateway, pending.outstanding ? undefined : refusal))
-    return unansweredError("NO_QUORUM", outcome, requestId);
+    return withMembership(unansweredError("NO_QUORUM", outcome, requestId), gateway);
   if (pending.place === "queue" && isSending) return unansweredError("OVERLOADED", outcome, requestId);
-  return unansweredError("TIMEOUT", outcome, requestId);
+  return withMembership(unansweredError("TIMEOUT", outcome, requestId), gateway);
 }

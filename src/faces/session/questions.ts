@@ -13,6 +13,7 @@ import {
   rejection,
   unansweredError,
   unknownMachineError,
+  withMembership,
 } from "../call.ts";
 import type { LastSeen } from "./last-seen.ts";
 import type { CheckedRead } from "../options.ts";
@@ -53,7 +54,8 @@ export class QuestionSender extends Attempts {
   override noAnswer(refusal: Refusal | undefined): QuorateError {
     const problem = this.#gateway.problem();
     if (problem !== undefined) return errorForCall(problem, "notDone", undefined);
-    return unansweredError(isLeaderless(this.#gateway, refusal) ? "NO_QUORUM" : "TIMEOUT", "notDone");
+    const code = isLeaderless(this.#gateway, refusal) ? "NO_QUORUM" : "TIMEOUT";
+    return withMembership(unansweredError(code, "notDone"), this.#gateway);
   }
 
   #take<T>(attempt: Attempt<T>, question: Question<T>, result: QueryResult): void {
