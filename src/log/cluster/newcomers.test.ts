@@ -3,15 +3,7 @@
  * hanging disks, keep up under load or do not, and are asked for votes too early.
  */
 import { describe, expect, test } from "vitest";
-import {
-  agentId,
-  enterJoint,
-  leaveJoint,
-  membersOf,
-  never,
-  present,
-  unknownMembers,
-} from "../../core/index.ts";
+import { enterJoint, leaveJoint, never, present, unknownMembers } from "../../core/index.ts";
 import {
   append,
   changeOf,
