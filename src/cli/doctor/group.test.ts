@@ -110,6 +110,12 @@ test("the commands that are advised for another group name it", () => {
   expect(commands.map((command) => command.includes("--group orders"))).toEqual(Array(5).fill(true));
 });
 
+test("agents with other founders get the advice of the docs, not a restore", () => {
+  const views = [running("a"), running("b", { status: { members: ["a", "b"] } }), running("c")];
+  const advice = groupFindings("main", views).map(({ toDo }) => toDo);
+  expect(advice.join(" ")).toContain('docs/operations.md, "Other founders"');
+});
+
 test("a group without any status gives no findings", () => {
   expect(groupFindings("other", all)).toEqual([]);
 });

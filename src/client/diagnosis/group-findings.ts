@@ -408,7 +408,7 @@ function compareMemberships(found: Findings, statuses: readonly MemberStatus[]):
   if (new Set(logs).size < logs.length)
     found.problem(
       what,
-      "They were founded with different members (--peer, or `members` in a program), so decisions can get lost. Back up the group, and restore it as a new cluster.",
+      `They were founded with different members (--peer, or \`members\` in a program), so they don't vote for each other, and decisions can get lost. See docs/operations.md, "Other founders".`,
     );
   else
     found.warning(
