@@ -128,7 +128,7 @@ describe("quorate recover", { timeout: 120_000 }, () => {
     renameSync(join(place.folder, "f/a/keys.pem"), join(place.folder, "elsewhere.pem"));
     const recover = ["recover", "--data", "f/a"];
     expect((await place.run(recover)).stdout).toMatch(/b was not asked: it may be running.*--keys/);
-    expect((await place.run([...recover, "--force"])).stderr).toMatch(/refuse to be asked.*NOT_LOST/);
+    expect((await place.run([...recover, "--force"])).stderr).toMatch(/b could not be asked.*NOT_LOST/);
     expect((await place.run([...recover, "--force", "--keys", "elsewhere.pem"])).stderr).toContain(
       "NOT_LOST",
     );

@@ -115,8 +115,8 @@ function requireLost(
   if (mayDecide && keys === undefined) {
     throw refusal(
       "NOT_LOST",
-      `Agents run at the addresses of ${refusing.join(", ")}, but refuse to be asked. They may be enough to decide.`,
-      "Give valid keys with --keys, or stop those agents. Without --force, this command shows why they refuse.",
+      `${refusing.join(", ")} could not be asked and may be running, so the group may be able to decide.`,
+      "Give valid keys with --keys, or stop the agents at their addresses. Without --force, this command shows the cause.",
     );
   }
 }
@@ -157,7 +157,7 @@ interface MemberAnswers {
   readonly others: readonly Pick<AgentView, "id" | "address">[];
   /** Voters that may be running although they did not answer, and why we can't tell. */
   readonly unasked: ReadonlyMap<string, string>;
-  /** The voters at whose address an agent refuses us. */
+  /** The voters at whose address an agent refuses us, or that we may not even dial: without keys, or in a sandbox. */
   readonly refusing: readonly string[];
   readonly canDecide: boolean;
   /** Like `canDecide`, if those that refuse us are the members. */
