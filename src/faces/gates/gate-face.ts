@@ -386,15 +386,15 @@ async function* requests(
   table.client.questions.requireOpen();
   // A long timeout, so that the watch survives an election.
   const read = checkRead({ signal, timeoutMs: silenceMsMax });
-  const isFromStart = (from ?? 0) <= 1;
-  const now = isFromStart ? await unlessEnded(table.commandToRead("tick", {}, read)) : undefined;
-  if (isFromStart && now === undefined) return;
+  let next = from ?? 0;
+  const isFromStart = next <= 1;
+  if (isFromStart) {
+    const now = await unlessEnded(table.commandToRead("tick", {}, read));
+    if (now === undefined) return;
+    next = now.index + 1;
+  }
   // Before we yield: the index belongs to this cluster, which may be replaced while the reader is busy.
-  const news = table.news<GateNews>("", {
-    from: now === undefined ? from : now.index + 1,
-    signal,
-    onProgress,
-  });
+  const news = table.news<GateNews>("", { from: next, signal, onProgress });
   // All requests since the log began that still wait: the table has them, even if the log is compacted.
   if (isFromStart) {
     for (const gate of (await unlessEnded(table.list(read, "unfinished").catch(tooOld))) ?? []) {
