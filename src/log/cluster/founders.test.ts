@@ -44,6 +44,18 @@ describe.each([
     cluster.run(200);
     expect(isGranted(cluster, 0, "a1 a2 a3 a4")).toBe(true);
   });
+
+  test.each([
+    ["a1 a2 a3 a4", true],
+    ["a2 a3 a4", false],
+  ])("R103: after a removal is compacted, the founders %s get it: %s", (founders, expected) => {
+    const cluster = started({ voters: 4 });
+    cluster.change(cluster.agent(1), "-a4");
+    cluster.run(200);
+    cluster.snapshots.take(cluster.agent(2));
+    expect(isGranted(cluster, 0, founders)).toBe(expected);
+    expect(cluster.agent(2).eventsOf("otherFounders")).toEqual([]);
+  });
 });
 
 test.runIf(mechanism === "paxos")(
