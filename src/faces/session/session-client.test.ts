@@ -234,6 +234,42 @@ describe("lost and repeated messages", () => {
       expect(texts(it.gateway.applied)).toEqual([large, "a", "b", "c", "d"]);
     });
 
+    test.each(["slow", "lost"])(
+      "is not sent again for each answer that is out of order, if its copy is %s",
+      async (fate) => {
+        const it = await opened();
+        const answers = [large, "a", "b", "c"].map((text) => {
+          const answer = run(it, text, { timeoutMs: 60_000 });
+          it.clock.tick();
+          return answer;
+        });
+        it.gateway.lose();
+        for (let count = 0; count < 3; count++) {
+          it.gateway.deliver();
+          it.clock.advance(50);
+        }
+        expect(copies(it)).toBe(1);
+        if (fate === "lost") it.gateway.lose();
+        it.gateway.deliverAll();
+        expect(await Promise.all(answers)).toEqual([large, "a", "b", "c"]);
+      },
+    );
+
+    test("is sent again once if both a later one and a probe show that it was lost", async () => {
+      const it = await opened();
+      const answers = [run(it, large)];
+      it.clock.tick();
+      it.gateway.lose();
+      answers.push(run(it, "a"));
+      it.clock.advance(1000);
+      it.gateway.deliver();
+      it.gateway.deliver();
+      it.clock.advance(50);
+      expect(copies(it)).toBe(1);
+      it.gateway.deliverAll();
+      expect(await Promise.all(answers)).toEqual([large, "a"]);
+    });
+
     test.each(["command", "answer"])(
       "is sent again once a probe shows that the %s was lost",
       async (lost) => {

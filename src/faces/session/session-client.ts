@@ -320,7 +320,9 @@ export class SessionClient implements CommandOwner {
         this.#settle(pending, answer);
         return;
       case "outOfOrder":
-        this.#retransmitter.rewind(answer.expected, "outOfOrder");
+        // This may answer an earlier copy, while the last one is still on its way and in order.
+        if (pending.mayBeAppended && this.#window.byteLength > copyBytesMax) this.#probe();
+        else this.#retransmitter.rewind(answer.expected, "outOfOrder");
         return;
       case "sessionExpired":
         this.#sessionLost();
@@ -412,10 +414,7 @@ export class SessionClient implements CommandOwner {
     pending.place = "retrying";
     if (isOfAnotherCluster(this.#gateway, pending.requestId)) return this.#deliver(pending, ofFormerCluster);
     const late = this.#retried.late(pending.requestId);
-    if (late !== undefined) {
-      this.#deliver(pending, tryDecode(late));
-      return;
-    }
+    if (late !== undefined) return this.#deliver(pending, tryDecode(late));
     const first = session === this.#session ? this.#window.get(sequence) : undefined;
     // A refusal of one copy says nothing about the other.
     if (first !== undefined) first.mayBeAppended = true;
@@ -488,6 +487,7 @@ export class SessionClient implements CommandOwner {
   /** Sends all unanswered commands again, in order, from this sequence on. */
   #retransmit(from: number, answerMs = 0): void {
     if (this.#closed !== undefined) return;
+    if (from === 0) this.#retransmitter.cancelRewind();
     if (this.#nonce !== 0 && this.#queue.count > 0) this.#open();
     // Skip refused commands whose deadline is too near for an answer: their outcome would change from "not done" to "unknown".
     // Only the last ones can be skipped, because the group applies commands in order.
