@@ -37,6 +37,9 @@ export function execute(state: PbftState, decision: Decision): void {
     state.forwardPause = state.forwardAfter;
   }
   const own = batch.requests.filter(({ proposer }) => proposer === state.place);
+  // Our later requests only wait their turn, and copies would delay them further (B26).
+  const [oldest] = state.requests.of(state.place);
+  if (own.some(({ number }) => number === oldest?.request.number)) state.forwardedAt = state.now.monotonic;
   const since = own[0] && state.requests.find(own[0])?.since;
   if (since !== undefined) {
     // Half of it, so that the primary can have two requests in flight.

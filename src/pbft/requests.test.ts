@@ -244,6 +244,18 @@ describe("B21: large writes", () => {
     expect(member.sentOf("request", 0)).toHaveLength(1);
   });
 
+  test.each([
+    ["later if the oldest is executed", 0, false],
+    ["no later if a newer one is executed", 1, true],
+  ])("B26: are broadcast %s", (_, position, isBroadcast) => {
+    const member = TestMember.woken();
+    for (let count = 0; count < 3; count++) member.propose(large);
+    const { request } = member.advance(forwardAfterMs / 2).sentOf("request")[position]!;
+    member.decide(1, member.batch([request])).advance(forwardAfterMs / 2);
+    expect(member.sentOf("request", 2).length > 0).toBe(isBroadcast);
+    expect(member.advance(forwardAfterMs / 2).sentOf("request", 2)).toHaveLength(1);
+  });
+
   test("are all refused if only some of their requests have room", () => {
     const member = TestMember.woken();
     for (let count = 1; count < limits.requestNumbersMax / 2; count++) member.propose("small");

@@ -180,7 +180,7 @@ export class PbftState extends MemberState<PbftProtocol> {
   progressAt = 0 as Micros;
   /** Recent view changes: `execute` forgets them. Each one doubles the view-change timeout. */
   failedViews = 0;
-  /** When this member last broadcast its waiting requests, and the pause before it does so again. */
+  /** When this member last broadcast its waiting requests or executed the oldest, and the pause before the next broadcast. */
   forwardedAt = Number.NEGATIVE_INFINITY as Micros;
   forwardPause: Micros;
   /** A quorum wants this view: its primary must start it before this time. */

@@ -217,6 +217,16 @@ export const pbftBugs = [
       "B15: is broadcast until it is executed, because messages may be lost and members that accepted it do not wait for it",
   },
   {
+    pitfall: 42,
+    bug: "a primary delays the broadcast of a request by ordering newer ones",
+    file: "src/pbft/execution.ts",
+    text: "own.some(({ number }) => number === oldest?.request.number)",
+    becomes: "own.length > 0 && oldest !== undefined",
+    unseen: "the request is still executed in the end",
+    test: "src/pbft/requests.test.ts",
+    title: "B26: are broadcast no later if a newer one is executed",
+  },
+  {
     pitfall: 43,
     bug: "a member waits for requests that were executed already",
     file: "src/pbft/proposals.ts",
