@@ -14,6 +14,7 @@ import {
   type LogIndex,
   type Micros,
   type Refusal,
+  type Term,
 } from "../core/index.ts";
 import type { ReplicaIndex, Request } from "./messages.ts";
 import { isAuthentic } from "./ordering.ts";
@@ -113,9 +114,12 @@ function mayBeSent(state: PbftState, { proposer, number }: Request): boolean {
 }
 
 function passToPrimary(state: PbftState, waiting: WaitingRequest): void {
-  if (!state.isActive) return;
+  if (!state.isActive && state.progressAt <= state.viewSince) return;
+  // If the others have decided more since we left their view, we may have left alone (B27).
+  const primary = primaryOf(state, state.isActive ? state.view : ((state.view - 1) as Term));
   if (state.isPrimary) state.requests.enqueue(waiting);
-  else state.send(primaryOf(state), { kind: "request", request: waiting.request }, "bulk");
+  else if (primary !== state.place)
+    state.send(primary, { kind: "request", request: waiting.request }, "bulk");
 }
 
 /** Resubmits waiting requests in a new view, except those that the view re-proposes. */

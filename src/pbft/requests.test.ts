@@ -10,6 +10,7 @@ import type { Batch, PbftProtocol, Request, Stamp } from "./messages.ts";
 import { RequestNumbers } from "./request-numbers.ts";
 import { Requests } from "./requests.ts";
 import { forwardAfterMs, TestMember, viewChangeTimeoutMs } from "./test-member.ts";
+import { status } from "./test-messages.ts";
 
 const answered = (member: TestMember): number =>
   member.events.filter(({ kind }) => kind === "readable").length;
@@ -262,6 +263,16 @@ describe("B21: large writes", () => {
     expect(member.propose(large, large).kind).toBe("overloaded");
     expect(member.propose(large).kind).toBe("accepted");
   });
+});
+
+test("B27: a member that has left its view alone sends its requests to that view's primary at once", () => {
+  const member = TestMember.woken();
+  member.propose("first");
+  member.advance(viewChangeTimeoutMs).receive(2, status({ complains: true }));
+  const decisions = [member.messages.decision(1, member.batch("other"), [0, 2, 3])];
+  member.advance(1).receive(2, { kind: "decisions", decisions }).clearSent().propose("second");
+  expect(member.core.role).toBe("candidate");
+  expect(member.sentOf("request", 0)).toHaveLength(1);
 });
 
 test("a primary orders the reads that have gathered as soon as the read before them is executed", () => {

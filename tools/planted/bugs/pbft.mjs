@@ -227,6 +227,16 @@ export const pbftBugs = [
     title: "B26: are broadcast no later if a newer one is executed",
   },
   {
+    pitfall: 42,
+    bug: "a member that left its view alone sends its requests to the next primary",
+    file: "src/pbft/proposals.ts",
+    text: "((state.view - 1) as Term)",
+    becomes: "state.view",
+    unseen: "the request is still executed in the end",
+    test: "src/pbft/requests.test.ts",
+    title: "B27: a member that has left its view alone sends its requests to that view's primary at once",
+  },
+  {
     pitfall: 43,
     bug: "a member waits for requests that were executed already",
     file: "src/pbft/proposals.ts",
