@@ -110,6 +110,9 @@ describe("with pbft", { timeout: 120_000 }, () => {
       "in turn",
     );
     expect(await refusalOf(place, "agent", "--data", folder, "--lease-reads")).toContain("--lease-reads");
+    expect(await refusalOf(place, "agent", "--data", folder, "--wire-version-max", "1")).toContain(
+      "no messages",
+    );
     expect(await refusalOf(place, "up", ...byPbft, "--data", "q", "--replication-quorum", "2")).toContain(
       "3 of 4",
     );

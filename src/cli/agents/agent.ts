@@ -188,6 +188,8 @@ export function checkedAgent(options: AgentOptions): ReturnType<typeof readAgent
   const { id, file } = readAgentFolder(options.data);
   if (options.electionPriority !== undefined) refuseWithPbft("electionPriority", file.mechanism);
   if (options.leaseReads === true) refuseWithPbft("leaseReads", file.mechanism);
+  if (options.wireVersionMax === 1 && file.agents.length > 1)
+    refuseWithPbft("firstWireVersion", file.mechanism);
   for (const lost of options.lost ?? []) agentId(lost);
   // As if it had keys: they may be put there later, and the start checks again.
   checkPlaces(agentId(id), placesOf(options, id, file.agents), {});
