@@ -92,7 +92,7 @@ export function agentCommand(context: CommandContext): Command {
     )
     .option(
       "--election-timeout <time>",
-      "how long the leader may be silent before an election; raise it on all agents if links are slow (default: 150ms)",
+      "how long the leader may be silent before an election, the same for all agents; raise it if links are slow (default: 150ms)",
       timeUpTo("1min"),
     )
     .option(

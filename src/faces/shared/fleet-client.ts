@@ -108,7 +108,7 @@ function errorFor(answer: FleetAnswer): QuorateError {
     case "noFleet":
       return mismatchError(
         "That agent does not gossip.",
-        "Start it without `gossip: false`, or connect to another one.",
+        "Start it without `--gossip off` or `gossip: false`, or name only agents that gossip.",
       );
     case "denied":
       return deniedError(answer.why);

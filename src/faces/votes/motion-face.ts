@@ -88,7 +88,7 @@ export interface MotionState {
 
 /** Motions by name, made by `motions()`. */
 export interface MotionFace {
-  /** Opens a vote. Idempotent: the same name with the same question is the same motion. */
+  /** Opens a vote. A repeat changes nothing, and answers `argumentsDiffer` if more than `closesInMs` differs. */
   open(name: string, motion: ChoiceMotion | NumberMotion, call?: Call): Promise<OpenAnswer>;
   /** Votes under this client's name. The last ballot before the close counts. A signed ballot ignores `requestId`: a repeat is a new ballot. */
   cast(
