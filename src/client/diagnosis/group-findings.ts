@@ -454,7 +454,7 @@ function findLag(
       `${id} has heard nothing from a leader for ${duration(status.lagMs)}`,
       leader === undefined
         ? "It does not hear the leader, or there is none: see which links are down."
-        : `It does not hear the leader ${leader.id}: check the network between them.`,
+        : `It does not hear the leader ${leader.id}: check the network between them. With a long --election-timeout, this is normal.`,
     );
   }
   if (late.length + deaf.length > 0) return;
