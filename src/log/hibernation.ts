@@ -301,9 +301,10 @@ function wakeForPeer(state: LogState, leading: LeaderState, peer: Progress): voi
 /** Runs before a message is handled. Wakes the members that it concerns. */
 export function wakeForMessage(state: LogState, from: AgentId, message: LogMessage | LogPromise): void {
   if (state.absent.size > 0) state.absent.delete(from);
-  if (state.hibernation === undefined) return;
   const { role } = state;
-  if (role.kind === "leader") wakeLeaderForMessage(state, role, from, message);
+  if (state.hibernation === undefined) {
+    if (role.kind === "leader" && asksForVotes(message.kind)) remindOfLeader(state, role, from);
+  } else if (role.kind === "leader") wakeLeaderForMessage(state, role, from, message);
   else {
     const rouser = followerWakeReason(state, from, message);
     if (rouser !== undefined) wakeUp(state, rouser);
@@ -326,6 +327,12 @@ function wakeLeaderForMessage(
   const wasAway = hibernating && !hibernatingPeers.has(peer);
   if (kind === "forward" || kind === "readRequest") wakeUp(state, "other");
   else if (asksForVotes(kind) || wasAway) wakeForPeer(state, leading, peer);
+}
+
+/** The peer has given up on this leader. Its election timeout may be shorter than our heartbeat interval (R93). */
+function remindOfLeader(state: LogState, leading: LeaderState, id: AgentId): void {
+  const peer = leading.peers.get(id);
+  if (peer !== undefined) sendHeartbeat(state, leading, peer);
 }
 
 function asksForVotes(kind: (LogMessage | LogPromise)["kind"]): boolean {

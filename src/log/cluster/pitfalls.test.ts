@@ -385,6 +385,12 @@ describe("elections", () => {
     expect(cluster.agents.map(({ core }) => core.term)).toEqual([1, 1, 1]);
   });
 
+  test("R93: a follower whose timeout ends between two heartbeats follows its leader again at once", () => {
+    const cluster = started();
+    cluster.elect(cluster.agent(3));
+    expect([cluster.agent(3).core.leader, cluster.agent(3).core.term]).toEqual(["a1", 1]);
+  });
+
   test("pitfall 30: R90: an agent that can send but not receive disturbs no one, and a leader without answers steps down", () => {
     const cluster = started({ voters: 5 });
     const deaf = cluster.agent(5);

@@ -283,6 +283,16 @@ export const electionBugs = [
   },
   {
     pitfall: 28,
+    bug: "a follower that gave up on its leader waits for the next heartbeat",
+    file: "src/log/hibernation.ts",
+    text: "asksForVotes(message.kind)) remindOfLeader",
+    becomes: "from === state.self) remindOfLeader",
+    test: "src/log/cluster/pitfalls.test.ts",
+    title: "R93: a follower whose timeout ends between two heartbeats follows its leader again at once",
+    unseen: "it only delays that follower's calls until the next heartbeat",
+  },
+  {
+    pitfall: 28,
     bug: "a leader steps down although all disks are slow",
     file: "src/log/slow-disk.ts",
     text: " && pace.slowAt < since",
