@@ -12,7 +12,7 @@ import { type AgentOptions as RuntimeOptions, AgentRuntime } from "../../agent/a
 import { type AgentAddress, type ClusterFile, keysIn } from "../../files/cluster-file.ts";
 import { stockMachines } from "../../platform/stock-machines.ts";
 import { type AgentReport, requestIn } from "../cluster/agent-process.ts";
-import { readAgentFolder } from "../cluster/cluster-folder.ts";
+import { readAgentFolder, requireSameFounders } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
 import { failureFrom, showStack, type ExitCode, exitCodes } from "../failure.ts";
 import { untilInterrupted } from "../interrupts.ts";
@@ -186,6 +186,7 @@ async function runFor(parent: Parent, options: AgentOptions, context: CommandCon
 /** Reads the agent's folder, and throws for options with which it can never start. */
 export function checkedAgent(options: AgentOptions): ReturnType<typeof readAgentFolder> {
   const { id, file } = readAgentFolder(options.data);
+  requireSameFounders(options.data, id, file);
   if (options.electionPriority !== undefined) refuseWithPbft("electionPriority", file.mechanism);
   if (options.leaseReads === true) refuseWithPbft("leaseReads", file.mechanism);
   if (options.wireVersionMax === 1 && file.agents.length > 1)

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { expectWholeOrAsBefore } from "../../../test/support/power-failures.ts";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { agentId } from "../../core/ids.ts";
+import type { ClusterFile } from "../../files/cluster-file.ts";
 import { newClusterId } from "../../files/cluster-id.ts";
 import { keysIn, makeKeys } from "../keys/key-folder.ts";
 import {
@@ -14,7 +15,9 @@ import {
   createAgentFolder,
   createClusterFolder,
   hasPorts,
+  readAgentFolder,
   readClusterFolder,
+  requireSameFounders,
   wasMovedAside,
 } from "./cluster-folder.ts";
 
@@ -117,4 +120,19 @@ test("renewed keys keep their host names", async () => {
   const before = hosts();
   await makeKeys(folder, request);
   expect(hosts()).toBe(before);
+});
+
+test("of a pbft group's cluster.json, only addresses and order may change", async () => {
+  const folder = join(temporaryFolder(), "cluster");
+  await createClusterFolder(folder, pair, { choice: { mechanism: "pbft" } });
+  const { file } = readAgentFolder(join(folder, "a"));
+  const [a, b] = [file.agents[0]!, file.agents[1]!];
+  const starting = (edit: Partial<ClusterFile>) => () =>
+    requireSameFounders(join(folder, "a"), "a", { ...file, ...edit });
+  expect(starting({ agents: [{ ...b, address: "127.0.0.1:7409" }, a] })).not.toThrow();
+  expect(starting({ agents: [a] })).toThrow("founded with");
+  expect(starting({ agents: [a, { ...b, publicKey: a.publicKey! }] })).toThrow("founded with");
+  expect(starting({ mechanism: "raft" })).toThrow("founded with");
+  await createAgentFolder(join(folder, "anew"), "a", file);
+  expect(() => requireSameFounders(join(folder, "anew"), "a", file)).toThrow("another key for a");
 });

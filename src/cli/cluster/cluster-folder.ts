@@ -20,6 +20,7 @@ import {
   type AgentAddress,
   type ClusterFile,
   type GroupChoice,
+  keysIn,
   readClusterFile,
   writeClusterFile,
 } from "../../files/cluster-file.ts";
@@ -36,6 +37,8 @@ import { type CommandFailure, isDataLoss, refusal } from "../failure.ts";
 import { compareNames } from "../name-order.ts";
 
 const clusterFileName = "cluster.json";
+/** With pbft: `cluster.json` as it was created. */
+const foundersFileName = "founders.json";
 const logFileSuffix = ".log";
 /** Keeps keys and journals out of repositories. */
 const ignoreFile = { name: ".gitignore", text: "*\n" };
@@ -71,6 +74,29 @@ export function readAgentFolder(path: string): { readonly id: string; readonly f
     );
   }
   return { id: identity.agent, file };
+}
+
+/**
+ * Throws `DATA_FOREIGN` if the members of a pbft group were edited. Its journal does not name them. With others, the agent would decide
+ * apart from its group, or store signatures that nobody accepts, even once the file is right again.
+ */
+export function requireSameFounders(path: string, id: string, file: ClusterFile): void {
+  const foundersFile = join(path, foundersFileName);
+  const textOf = ({ mechanism, agents }: ClusterFile): string =>
+    [mechanism, ...agents.map((agent) => `${agent.id} ${agent.publicKey}`).toSorted()].join();
+  if (isPresent(foundersFile) && textOf(readClusterFile(foundersFile)) !== textOf(file))
+    throw refusal(
+      "DATA_FOREIGN",
+      `${clusterFileIn(path)} has other agents, keys or another mechanism than its pbft group was founded with.`,
+      `Only addresses may change: take the rest from ${foundersFile}. For other members, create another group.`,
+    );
+  const ownKey = file.mechanism === "pbft" ? keysIn(file)?.get(id) : undefined;
+  if (ownKey !== undefined && Buffer.compare(ownKey, readIdentity(path).publicKey) !== 0)
+    throw refusal(
+      "DATA_FOREIGN",
+      `${clusterFileIn(path)} has another key for ${id} than this folder.`,
+      "If the file was edited, undo that. If the folder was made anew, it can't take part: a pbft group replaces no member.",
+    );
 }
 
 /** The folder's `cluster.json`, of whatever cluster. Undefined if it has none, like those of `Agent.init`. */
@@ -246,6 +272,7 @@ export async function createClusterFolder(
     const file = { cluster, agents: known, ...choice };
     for (const { id } of agents) {
       writeClusterFile(clusterFileIn(join(temporary, id)), file);
+      if (choice.mechanism === "pbft") writeClusterFile(join(temporary, id, foundersFileName), file);
       // oxlint-disable-next-line no-await-in-loop -- one at a time: there may be much to write
       await fill(join(temporary, id), file, id);
     }

@@ -17,7 +17,7 @@ import {
   warningDays,
 } from "../../net/tls/credentials.ts";
 import { failureFrom } from "../failure.ts";
-import { readAgentFolder } from "../cluster/cluster-folder.ts";
+import { readAgentFolder, requireSameFounders } from "../cluster/cluster-folder.ts";
 import { otherPortFor } from "../cluster/free-ports.ts";
 import { checkJournal } from "../data/journal.ts";
 import { placeOf } from "../places.ts";
@@ -82,6 +82,7 @@ function checkParts(found: Findings, { dataFolder }: FolderPlace): boolean {
     readKey(dataFolder, identity);
     readGroupsToJoin(dataFolder, identity.cluster);
     const { file } = readAgentFolder(dataFolder);
+    requireSameFounders(dataFolder, identity.agent, file);
     if (file.agents.some((agent) => agent.id === identity.agent)) {
       const cluster = clusterIdText(identity.cluster);
       found.fine(`${dataFolder}: identity, key and cluster.json match, cluster ${cluster}`);
