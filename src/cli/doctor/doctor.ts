@@ -134,7 +134,7 @@ function liarFindings(folders: readonly AgentFolder[]): readonly Finding[] {
     if (accusation === undefined) continue;
     found.problem(
       accusationLine(accusation),
-      `Stop ${accusation.accused}, and find the cause: its data or key was used in two places, or its program does not follow the protocol. See: quorate evidence`,
+      `Stop ${accusation.accused}, and find the cause: its data or key was used in two places, an old copy of its folder was put back, or its program does not follow the protocol. See: quorate evidence`,
     );
   }
   return found.list;

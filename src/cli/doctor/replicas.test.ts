@@ -62,3 +62,25 @@ test("a group of five needs four members, not three", () => {
     "problem: 3 of 5 voters here, 4 needed; missing: d, e",
   ]);
 });
+
+test("members that all wait for a view are not told to raise their priority, which pbft refuses", () => {
+  const status = { mechanism: "pbft", members, role: "candidate", electionPriority: 0 } as const;
+  const views = members.map((id) => running(id, { status }));
+  expect(issuesIn(groupFindings("main", views))).toEqual(["problem: no member leads in term 3"]);
+});
+
+test.each([
+  [
+    { members: ["a", "c", "d"], last: 0, committed: 0 },
+    "they disagree about the members: a, b, c: a, b, c, d; d: a, c, d",
+  ],
+  [{ mechanism: "raft" }, "they use different mechanisms: a, b, c: pbft; d: raft"],
+] as const)("a member with %o is a problem, and does not count", (other, problem) => {
+  const views = members.map((id) =>
+    running(id, { status: { mechanism: "pbft", members, ...(id === "d" && other) } }),
+  );
+  expect(issuesIn(groupFindings("main", views)).toSorted()).toEqual([
+    `problem: ${problem}`,
+    "warning: 3 of 4 voters here, 3 needed; missing: d",
+  ]);
+});

@@ -35,12 +35,13 @@ function cutOff(id: string, ...from: readonly string[]): AgentView {
 }
 
 /** One member of a pbft group of four. */
-function signing(id: string, view: number, given: Partial<ReplicaStatusView>): AgentView {
+function signing(id: string, view: number, given: Partial<ReplicaStatusView> = {}): AgentView {
   const [executed, stable] = [40, 32] as [Sequence, Sequence];
   const standing = { id, view: view as Term, isActive: true, complains: false, executed, stable, ...given };
   const role = standing.isActive ? (id === "a" ? "leader" : "follower") : "candidate";
   const members = ["a", "b", "c", "d"];
-  return running(id, { status: { mechanism: "pbft", members, term: view, role, standings: [standing] } });
+  const status = { mechanism: "pbft", members, term: view, role, electionPriority: 0 } as const;
+  return running(id, { status: { ...status, standings: [standing] } });
 }
 
 const left = { isActive: false };
@@ -66,6 +67,7 @@ const situations: Readonly<Record<string, readonly AgentView[]>> = {
   ],
   "A change of members does not end": all({ learners: ["d"], next: ["a", "b", "c", "d"] }),
   "With pbft: two of four are away": [signing("a", 3, left), silent("b"), silent("c"), signing("d", 3, left)],
+  "With pbft: one is left alone": [...["a", "b", "c"].map((id) => signing(id, 1)), signing("d", 2, left)],
   "With pbft: some would have another leader": ["a", "b", "c", "d"].map((id) =>
     signing(id, 1, { complains: id === "b" }),
   ),

@@ -62,6 +62,8 @@ export function memberFindings(group: string, views: readonly AgentView[]): read
     const isStopped = isLocal && report === undefined && group === groupDefault;
     const known = current ?? own;
     if (known === undefined || takesPart({ ...known, self: id })) return true;
+    // Nobody is added to a pbft group or removed from it: the lists differ.
+    if (own?.mechanism === "pbft") return true;
     // One that leads, or has another history, is a worse finding.
     if (own === undefined ? !isStopped : own.role === "leader" || own.contradiction !== undefined)
       return true;
@@ -159,11 +161,19 @@ function compareMembers(found: Findings, group: string, allViews: readonly Agent
   const here = new Set(statuses.map(({ id }) => id));
   const voters: Voters = { views: allViews, here, leader };
   compareMechanisms(found, statuses);
-  compareLeaders(found, statuses, leader, views);
+  const alone = leftAlone(statuses, leader);
+  const together = statuses.filter((member) => !alone.includes(member));
+  compareLeaders(found, together, leader, views);
   checkQuorum(found, newest, voters);
+  for (const { id, status } of alone) {
+    found.warning(
+      `${id} has left for view ${status.term} alone, and does not vote until the others get there`,
+      `They decide without it; if one of them fails, they change views first. To have it vote now, repeat this until they are in that view: quorate transfer${groupOption(group)}`,
+    );
+  }
   compareReplicas(
     found,
-    statuses.map(({ status }) => status),
+    together.map(({ status }) => status),
   );
   findMembersWithoutGroup(found, group, newest, views);
   findLostLearners(found, newest, voters);
@@ -180,6 +190,23 @@ function compareMembers(found: Findings, group: string, allViews: readonly Agent
     found.warning(what, "Remove the cause, because the log grows until a snapshot succeeds.");
   }
   compareDigests(found, statuses);
+}
+
+/** For pbft: the members that wait in a later view, while a quorum goes on with the leader. */
+function leftAlone(
+  statuses: readonly MemberStatus[],
+  leader: KnownLeader | undefined,
+): readonly MemberStatus[] {
+  const following = statuses.filter(
+    ({ status }) => status.term === leader?.term && status.role !== "candidate",
+  );
+  return statuses.filter(
+    ({ status }) =>
+      status.mechanism === "pbft" &&
+      status.role === "candidate" &&
+      status.term > (leader?.term ?? Infinity) &&
+      following.length >= byzantineQuorum(status.members.length).quorum,
+  );
 }
 
 function compareMechanisms(found: Findings, statuses: readonly MemberStatus[]): void {
@@ -249,6 +276,7 @@ function compareLeaders(
 function areAllUnwilling(statuses: readonly MemberStatus[]): boolean {
   const voters = statuses.filter(({ id, status }) => status.members.includes(id));
   const isUnwilling = ({ status }: MemberStatus): boolean =>
+    status.mechanism !== "pbft" &&
     status.electionPriority === 0 &&
     voters.length >= quorumOf(status.members.length, status.quorums, "election");
   return voters.length > 0 && voters.every(isUnwilling);
@@ -303,8 +331,9 @@ function countVoters(
   const needed = neededOf(voters.length, quorums);
   const leading = views.find(({ id }) => id === leader?.id);
   const links = leading?.report?.links ?? [];
-  // It answers us, but acknowledges nothing: it has another history, its disk hangs, or the leader has no link to it.
+  // It answers us, but acknowledges nothing: it has another founding or history, its disk hangs, or the leader has no link to it.
   const isMute = (id: string): boolean =>
+    views.some((view) => view.id === id && isFoundedApart(view.groups.get(status.group) ?? status, status)) ||
     leading?.groups.get(status.group)?.peers.find((peer) => peer.id === id)?.objectsAt !== undefined ||
     views.some((view) => view.id === id && view.report?.diskHangsMs !== undefined) ||
     (here.has(id) && links.some((link) => link.id === id && !link.up));
@@ -340,6 +369,12 @@ function countVoters(
   else if (far.length > 0)
     found.problem(what, `${because} they may be deciding without those here, which only need to reach them.`);
   else found.problem(what, withoutQuorum(status, voters.length - needed, missing, views));
+}
+
+/** With pbft, a signature counts only among those with the same members. */
+function isFoundedApart(one: GroupStatus, other: GroupStatus): boolean {
+  if (one.mechanism !== "pbft" && other.mechanism !== "pbft") return false;
+  return one.mechanism !== other.mechanism || one.members.join() !== other.members.join();
 }
 
 /** Each answers us or others, refuses us, or holds its data folder. */
@@ -398,6 +433,11 @@ function compareMemberships(found: Findings, statuses: readonly MemberStatus[]):
   if (byMembers.size < 2) return compareQuorums(found, statuses);
   const parts = [...byMembers].map(([members, those]) => `${names(those)}: ${members}`);
   const what = `they disagree about the members: ${parts.join("; ")}`;
+  if (statuses.some(({ status }) => status.mechanism === "pbft"))
+    return found.problem(
+      what,
+      "The members of a pbft group never change. Stop those whose list (cluster.json, or `members` in a program) is not the founders'. What they have decided apart is not in the group.",
+    );
   // With the same log, only their founders can differ. An agent that joins knows no members at first.
   const logs = [...byMembers.values()].flatMap((those) => {
     const settled = those.filter(
@@ -471,7 +511,7 @@ function compareDigests(found: Findings, statuses: readonly MemberStatus[]): voi
     const parts = [...byDigest].map(([digest, same]) => `${names(same)}: ${digest.slice(0, 12)}`);
     found.problem(
       `after entry ${count(applied)} their states differ: ${parts.join("; ")}`,
-      "A state machine is not deterministic, the programs or the founders' backups differ, or memory is damaged. Stop the member whose state differs from the others', keep its folder, and report it.",
+      "A state machine is not deterministic, the programs or the founders' backups differ, old copies of data folders were put back, or memory is damaged. Stop the member whose state differs from the others', keep its folder, and report it.",
     );
   }
   const compared = Math.max(...byEntry.map(({ size }) => size));
