@@ -2,7 +2,7 @@
 import type { QuorateError } from "../core/errors.ts";
 import { ReconnectDelays } from "../net/reconnect-delays.ts";
 import type { ClientLink, LinkFailure } from "./client-link.ts";
-import type { ClientPool, WantedCluster } from "./client-pool.ts";
+import type { ClientPool, LinkWatcher, WantedCluster } from "./client-pool.ts";
 import type { Cancel } from "../net/gateway.ts";
 import { isTooLong, type FleetAnswer, type FleetRequest } from "../net/fleet-wire.ts";
 import type { FleetDone, FleetGateway } from "../net/fleet-gateway.ts";
@@ -21,6 +21,8 @@ export class RemoteFleet implements FleetGateway {
   #link: ClientLink | undefined;
   /** Releases the current agent, or stops the search for one. Undefined if there is neither. */
   #leave: Cancel | undefined;
+  /** Where we have looked for an agent that gossips, since the last answer. */
+  readonly #tried = new Set<string>();
   readonly #backOff: ReconnectDelays;
   #closed: { readonly error: QuorateError | undefined } | undefined;
 
@@ -68,8 +70,20 @@ export class RemoteFleet implements FleetGateway {
       const answer = told ?? answerFor(failure);
       // An agent that closes says so first. Answer once its link is gone, so that no retry goes there.
       if (answer.kind === "lost" || answer.kind === "closed") return;
+      if (answer.kind === "noFleet" && this.#moveOn()) return;
+      this.#tried.clear();
       if (this.#waiting.delete(asked)) asked.done(answer);
     });
+  }
+
+  /** Leaves an agent that does not gossip, and so has done none of the requests. False if no other is left to try. */
+  #moveOn(): boolean {
+    const next = this.#pool.targets().find((target) => !this.#tried.has(target));
+    if (next === undefined || this.#pool.pin) return false;
+    for (const asked of this.#waiting) asked.cancel?.();
+    this.#giveUp();
+    this.#use(next, { mayChange: false });
+    return true;
   }
 
   /** Like `AgentSearch`, we accept another cluster only after a search in our own has failed. */
@@ -91,8 +105,9 @@ export class RemoteFleet implements FleetGateway {
     this.#leave = () => clearTimeout(timer);
   }
 
-  #use(target: string): void {
-    this.#leave = this.#pool.watch(target, {
+  #use(target: string, wanted?: WantedCluster): void {
+    this.#tried.add(target);
+    const watcher: LinkWatcher = {
       opened: (link) => {
         this.#link = link;
         this.#backOff.reset();
@@ -104,7 +119,8 @@ export class RemoteFleet implements FleetGateway {
         if (this.#waiting.size > 0) this.#seekLater();
         if (wereSent) this.#answerAll({ kind: "lost" });
       },
-    });
+    };
+    this.#leave = this.#pool.watch(target, watcher, wanted);
   }
 
   #giveUp(): void {
