@@ -12,9 +12,12 @@ export const retryDelayMs = {
   backOffMax: 500,
 } as const;
 
+/** `guess`: a command that was sent twice was out of order. That may be its first copy, while the last one is on its way and in order. */
+type RewindCause = "refused" | "outOfOrder" | "guess";
+
 export class Retransmitter {
   readonly #clock: FaceClock;
-  /** Sends everything from this sequence number on. `isGuess`: nothing says that a command was lost. */
+  /** Sends everything from this sequence number on. `isGuess`: nothing proves that a command was lost. */
   readonly #retransmit: (from: number, isGuess: boolean) => void;
   /** Whether any command is unanswered. */
   readonly #isWaiting: () => boolean;
@@ -27,7 +30,7 @@ export class Retransmitter {
   #backOffMs: number = retryDelayMs.backOffMin;
   #rewindFrom: number | undefined;
   #rewindMs = Number.NEGATIVE_INFINITY;
-  #rewindCause: "refused" | "outOfOrder" = "refused";
+  #rewindCause: RewindCause = "refused";
 
   constructor(
     clock: FaceClock,
@@ -68,7 +71,7 @@ export class Retransmitter {
   }
 
   /** Sends everything from sequence `from` on again, after a back-off. */
-  rewind(from: number, cause: "refused" | "outOfOrder"): void {
+  rewind(from: number, cause: RewindCause): void {
     if (this.#rewindFrom === undefined) {
       const nowMs = this.#clock.nowMs();
       // Only time without refusals resets the back-off. Answers to other commands do not: an overloaded leader still
@@ -82,7 +85,7 @@ export class Retransmitter {
       return;
     }
     this.#rewindFrom = Math.min(this.#rewindFrom, from);
-    if (cause === "refused") this.#rewindCause = cause;
+    if (cause === "refused" || this.#rewindCause === "guess") this.#rewindCause = cause;
   }
 
   /** Call this when a waiting rewind is out of date: after a reconnect, or in a new session. */
@@ -101,7 +104,7 @@ export class Retransmitter {
   #now(): void {
     const from = this.#rewindFrom ?? 0;
     this.cancelRewind();
-    this.#retransmit(from, false);
+    this.#retransmit(from, this.#rewindCause === "guess");
   }
 
   #silence(): void {

@@ -255,6 +255,38 @@ describe("lost and repeated messages", () => {
       },
     );
 
+    test("causes one probe for many answers that are out of order", async () => {
+      const it = await opened();
+      const answers = [run(it, large)];
+      it.clock.tick();
+      it.gateway.lose();
+      answers.push(run(it, "a"), run(it, "b"), run(it, "c"));
+      it.clock.tick();
+      it.gateway.repeat();
+      for (let count = 0; count < 2; count++) {
+        it.gateway.deliver();
+        it.clock.advance(50);
+      }
+      expect(it.gateway.inFlight.map(({ commands }) => commands.length)).toEqual([4, 1]);
+      it.gateway.deliverAll();
+      await Promise.all(answers);
+    });
+
+    test("waits for the back-off if it is refused while later ones are out of order", async () => {
+      const it = await opened();
+      const answers = [run(it, large), run(it, "a")];
+      it.clock.tick();
+      for (let count = 0; count < 3; count++) {
+        it.gateway.tear();
+        it.gateway.refuse({ kind: "overloaded", inFlight: 1, inFlightMax: 1 }, 1);
+        it.gateway.deliverAll();
+        expect(it.gateway.applied).toEqual([]);
+        it.clock.advance(50);
+      }
+      it.gateway.deliverAll();
+      expect(await Promise.all(answers)).toEqual([large, "a"]);
+    });
+
     test("is sent again once if both a later one and a probe show that it was lost", async () => {
       const it = await opened();
       const answers = [run(it, large)];

@@ -320,9 +320,7 @@ export class SessionClient implements CommandOwner {
         this.#settle(pending, answer);
         return;
       case "outOfOrder":
-        // This may answer an earlier copy, while the last one is still on its way and in order.
-        if (pending.mayBeAppended && this.#window.byteLength > copyBytesMax) this.#probe();
-        else this.#retransmitter.rewind(answer.expected, "outOfOrder");
+        this.#retransmitter.rewind(answer.expected, pending.mayBeAppended ? "guess" : "outOfOrder");
         return;
       case "sessionExpired":
         this.#sessionLost();
