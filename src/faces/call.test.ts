@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { parseRequestId, requestIdOf } from "./call.ts";
+import { parseRequestId, requestIdOf, unansweredError, withMembership } from "./call.ts";
+import { FakeGateway } from "./test-gateway.ts";
 
 describe("generated request ids", () => {
   test("are parsed, and no others", () => {
@@ -8,4 +9,12 @@ describe("generated request ids", () => {
       expect(parseRequestId(text)).toBeUndefined();
     }
   });
+});
+
+test("an agent whose log names it as a member is not called removed, even if it knows of no decision", () => {
+  const gateway = Object.assign(new FakeGateway(), { isMember: () => false });
+  const error = unansweredError("NO_QUORUM", "notDone");
+  expect(withMembership(error, gateway)).toBe(error);
+  gateway.setStatus({ members: [] });
+  expect(withMembership(error, gateway).message).toContain("removed");
 });

@@ -3,7 +3,7 @@ import { badOption, shown } from "../core/arguments.ts";
 import type { Refusal } from "../core/boundary.ts";
 import { notDone, QuorateError, type ErrorOutcome } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
-import { deniedError, type Gateway } from "../net/gateway.ts";
+import { deniedError, takesPart, type Gateway } from "../net/gateway.ts";
 import { deniedStart } from "../state/access.ts";
 import { noSuchCall } from "../state/calls.ts";
 import { accessMachine } from "../state/grants.ts";
@@ -85,7 +85,9 @@ export function unansweredError(
 
 /** Names the cause if the program's own agent is not a member: the usual advice, to wait, would never help. */
 export function withMembership(error: QuorateError, gateway: Gateway): QuorateError {
-  if (gateway.isMember?.() !== false) return error;
+  const status = gateway.isMember?.() === false ? gateway.status() : undefined;
+  // After a crash, an agent learns only from a leader that its addition was decided.
+  if (status === undefined || takesPart(status)) return error;
   const { code, outcome, requestId } = error;
   return new QuorateError(
     code,
