@@ -1,6 +1,7 @@
 /** `Agent`: runs an agent in this process. */
 import { makeMachines } from "../faces/make-machines.ts";
 import { badOption } from "../core/arguments.ts";
+import { areSameNames } from "../core/members.ts";
 import { type AgentId, type GroupName } from "../core/ids.ts";
 import type { AgentRuntime } from "../agent/agent.ts";
 import { createDataFolder } from "../files/data-folder.ts";
@@ -67,7 +68,7 @@ class AgentHost extends GroupHost implements RunningAgent {
   #bringUp(name: string, { mechanism, kinds, members, joining, quorums }: CheckedSpec): void {
     const hub = this.#runtime.hub(name);
     if (hub !== undefined) {
-      if (members !== undefined && !areSame(members, this.#founders.get(name) ?? []))
+      if (members !== undefined && !areSameNames(members, this.#founders.get(name) ?? []))
         requireMembers(name, members, hub.status()?.members ?? members);
       return;
     }
@@ -95,13 +96,9 @@ class AgentHost extends GroupHost implements RunningAgent {
   }
 }
 
-function areSame(given: readonly AgentId[], has: readonly string[]): boolean {
-  return given.length === has.length && given.every((member) => has.includes(member));
-}
-
 /** Throws `GROUP_MISMATCH` unless both lists hold the same members, in any order. */
 function requireMembers(name: string, given: readonly AgentId[], has: readonly string[]): void {
-  if (areSame(given, has)) return;
+  if (areSameNames(given, has)) return;
   throw mismatchError(
     `The group ${name} has other members: ${has.join(", ")}.`,
     "Name the same members, or none, or give this group another name.",

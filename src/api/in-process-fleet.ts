@@ -3,6 +3,7 @@
  * network connects them. When the last open handle is closed, all agents stop.
  */
 import { badOption, shown } from "../core/arguments.ts";
+import { areSameNames } from "../core/members.ts";
 import { emptyBytes } from "../core/bytes.ts";
 import { QuorateError } from "../core/errors.ts";
 import type { Address, AgentId, GroupName } from "../core/ids.ts";
@@ -70,7 +71,7 @@ class InProcessFleet {
   /** Throws `GROUP_MISMATCH` unless these options fit this fleet. */
   checkSame(_member: AgentId, { members, kinds, gossipIntervalMs }: InProcessFleetOptions): void {
     const ids = this.#options.members;
-    const isThis = members.length === ids.length && members.every((member) => ids.includes(member));
+    const isThis = areSameNames(members, ids);
     const isAlike =
       (Object.keys(kinds).length === 0 || sameKinds(kinds, this.#options.kinds)) &&
       (gossipIntervalMs === undefined || gossipIntervalMs === this.#options.gossipIntervalMs);

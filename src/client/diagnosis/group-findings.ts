@@ -1,5 +1,6 @@
 /** Compares what the members say of one group: its leader, quorum, lag and state. */
 import { groupDefault, groupOption } from "../../core/ids.ts";
+import { areSameNames } from "../../core/members.ts";
 import { byzantineQuorum, neededOf, quorumOf, type QuorumSizes } from "../../core/quorum.ts";
 import {
   afterContradiction,
@@ -374,7 +375,7 @@ function countVoters(
 /** With pbft, a signature counts only among those with the same members. */
 function isFoundedApart(one: GroupStatus, other: GroupStatus): boolean {
   if (one.mechanism !== "pbft" && other.mechanism !== "pbft") return false;
-  return one.mechanism !== other.mechanism || one.members.join() !== other.members.join();
+  return one.mechanism !== other.mechanism || !areSameNames(one.members, other.members);
 }
 
 /** Each answers us or others, refuses us, or holds its data folder. */
