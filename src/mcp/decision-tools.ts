@@ -3,7 +3,7 @@ import * as v from "valibot";
 
 import { badOption } from "../core/arguments.ts";
 import { QuorateError } from "../core/errors.ts";
-import { type AskedOutcome, type GateOutcome, isDoubtGone } from "../faces/gates/gate-face.ts";
+import { type AskedOutcome, type GateOutcome, isAtRun, isDoubtGone } from "../faces/gates/gate-face.ts";
 import { NothingDone, unconfirmed } from "../faces/gates/gate-hold.ts";
 import type { Lease } from "../faces/leases/held-lease.ts";
 import type { MotionState } from "../faces/votes/motion-face.ts";
@@ -47,7 +47,7 @@ const settled = "was settled before this call, or its cluster was replaced";
 
 /** What the model hears if its run `token` could not be resolved. */
 function notInDoubt(name: string, token: number, gate: GateState | undefined): string {
-  if (gate !== undefined && "token" in gate && gate.token === token)
+  if (isAtRun(gate, token))
     return `${name} is not recorded yet. Call once_finish again in ${ttlMs / 1000} seconds.`;
   const now =
     gate === undefined || gate.kind === "open"

@@ -226,13 +226,18 @@ const checkCertificateRule = checker(
   } satisfies Checks<CertificateRule>,
 );
 
+/** Whether the run `token` still holds the gate, or has left it in doubt. */
+export function isAtRun(gate: GateState | undefined, token: number): boolean {
+  return gate !== undefined && "token" in gate && gate.token === token;
+}
+
 /**
  * For the caller whose run `token` has failed: whether the gate is known to hold no doubt about it, so that the action may
  * run again. A client has settled the run, or the cluster was replaced. False if the group does not answer soon.
  */
 export function isDoubtGone(gates: GateFace, name: string, token: number): Promise<boolean> {
   return gates.get(name, { timeoutMs: 1000 }).then(
-    (gate) => gate === undefined || !("token" in gate) || gate.token !== token,
+    (gate) => !isAtRun(gate, token),
     () => false,
   );
 }
