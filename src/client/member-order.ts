@@ -16,12 +16,12 @@ export type MemberOrderStep =
   | { readonly kind: "tooOld" };
 
 export class MemberOrder {
-  /** The change may have begun. */
-  begun = false;
-  /** It has begun for certain. */
+  /** The change has begun for certain. */
   isAccepted = false;
+  /** An order got no answer, and never will. */
+  #wasLost = false;
   /** The last order has no answer yet. */
-  awaitsAnswer = false;
+  #awaitsAnswer = false;
   readonly #gateway: Gateway;
   readonly #change: MemberChange;
   /** The status of an agent in whose log the change is complete. */
@@ -33,6 +33,10 @@ export class MemberOrder {
   constructor(gateway: Gateway, change: MemberChange) {
     this.#gateway = gateway;
     this.#change = change;
+  }
+
+  get mayHaveBegun(): boolean {
+    return this.isAccepted || this.#wasLost || this.#awaitsAnswer;
   }
 
   /** One attempt. Calls `done` once, unless it is cancelled. */
@@ -47,11 +51,11 @@ export class MemberOrder {
   }
 
   #order(done: (step: MemberOrderStep) => void): void {
-    this.awaitsAnswer = true;
+    this.#awaitsAnswer = true;
     this.#cancel = this.#gateway.order({ kind: "members", change: this.#change }, (result) => {
-      this.awaitsAnswer = false;
+      this.#awaitsAnswer = false;
       if (result.kind === "accepted") {
-        this.begun = this.isAccepted = true;
+        this.isAccepted = true;
         if (this.#completeStatus !== undefined) done({ kind: "decided", seen: this.#completeStatus });
         else this.#check(done);
         return;
@@ -59,7 +63,7 @@ export class MemberOrder {
       this.#completeStatus = undefined;
       if (result.kind === "lost" && result.denied !== undefined)
         return done({ kind: "denied", error: result.denied });
-      if (result.kind === "lost") this.begun = true;
+      if (result.kind === "lost") this.#wasLost = true;
       if (result.kind === "tooOld") done(result);
       else done({ kind: "again", refusal: result.kind === "lost" ? undefined : result });
     });

@@ -83,7 +83,7 @@ export function changeMembers(
 ): Promise<void> {
   const order = new MemberOrder(gateway, change);
   const start = (attempt: Attempt<void>): Cancel => {
-    attempt.hasBegun = () => order.begun || order.awaitsAnswer;
+    attempt.hasBegun = () => order.mayHaveBegun;
     attempt.whenLate = () => lateError(attempt.refusal, order);
     return order.attempt((step) => {
       if (step.kind === "decided") attempt.succeed();
@@ -118,17 +118,14 @@ function faultError(fault: MemberFault): QuorateError {
   return badOption(...faults[fault]);
 }
 
-function lateError(
-  refusal: Refusal | undefined,
-  { isAccepted, begun, awaitsAnswer }: MemberOrder,
-): QuorateError {
+function lateError(refusal: Refusal | undefined, { isAccepted, mayHaveBegun }: MemberOrder): QuorateError {
   if (isAccepted) {
     return new QuorateError("TIMEOUT", "The change of members has begun but is not finished yet.", {
       outcome: "unknown",
       hint: "It goes on by itself once the newcomers run, can be reached and have caught up. Ask again to wait for it, or name them `removed` to take it back.",
     });
   }
-  if (begun || awaitsAnswer) return unansweredError("TIMEOUT", "unknown");
+  if (mayHaveBegun) return unansweredError("TIMEOUT", "unknown");
   return new QuorateError("NO_QUORUM", `The change of members could not begin in time${because(refusal)}.`, {
     outcome: "notDone",
     hint: "Start the members that are missing, upgrade those of an earlier version, or wait until a leader is found, and try again.",
