@@ -47,6 +47,7 @@ import {
   resumeCheckpoint,
 } from "./checkpoints.ts";
 import { executeDecided } from "./execution.ts";
+import { checkingFounders } from "./founders.ts";
 import type { PbftMessage, PbftPromise, PbftProtocol, PbftRecord, ReplicaIndex } from "./messages.ts";
 import type { PbftOptions } from "./options.ts";
 import { order, receiveBatch, receivePrePrepare, takeOver } from "./ordering.ts";
@@ -113,7 +114,8 @@ export class PbftCore implements LogCore<PbftProtocol> {
 
   constructor(options: PbftOptions, recovered: Recovered<PbftProtocol>) {
     this.#state = new PbftState(options);
-    recover(this.#state, recovered);
+    const records = checkingFounders(this.#state, options.group, recovered.records);
+    recover(this.#state, { records, next: recovered.next });
     this.#state.reported = { role: this.role, term: this.view, leader: undefined };
   }
 

@@ -8,7 +8,7 @@ import { logIndex, type Sequence, type Term } from "../core/index.ts";
 import { PbftState } from "./state.ts";
 import { TestMember } from "./test-member.ts";
 import { promisesOf } from "./test-promises.ts";
-import { status } from "./test-messages.ts";
+import { MessageFactory, status } from "./test-messages.ts";
 
 /** A member without any data asks for help. */
 function askFor(member: TestMember): void {
@@ -241,4 +241,15 @@ test("a member whose disk hangs does not gather records without end, and continu
   member.sync();
   decideNext();
   expect(member.core.executed).toBe(executed + 1);
+});
+
+test.each([
+  { proof: "decision", count: 3 },
+  { proof: "decision", count: 5 },
+  { proof: "stable checkpoint", count: 3 },
+])("B28: a member does not restart with other members: $count, by a $proof", ({ proof, count }) => {
+  const member = TestMember.woken().decideThrough(4).stabilize(4);
+  if (proof !== "decision") member.records = member.records.filter(({ kind }) => kind !== "executed");
+  member.messages = new MessageFactory(count);
+  expect(() => member.restart(1)).toThrow(expect.objectContaining({ code: "DATA_FOREIGN" }));
 });

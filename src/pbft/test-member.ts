@@ -63,7 +63,7 @@ export const viewChangeTimeoutMs = 200;
 export const statusMs = 30;
 
 export class TestMember {
-  readonly messages: MessageFactory;
+  messages: MessageFactory;
   readonly place: ReplicaIndex;
   readonly #options: MemberOptions;
   core: PbftCore;

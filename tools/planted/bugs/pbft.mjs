@@ -468,4 +468,14 @@ export const pbftBugs = [
     title: "D31: include the one that the core offered before, until the record of that change is durable",
     unseen: "simulated PBFT members have a driver of their own",
   },
+  {
+    pitfall: 26,
+    bug: "a PBFT member restarts with other members",
+    file: "src/pbft/founders.ts",
+    text: "if (isValid === false)",
+    becomes: "if (isValid === null)",
+    test: "src/pbft/restarts.test.ts",
+    title: "B28: a member does not restart with other members",
+    unseen: "simulated members keep their options",
+  },
 ].map((bug) => ({ ...bug, mechanism: "pbft" }));
