@@ -233,6 +233,11 @@ export function isRemote({ isLocal, address }: AgentView): boolean {
   return !isLocal && !isLoopback(parseAddress(address).host);
 }
 
+/** Whether it may run and decide, even if it gives us no status. */
+export function mayRunUnseen(view: AgentView): boolean {
+  return isRemote(view) || view.denied !== undefined;
+}
+
 /** The agents to which this one reports a working link. */
 export function linkedAgents({ links = [] }: StatusReport): readonly string[] {
   return links.filter(({ up }) => up).map(({ id }) => id);

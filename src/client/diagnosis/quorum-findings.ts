@@ -1,0 +1,128 @@
+/** Counts the members of one group that answer, and says how many more may fail. */
+import { groupOption } from "../../core/ids.ts";
+import { areSameNames } from "../../core/members.ts";
+import { byzantineQuorum, neededOf, quorumOf, type QuorumSizes } from "../../core/quorum.ts";
+import type { GroupStatus } from "../../net/gateway.ts";
+import { count, counted } from "../../platform/numbers.ts";
+import type { Findings } from "./findings.ts";
+import { type AgentView, agentsReaching, type KnownLeader, mayRunUnseen } from "./query-agents.ts";
+
+const theyRun = "They run: see the other findings about them";
+
+export interface Voters {
+  readonly views: readonly AgentView[];
+  /** Agents that answered. */
+  readonly here: ReadonlySet<string>;
+  readonly leader: KnownLeader | undefined;
+}
+
+/** How many more voters may fail. During a membership change, old and new voters must both agree. */
+export function checkQuorum(found: Findings, status: GroupStatus, voters: Voters): void {
+  const { members, outgoing = [], next = [], learners } = status;
+  countVoters(found, "voter", members, status, voters);
+  if (outgoing.length > 0) countVoters(found, "outgoing voter", outgoing, status, voters);
+  if (next.length > 0) found.fine(`a change is under way: ${next.join(", ")} will vote`);
+  if (learners.length > 0) found.fine(`learners: ${learners.join(", ")}`);
+}
+
+/** PBFT needs more than a majority, because members may lie. */
+function sizesIn({ mechanism, members, quorums }: GroupStatus): QuorumSizes | undefined {
+  if (mechanism !== "pbft") return quorums;
+  const { quorum: needed } = byzantineQuorum(members.length);
+  return { replicationQuorum: needed, electionQuorum: needed };
+}
+
+function countVoters(
+  found: Findings,
+  noun: string,
+  voters: readonly string[],
+  status: GroupStatus,
+  { views, here, leader }: Voters,
+): void {
+  const quorums = sizesIn(status);
+  const needed = neededOf(voters.length, quorums);
+  const leading = views.find(({ id }) => id === leader?.id);
+  const links = leading?.report?.links ?? [];
+  // It answers us, but acknowledges nothing: it has another founding or history, its disk hangs, or the leader has no link to it.
+  const isMute = (id: string): boolean =>
+    views.some((view) => view.id === id && isFoundedApart(view.groups.get(status.group) ?? status, status)) ||
+    leading?.groups.get(status.group)?.peers.find((peer) => peer.id === id)?.objectsAt !== undefined ||
+    views.some((view) => view.id === id && view.report?.diskHangsMs !== undefined) ||
+    (here.has(id) && links.some((link) => link.id === id && !link.up));
+  const away = voters.filter((id) => !here.has(id) || isMute(id));
+  const present = voters.length - away.length;
+  const isReached = (id: string): boolean => !isMute(id) && agentsReaching(id, views).length > 0;
+  const isFar = (id: string): boolean =>
+    !isMute(id) && views.some((view) => view.id === id && mayRunUnseen(view));
+  const reached = away.filter(isReached);
+  const far = away.filter((id) => !isReached(id) && isFar(id));
+  const missing = away.filter((id) => !isReached(id) && !isFar(id));
+  const what = [
+    `${present} of ${counted(voters.length, noun)} here, ${needed} needed`,
+    ...(reached.length === 0 ? [] : [`others reach ${reached.join(", ")}`]),
+    ...(far.length === 0 ? [] : [`not reached from here: ${far.join(", ")}`]),
+    ...(missing.length === 0 ? [] : [`missing: ${missing.join(", ")}`]),
+  ].join("; ");
+  const spare = present + reached.length - needed;
+  if (far.length + missing.length === 0) {
+    found.fine(reached.length > 0 ? what : `${what}: ${spare === 0 ? "none" : count(spare)} may fail`);
+    return;
+  }
+  const startThem = far.length === 0 ? "Start them" : "Check the network to them, and whether they run";
+  const start = allRun(far.length === 0 ? missing : far, views) ? theyRun : startThem;
+  const because = `${start}${start === theyRun ? ";" : ":"}`;
+  if (spare > 0) found.warning(what, `${start}.`);
+  else if (spare === 0) found.warning(what, `${because} if one more fails, nothing is decided.`);
+  else if (
+    leader !== undefined &&
+    present + reached.length >= quorumOf(voters.length, quorums, "replication")
+  )
+    found.warning(what, `${because} the leader can still decide, but no other member could replace it.`);
+  else if (far.length > 0)
+    found.problem(what, `${because} they may be deciding without those here, which only need to reach them.`);
+  else found.problem(what, withoutQuorum(status, voters.length - needed, missing, views));
+}
+
+/** With pbft, a signature counts only among those with the same members. */
+function isFoundedApart(one: GroupStatus, other: GroupStatus): boolean {
+  if (one.mechanism !== "pbft" && other.mechanism !== "pbft") return false;
+  return one.mechanism !== other.mechanism || !areSameNames(one.members, other.members);
+}
+
+/** Each answers us or others, refuses us, or holds its data folder. */
+function allRun(ids: readonly string[], views: readonly AgentView[]): boolean {
+  const running = views.filter(
+    ({ report, denied, isHeld }) => (report ?? denied) !== undefined || isHeld === true,
+  );
+  return ids.every((id) => running.some((view) => view.id === id) || agentsReaching(id, views).length > 0);
+}
+
+/** All voters are on this machine, so we know what is wrong with each. `spare`: how many the group can do without. */
+function withoutQuorum(
+  { group, mechanism }: GroupStatus,
+  spare: number,
+  missing: readonly string[],
+  views: readonly AgentView[],
+): string {
+  const late = views.filter(({ report, groups }) => report?.groups.includes(group) && !groups.has(group));
+  if (allRun(missing, late))
+    return "They run, but did not tell their status in time. If they are far away, give --timeout 10s.";
+  if (allRun(missing, views)) return `${theyRun}.`;
+  const damaged = missing.filter((id) => views.some((view) => view.id === id && view.note !== ""));
+  if (damaged.length <= spare) return "Nothing is decided until more of them run: start them.";
+  const putBack = `Nothing is decided without the data of ${damaged.join(", ")}: restore what is missing there.`;
+  return mechanism === "pbft" ? putBack : `${putBack} Only if it is lost for good: quorate recover.`;
+}
+
+export function findLostLearners(
+  found: Findings,
+  { group, learners }: GroupStatus,
+  { here, views }: Voters,
+): void {
+  const lost = learners.filter((id) => !here.has(id) && agentsReaching(id, views).length === 0);
+  if (lost.length === 0) return;
+  found.warning(
+    `learners that do not answer: ${lost.join(", ")}`,
+    `Check whether they run, and the network to them. If one is gone for good: quorate members remove${groupOption(group)}.`,
+  );
+}
