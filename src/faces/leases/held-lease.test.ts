@@ -61,6 +61,26 @@ it("S18: a holder does not regain a lease that another client holds, and needs o
   expect(small.state.applied).toBe(before + 1);
 });
 
+it.each([9200, 14_000])(
+  "S18: a holder that slept for %i ms does not regain its lease from another cluster",
+  async (ms) => {
+    const { small, ann, bob, lease, sleep } = await heldByAnn();
+    await sleep(ms);
+    const regaining = regain(lease);
+    ann.connection.clusterChanged();
+    expect(await small.during(300, regaining)).toBeUndefined();
+    expect(await small.during(100, bob.get("deploy"))).toMatchObject({ holders: [] });
+  },
+);
+
+it("a holder regains a lease that the new cluster had renewed before the sleep", async () => {
+  const { small, ann, lease, sleep } = await heldByAnn();
+  ann.connection.clusterChanged();
+  await small.pass(600);
+  await sleep(9200);
+  expect((await small.during(100, regain(lease)))?.token).toBe(lease.token);
+});
+
 it("a holder that was cut off, but awake, does not regain its lease", async () => {
   const { small, ann, lease } = await heldByAnn();
   ann.connection.cut();

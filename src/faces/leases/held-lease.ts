@@ -56,6 +56,8 @@ export class HeldLease implements Lease {
   readonly #places: number;
   readonly #keepAlive: KeepAlive;
   #index: number;
+  /** The client's `clusterChanges` at the answer with `#index`. */
+  #clusterChanges: number;
   #released: Promise<void> | undefined;
 
   constructor(claim: Claim, places: number, grant: Grant) {
@@ -65,6 +67,7 @@ export class HeldLease implements Lease {
     this.#claim = claim;
     this.#places = places;
     this.#index = grant.index;
+    this.#clusterChanges = claim.table.client.clusterChanges;
     this.#keepAlive = new KeepAlive({
       client: claim.table.client,
       what: `The lease ${shown(claim.name)}`,
@@ -111,6 +114,7 @@ export class HeldLease implements Lease {
     );
     if (answer.kind !== "held") return false;
     this.#index = index;
+    this.#clusterChanges = this.#claim.table.client.clusterChanges;
     return true;
   }
 
@@ -142,10 +146,11 @@ export class HeldLease implements Lease {
 
   /**
    * Whether another client held this place between this token and the new one. Also true if the history no longer goes
-   * back that far.
+   * back that far, or is that of another cluster: even one that has our token from a backup has missed later holders.
    */
   async #wasHeldByOthers(newToken: number, signal: AbortSignal | undefined): Promise<boolean> {
     const { name, token, place } = this;
+    if (this.#clusterChanges !== this.#claim.table.client.clusterChanges) return true;
     if (newToken === token) return false;
     const since = { from: this.#index + 1, signal };
     for await (const news of this.#claim.table.news<LeaseNews>(leaseTopic(name), since)) {
