@@ -47,6 +47,18 @@ describe("a motion", () => {
     expect(outcome).toMatchObject({ kind: "undecided", why: "quorum", missing: ["ann", "bob", "cyd"] });
   });
 
+  it("is shown as closed after its deadline, although the group's clock is far ahead of ours", async () => {
+    const { small, join, during } = world();
+    const { motions } = join("ann");
+    small.setClockForward(Date.now());
+    await during(100, motions.open("merge:17", { ...motion, closesInMs: 1000 }));
+    await during(100, motions.list());
+    const { applied } = small.state;
+    expect(await during(2000, motions.list({ mine: true }))).toHaveLength(1);
+    expect(small.state.applied).toBe(applied);
+    expect(await during(100, motions.get("merge:17"))).toMatchObject({ outcome: { kind: "undecided" } });
+  });
+
   it("is not changed by an aborted wait for its outcome", async () => {
     const { join, during } = world();
     const [ann, ending] = [join("ann"), new AbortController()];

@@ -246,8 +246,9 @@ function seenBy(
   };
 }
 
-function mayBeStale({ outcome, closesAtMs }: StoredMotion): boolean {
-  return outcome === undefined && closesAtMs <= Date.now();
+/** A motion has no time that would show that our clock is behind the group's. So we trust ours only briefly. */
+function mayBeStale({ outcome, closesAtMs }: StoredMotion, sinceTickMs: number): boolean {
+  return outcome === undefined && (closesAtMs <= Date.now() || sinceTickMs > clockTickMs);
 }
 
 /** The motion in the form that the state machine takes. Throws `BAD_OPTION`. */
