@@ -120,6 +120,21 @@ describe("quorate vote", { timeout: 120_000 }, () => {
     expect(await place.json(["vote", "forget", "merge:17"])).toMatchObject({ forgotten: true });
   });
 
+  test("a vote that is open, or is gone after a wait, is no fault of the command line", async () => {
+    await using place = new Workplace();
+    await place.up("--agents", "1");
+    await place.json(["vote", "open", "go", "Go?", "--voters", "ann", "--signed"]);
+    for (const name of ["go", "none"]) expect((await place.run(["vote", "record", name])).code).toBe(1);
+    const waiting = place.start(["vote", "result", "go", "--wait", "1min"]);
+    const log = async () => (await place.run(["log", "--all"])).stdout;
+    await expect.poll(log, { timeout: 20_000 }).toContain("look");
+    waiting.child.kill("SIGSTOP");
+    for (const step of ["close", "forget"]) await place.json(["vote", step, "go"]);
+    waiting.child.kill("SIGCONT");
+    expect(await waiting.exited).toBe(1);
+    expect(waiting.stderr).toContain("NO_SUCH_VOTE");
+  });
+
   test("a tie has exit code 1; numbers and rankings are counted, too", async () => {
     await using place = new Workplace();
     await place.up();

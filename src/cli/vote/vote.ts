@@ -265,24 +265,24 @@ function resultCommand(context: CommandContext): Command {
         try {
           await motions.outcome(name, { timeoutMs: wait, signal: context.interrupts });
         } catch (error) {
-          // The next read tells a vote that is still open from a group that does not answer.
-          if (!(error instanceof QuorateError) || error.code !== "TIMEOUT") throw error;
+          // The next read tells whether the vote is still open or is gone, or the group does not answer.
+          const code = error instanceof QuorateError && error.code;
+          if (code !== "TIMEOUT" && code !== "BAD_OPTION") throw error;
         }
       }
       const motion = seen.outcome === undefined ? await existing(group, name) : seen;
       const { outcome } = motion;
-      if (outcome === undefined) {
-        const missing = motion.missing.map(shownText).join(", ");
-        throw refusal(
-          "OPEN_VOTE",
-          `${shownText(name)} is open. Missing: ${missing}.`,
-          wait > 1 ? "Give a longer --wait." : "Wait for it with --wait.",
-        );
-      }
+      if (outcome === undefined)
+        throw stillOpen(motion, wait > 1 ? "Give a longer --wait." : "Wait for it with --wait.");
       context.result({ vote: motion }, resultLines(motion, outcome, context));
       return outcome.kind === "undecided" ? exitCodes.failed : exitCodes.ok;
     },
   );
+}
+
+function stillOpen({ name, missing }: MotionState, hint: string): CommandFailure {
+  const message = `${shownText(name)} is open. Missing: ${missing.map(shownText).join(", ")}.`;
+  return refusal("OPEN_VOTE", message, hint);
 }
 
 function resultLines(
@@ -354,7 +354,11 @@ function recordCommand(context: CommandContext): Command {
   const command = newCommand("record", "get a certificate of a closed vote with signed ballots", [
     "quorate vote record merge:17 --out merge.cert",
   ]).argument("<name>", "the vote");
-  return useGroup(context, withOut(command), async (group, name: string, options: OutOptions) =>
-    saveCertificate(group, options, context, async ({ state }, call) => state.motions.record(name, call)),
-  );
+  return useGroup(context, withOut(command), async (group, name: string, options: OutOptions) => {
+    const motion = await existing(group, name);
+    if (motion.outcome === undefined) throw stillOpen(motion, "Only a closed vote has a record.");
+    await saveCertificate(group, options, context, async ({ state }, call) =>
+      state.motions.record(name, call),
+    );
+  });
 }
