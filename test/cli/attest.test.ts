@@ -56,6 +56,14 @@ test("with pbft and keys, one agent's folder leads to all signers", { timeout: 9
   expect(await place.json(recordAtB)).toMatchObject({ kind: "valid" });
 });
 
+test("once says that it waits for statements, and a gate that was never used has no receipt", async () => {
+  await using place = new Workplace();
+  await place.up("--agents", "1");
+  await place.json(["gates", "rule", "release:*", "--says", "clean", "--policy", "ann"]);
+  await place.start(["once", "release:1", "--", "echo", "ab".repeat(32)]).shows(/waits for the statements/);
+  expect((await place.run(["gates", "receipt", "release:1"])).code).toBe(1);
+});
+
 test("an empty --out is refused before anything is written", async () => {
   await using place = new Workplace();
   expect(await place.run(["attest", "keys", "--out", ""])).toMatchObject({

@@ -183,9 +183,12 @@ function receiptCommand(context: CommandContext): Command {
   const command = newCommand("receipt", "get a certificate of who allowed an action, and what came out", [
     "quorate gates receipt refund:1017 --out refund.cert",
   ]).argument("<name>", "the gate");
-  return useGroup(context, withOut(command), async (group, name: string, options: OutOptions) =>
-    saveCertificate(group, options, context, async ({ state }, call) => state.gates.receipt(name, call)),
-  );
+  return useGroup(context, withOut(command), async (group, name: string, options: OutOptions) => {
+    await existing(group, name);
+    await saveCertificate(group, options, context, async ({ state }, call) =>
+      state.gates.receipt(name, call),
+    );
+  });
 }
 
 function resolveCommand(context: CommandContext): Command {

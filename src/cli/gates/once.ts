@@ -149,7 +149,7 @@ async function interruptedAfter(run: Run, { interrupts }: CommandContext): Promi
   );
 }
 
-/** Says what the call waits for: approvals, or another run. */
+/** Says what the call waits for: approvals, statements, or another run. */
 async function showWaitReason(
   gates: GateFace,
   name: string,
@@ -157,11 +157,21 @@ async function showWaitReason(
   context: CommandContext,
 ): Promise<void> {
   if (context.json) return;
-  const gate = await gates.get(name).catch(() => undefined);
-  if (run.token > 0 || gate === undefined) return;
-  const missing = missingAt(gate).map(shownText);
-  if (missing.length > 0) context.remark(`waits for ${missing.join(", ")} to approve …`);
-  if (gate.kind === "running") context.remark(`waits while ${shownText(gate.by)} runs it …`);
+  const reason = await waitReason(gates, name).catch(() => undefined);
+  if (run.token === 0 && reason !== undefined) context.remark(`waits ${reason} …`);
+}
+
+async function waitReason(gates: GateFace, name: string): Promise<string | undefined> {
+  const gate = await gates.get(name);
+  if (gate?.kind === "running") return `while ${shownText(gate.by)} runs it`;
+  if (gate !== undefined && gate.kind !== "open") return undefined;
+  const missing = gate === undefined ? [] : missingAt(gate).map(shownText);
+  if (missing.length > 0) return `for ${missing.join(", ")} to approve`;
+  // A call that waits for statements leaves no trace at the gate.
+  const fits = (pattern: string): boolean =>
+    pattern.endsWith("*") ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
+  const wantsStatements = (await gates.rules()).some((rule) => "policy" in rule && fits(rule.gates));
+  return wantsStatements ? "for the statements that a rule wants (see: quorate gates rule)" : undefined;
 }
 
 /** The state of our own run. */
