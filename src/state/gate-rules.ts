@@ -31,10 +31,12 @@ export function rulesIn(table: Table): readonly StoredRule[] {
   return patternsIn(table).map((pattern) => table.get<StoredRule>(ruleKey(pattern))!);
 }
 
+export function fitsGate(pattern: string, name: string): boolean {
+  return pattern.endsWith("*") ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
+}
+
 export function ruleFor(table: Table, name: string): StoredRule | undefined {
-  const fitting = patternsIn(table).filter((pattern) =>
-    pattern.endsWith("*") ? name.startsWith(pattern.slice(0, -1)) : name === pattern,
-  );
+  const fitting = patternsIn(table).filter((pattern) => fitsGate(pattern, name));
   // An exact name wins over the same name with a star.
   const rank = (pattern: string): number => pattern.length + (pattern.endsWith("*") ? 0 : 2);
   const [longest] = fitting.toSorted((a, b) => rank(b) - rank(a));

@@ -18,6 +18,7 @@ import { useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { CommandFailure, interruption, refusal, exitCodes, showFailure } from "../failure.ts";
 import { missingAt } from "../../state/gate-rows.ts";
+import { fitsGate } from "../../state/gate-rules.ts";
 import { untilInterrupted } from "../interrupts.ts";
 import { collected, type NamedOptions, newCommand, timeMs, timeOption, withName } from "../options.ts";
 import { shownText, textFromValue } from "../input/values.ts";
@@ -168,9 +169,9 @@ async function waitReason(gates: GateFace, name: string): Promise<string | undef
   const missing = gate === undefined ? [] : missingAt(gate).map(shownText);
   if (missing.length > 0) return `for ${missing.join(", ")} to approve`;
   // A call that waits for statements leaves no trace at the gate.
-  const fits = (pattern: string): boolean =>
-    pattern.endsWith("*") ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
-  const wantsStatements = (await gates.rules()).some((rule) => "policy" in rule && fits(rule.gates));
+  const wantsStatements = (await gates.rules()).some(
+    (rule) => "policy" in rule && fitsGate(rule.gates, name),
+  );
   return wantsStatements ? "for the statements that a rule wants (see: quorate gates rule)" : undefined;
 }
 
