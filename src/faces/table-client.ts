@@ -48,11 +48,8 @@ type Page<T> = Readonly<Record<string, string | readonly T[]>>;
 /** Describes the rows of a table. */
 export interface RowFormat<Row> {
   readonly of: "area" | "gate" | "grant" | "lease" | "motion" | "queue" | "statement";
-  /**
-   * Whether the row may be out of date only because time has passed: a holder has expired, a motion has closed. Default: never.
-   * `sinceTickMs`: how long ago a read of this handle last made the machine notice the time.
-   */
-  mayBeStale?(row: Row, sinceTickMs: number): boolean;
+  /** Whether the row may be out of date only because time has passed: a holder has expired, a motion has closed. Default: never. */
+  mayBeStale?(row: Row): boolean;
 }
 
 /** Healthy clocks differ by less. */
@@ -72,7 +69,6 @@ export class TableClient<Row extends object = object> {
   readonly rows: RowFormat<Row>;
   readonly machine: string;
   readonly #command: Command<IndexedAnswer<unknown>, MachineCall>;
-  #tickedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(client: GroupClient, machine: string, rows: RowFormat<Row>) {
     this.client = client;
@@ -161,11 +157,8 @@ export class TableClient<Row extends object = object> {
   ): Promise<T> {
     const left = countdown(this.client.clock, read);
     const seen = await this.ask<T>(query, argument, read);
-    if (read.at === "local") return seen;
-    const nowMs = this.client.clock.passedMs();
-    if (!rowsOf(seen).some((row) => this.rows.mayBeStale?.(row, nowMs - this.#tickedAtMs))) return seen;
+    if (read.at === "local" || !rowsOf(seen).some((row) => this.rows.mayBeStale?.(row))) return seen;
     await this.commandToRead("tick", {}, left());
-    this.#tickedAtMs = nowMs;
     return this.ask(query, argument, left());
   }
 

@@ -31,6 +31,8 @@ export type MotionState = Asked & {
   readonly name: string;
   /** In logged time, in milliseconds since 1970. */
   readonly closesAtMs: number;
+  /** The logged time of this answer. It tells a reader whether its own clock is behind. */
+  readonly seenAtMs: number;
   readonly missing: readonly string[];
   /** The motion's hash, which signed ballots refer to. */
   readonly sha256?: string;
@@ -217,6 +219,7 @@ function stateOf(name: string, row: MotionRow, { now, time }: TableClock): Motio
     ...asked,
     name,
     closesAtMs: time + until - now,
+    seenAtMs: time,
     missing: asked.voters.map(([voter]) => voter).filter((voter) => !given.has(voter)),
     ...(isClosed && { outcome: outcomeFor(asked, ballots) }),
     ...(row.sha256 !== undefined && { sha256: row.sha256 }),

@@ -52,10 +52,7 @@ describe("a motion", () => {
     const { motions } = join("ann");
     small.setClockForward(Date.now());
     await during(100, motions.open("merge:17", { ...motion, closesInMs: 1000 }));
-    await during(100, motions.list());
-    const { applied } = small.state;
     expect(await during(2000, motions.list({ mine: true }))).toHaveLength(1);
-    expect(small.state.applied).toBe(applied);
     expect(await during(100, motions.get("merge:17"))).toMatchObject({ outcome: { kind: "undecided" } });
   });
 

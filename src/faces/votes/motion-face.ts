@@ -32,7 +32,7 @@ import {
 } from "../options.ts";
 import { derived } from "../stream.ts";
 import { askInTurns } from "../shared-wait.ts";
-import { TableClient, type Details } from "../table-client.ts";
+import { mayHaveExpired, TableClient, type Details } from "../table-client.ts";
 import type { SignAnswer } from "../../state/motions.ts";
 import { ballotContent } from "../../state/signed-ballots.ts";
 import { fetchFile, sendNumbered } from "../signed-calls.ts";
@@ -216,8 +216,7 @@ async function awaitOutcome(
     async () => claim.ask<StoredMotion | null>("look", {}),
     (motion) => {
       if (motion === null || motion.outcome !== undefined) return undefined;
-      // Our clock may be ahead of the group's: past the deadline, the pauses grow again.
-      return Math.abs(motion.closesAtMs - Date.now()) + closeMarginMs;
+      return motion.closesAtMs - motion.seenAtMs + closeMarginMs;
     },
   ).catch((error: unknown) => {
     throw asNotDone(error);
@@ -246,9 +245,8 @@ function seenBy(
   };
 }
 
-/** A motion has no time that would show that our clock is behind the group's. So we trust ours only briefly. */
-function mayBeStale({ outcome, closesAtMs }: StoredMotion, sinceTickMs: number): boolean {
-  return outcome === undefined && (closesAtMs <= Date.now() || sinceTickMs > clockTickMs);
+function mayBeStale({ outcome, seenAtMs, closesAtMs }: StoredMotion): boolean {
+  return outcome === undefined && mayHaveExpired(seenAtMs, closesAtMs);
 }
 
 /** The motion in the form that the state machine takes. Throws `BAD_OPTION`. */
