@@ -1,15 +1,7 @@
 /** Operations that a pbft group does not support: why, and what to do instead. */
 import { usageFailure } from "./failure.ts";
 
-type Operation =
-  | "init"
-  | "join"
-  | "restore"
-  | "backup"
-  | "recover"
-  | "electionPriority"
-  | "leaseReads"
-  | "firstWireVersion";
+type Operation = "init" | "join" | "restore" | "backup" | "recover" | "electionPriority" | "leaseReads";
 
 const refusals: Readonly<Record<Operation, readonly [why: string, toDo: string]>> = {
   init: [
@@ -39,10 +31,6 @@ const refusals: Readonly<Record<Operation, readonly [why: string, toDo: string]>
   leaseReads: [
     "With pbft a leader can't answer reads alone: it may lie.",
     "Leave out --lease-reads: a read asks as many members as it needs.",
-  ],
-  firstWireVersion: [
-    "Version 1 of the wire protocol has no messages for pbft: this agent could not take part.",
-    "Leave out --wire-version-max, or give a higher one.",
   ],
 };
 

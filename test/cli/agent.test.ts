@@ -43,6 +43,12 @@ describe("init and agent", { timeout: 60_000 }, () => {
     expect(existsSync(join(place.folder, "b"))).toBe(false);
   });
 
+  test("a member of a paxos group does not start with a wire version in which it can't vote", async () => {
+    await using place = new Workplace();
+    await makeAgent(place, "a", "--peer", `b=127.0.0.1:${await freePort()}`, "--mechanism", "paxos");
+    expectClear(await place.run("agent --data a --wire-version-max 1".split(" ")), 2, "could not vote");
+  });
+
   test("two agents made by hand find each other, serve clients by address, and stop cleanly", async () => {
     await using place = new Workplace();
     const [a, b] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];

@@ -14,7 +14,7 @@ import { stockMachines } from "../../platform/stock-machines.ts";
 import { type AgentReport, requestIn } from "../cluster/agent-process.ts";
 import { readAgentFolder, requireSameFounders } from "../cluster/cluster-folder.ts";
 import type { CommandContext } from "../context.ts";
-import { failureFrom, showStack, type ExitCode, exitCodes } from "../failure.ts";
+import { failureFrom, showStack, type ExitCode, exitCodes, usageFailure } from "../failure.ts";
 import { untilInterrupted } from "../interrupts.ts";
 import { refuseWithPbft } from "../not-with-pbft.ts";
 import { addressFrom, collected, newCommand, timeUpTo, wholeNumber } from "../options.ts";
@@ -189,8 +189,13 @@ export function checkedAgent(options: AgentOptions): ReturnType<typeof readAgent
   requireSameFounders(options.data, id, file);
   if (options.electionPriority !== undefined) refuseWithPbft("electionPriority", file.mechanism);
   if (options.leaseReads === true) refuseWithPbft("leaseReads", file.mechanism);
-  if (options.wireVersionMax === 1 && file.agents.length > 1)
-    refuseWithPbft("firstWireVersion", file.mechanism);
+  const { mechanism = "raft" } = file;
+  if (options.wireVersionMax === 1 && file.agents.length > 1 && mechanism !== "raft") {
+    throw usageFailure(
+      `Version 1 of the wire protocol has no messages for ${mechanism}: this agent could not vote.`,
+      "Leave out --wire-version-max, or give a higher one.",
+    );
+  }
   for (const lost of options.lost ?? []) agentId(lost);
   // As if it had keys: they may be put there later, and the start checks again.
   checkPlaces(agentId(id), placesOf(options, id, file.agents), {});
