@@ -9,7 +9,7 @@ import { allMembers, type MemberChange } from "../core/members.ts";
 import type { WireVersion } from "../core/wire-version.ts";
 import type { GroupRunner } from "./group.ts";
 import type { LogProtocol } from "./hosted.ts";
-import { rulesAddedIn } from "./rules-messages.ts";
+import { lacksLoggedRules } from "./rules-messages.ts";
 
 export type Order =
   | { readonly kind: "members"; readonly change: MemberChange }
@@ -28,11 +28,12 @@ const ordersAddedIn: WireVersion = 2;
  */
 export function giveOrder(group: GroupRunner, order: Order, now: Now, out: Outbox<LogProtocol>): OrderResult {
   const { core, host, options } = group;
-  // Once an entry of the log has set the group's rules, members have to know such entries.
-  const needed = options.state.rules?.inForce.kinds === undefined ? ordersAddedIn : rulesAddedIn;
   const { role, members, peers } = core.status();
-  const isTooOld = (id: AgentId): boolean =>
-    role === "leader" && (host.network.versionOf(id) ?? needed) < needed;
+  const isTooOld = (id: AgentId): boolean => {
+    const version = host.network.versionOf(id);
+    if (role !== "leader" || version === undefined) return false;
+    return version < ordersAddedIn || lacksLoggedRules(options.state.rules, version);
+  };
   switch (order.kind) {
     case "members": {
       const concerned = new Set([...allMembers(members), ...order.change.steps.map(({ id }) => id)]);

@@ -1,7 +1,7 @@
 /** Messages between members about the rules that they can follow. The drivers exchange them, not the cores. */
 import type { AgentId } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
-import { decodeKnownRules, type KnownRules } from "../core/rules.ts";
+import { decodeKnownRules, type KnownRules, type RulesView } from "../core/rules.ts";
 import type { WireVersion } from "../core/wire-version.ts";
 import { agent } from "../log/fields.ts";
 import { bytes, list, struct, text, type Kinds } from "../log/layout.ts";
@@ -36,6 +36,11 @@ export type RulesMessage = RulesKnown | RulesNews | RulesAsked;
 
 /** The wire version that added these messages. Peers with an earlier one don't get them; they know only the first rules. */
 export const rulesAddedIn: WireVersion = 3;
+
+/** Whether an entry of the log has set the group's rules, and a peer of that version can't know such entries. */
+export function lacksLoggedRules(rules: RulesView | undefined, version: WireVersion = rulesAddedIn): boolean {
+  return rules?.inForce.kinds !== undefined && version < rulesAddedIn;
+}
 
 const agents = list(agent, limits.kindsOfStateMax);
 const signed = struct<Pick<RulesKnown, "bytes" | "signature">>({ bytes, signature: bytes });

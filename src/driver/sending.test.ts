@@ -37,6 +37,20 @@ describe("a sender", () => {
     expect(world.said()).toEqual([]);
   });
 
+  it("D18: offers no snapshot to a peer whose program may not know the logged rules", () => {
+    for (const [inForce, version, said] of [
+      [{ number: 1 }, 2, ["offer 10"]],
+      [{ number: 2, kinds: new Map() }, 2, []],
+      [{ number: 2, kinds: new Map() }, 3, ["offer 10"]],
+    ] as const) {
+      const world = sender();
+      Object.assign(world.state, { rules: { inForce } });
+      world.versions.set(peer, version);
+      world.transfer(peer, 10);
+      expect(short(world.said())).toEqual(said);
+    }
+  });
+
   it("D34: sends no more at a time than a request may ask for, and only existing pieces", () => {
     const world = sender();
     const offer = offerOf(world);

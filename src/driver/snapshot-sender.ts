@@ -6,6 +6,7 @@ import { microsFromMs, never, type AgentId, type LogIndex, type Micros } from ".
 import { limits } from "../core/limits.ts";
 import type { SnapshotReader } from "../journal/snapshot-reader.ts";
 import type { GroupRunner } from "./group.ts";
+import { lacksLoggedRules } from "./rules-messages.ts";
 import type { GroupSnapshots } from "./snapshots.ts";
 import type { SnapshotAsk } from "./transfer-messages.ts";
 
@@ -61,7 +62,10 @@ export class SnapshotSender {
 
   /** The core wants the peer to have this snapshot. It repeats this until the transfer succeeds. */
   offer(to: AgentId, index: LogIndex): void {
-    const now = this.#group.host.now.monotonic;
+    const { host, options } = this.#group;
+    // An earlier program would make it its base, fail to read it, and take its own folder for damaged.
+    if (lacksLoggedRules(options.state.rules, host.network.versionOf(to))) return;
+    const now = host.now.monotonic;
     const before = this.#transfers.get(to);
     if (before?.index === index) {
       // The transfer is active, or was just offered.
