@@ -547,6 +547,7 @@ export class GroupRunner implements HostedGroup, Timed {
         return;
       }
       case "members":
+        this.#rules?.membersChanged();
         this.options.observer.membersChanged(event.members);
         return;
       case "lied":

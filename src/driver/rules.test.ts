@@ -38,6 +38,7 @@ interface Letter {
 /** A group that follows the first rules, unless another number is given. */
 class World {
   nowMs = 0;
+  voters = ids;
   readonly members = new Map<AgentId, Member>();
   readonly versions = new Map<AgentId, WireVersion | undefined>(ids.map((id) => [id, 3]));
   readonly letters: Letter[] = [];
@@ -117,7 +118,7 @@ class Member {
       mayLie,
       namesKinds,
       now: () => (world.nowMs * 1000) as Micros,
-      status: () => ({ role: "leader", leader: self, members: membersOf(ids) }),
+      status: () => ({ role: "leader", leader: self, members: membersOf(world.voters) }),
       versionOf: (peer) => world.versions.get(peer),
       sign: () => new Uint8Array(0),
       send: (to, message) => world.post({ from: self, to, message }),
@@ -176,6 +177,20 @@ describe("newer rules", () => {
     expect(leader.changes).toHaveLength(1);
     leader.follow(leader.changes[0]!);
     expect(leader.rules.status.waitsFor).toEqual([]);
+  });
+
+  it("D55: stop waiting for removed members, also if the leader is left alone", () => {
+    const world = new World([today]);
+    const { rules, changes } = world.members.get(a)!;
+    world.lead(a);
+    world.pass(2000);
+    expect(rules.status.waitsFor).toEqual([b, c]);
+    world.voters = [a];
+    rules.membersChanged();
+    world.pass(9999);
+    expect(changes).toEqual([]);
+    world.pass(1);
+    expect([rules.status.waitsFor, changes.length]).toEqual([[], 1]);
   });
 
   it("D55: are retried soon if the core refuses them, as a new leader's core does", () => {

@@ -222,6 +222,15 @@ export class GroupRules {
     } else if (up && peer === this.#leader) this.#sendKnown();
   }
 
+  /**
+   * The group may have waited only for a member that is gone now. The leader does not look at once: an earlier program could not
+   * learn of its removal together with newer rules, nor come back after a repair.
+   */
+  membersChanged(): void {
+    if (this.#hasExchanged && this.#leader === this.#host.self)
+      this.#repeatAt = Math.min(this.#repeatAt, this.#host.now() + repeatMicros) as Micros;
+  }
+
   receive(from: AgentId, message: RulesMessage): void {
     if (message.kind === "rulesKnown") {
       if (this.#leader !== this.#host.self) return;
