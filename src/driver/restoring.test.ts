@@ -39,6 +39,12 @@ describe("a start", () => {
     expect(() => world.host()).toThrow(expect.objectContaining({ code: "DATA_CORRUPT" }));
   });
 
+  it("does not blame the state machines for a missing snapshot", () => {
+    const world = new World({ base: worldWithBase(5).core.base });
+    const hint: unknown = expect.stringMatching(/^Copy /);
+    expect(() => world.host()).toThrow(expect.objectContaining({ hint }));
+  });
+
   it("fails with DATA_VERSION, not as if it were damaged, if a later program wrote the snapshot", () => {
     const before = worldWithBase(5);
     const later = before.snapshots.open(file(5), "existing");

@@ -25,26 +25,29 @@ export function* restoringState(
   const { index, digest } = snapshot;
   const found = snapshots.read(group, index);
   if (found.kind === "otherVersion") throw otherVersion(group, index, found.version);
-  if (found.kind !== "found") throw unusable(group, index, `is ${found.kind}`);
+  if (found.kind !== "found") throw unusable(group, index, `is ${found.kind}`, copyIt);
   const { reader } = found;
   try {
     if (!equalBytes(reader.snapshot.digest, digest)) throw new MalformedError("it is of another state");
     yield* state.restoring(reader.pieces(), snapshot);
   } catch (error) {
     if (error instanceof MalformedError)
-      throw unusable(group, index, `can't be used: ${error.message}`, error);
+      throw unusable(group, index, `can't be used: ${error.message}`, sameMachines, error);
     throw error;
   } finally {
     reader.close();
   }
 }
 
-function unusable(group: GroupName, index: number, what: string, cause?: Error): QuorateError {
+const copyIt = "Copy that file from the folder `snapshots` of a member that you trust. If none has it";
+const sameMachines = "Give the group the same state machines here as on its other members. If it has them";
+
+function unusable(group: GroupName, index: number, what: string, toDo: string, cause?: Error): QuorateError {
   const message = `The snapshot that the group ${group} starts from, of index ${index}, ${what}.`;
   return notDone(
     "DATA_CORRUPT",
     message,
-    "Give the group the same state machines here as on its other members. If it has them, leave this member stopped: the others go on while they are a quorum.",
+    `${toDo}, leave this member stopped: the others go on while they are a quorum.`,
     cause,
   );
 }
