@@ -28,6 +28,7 @@ import {
   union,
   type Layout,
 } from "../log/layout.ts";
+import { has } from "../log/additions.ts";
 import { index } from "../log/fields.ts";
 import { runOfBatch } from "./batches.ts";
 import {
@@ -59,6 +60,7 @@ import type {
   Status,
   ViewRecord,
 } from "./messages.ts";
+import { bringsRules } from "./rules.ts";
 
 /** The first wire version with PBFT. */
 const addedIn: WireVersion = 2;
@@ -133,11 +135,20 @@ const record: Layout<StoredRecord> = union("a record", {
   base: [6, base],
 });
 
+/** A peer that gets an entry which its version lacks closes the connection. */
+function isSupported(value: PbftMessage | PbftPromise, version: WireVersion): boolean {
+  if (has(version, "entry.rules")) return true;
+  if (version < addedIn) return false;
+  if (value.kind === "decisions") return !value.decisions.some((decided) => bringsRules(decided.batch));
+  if (value.kind === "request") return !bringsRules({ requests: [value.request] });
+  return !("batch" in value && bringsRules(value.batch));
+}
+
 /** `checksum`: the platform's faster CRC-32. Must equal `crc32Range`. */
 export function pbftCodecWith(checksum: RangeChecksum): ProtocolCodec<PbftProtocol> {
   return {
     encodeMessage: (value: PbftMessage | PbftPromise, version: WireVersion): Encoded | undefined =>
-      version < addedIn ? undefined : encodeParts(message, value),
+      isSupported(value, version) ? encodeParts(message, value) : undefined,
     decodeMessage(head: Uint8Array, tail: Uint8Array, version: WireVersion): PbftMessage | PbftPromise {
       if (version < addedIn) throw new MalformedError("a message that its version does not have");
       return decodeParts(message, head, tail);

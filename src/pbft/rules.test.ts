@@ -11,9 +11,13 @@ import {
   entryPayload,
   writeRules,
   type KnownRules,
+  type Sequence,
+  type WireVersion,
 } from "../core/index.ts";
+import { nullBatch } from "./batches.ts";
+import { pbftCodec } from "./codec.ts";
 import type { ReplicaIndex, Request } from "./messages.ts";
-import { TestMember } from "./test-member.ts";
+import { type AnyMessage, TestMember } from "./test-member.ts";
 import type { MessageFactory } from "./test-messages.ts";
 
 const rules = { number: 2, kinds: new Map([["map", 2]]) };
@@ -48,6 +52,24 @@ function requestWith(messages: MessageFactory, proof: readonly Word[]): Request 
 const all = [0, 1, 2, 3].map((named) => ({ named }));
 
 describe("an entry with new rules", () => {
+  test("is not sent to a peer whose wire version lacks it", () => {
+    const { messages } = TestMember.woken();
+    const carriers = (request: Request): AnyMessage[] => {
+      const batch = { ...nullBatch, requests: [request] };
+      return [
+        { kind: "request", request },
+        messages.prePrepare(1, batch),
+        { kind: "batchAnswer", sequence: 1 as Sequence, batch },
+        { kind: "decisions", decisions: [messages.decision(1, batch, [0, 2, 3])] },
+      ];
+    };
+    const sentOf = (request: Request, version: WireVersion): number =>
+      carriers(request).filter((message) => pbftCodec.encodeMessage(message, version)).length;
+    expect(sentOf(requestWith(messages, all), 2)).toBe(0);
+    expect(sentOf(requestWith(messages, all), 3)).toBe(4);
+    expect(sentOf(messages.request(0, "x"), 2)).toBe(4);
+  });
+
   const accepts = (proof: readonly Word[]): boolean => {
     const member = TestMember.woken();
     const batch = member.batch([requestWith(member.messages, proof)]);

@@ -55,7 +55,7 @@ export function areSigned(state: PbftState, payload: Uint8Array): boolean {
   }
 }
 
-export function bringsRules({ requests }: Batch): boolean {
+export function bringsRules({ requests }: Pick<Batch, "requests">): boolean {
   return requests.some(({ commands }) => {
     for (let offset = 0; offset < commands.length; offset += entryLength(commands, offset)) {
       if (isRulesEntry(commands, offset)) return true;

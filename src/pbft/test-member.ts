@@ -12,6 +12,7 @@ import {
   entryPayload,
   Prng,
   sliceRun,
+  wireVersionMax,
   type AgentId,
   type LogIndex,
   type Micros,
@@ -171,8 +172,8 @@ export class TestMember {
 
   /** Delivers an encoded message, without letting disk and state machine run. */
   deliver(from: ReplicaIndex, message: AnyMessage): void {
-    const { head, tail } = pbftCodec.encodeMessage(message, 2)!;
-    const arrived = pbftCodec.decodeMessage(head, concatBytes(tail), 2);
+    const { head, tail } = pbftCodec.encodeMessage(message, wireVersionMax)!;
+    const arrived = pbftCodec.decodeMessage(head, concatBytes(tail), wireVersionMax);
     this.step((core, now, out) => core.receive(this.messages.names[from]!, arrived, now, out));
   }
 

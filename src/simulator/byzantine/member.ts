@@ -5,6 +5,7 @@
 import { assert, present } from "../../core/assert.ts";
 import { clearOutbox, createOutbox, type Now, type Outbox, type Snapshot } from "../../core/boundary.ts";
 import { concatBytes, equalBytes } from "../../core/bytes.ts";
+import { wireVersionMax } from "../../core/wire-version.ts";
 import { entryLength, type Run } from "../../core/entry.ts";
 import {
   never,
@@ -392,6 +393,9 @@ export function stateOf(entries: readonly Uint8Array[]): Uint8Array {
 
 /** The message as its receiver decodes it. */
 export function asOnWire(message: GroupMessage): GroupMessage {
-  const { head, tail } = present(pbftCodec.encodeMessage(message, 2), "version 2 has all messages of PBFT");
-  return pbftCodec.decodeMessage(head, concatBytes(tail), 2);
+  const { head, tail } = present(
+    pbftCodec.encodeMessage(message, wireVersionMax),
+    "the newest version has every message",
+  );
+  return pbftCodec.decodeMessage(head, concatBytes(tail), wireVersionMax);
 }
