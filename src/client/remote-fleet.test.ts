@@ -1,6 +1,7 @@
 /** Goal: a client finds an agent that gossips. Method: real connections to agents of which one at most has a fleet. */
 import { expect, test, vi } from "vitest";
-import { fakeCluster } from "../../test/support/fake-agent.ts";
+import { FakeAgent, fakeCluster } from "../../test/support/fake-agent.ts";
+import { freePort } from "../../test/support/runtime.ts";
 import type { FleetAnswer } from "../net/fleet-wire.ts";
 import { client } from "./test-gateways.ts";
 
@@ -35,5 +36,20 @@ test.each([
       new Promise((resolve) => fleet.ask({ kind: "read", key }, resolve));
     expect(await Promise.all(["a", "b"].map(read))).toMatchObject([{ kind }, { kind }]);
     expect(asked).toEqual(kind === "value" ? ["a", "b"] : []);
+  },
+);
+
+test.each([{ ttlMs: 1000 }, { endsWithAgent: true }])(
+  "a value with %o is not sent to an agent that would keep it forever",
+  async (end) => {
+    const agent = await new FakeAgent("a", await freePort(), {}, undefined, 2).start();
+    const fleet = client({ agents: [agent.address] }).pool.fleet();
+    const answer = await new Promise((resolve) => {
+      fleet.ask(
+        { kind: "change", key: "k", change: { kind: "set", value: 1, ...end }, seenBy: "self" },
+        resolve,
+      );
+    });
+    expect(answer).toEqual({ kind: "tooOld" });
   },
 );

@@ -1,5 +1,6 @@
 /** A client's gateway to the fleet. Uses any agent that answers, and fails over to another. */
 import type { QuorateError } from "../core/errors.ts";
+import type { WireVersion } from "../core/wire-version.ts";
 import { ReconnectDelays } from "../net/reconnect-delays.ts";
 import type { ClientLink, LinkFailure } from "./client-link.ts";
 import type { ClientPool, LinkWatcher, WantedCluster } from "./client-pool.ts";
@@ -14,6 +15,9 @@ interface FleetCall {
   /** Cancels the request at the agent. Undefined while it is not in flight. */
   cancel: Cancel | undefined;
 }
+
+/** An agent of an earlier version would accept such a value, and keep it forever. */
+const endingValuesAddedIn: WireVersion = 3;
 
 export class RemoteFleet implements FleetGateway {
   readonly #pool: ClientPool;
@@ -65,6 +69,11 @@ export class RemoteFleet implements FleetGateway {
   }
 
   #send(link: ClientLink, asked: FleetCall): void {
+    if (link.version < endingValuesAddedIn && setsEndingValue(asked.request)) {
+      const refusing = setImmediate(() => this.#waiting.delete(asked) && asked.done({ kind: "tooOld" }));
+      asked.cancel = () => clearImmediate(refusing);
+      return;
+    }
     asked.cancel = link.ask("fleet", "", asked.request, (told, failure) => {
       asked.cancel = undefined;
       const answer = told ?? answerFor(failure);
@@ -128,6 +137,11 @@ export class RemoteFleet implements FleetGateway {
     this.#leave = undefined;
     this.#link = undefined;
   }
+}
+
+function setsEndingValue(request: FleetRequest): boolean {
+  if (request.kind !== "change" || request.change.kind !== "set") return false;
+  return request.change.ttlMs !== undefined || request.change.endsWithAgent === true;
 }
 
 /** Undefined: the connection broke. */

@@ -88,6 +88,8 @@ export type FleetAnswer =
   | { readonly kind: "denied"; readonly why: string }
   /** The agent does not gossip. */
   | { readonly kind: "noFleet" }
+  /** Not sent: the agent's version would ignore a part of the request. */
+  | { readonly kind: "tooOld" }
   /** The outcome is unknown: the connection to the agent broke. */
   | { readonly kind: "lost" }
   | { readonly kind: "closed" };

@@ -6,7 +6,7 @@ import type { FleetGateway } from "../../net/fleet-gateway.ts";
 import type { FleetAnswer, FleetRequest, Mark } from "../../net/fleet-wire.ts";
 import { nodeFaceClock } from "../../platform/face-clock.ts";
 import { Attempts, type Attempt } from "../session/attempts.ts";
-import { closedError, mismatchError, unansweredError, unlessEnded } from "../call.ts";
+import { closedError, mismatchError, tooOldError, unansweredError, unlessEnded } from "../call.ts";
 import type { CheckedWait } from "../options.ts";
 import { Waiters } from "../waiters.ts";
 import { deniedError } from "../../net/gateway.ts";
@@ -110,6 +110,8 @@ function errorFor(answer: FleetAnswer): QuorateError {
         "That agent does not gossip.",
         "Start it without `--gossip off` or `gossip: false`, or name only agents that gossip.",
       );
+    case "tooOld":
+      return tooOldError("agent", "for values that end");
     case "denied":
       return deniedError(answer.why);
     case "busy":
