@@ -84,8 +84,16 @@ describe("problems:", () => {
       [running("a", { report: { version: "2.0.0", wireVersionMax: 3 } }), running("b"), running("c")],
       [
         "warning: they run different versions: a 2.0.0; b, c 1.0.0",
-        "warning: b, c speaks only version 2 of the wire protocol, so later features can't be used yet",
+        "warning: b, c speak only version 2 of the wire protocol, so later features can't be used yet",
       ],
+    ],
+    [
+      "one runs the earlier program, and its group has taken newer rules",
+      [
+        running("a", { report: { wireVersionMax: 3 }, status: { rules: { number: 2, kinds: {} } } }),
+        running("b"),
+      ],
+      ["problem: b speaks only version 2 of the wire protocol, too old to follow the group main any further"],
     ],
     [
       "one has the first version, which does not report its version",

@@ -1,4 +1,6 @@
 /** Compares the agents of a cluster: who answers, versions, links, clocks and disks. */
+import { rulesAddedIn } from "../../driver/rules-messages.ts";
+import { takesPart } from "../../net/gateway.ts";
 import { withoutStop } from "../../core/arguments.ts";
 import {
   type AgentView,
@@ -156,11 +158,26 @@ function compareVersions(found: Findings, running: readonly AgentView[]): void {
   const newest = Math.max(...byWire.keys());
   for (const [version, those] of byWire) {
     if (version === newest) continue;
-    const what = `${names(those)} speaks only version ${version} of the wire protocol, so later features can't be used yet`;
-    found.warning(what, upgrade);
+    const what = `${names(those)} ${those.length === 1 ? "speaks" : "speak"} only version ${version} of the wire protocol`;
+    const ahead = version < rulesAddedIn ? groupsWithLoggedRules(running, those) : [];
+    if (ahead.length === 0) found.warning(`${what}, so later features can't be used yet`, upgrade);
+    else found.problem(`${what}, too old to follow the group ${ahead.join(", ")} any further`, upgrade);
   }
   if (byVersion.size > 1 || byWire.size > 1) return;
   found.fine(`all run ${[...byVersion.keys()].join()}, and speak version ${newest} of the wire protocol`);
+}
+
+/** The groups of `those` that have taken newer rules, which an earlier program can't store. */
+function groupsWithLoggedRules(
+  running: readonly AgentView[],
+  those: readonly AgentView[],
+): readonly string[] {
+  const statuses = running.flatMap(({ groups }) => [...groups.values()]);
+  const ahead = statuses.filter(
+    (status) =>
+      status.rules?.kinds !== undefined && those.some(({ id }) => takesPart({ ...status, self: id })),
+  );
+  return [...new Set(ahead.map(({ group }) => group))];
 }
 
 /** Links that are down although both ends answer. */
