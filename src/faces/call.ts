@@ -153,7 +153,7 @@ export function unknownMachineError(machine: string): QuorateError {
   if (machine === accessMachine) return notYetError(["an agent"]);
   return badOption(
     `The group has no state named ${shown(machine)}.`,
-    "Give `state` the same names and kinds on every member and client.",
+    "Give `state` the same names and kinds on every member and client. During an upgrade, new kinds wait for the last agent.",
   );
 }
 
