@@ -2,6 +2,7 @@
 import type { Checksum } from "../core/checksum.ts";
 import type { GroupName } from "../core/ids.ts";
 import { journalRemains } from "./begin.ts";
+import { recoveredRecords } from "./block-reader.ts";
 import type { Disk } from "./disk.ts";
 import { recoverJournal, type RecoveredJournal } from "./recovery.ts";
 import type { SegmentScan } from "./scan.ts";
@@ -43,12 +44,23 @@ export interface JournalReport {
   readonly sound: boolean;
 }
 
-/** `id`: the journal's id. Throws `DATA_FOREIGN` or `DATA_VERSION` if a segment belongs to another journal or has an unknown format. */
-export function inspectJournal(disk: Disk, id: Uint8Array, checksum: Checksum): JournalReport {
+/**
+ * `id`: the journal's id. `read` is given the needed records of each undamaged group. Throws `DATA_FOREIGN` or `DATA_VERSION` if a
+ * segment belongs to another journal or has an unknown format.
+ */
+export function inspectJournal(
+  disk: Disk,
+  id: Uint8Array,
+  checksum: Checksum,
+  read?: (group: GroupName, records: Iterable<Uint8Array>) => void,
+): JournalReport {
   const found = recoverJournal(disk, id, checksum);
   const { groupsLost } = found;
   const segments = found.scans.map((scan) => reportSegment(scan, found));
   const groups = reportGroups(found);
+  for (const group of found.groups.values()) {
+    if (!group.damaged) read?.(group.name, recoveredRecords(group, group.needed));
+  }
   for (const { segment } of found.scans) segment.file.close();
   const left = journalRemains(found);
   const rotten = segments.some((segment) => segment.needed && segment.corruptAt.length > 0);

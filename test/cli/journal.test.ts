@@ -70,10 +70,18 @@ describe("journal check", { timeout: 60_000 }, () => {
     expect(await place.run(["journal", "check", "--data", ".quorate/agent_1"])).toMatchObject({ code: 0 });
   });
 
-  test("a missing journal is reported, and neither the check nor a start creates it anew", async () => {
+  test("a missing snapshot or journal is reported, and neither the check nor a start creates a journal anew", async () => {
     await using place = new Workplace();
     const { up } = await place.up("--agents", "1");
+    // A backup takes a snapshot.
+    expect(await place.run(["backup", "saved"])).toMatchObject({ code: 0 });
     expect(await up.end()).toBe(0);
+    expect(await place.run(["journal", "check"])).toMatchObject({ code: 0 });
+    rmSync(join(place.folder, ".quorate/agent_1/snapshots"), { recursive: true });
+    const check = await place.run(["journal", "check"]);
+    expect(check).toMatchObject({ code: 1, stdout: expect.stringMatching(/main +\d+ +MISSING/) });
+    expect((await place.run(["doctor"])).stdout).toMatch(/the snapshot of main up to entry \d+ is missing/);
+
     rmSync(join(place.folder, ".quorate/agent_1/journal"), { recursive: true });
     for (const args of [["journal", "check"], ["agent", "--data", ".quorate/agent_1"], ["up"]]) {
       const { code, stdout, stderr } = await place.run(args);

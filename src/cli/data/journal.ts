@@ -10,6 +10,10 @@ import {
   inspectJournal,
   inspectingSnapshots,
 } from "../../journal/index.ts";
+import { unlessMalformed } from "../../core/errors.ts";
+import type { GroupName, LogIndex } from "../../core/ids.ts";
+import { logCodec } from "../../log/codec.ts";
+import { pbftCodec } from "../../pbft/codec.ts";
 import { checksum } from "../../platform/checksum.ts";
 import { readIdentity, requireJournal, snapshotFolderOf } from "../../files/data-folder.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
@@ -32,6 +36,8 @@ interface Lost {
   readonly error: Pick<Failure, "code" | "message" | "hint">;
 }
 
+type SnapshotPlace = Pick<SnapshotReport, "group" | "index">;
+
 /** The result of checking one agent's journal. */
 export interface CheckedJournal {
   readonly agent: string;
@@ -40,7 +46,9 @@ export interface CheckedJournal {
   readonly inUseBy: number | undefined;
   readonly report: JournalReport;
   readonly snapshots: readonly SnapshotReport[];
-  /** Whether the journal and every snapshot are undamaged. */
+  /** Snapshots that a group starts from, and that are gone. Not looked for while the folder is in use. */
+  readonly missingSnapshots: readonly SnapshotPlace[];
+  /** Whether the journal and every snapshot are there and undamaged. */
   readonly sound: boolean;
 }
 
@@ -118,12 +126,36 @@ export async function checkJournal(folder: string): Promise<CheckedJournal> {
   const { agent, journal } = readIdentity(folder);
   requireJournal(folder);
   const inUseBy = await lockHolder(folder);
+  const needed: SnapshotPlace[] = [];
+  const noteNeeded = (group: GroupName, records: Iterable<Uint8Array>): void => {
+    // A running agent replaces its segments and snapshots while we read.
+    const index = inUseBy === undefined ? baseSnapshotIn(records) : undefined;
+    if (index !== undefined) needed.push({ group, index });
+  };
   const report = await withDisk(join(folder, "journal"), async (disk) =>
-    inspectJournal(disk, journal, checksum),
+    inspectJournal(disk, journal, checksum, noteNeeded),
   );
   const snapshots = await snapshotsIn(snapshotFolderOf(folder));
-  const sound = report.sound && snapshots.every(({ state }) => state !== "damaged");
-  return { agent, data: folder, inUseBy, report, snapshots, sound };
+  const finished = snapshots.filter(({ state }) => state !== "unfinished");
+  const missingSnapshots = needed.filter(
+    ({ group, index }) => !finished.some((found) => found.group === group && found.index === index),
+  );
+  const sound =
+    report.sound && missingSnapshots.length === 0 && snapshots.every(({ state }) => state !== "damaged");
+  return { agent, data: folder, inUseBy, report, snapshots, missingSnapshots, sound };
+}
+
+/** The index of the snapshot that a group starts from, if any. The journal does not name the mechanism, so we try both codecs. */
+function baseSnapshotIn(records: Iterable<Uint8Array>): LogIndex | undefined {
+  let index: LogIndex | undefined;
+  for (const bytes of records) {
+    const record =
+      unlessMalformed(() => logCodec.decodeRecord(bytes)) ??
+      unlessMalformed(() => pbftCodec.decodeRecord(bytes));
+    if (record?.kind === "base")
+      index = record.snapshot && ("content" in record ? record.content : record).index;
+  }
+  return index;
 }
 
 /** Folders of the first version have no snapshots. */
@@ -141,6 +173,8 @@ async function withDisk<T>(folder: string, look: (disk: NodeDisk) => Promise<T>)
   }
 }
 
+export const copySnapshot =
+  "Copy a missing snapshot from the folder `snapshots` of a member that you trust, if one has that very file.";
 const runIt =
   "start this agent while the others run: it neither votes nor acknowledges until they have repaired it. If it is the only member: quorate restore.";
 const replaceIt =
@@ -155,7 +189,15 @@ function linesOfLost({ agent, data, error }: Lost): string[] {
   return [`✖ ${agent}  ${data}  ${what}: ${error.message}  ${error.code}`, `  What to do: ${error.hint}`];
 }
 
-function linesOf({ agent, data, inUseBy, report, snapshots, sound }: CheckedJournal): string[] {
+function linesOf({
+  agent,
+  data,
+  inUseBy,
+  report,
+  snapshots,
+  missingSnapshots,
+  sound,
+}: CheckedJournal): string[] {
   const { segments, groups, groupsLost, left } = report;
   const records = segments.reduce((sum, segment) => sum + segment.records, 0);
   const use =
@@ -163,9 +205,16 @@ function linesOf({ agent, data, inUseBy, report, snapshots, sound }: CheckedJour
   const details = [
     ...tableLines(["segment", "size", "blocks", "records", ""], segments.map(segmentCells)),
     ...tableLines(["group", "first needed", "last", "records", ""], groups.map(groupCells)),
-    ...tableLines(["snapshot of", "up to", "size", ""], snapshots.map(snapshotCells)),
+    ...tableLines(
+      ["snapshot of", "up to", "size", ""],
+      [
+        ...snapshots.map(snapshotCells),
+        ...missingSnapshots.map(({ group, index }) => [group, count(index), "", "MISSING"]),
+      ],
+    ),
     ...(groupsLost > 0 ? [`${counted(groupsLost, "group")} lost, with no name left to read.`] : []),
     ...(left === "rubble" ? ["Nothing in it can be read."] : []),
+    ...(missingSnapshots.length > 0 ? [copySnapshot] : []),
     ...(sound ? [] : [`What to do: ${left === "rubble" ? replaceIt : runIt} See docs/cli.md.`, withPbft]),
   ];
   return [

@@ -19,7 +19,7 @@ import {
 import { failureFrom } from "../failure.ts";
 import { readAgentFolder, requireSameFounders } from "../cluster/cluster-folder.ts";
 import { otherPortFor } from "../cluster/free-ports.ts";
-import { checkJournal } from "../data/journal.ts";
+import { checkJournal, copySnapshot } from "../data/journal.ts";
 import { placeOf } from "../places.ts";
 import { remotePlace } from "../../client/diagnosis/agent-place.ts";
 import { byteSize, count, counted } from "../../platform/numbers.ts";
@@ -140,11 +140,15 @@ function checkCredentials(found: Findings, id: string, dataFolder: string): Cred
 /** Its journal and snapshots. */
 async function checkDisk(found: Findings, dataFolder: string): Promise<void> {
   try {
-    const { report, snapshots } = await checkJournal(dataFolder);
+    const { report, snapshots, missingSnapshots } = await checkJournal(dataFolder);
     const records = report.segments.reduce((sum, segment) => sum + segment.records, 0);
     const size = `${counted(records, "record")} in ${counted(report.segments.length, "segment")}`;
     if (report.sound) found.fine(`its journal is sound: ${size}`);
     else found.problem(`its journal is damaged: ${size}`, repairedByOthers);
+    for (const { group, index } of missingSnapshots) {
+      const what = `the snapshot of ${group} up to entry ${count(index)} is missing`;
+      found.problem(what, `${copySnapshot} ${repairedByOthers}`);
+    }
     if (snapshots.length === 0) return;
     const bytes = snapshots.reduce((sum, snapshot) => sum + snapshot.bytes, 0);
     const all = `${counted(snapshots.length, "snapshot")}, ${byteSize(bytes)}`;
