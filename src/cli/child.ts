@@ -181,10 +181,14 @@ async function readRest(stdout: Readable | null, print: (chunk: Buffer) => void)
   stdout.unpipe().on("data", print).resume();
   for (let turn = 0; turn < turnsToRead; turn++) await setImmediate();
   if (stdout.readableEnded) return;
-  // Background children may print more, and would end with an error if nobody read that.
-  spawn("cat", { stdio: [stdout.pause(), "ignore", "ignore"], detached: true })
-    .on("error", () => {})
-    .unref();
+  try {
+    // Background children may print more, and would end with an error if nobody read that.
+    spawn("cat", { stdio: [stdout.pause(), "ignore", "ignore"], detached: true })
+      .on("error", () => {})
+      .unref();
+  } catch {
+    // The program has run. Our callers would take an error to mean that it could not be started.
+  }
   stdout.destroy();
 }
 

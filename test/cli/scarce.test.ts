@@ -1,0 +1,23 @@
+/** Goal: commands and agents tell the truth when a resource runs out. Method: real processes under the shell's limits. */
+import { readFileSync } from "node:fs";
+import { describe, expect, test } from "vitest";
+import { Workplace } from "./harness.ts";
+
+/** For `Workplace.start`: runs the command after this line of the shell. */
+function after(line: string): readonly string[] {
+  return ["sh", "-c", `${line}; exec "$@"`, "sh"];
+}
+
+describe.runIf(process.platform === "linux")("when resources run out", { timeout: 60_000 }, () => {
+  test("once stores the result of its command although no other program can be started", async () => {
+    await using place = new Workplace();
+    await place.up("--agents", "1");
+    // What it leaves in the background keeps its output open.
+    const script = "echo >>runs; /bin/sleep 1 2>&- &";
+    const once = ["once", "a", "--", "/bin/sh", "-c", script];
+    // Node throws this error of `spawn`, like ENOMEM.
+    expect(await place.runProcess(once, "", {}, after("PATH=/dev/null"))).toMatchObject({ code: 0 });
+    expect(await place.run(once)).toMatchObject({ code: 0 });
+    expect(readFileSync("runs", "utf8")).toBe("\n");
+  });
+});
