@@ -1,4 +1,6 @@
 /** Runs the `quorate` command in this process: signals, uncaught errors, output and exit code. */
+import { writeFileSync } from "node:fs";
+
 import { failureFrom, showFailure, showStack, exitCodes } from "./failure.ts";
 import { dieOfCtrlCUnderShell, interruptSignal, killers } from "./interrupts.ts";
 import { wantsJson } from "./options.ts";
@@ -11,6 +13,7 @@ const giveBackMsMax = 3000;
 
 /** Exits the process at the end. */
 export function runInProcess(): void {
+  finishPartialWrites(process.stdout);
   let isOutputLost = false;
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     // EPIPE is no failure: the reader has seen enough (`quorate watch k | head -1`).
@@ -62,4 +65,18 @@ export function runInProcess(): void {
       .out.flushed()
       .then(() => exit(code));
   });
+}
+
+/** If only a part of a text fits into a file, Node drops the rest and reports success. Writing the rest gives us the error. */
+function finishPartialWrites(output: typeof process.stdout): void {
+  if (Reflect.get(output, "_type") !== "fs") return;
+  const write = (chunk: Buffer, _: unknown, done: (error?: Error) => void): void => {
+    try {
+      writeFileSync(output.fd, chunk);
+    } catch (error) {
+      return done(error as Error);
+    }
+    done();
+  };
+  Reflect.set(output, "_write", write);
 }

@@ -20,4 +20,15 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
     expect(await place.run(once)).toMatchObject({ code: 0 });
     expect(readFileSync("runs", "utf8")).toBe("\n");
   });
+
+  test("a task that fits only partly into its file is not acknowledged", async () => {
+    await using place = new Workplace();
+    await place.up("--agents", "1");
+    await place.json(["queue", "enqueue", "mail", "x".repeat(5000)]);
+    const take = ["queue", "take", "mail", "--wait", "10s"];
+    const cut = await place.runProcess(take, "", {}, after("ulimit -f 1; exec >task"));
+    expect(cut).toMatchObject({ code: 3, stderr: expect.stringContaining("EFBIG") as string });
+    expect(await place.runProcess(take, "", {}, after("exec >task"))).toMatchObject({ code: 0 });
+    expect(readFileSync("task")).toHaveLength(5001);
+  });
 });
