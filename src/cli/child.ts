@@ -126,6 +126,10 @@ function startChild(
 function cannotRun(program: string, { code, errno = 0, message }: NodeJS.ErrnoException): Error {
   const because = (why: string, hint = "Check its name and its path."): Error =>
     refusal("NO_SUCH_PROGRAM", `${program} can't be run: ${why}.`, hint);
+  if (code === "EAGAIN")
+    return because("there are too many processes", "Raise the limit (ulimit -u, or that of the container).");
+  if (code === "EMFILE") return because("too many open files", "Raise the limit (ulimit -n).");
+  if (code === "ENOMEM") return because("there is not enough memory", "Free some, or raise the limit.");
   if (code !== "ENOENT") return because(getSystemErrorMap().get(errno)?.[1] ?? message);
   if (!program.includes("/") || !existsSync(program)) return because("there is no such program");
   return because("its interpreter is missing", "Check its first line, and that it has no Windows line ends.");

@@ -1,4 +1,5 @@
 /** Goal: commands and agents tell the truth when a resource runs out. Method: real processes under the shell's limits. */
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { Workplace } from "./harness.ts";
@@ -30,5 +31,17 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
     expect(cut).toMatchObject({ code: 3, stderr: expect.stringContaining("EFBIG") as string });
     expect(await place.runProcess(take, "", {}, after("exec >task"))).toMatchObject({ code: 0 });
     expect(readFileSync("task")).toHaveLength(5001);
+  });
+
+  test("a command that lacks descriptors is not run, and the hint names the limit", async () => {
+    await using place = new Workplace();
+    await place.up("--agents", "1");
+    const worker = place.start(["queue", "work", "mail", "--json", "--", "true"]);
+    await place.json(["queue", "enqueue", "mail", "first"]);
+    await worker.shows(/"exitCode":0/);
+    execFileSync("prlimit", [`--pid=${worker.pid}`, "--nofile=3"]);
+    await place.json(["queue", "enqueue", "mail", "second"]);
+    expect(await worker.exited).toBe(1);
+    expect(JSON.parse(worker.stderr)).toMatchObject({ error: { hint: "Raise the limit (ulimit -n)." } });
   });
 });
