@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { freePort } from "../support/runtime.ts";
 import { Workplace } from "./harness.ts";
 
 /** For `Workplace.start`: runs the command after this line of the shell. */
@@ -43,5 +44,17 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
     await place.json(["queue", "enqueue", "mail", "second"]);
     expect(await worker.exited).toBe(1);
     expect(JSON.parse(worker.stderr)).toMatchObject({ error: { hint: "Raise the limit (ulimit -n)." } });
+  });
+
+  test("an agent serves although its output is full and nobody reads its log", async () => {
+    await using place = new Workplace();
+    await place.json(["init", `a=127.0.0.1:${await freePort()}`, "--data", ".quorate"]);
+    execFileSync("mkfifo", ["log"]);
+    const stall = "exec 3<>log; dd if=/dev/zero of=log oflag=nonblock; exec >/dev/full 2>&3";
+    const agent = place.start(["agent", "--data", ".quorate/a"], {}, after(stall));
+    await expect
+      .poll(async () => place.run(["put", "k", "v"]), { timeout: 20_000 })
+      .toMatchObject({ code: 0 });
+    expect(await agent.end("SIGTERM")).toBe(3);
   });
 });

@@ -1,3 +1,4 @@
+import { Socket } from "node:net";
 import { type Command, Option } from "commander";
 
 import { agentId, groupDefault } from "../../core/ids.ts";
@@ -42,6 +43,9 @@ export interface AgentOptions extends Pick<RuntimeOptions, PassedOn> {
   readonly electionTimeout?: number;
   readonly logLevel: string;
 }
+
+/** Characters of the log that wait for a slow reader. Further lines are dropped. */
+const logBacklogMax = 1024 * 1024;
 
 export function agentCommand(context: CommandContext): Command {
   const command = newCommand("agent", "run one agent in the foreground; its log goes to stderr", [
@@ -129,6 +133,8 @@ export async function runAgent(options: AgentOptions, context: CommandContext): 
 async function runFor(parent: Parent, options: AgentOptions, context: CommandContext): Promise<ExitCode> {
   setAgentFlags();
   keepTicksFast();
+  // An agent goes on if its output has no reader or no room.
+  process.stdout.on("error", () => {});
   const { gossip, electionTimeout, ...given } = options;
   const tuned = {
     ...given,
@@ -217,10 +223,17 @@ async function loggerOf(id: string, options: AgentOptions): Promise<Logger> {
       timestamp: pino.stdTimeFunctions.isoTime,
     },
     // Synchronously, so that the last lines before a crash are not lost.
-    pino.destination({ dest: 2, sync: true }),
+    process.stderr instanceof Socket
+      ? { write: writeUnlessBehind }
+      : pino.destination({ dest: 2, sync: true }),
   );
   // The disk of the log may be full.
   return withoutErrors(logger);
+}
+
+/** Node writes at once if the pipe has room, and else keeps the line. Pino would stop the agent until the reader goes on. */
+function writeUnlessBehind(line: string): void {
+  if (process.stderr.writableLength < logBacklogMax) process.stderr.write(line);
 }
 
 function mainGroup(file: ClusterFile): GroupOptions {
