@@ -9,6 +9,7 @@ import type { Socket } from "node:net";
 import type { AgentRuntime } from "../agent/agent.ts";
 import { limits } from "../core/limits.ts";
 import { isLoopback } from "../platform/address.ts";
+import { tooManyFiles } from "../platform/open-files.ts";
 import { LoopScheduler } from "../platform/scheduler.ts";
 import type { Visitor } from "../net/tls/entrance.ts";
 import { notDone, type QuorateError } from "../core/errors.ts";
@@ -96,6 +97,8 @@ export function httpServer(agent: AgentRuntime): (socket: Socket, visitor: Visit
   };
   return (socket, visitor) => {
     if (socket.destroyed) return;
+    const crowded = tooManyFiles(socket, "client");
+    if (crowded !== undefined) return turnAway(socket, problemOf(crowded));
     if (guests.size >= limits.clientConnectionsMax) {
       server.closeIdleConnections();
       const open = [...guests.keys()].filter(({ destroyed }) => !destroyed);

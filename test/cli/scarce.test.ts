@@ -1,7 +1,10 @@
 /** Goal: commands and agents tell the truth when a resource runs out. Method: real processes under the shell's limits. */
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { createConnection, type Socket } from "node:net";
 import { describe, expect, test } from "vitest";
+import { connect } from "../../src/index.ts";
 import { freePort } from "../support/runtime.ts";
 import { Workplace } from "./harness.ts";
 
@@ -16,10 +19,10 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
     await place.up("--agents", "1");
     // What it leaves in the background keeps its output open.
     const script = "echo >>runs; /bin/sleep 1 2>&- &";
-    const once = ["once", "a", "--", "/bin/sh", "-c", script];
+    const pay = ["once", "a", "--", "/bin/sh", "-c", script];
     // Node throws this error of `spawn`, like ENOMEM.
-    expect(await place.runProcess(once, "", {}, after("PATH=/dev/null"))).toMatchObject({ code: 0 });
-    expect(await place.run(once)).toMatchObject({ code: 0 });
+    expect(await place.runProcess(pay, "", {}, after("PATH=/dev/null"))).toMatchObject({ code: 0 });
+    expect(await place.run(pay)).toMatchObject({ code: 0 });
     expect(readFileSync("runs", "utf8")).toBe("\n");
   });
 
@@ -56,5 +59,32 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
       .poll(async () => place.run(["put", "k", "v"]), { timeout: 20_000 })
       .toMatchObject({ code: 0 });
     expect(await agent.end("SIGTERM")).toBe(3);
+  });
+
+  test("clients can't take the descriptors that the journal needs", async () => {
+    await using place = new Workplace();
+    const port = await freePort();
+    await place.json(["init", `a=127.0.0.1:${port}`, "--data", ".quorate"]);
+    const agent = place.start(["agent", "--data", ".quorate/a"], {}, after("ulimit -n 128"));
+    await agent.shows(/leads in term/);
+    await using first = await connect({ agents: [`127.0.0.1:${port}`] });
+    const { map } = first.group().state;
+    const clients: Socket[] = [];
+    let answer = "";
+    while (!answer.includes("open files")) {
+      const client = createConnection(port, "127.0.0.1").on("error", () => {});
+      clients.push(client);
+      client.write("GET /v1/map/k HTTP/1.1\r\n\r\n");
+      answer = String(await once(client, "data"));
+    }
+    // These say nothing, and so could be peers.
+    while (clients.length < 150) clients.push(createConnection(port, "127.0.0.1").on("error", () => {}));
+    await agent.shows(/refused a connection.*128 open files/);
+    // More than two segments.
+    for (let count = 0; count < 40; count++) await map.put("k", "x".repeat(900_000));
+    for (const client of clients) client.destroy();
+    await expect
+      .poll(async () => place.run(["put", "k", "v"]), { timeout: 20_000 })
+      .toMatchObject({ code: 0 });
   });
 });

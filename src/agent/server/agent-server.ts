@@ -28,6 +28,7 @@ import {
 } from "../../net/handshake.ts";
 import { anyCluster, ofAnotherCluster } from "../../files/cluster-id.ts";
 import { describeError, type Logger } from "../../platform/logger.ts";
+import { tooManyFiles } from "../../platform/open-files.ts";
 import { listenError } from "../../files/port-holder.ts";
 import { Refusals } from "../../net/refusals.ts";
 import { throughShortPath } from "../../files/socket-path.ts";
@@ -167,7 +168,10 @@ export class AgentServer {
     hint: string,
   ): Promise<Server> {
     const server = createServer({ noDelay: true }, (socket) => {
-      if (this.#closed) turnAway(socket);
+      const crowded = tooManyFiles(socket, "anybody");
+      if (crowded !== undefined)
+        this.#refusals.strangers.note("a connection", placeOf(socket), crowded.message);
+      if (this.#closed || crowded !== undefined) turnAway(socket);
       else enter(socket);
     });
     start(server);
@@ -223,7 +227,9 @@ export class AgentServer {
         };
         // A client of another cluster is told so. If we denied its token instead, it would give up for good.
         const client =
-          hello.role === "client" && this.#isMeantBy(hello) ? this.#identify(hello, visitor) : undefined;
+          hello.role === "client" && this.#isMeantBy(hello)
+            ? (tooManyFiles(socket, "client") ?? this.#identify(hello, visitor))
+            : undefined;
         if (client instanceof Promise) void client.then(greet);
         else greet(client);
       },
