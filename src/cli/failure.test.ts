@@ -66,6 +66,8 @@ describe("what an error looks like", () => {
     expect(shown(full)).toBe("✖ The disk is full.  ENOSPC\n  Make room, or name a folder on another disk.\n");
     const missing = Object.assign(new Error("ENOENT"), { code: "ENOENT", path: "d.jsonl" });
     expect(shown(missing)).toContain("There is no such file or folder: d.jsonl");
+    const removed = Object.assign(new Error("ENOENT"), { code: "ENOENT", syscall: "uv_cwd" });
+    expect(shown(removed)).toContain("The current folder was removed.");
   });
 
   test("a wrong command line gets a sentence", () => {

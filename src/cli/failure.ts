@@ -159,7 +159,9 @@ const systemErrors: Readonly<Record<string, readonly [what: string, hint: string
 
 function fromSystem(error: unknown): Failure | undefined {
   if (!(error instanceof Error)) return undefined;
-  const { code, path } = error as NodeJS.ErrnoException;
+  const { code, path, syscall } = error as NodeJS.ErrnoException;
+  if (code === "ENOENT" && syscall === "uv_cwd")
+    return refusal(code, "The current folder was removed.", "Change to another one.").failure;
   const known = code === undefined ? undefined : systemErrors[code];
   if (code === undefined || known === undefined) return undefined;
   // Names the owner, and how to fix it.
