@@ -249,7 +249,7 @@ export class AgentProcess {
     if (this.#state === "running") return;
     this.failure ??= refusal(
       "INTERNAL",
-      `It ${this.#ending || "did not start"} before it could listen.`,
+      `It did not start: ${this.#ending || "it took too long"}.`,
       `See its log: ${this.logFile}`,
     ).failure;
     const failure = { ...this.failure, message: `${this.id}: ${this.failure.message}` };
