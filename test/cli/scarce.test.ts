@@ -77,7 +77,12 @@ describe.runIf(process.platform === "linux")("when resources run out", { timeout
       client.write("GET /v1/map/k HTTP/1.1\r\n\r\n");
       answer = String(await once(client, "data"));
     }
-    expect((await place.run(["doctor"])).stdout).toMatch(/runs it\. .*128 open files/);
+    expect((await place.run(["doctor"])).stdout).toMatch(/runs it, but .*128 open files/);
+    expect(await place.run(["status"])).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining("128 open files") as string,
+      stderr: expect.stringContaining("OVERLOADED") as string,
+    });
     // These say nothing, and so could be peers.
     while (clients.length < 150) clients.push(createConnection(port, "127.0.0.1").on("error", () => {}));
     await agent.shows(/refused a connection.*128 open files/);

@@ -36,7 +36,8 @@ export function rowsOf(views: readonly AgentView[], group: string): AgentRow[] {
     }
     const about = { id: id === address ? "?" : id, address, pid: undefined, status };
     if (report?.groups.includes(group) === false) return { ...about, state: `without ${group}`, note: "" };
-    if (report !== undefined || isHeld === true) return { ...about, state: "silent", note: "" };
+    if (report !== undefined || isHeld === true)
+      return { ...about, state: "silent", note: denied?.message ?? "" };
     // For an agent whose folder is here, the folder already tells why it is down.
     const isTold = isLocal && denied === undefined;
     return {

@@ -213,11 +213,6 @@ function explainRunning(
     );
   else if (listener.denied !== undefined)
     found.problem(`${runs}, but it is ${notReachedText(listener.denied.message, [])}`, listener.denied.hint);
-  else if (listener.process?.pid === holder && / (open files|clients are connected)/.test(listener.why))
-    found.problem(
-      `${runs}. ${listener.why}`,
-      "Close clients that you don't need, or raise the limit that it names.",
-    );
   else if (listener.process?.pid === holder)
     found.problem(
       `${runs} and listens at ${address}, but does not answer`,

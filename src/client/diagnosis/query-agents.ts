@@ -33,7 +33,7 @@ export interface AgentView {
   /** Undefined if it does not answer; `why` gives the reason. */
   readonly report: StatusReport | undefined;
   readonly why: string;
-  /** The error of an agent that runs but refused this client. */
+  /** The error of an agent that runs but refused this client: for its keys, or because it has too many. */
   readonly denied?: QuorateError;
   /** It does not answer, but a process uses its data folder. */
   readonly isHeld?: boolean;
@@ -182,7 +182,8 @@ export async function queryAgent(
       ...nothing,
       why: error instanceof Error ? error.message : String(error),
       isHeld: holder !== undefined,
-      ...(error instanceof QuorateError && error.code === "DENIED" && { denied: error }),
+      ...(error instanceof QuorateError &&
+        ["DENIED", "OVERLOADED"].includes(error.code) && { denied: error }),
     };
   }
 }
