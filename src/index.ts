@@ -15,6 +15,7 @@ export {
   map,
   motions,
   queues,
+  type BuiltInState,
   type Face,
   type Faces,
   type GatesKind,

@@ -13,7 +13,7 @@ import { TestKeys } from "../../test/support/keys.ts";
 import { freePort, temporaryFolder } from "../../test/support/runtime.ts";
 import { RemoteBackup } from "../client/remote-backup.ts";
 import { QuorateError } from "../core/errors.ts";
-import { standardState, type StandardState } from "../faces/state-kinds.ts";
+import { standardState, type BuiltInState } from "../faces/state-kinds.ts";
 import type { Log } from "../faces/types.ts";
 import { defineMachine } from "../state/index.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
@@ -27,7 +27,7 @@ const call = { timeoutMs: 20_000 };
 
 interface Cluster {
   /** The handle of the program that hosts the first agent. */
-  readonly own: Log<StandardState>;
+  readonly own: Log<BuiltInState>;
   readonly addresses: readonly string[];
   readonly folder: string;
 }
@@ -36,7 +36,7 @@ async function cluster(ids: readonly string[], keys?: TestKeys): Promise<Cluster
   const folder = temporaryFolder();
   const addresses = await Promise.all(ids.map(async () => `127.0.0.1:${await freePort()}`));
   const peers = ids.map((id, at) => ({ id, address: addresses[at]! }));
-  const logs: Log<StandardState>[] = [];
+  const logs: Log<BuiltInState>[] = [];
   let known: string | undefined;
   for (const { id, address: listen } of peers) {
     const dataDir = join(folder, id);

@@ -35,7 +35,7 @@ import {
   standardState,
   type KindsOf,
   type NoState,
-  type StandardState,
+  type BuiltInState,
   type StateKinds,
 } from "../faces/state-kinds.ts";
 import type { Log, Mechanism, Mechanisms } from "../faces/types.ts";
@@ -58,7 +58,7 @@ export interface Host extends AsyncDisposable {
    * A group like those of `quorate up`: Raft, with all built-in states (map, leases, gates, queues …) in `state`. Without a
    * name: `main`, the group that `quorate up` creates.
    */
-  group(name?: string): Log<StandardState>;
+  group(name?: string): Log<BuiltInState>;
   /** Closes all handles and connections; an agent also stops its members. Idempotent. */
   close(): Promise<void>;
 }
@@ -105,7 +105,7 @@ export abstract class GroupHost implements Host {
     name: string,
     spec: GroupSpec<M, S>,
   ): Mechanisms<S>[M];
-  group(name?: string): Log<StandardState>;
+  group(name?: string): Log<BuiltInState>;
   group(name?: string, spec?: AnySpec): unknown {
     const isChosen = spec !== undefined;
     const group = groupName(isChosen ? name : (name ?? groupDefault));

@@ -6,7 +6,7 @@ import type { Call } from "../faces/options.ts";
 import type { ConnectOptions } from "../api/host-options.ts";
 import { type Host, connectNow } from "../api/connect.ts";
 import type { Log } from "../faces/types.ts";
-import type { StandardState } from "../faces/state-kinds.ts";
+import type { BuiltInState } from "../faces/state-kinds.ts";
 import type { CommandContext } from "./context.ts";
 import { usageFailure } from "./failure.ts";
 import { type ConnectionOptions, withConnection, withName } from "./options.ts";
@@ -16,7 +16,7 @@ import { QuorateError } from "../core/errors.ts";
 import type { OwnRights } from "../faces/access-face.ts";
 
 export interface OpenLog extends AsyncDisposable {
-  readonly log: Log<StandardState>;
+  readonly log: Log<BuiltInState>;
   /** Time-out and Ctrl-C, for each call. */
   readonly call: Call;
 }

@@ -179,18 +179,24 @@ export function statements(): StatementsKind {
   return { kind: "statements" };
 }
 
-/** The state machines of a group made by `quorate up` or `quorate agent`. */
+/** What every group of `quorate up` has at least. It must not grow: programs give their own groups this type. */
 export interface StandardState {
-  readonly map: MixedMapKind;
+  readonly map: MapKind;
   readonly leases: LeasesKind;
   readonly gates: GatesKind;
+  readonly queues: QueuesKind;
+}
+
+/** The state machines of a group made by `quorate up` or `quorate agent`. */
+export interface BuiltInState extends StandardState {
+  readonly map: MixedMapKind;
   readonly queues: MixedQueuesKind;
   readonly motions: MotionsKind;
   readonly areas: AreasKind;
   readonly statements: StatementsKind;
 }
 
-export const standardState: StandardState = {
+export const standardState: BuiltInState = {
   map: map(),
   leases: leases(),
   gates: gates(),

@@ -2,7 +2,7 @@
 import type { AreaHolder } from "../state/areas.ts";
 import type { LeaseState, QueueState } from "../state/index.ts";
 import type { ReadCall } from "./options.ts";
-import type { Faces, StandardState } from "./state-kinds.ts";
+import type { Faces, BuiltInState } from "./state-kinds.ts";
 
 /** Areas with this prefix only reserve a name for each session of a coding agent. */
 export const sessionAreas = "session:";
@@ -17,7 +17,7 @@ export interface Activity {
 }
 
 export async function activityIn(
-  state: { readonly [Kind in "areas" | "leases" | "queues"]: Pick<Faces<StandardState>[Kind], "list"> },
+  state: { readonly [Kind in "areas" | "leases" | "queues"]: Pick<Faces<BuiltInState>[Kind], "list"> },
   area: string | undefined,
   call: ReadCall,
 ): Promise<Activity> {

@@ -11,7 +11,7 @@ import type { LogHandle } from "../faces/log-face.ts";
 import { makeLogHandle } from "../faces/pbft-face.ts";
 import { type AnySharedKind, prefixOf, spaceOf } from "../faces/shared/shared-kinds.ts";
 import { SharedSpace } from "../faces/shared/shared-space.ts";
-import { standardState, type StandardState } from "../faces/state-kinds.ts";
+import { standardState, type BuiltInState } from "../faces/state-kinds.ts";
 import { TableClient } from "../faces/table-client.ts";
 import type { HostedMechanism } from "../driver/group-options.ts";
 import { HttpError } from "./problem.ts";
@@ -29,7 +29,7 @@ export interface CallerGroup {
   requests: number;
   readonly hub: GroupHub;
   readonly client: GroupClient;
-  readonly log: LogHandle<StandardState>;
+  readonly log: LogHandle<BuiltInState>;
   readonly leases: TableClient;
   readonly areas: TableClient<AreaHolder>;
   readonly gates: TableClient<GateState>;

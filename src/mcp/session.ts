@@ -4,14 +4,14 @@ import { limits } from "../core/limits.ts";
 import { type AreaFace, type AreaLease, crowdedError, reserveArea } from "../faces/leases/area-face.ts";
 import type { Lease } from "../faces/leases/held-lease.ts";
 import type { Task } from "../faces/queues/held-task.ts";
-import type { Faces, StandardState } from "../faces/state-kinds.ts";
+import type { Faces, BuiltInState } from "../faces/state-kinds.ts";
 import type { Log } from "../faces/types.ts";
 import { sessionAreas } from "../faces/who.ts";
 import type { Json } from "../state/index.ts";
 import { Line } from "./line.ts";
 
 /** Opens the group under a name. It starts agents if none runs. */
-export type Open = (name: string) => Promise<{ readonly log: Log<StandardState> } & AsyncDisposable>;
+export type Open = (name: string) => Promise<{ readonly log: Log<BuiltInState> } & AsyncDisposable>;
 
 /** If the server is killed, what it held is free after this time. */
 export const ttlMs = 10_000;
@@ -32,7 +32,7 @@ interface HeldName {
 
 export class ToolSession {
   readonly name: string;
-  readonly state: Faces<StandardState>;
+  readonly state: Faces<BuiltInState>;
   /** By the request that took them. */
   readonly areas: Map<string, AreaLease> = new Map();
   readonly locks: Map<string, Lease> = new Map();
@@ -49,7 +49,7 @@ export class ToolSession {
 
   private constructor(
     name: string,
-    log: Log<StandardState>,
+    log: Log<BuiltInState>,
     held: HeldName,
     connections: readonly AsyncDisposable[],
   ) {
@@ -61,7 +61,7 @@ export class ToolSession {
 
   static async open(open: Open, id: SessionId): Promise<ToolSession> {
     const logs = new Map<string, Awaited<ReturnType<Open>>>();
-    const logOf = async (name: string): Promise<Log<StandardState>> => {
+    const logOf = async (name: string): Promise<Log<BuiltInState>> => {
       if (!logs.has(name)) logs.set(name, await open(name));
       return logs.get(name)!.log;
     };

@@ -50,3 +50,18 @@ test("loops in which one answer decides the next call need no types", () => {
   installIn(folder);
   expect(compileAll(folder, [loops])).toBe("");
 });
+
+const standard = `
+import type { Log, StandardState } from "quorate";
+const { connect, createConsensus, gates, leases, map, queues } = await import("quorate");
+const state = { map: map(), leases: leases(), gates: gates(), queues: queues() };
+export const named: StandardState = state;
+export const inTests: Log<StandardState> = createConsensus("raft", "a", [], { state });
+export const inProduction: Log<StandardState> = (await connect()).group();
+`;
+
+test("a group with a map, leases, gates and queues has the standard state", () => {
+  const folder = temporaryFolder();
+  installIn(folder);
+  expect(compileAll(folder, [standard])).toBe("");
+});
