@@ -461,7 +461,7 @@ function isSame(a: unknown, b: unknown): boolean {
 }
 
 async function folderStorage(dataDir: string, id: AgentId): Promise<MemberStorage> {
-  const folder = await DataFolder.open(join(dataDir, id), { agent: id });
+  const folder = await DataFolder.open(join(dataDir, id), { agent: id, isInProcess: true });
   const { disk, snapshots, identity } = folder;
   return {
     hosting: {

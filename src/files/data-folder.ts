@@ -142,6 +142,8 @@ export function rejectOlderPrograms(path: string): void {
 export interface DataFolderExpectation {
   readonly agent?: string | undefined;
   readonly cluster?: Uint8Array | undefined;
+  /** Its member reaches no other process, so a copy may run beside its original. */
+  readonly isInProcess?: true;
 }
 
 export function journalFolderOf(path: string): string {
@@ -191,7 +193,7 @@ export class DataFolder {
   static async open(path: string, expected: DataFolderExpectation = {}): Promise<DataFolder> {
     checkOwner(path, readIdentity(path), expected);
     requireJournal(path);
-    await rejectCopyInUse(path);
+    if (expected.isInProcess !== true) await rejectCopyInUse(path);
     const lock = await FolderLock.acquire(path).catch((error: unknown) => {
       throw unusable(path, error);
     });
