@@ -29,7 +29,7 @@ export interface ClientGuardOptions {
 /** What a client says of itself. */
 export interface Introduction {
   readonly token?: Uint8Array | undefined;
-  /** The name that it claims. Set only if it also knows the cluster's id, as agents do. */
+  /** The agent that it claims to be. Set only if it also knows the cluster's id, as agents do. */
   readonly asAgent?: string | undefined;
 }
 
@@ -41,6 +41,20 @@ interface Guest {
 
 /** For an unknown token we ask the groups with roles, and at most this many others: there may be thousands. */
 const otherGroupsMax = 16;
+
+/**
+ * What an agent calls itself as a client of another. Not its id: a program may have the same name by chance, such as that of its
+ * host. The longest ids leave no room for the mark.
+ */
+export function clientNameOf(agent: string): string {
+  return agent.length < 64 ? `@${agent}` : agent;
+}
+
+/** The reverse of {@link clientNameOf}; undefined for the name of any other client. */
+export function agentNamed(client: string): string | undefined {
+  const agent = client.replace(/^@/, "");
+  return clientNameOf(agent) === client ? agent : undefined;
+}
 
 export class ClientGuard {
   readonly #options: ClientGuardOptions;

@@ -12,6 +12,7 @@ import { RemoteBackup } from "../client/remote-backup.ts";
 import { ClientPool } from "../client/client-pool.ts";
 import type { AgentAddress } from "../files/cluster-file.ts";
 import type { Asker } from "../net/identify-peer.ts";
+import { clientNameOf } from "./client-guard.ts";
 
 export interface InquiryOptions extends Asker {
   /** Groups whose leader this agent does not know. */
@@ -78,7 +79,7 @@ export class Inquiry {
     const known = agents();
     const asked = known[this.#asked++ % known.length];
     if (asked === undefined) return;
-    this.#pool = new ClientPool({ agents: [asked.address], cluster, credentials, name: self });
+    this.#pool = new ClientPool({ agents: [asked.address], cluster, credentials, name: clientNameOf(self) });
     const report = await this.#pool.open().catch(() => undefined);
     this.#pool.close();
     if (report !== undefined && !this.#end.signal.aborted) met(report.agents);
@@ -94,7 +95,15 @@ export class Inquiry {
     const inOrder = [...known.filter(isRefused), ...known.filter((agent) => !isRefused(agent))];
     const agents = inOrder.map(({ address }) => address);
     for (const group of groups) {
-      const wanted = { name: self, cluster, credentials, agents, group, at: "local", signal } as const;
+      const wanted = {
+        name: clientNameOf(self),
+        cluster,
+        credentials,
+        agents,
+        group,
+        at: "local",
+        signal,
+      } as const;
       // oxlint-disable-next-line no-await-in-loop -- a snapshot costs the agent that takes it
       const backup = await RemoteBackup.open({ ...wanted, timeoutMs: snapshotMsMax }).catch(() => undefined);
       backup?.close();

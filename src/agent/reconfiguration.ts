@@ -9,6 +9,7 @@ import { formatAddress, type HostPort } from "../platform/address.ts";
 import type { Logger } from "../platform/logger.ts";
 import type { MemberServices } from "./hosting-options.ts";
 import type { Peers } from "./peers.ts";
+import { clientNameOf } from "./client-guard.ts";
 import { Repair } from "./repair.ts";
 
 /** Connect timeout for forwarding an order to the leader. */
@@ -55,7 +56,7 @@ export class Reconfiguration {
         const pool = new ClientPool({
           ...asker,
           agents: [at],
-          name: asker.self,
+          name: clientNameOf(asker.self),
           connectTimeoutMs: forwardMsMax,
         });
         orderAt(pool, group, order, done);

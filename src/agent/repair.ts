@@ -13,6 +13,7 @@ import type { Cancel, Gateway, GroupStatus } from "../net/gateway.ts";
 import type { Logger } from "../platform/logger.ts";
 import { MemberOrder, type MemberOrderStep } from "../client/member-order.ts";
 import type { Asker } from "../net/identify-peer.ts";
+import { clientNameOf } from "./client-guard.ts";
 
 export interface RepairOptions extends Asker {
   /** This agent's address. */
@@ -53,7 +54,13 @@ export class Repair {
   constructor(options: RepairOptions) {
     this.#options = options;
     const { peers, cluster, credentials, self, group } = options;
-    this.#pool = new ClientPool({ agents: peers(), others: peers, cluster, credentials, name: self });
+    this.#pool = new ClientPool({
+      agents: peers(),
+      others: peers,
+      cluster,
+      credentials,
+      name: clientNameOf(self),
+    });
     this.#gateway = this.#pool.gateway(group);
   }
 

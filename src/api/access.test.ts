@@ -30,6 +30,7 @@ interface Cluster {
   readonly own: Log<BuiltInState>;
   readonly addresses: readonly string[];
   readonly folder: string;
+  readonly id: string | undefined;
 }
 
 async function cluster(ids: readonly string[], keys?: TestKeys): Promise<Cluster> {
@@ -46,7 +47,7 @@ async function cluster(ids: readonly string[], keys?: TestKeys): Promise<Cluster
     logs.push(agent.group("main", { mechanism: "raft", members: ids, state: standardState }));
   }
   await Promise.all(logs.map(async (log) => log.ready(call)));
-  return { own: logs[0]!, addresses, folder };
+  return { own: logs[0]!, addresses, folder, id: known };
 }
 
 async function client(options: ConnectOptions) {
@@ -126,13 +127,15 @@ describe("without keys", { timeout: 60_000 }, () => {
   });
 
   test("clients of the socket and the port are admins until the group decides otherwise; agents remain admins", async () => {
-    const { own, addresses, folder } = await cluster(["a", "b", "c"]);
+    const { own, addresses, folder, id } = await cluster(["a", "b", "c"]);
     const { log: bySocket } = await client({ agents: [join(folder, "b", "agent.sock")], pin: true });
     const { log: byPort } = await client({ agents: addresses });
     const token = await bySocket.access.newToken("root", "admin", call);
     expect(await fate(bySocket.access.grant("@local", "read", call))).toBe(denied);
     await (await client({ agents: addresses, token })).log.access.grant("@local", "read", call);
-    for (const log of [bySocket, byPort]) {
+    // It has the name of an agent by chance, and knows the cluster's id, as every client does that has followed a leader.
+    const { log: namesake } = await client({ agents: addresses, name: "b", cluster: id });
+    for (const log of [bySocket, byPort, namesake]) {
       expect(await log.state.map.get("k", call)).toBeUndefined();
       expect(await fate(log.state.map.put("k", 1, call))).toBe(denied);
     }

@@ -38,7 +38,7 @@ import { Entrance, placeOf, type Visitor } from "../../net/tls/entrance.ts";
 import type { ClientId } from "../../state/access.ts";
 import type { GroupHub } from "../group-hub.ts";
 import { LargeCommands } from "./large-commands.ts";
-import type { ClientGuard } from "../client-guard.ts";
+import { agentNamed, type ClientGuard } from "../client-guard.ts";
 import type { BrowserCertificate } from "../../net/tls/browser-certificate.ts";
 
 export interface AgentServerOptions {
@@ -258,7 +258,7 @@ export class AgentServer {
   }
 
   #identify({ key, from, cluster }: Hello, visitor: Visitor): ReturnType<ClientGuard["identify"]> {
-    const asAgent = equalBytes(cluster, this.#options.cluster) ? from : undefined;
+    const asAgent = equalBytes(cluster, this.#options.cluster) ? agentNamed(from) : undefined;
     return this.#options.clients.clientGuard.identify(visitor, { token: key, asAgent });
   }
 
