@@ -39,7 +39,7 @@ interface Guest {
   readonly had: Map<GroupHub, Rights>;
 }
 
-/** For an unknown token we ask the groups with roles, and at most this many others: there may be thousands. */
+/** Before a denial we ask the groups with roles, and at most this many others: there may be thousands. */
 const otherGroupsMax = 16;
 
 /**
@@ -65,7 +65,7 @@ export class ClientGuard {
     this.#options = options;
   }
 
-  /** Who the client is, or why it may not come in. Takes a round of messages only for a token that we don't know. */
+  /** Who the client is, or why it may not come in. Takes a round of messages only before we deny a token or certificate. */
   identify(
     visitor: Visitor,
     { token, asAgent }: Introduction,
@@ -73,7 +73,7 @@ export class ClientGuard {
     const { party, objection } = visitor;
     if (token !== undefined && (objection === undefined || visitor.needsToken === true)) {
       const hash = hashOfToken(token);
-      return this.#ownerOf(hash, this.#groups) ?? this.#lookFurther(hash);
+      return this.#admit("the token", "is unknown or revoked", (hubs) => ownerOf(hash, hubs));
     }
     if (objection !== undefined) return refused(objection);
     const { isAgent, localAdmin, hubs } = this.#options;
@@ -86,9 +86,10 @@ export class ClientGuard {
     const client = clientIds.certificate(party.name);
     if (utf8Length(client) > limits.clientIdBytesMax) return refused("the certificate's name is too long");
     // A new agent needs the status in order to join, and a status needs no role.
-    if (party.isAgent) return client;
-    const isShutOut = this.#groups.length > 0 && hubs().every((hub) => rightsIn(hub, client).role === "none");
-    return isShutOut ? deniedError(`${deniedStart}the certificate of ${party.name} has no role.`) : client;
+    if (party.isAgent || this.#groups.length === 0) return client;
+    return this.#admit(`the certificate of ${party.name}`, "has no role", () =>
+      hubs().some((hub) => rightsIn(hub, client).role !== "none") ? client : undefined,
+    );
   }
 
   /**
@@ -133,26 +134,36 @@ export class ClientGuard {
     return [...this.#withGrants.values()].filter((hub) => !hub.isClosed);
   }
 
-  #ownerOf(hash: string, hubs: readonly GroupHub[]): ClientId | undefined {
-    const [name] = hubs.flatMap((hub) => hub.access?.ownerOf(hash) ?? []);
-    return name === undefined ? undefined : clientIds.token(hash, name);
+  /**
+   * Catches up before it denies: the role may have been granted through another agent, and a denied client gives up for good.
+   * `find`: the client, if these groups let it in.
+   */
+  #admit(
+    proof: string,
+    fault: string,
+    find: (hubs: readonly GroupHub[]) => ClientId | undefined,
+  ): ClientId | Promise<ClientId | QuorateError> {
+    const lookFurther = async (): Promise<ClientId | QuorateError> => {
+      const hubs = [...new Set([...this.#groups, ...this.#options.hubs().slice(0, otherGroupsMax)])];
+      if (hubs.length === 0)
+        return notDone("NOT_READY", `it has no group yet that could know ${proof}`, "Try again in a moment.");
+      const areCurrent = await Promise.all(hubs.map(async (hub) => hub.catchesUp(limits.handshakeMsMax)));
+      const client = find(hubs);
+      if (client !== undefined) return client;
+      if (areCurrent.every(Boolean)) return deniedError(`${deniedStart}${proof} ${fault}.`);
+      return notDone(
+        "NO_QUORUM",
+        `it knows no role for ${proof}, and can't ask the others`,
+        "Try again when a majority of the agents runs.",
+      );
+    };
+    return find(this.#groups) ?? lookFurther();
   }
+}
 
-  /** The token may have been made a moment ago, through another agent. */
-  async #lookFurther(hash: string): Promise<ClientId | QuorateError> {
-    const hubs = [...new Set([...this.#groups, ...this.#options.hubs().slice(0, otherGroupsMax)])];
-    if (hubs.length === 0)
-      return notDone("NOT_READY", "it has no group yet that could know the token", "Try again in a moment.");
-    const areCurrent = await Promise.all(hubs.map(async (hub) => hub.catchesUp(limits.handshakeMsMax)));
-    const client = this.#ownerOf(hash, hubs);
-    if (client !== undefined) return client;
-    if (areCurrent.every(Boolean)) return deniedError(`${deniedStart}the token is unknown or revoked.`);
-    return notDone(
-      "NO_QUORUM",
-      "it does not know the token, and can't ask the others",
-      "Try again when a majority of the agents runs.",
-    );
-  }
+function ownerOf(hash: string, hubs: readonly GroupHub[]): ClientId | undefined {
+  const [name] = hubs.flatMap((hub) => hub.access?.ownerOf(hash) ?? []);
+  return name === undefined ? undefined : clientIds.token(hash, name);
 }
 
 function rightsIn(hub: GroupHub, client: ClientId): Rights {

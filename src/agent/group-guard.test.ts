@@ -149,11 +149,23 @@ test.each([
   expect(guard.identify({ where: "", party: { name, isAgent } }, { asAgent })).toBe(client);
 });
 
-test("a new agent's certificate gets in without a role, and a client's does not", () => {
+test("a new agent's certificate gets in without a role, and a client's does not", async () => {
   const { hub } = setUp("none");
   const guard = new ClientGuard({ hubs: () => [hub], isAgent: () => false });
   guard.review(hub);
   const enter = (isAgent: boolean) => guard.identify({ where: "", party: { name: "eve", isAgent } }, {});
   expect(enter(true)).toBe(clientIds.certificate("eve"));
-  expect(enter(false)).toMatchObject({ code: "DENIED" });
+  expect(await enter(false)).toMatchObject({ code: "DENIED" });
+});
+
+test("an agent that may be behind does not deny a certificate", async () => {
+  const { hub, group, log } = setUp("none");
+  const guard = new ClientGuard({ hubs: () => [hub], isAgent: () => false });
+  guard.review(hub);
+  const enter = async () => guard.identify({ where: "", party: { name: "eve", isAgent: false } }, {});
+  const catchingUp = enter();
+  group.query = (_question, _at, done) => done({ kind: "refused", refusal: { kind: "notLeader" } });
+  expect(await enter()).toMatchObject({ code: "NO_QUORUM" });
+  log.command(1, 2, callBytes("grant", { name: "eve", role: "read" }), { machine: accessMachine });
+  expect(await catchingUp).toBe(clientIds.certificate("eve"));
 });
