@@ -118,6 +118,13 @@ describe("without keys", { timeout: 60_000 }, () => {
     expect(await fate(connect({ agents: addresses, token: newToken() }))).toBe(denied);
   });
 
+  test("a token in the place of a name is refused, and so stays out of the log", async () => {
+    await using log = createConsensus("raft", "a", [], { network: new MemoryNetwork() });
+    const [{ access }, token] = [log, newToken()];
+    const calls = [access.revoke(`${token}\n`), access.grant(token, "read"), access.newLogin(token)];
+    expect(await Promise.all(calls.map(fate))).toEqual(calls.map(() => "BAD_OPTION notDone"));
+  });
+
   test("a token from a call that is repeated with its request id works", async () => {
     const { own, addresses } = await cluster(["a"]);
     const make = async (): Promise<string> => own.access.newToken("ci", "read", { ...call, requestId: "ci" });

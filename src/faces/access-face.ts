@@ -1,12 +1,12 @@
 /** The handle of a group's roles. */
 import { randomBytes } from "node:crypto";
 import { badOption, isList, shown } from "../core/arguments.ts";
-import { checkToken, hashOfToken, newToken } from "../net/token.ts";
+import { checkToken, hashOfToken, newToken, tokenBytes } from "../net/token.ts";
 import { accessMachine, type ClientRole, type Grant } from "../state/grants.ts";
 import type { GroupClient } from "./group-client.ts";
 import { callChecks, checkCall, checker, checkName, checkRead, optional } from "./options.ts";
-import type { Call, Checks, ReadCall } from "./options.ts";
-import { TableClient } from "./table-client.ts";
+import type { Call, CheckedCall, Checks, ReadCall } from "./options.ts";
+import { type Details, TableClient } from "./table-client.ts";
 
 /** Options of `grant` and `newToken`. */
 export interface GrantOptions extends Call {
@@ -54,8 +54,19 @@ const checkGrant = checker("a grant", '{ prefixes: ["jobs/"] }', {
   }),
 } satisfies Checks<GrantOptions>);
 
+/** A token in the place of a name would stay valid, and all readers would find it in the log. */
+function unlessToken(name: string): string {
+  if (typeof name !== "string" || tokenBytes(name) === undefined) return name;
+  throw badOption(
+    "The name is a token.",
+    "Give the name that it belongs to. With the token in QUORATE_ACCESS_TOKEN, `quorate access me` prints that.",
+  );
+}
+
 export function accessFace(client: GroupClient): AccessFace {
   const table = new TableClient<Grant>(client, accessMachine, { of: "grant" });
+  const change = async (command: string, name: string, details: Details, call: CheckedCall) =>
+    (await table.change<Grant | null>(command, unlessToken(name), details, call)) ?? undefined;
   const grant = async (
     name: string,
     role: ClientRole,
@@ -66,7 +77,7 @@ export function accessFace(client: GroupClient): AccessFace {
     const details = { role: String(role), ...(prefixes !== undefined && { prefixes }), ...proof };
     // A repeat by request id would get the first answer, and our new token would not be stored.
     const requestId = proof.tokenHash === undefined ? call.requestId : "";
-    return (await table.change<Grant | null>("grant", name, details, { ...call, requestId })) ?? undefined;
+    return change("grant", name, details, { ...call, requestId });
   };
   return {
     grant: async (name, role, options) => grant(name, role, options),
@@ -78,12 +89,11 @@ export function accessFace(client: GroupClient): AccessFace {
     newLogin: async (name, call) => {
       const code = randomBytes(16).toString("base64url");
       const codeHash = hashOfToken(Buffer.from(code));
-      await table.change("invite", name, { codeHash }, { ...checkCall(call), requestId: "" });
+      await change("invite", name, { codeHash }, { ...checkCall(call), requestId: "" });
       return code;
     },
-    signOut: async (name, call) => void (await table.change("signOutAll", name, {}, checkCall(call))),
-    revoke: async (name, call) =>
-      (await table.change<Grant | null>("grant", name, { role: "none" }, checkCall(call))) ?? undefined,
+    signOut: async (name, call) => void (await change("signOutAll", name, {}, checkCall(call))),
+    revoke: async (name, call) => change("grant", name, { role: "none" }, checkCall(call)),
     me: async (call) => table.ask("me", {}, checkRead(call)),
     list: async (call) => table.list(checkRead(call)),
   };
