@@ -96,13 +96,14 @@ describe("a file of keys", () => {
     const { context } = credentials;
     credentials.refresh();
     expect(notes.count("error")).toBe(0);
-    for (const text of ["nothing", readFileSync(join(keys.folder, "b.pem"), "utf8")]) {
+    const cutInSecondAuthority = own + (await Authority.make()).certificate.slice(0, 200);
+    for (const text of ["nothing", readFileSync(join(keys.folder, "b.pem"), "utf8"), cutInSecondAuthority]) {
       writeFileSync(`${path}.new`, text);
       renameSync(`${path}.new`, path);
       credentials.refresh();
       credentials.refresh();
     }
-    expect(notes.count("error the old keys are still in use")).toBe(2);
+    expect(notes.count("error the old keys are still in use")).toBe(3);
     expect([credentials.context, renewals]).toEqual([context, 0]);
     // Some programs write the same file again and again.
     writeFileSync(path, own);

@@ -127,6 +127,9 @@ export class Credentials {
       if (held.party.name !== name || held.party.isAgent !== isAgent) {
         throw badOption(`${this.path} has the keys of ${whose(held.party)} now.`, "Put back its own.");
       }
+      // The missing part may be the authority of the other agents.
+      if (held.text.lastIndexOf("BEGIN CERTIFICATE") > held.text.lastIndexOf("END CERTIFICATE-----"))
+        throw badOption(`${this.path} ends within a certificate.`, "Copy the file again.");
       if (held.endsAtMs < Date.now() && this.daysLeft >= 0) {
         throw badOption(
           `The certificate in ${this.path} has expired.`,
