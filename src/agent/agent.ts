@@ -466,7 +466,9 @@ export class AgentRuntime {
         report: (hub) => this.report(hub),
         fleet: () => gossip?.fleet,
       },
-      ...(gossip !== undefined && { gossip: (connection, from) => gossip.accept(connection, from) }),
+      ...(gossip !== undefined && {
+        gossip: (connection, from) => gossip.accept(connection, from, this.#peers.network.addressOf(from)),
+      }),
       http: http && ((socket, visitor) => http(socket, visitor, this)),
     });
   }

@@ -48,8 +48,8 @@ export class AgentFleet {
     return this.#fleet;
   }
 
-  accept(connection: Connection, member: AgentId): ReturnType<Streams["accept"]> {
-    return this.#streams.accept(connection, member);
+  accept(connection: Connection, member: AgentId, listensAt?: string): ReturnType<Streams["accept"]> {
+    return this.#streams.accept(connection, member, listensAt);
   }
 
   /** `address` is where peers reach the agent. `generation` rises with each restart. */

@@ -135,11 +135,13 @@ export class Streams {
     return this.#streams.get(address)?.member;
   }
 
-  /** `member`: the agent that dialled. */
+  /** `member`: the agent that dialled. If it listens where we were refused, its keys have been put right since. */
   accept(
     connection: Connection,
     member: AgentId,
+    listensAt?: string,
   ): { readonly handler: ConnectionHandler; readonly source: FrameSource } {
+    this.#refusedAtMs.delete(listensAt as Address);
     this.#accepted += 1;
     const stream = this.#begin(`stream ${this.#accepted}` as Address);
     stream.member = member;

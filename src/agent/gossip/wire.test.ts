@@ -14,7 +14,7 @@ import type { GossipMessage } from "../../gossip/index.ts";
 import { limits } from "../../core/limits.ts";
 import { parseAddress } from "../../platform/address.ts";
 import { AgentRuntime, type AgentOptions } from "../agent.ts";
-import { noSource } from "../../net/connection.ts";
+import { type Connection, noSource } from "../../net/connection.ts";
 import { dial } from "../../net/dial.ts";
 import { createDataFolder } from "../../files/data-folder.ts";
 import type { Logger } from "../../platform/logger.ts";
@@ -264,7 +264,7 @@ test("an agent without gossip refuses gossip connections, and logs nothing", asy
   expect(reportOf(other).members.map(({ id }) => id)).toEqual(["a1" as AgentId]);
 });
 
-test("a server that is no gossip agent is not dialled again for a while, or until we have new keys", async () => {
+test("a server that is no gossip agent is not dialled again for a while, or until either side has new keys", async () => {
   let asked = 0;
   const server = createServer((socket) => {
     asked += 1;
@@ -287,4 +287,9 @@ test("a server that is no gossip agent is not dialled again for a while, or unti
   streams.send(address, nack(3));
   await until(() => streams.count === 0, "it gives up");
   expect(asked).toBe(2);
+  const fromThere = { flush: () => {} } as unknown as Connection;
+  streams.accept(fromThere, "b" as AgentId, address).handler.closed("it is done", false);
+  streams.send(address, nack(4));
+  await until(() => streams.count === 0, "it gives up");
+  expect(asked).toBe(3);
 });
