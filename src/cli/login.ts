@@ -28,7 +28,13 @@ export function loginCommand(context: CommandContext): Command {
     if (me.role === "admin") {
       const granted = (await log.access.list(call)).find((grant) => grant.name === name)?.role;
       role = granted ?? role ?? "write";
-      if (granted === undefined && !name.startsWith("@")) await log.access.grant(name, role, call);
+      if (granted === undefined && !name.startsWith("@")) {
+        await log.access.grant(name, role, call);
+        if (url.startsWith("https:") && me.name !== name)
+          context.note(
+            `${shownText(name)} had no role of its own. Now a certificate of that name has the role write, too.`,
+          );
+      }
     }
     const query = options.group === groupDefault ? "" : `?group=${options.group}`;
     const link = `${url}/${query}#${new URLSearchParams({ login: await log.access.newLogin(name, call), name }).toString()}`;
