@@ -289,9 +289,11 @@ export class AgentRuntime {
     return this.#hosting.stored.every((name) => this.hub(name) !== undefined);
   }
 
-  /** Hosted groups whose leader this agent does not know. */
+  /** Hosted groups whose leader this agent does not know, or has no link to. A newcomer has no timer that would make it forget one. */
   leaderless(): readonly GroupName[] {
-    return this.hubs.filter((hub) => hub.leader === undefined).map((hub) => hub.name);
+    const isReached = (leader?: AgentId): boolean =>
+      leader !== undefined && (leader === this.id || this.#peers.network.isUp(leader));
+    return this.hubs.filter((hub) => !isReached(hub.leader)).map((hub) => hub.name);
   }
 
   /** An in-process gateway to a hosted group. Throws `GROUP_MISMATCH` if the group is not hosted here. */

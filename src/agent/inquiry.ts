@@ -15,7 +15,7 @@ import type { Asker } from "../net/identify-peer.ts";
 import { clientNameOf } from "./client-guard.ts";
 
 export interface InquiryOptions extends Asker {
-  /** Groups whose leader this agent does not know. */
+  /** Groups whose leader this agent does not know or reach. */
   readonly groups: () => readonly GroupName[];
   /** The other agents that this one knows. */
   readonly agents: () => readonly AgentAddress[];

@@ -29,7 +29,7 @@ export class Peers {
   readonly #asker: Asker;
   readonly #inquiry: Inquiry;
 
-  /** `leaderless`: the groups whose leader this agent does not know. */
+  /** `leaderless`: the groups whose leader this agent does not know or reach. */
   constructor(
     { asker, folder, peers, wireVersionMax, scheduler, logger }: PeersOptions,
     leaderless: () => readonly GroupName[],

@@ -74,7 +74,10 @@ class Cluster {
     await this.agent(id).close();
     this.makeFolder(id);
     await this.run(id, true);
-    await group.changeMembers({ [id]: "voter" }, { addresses: { [id]: this.addressOf(id) } });
+    await group.changeMembers(
+      { [id]: "voter" },
+      { addresses: { [id]: this.addressOf(id) }, timeoutMs: 20_000 },
+    );
   }
 
   isLinked(one: Id, other: Id): boolean {
@@ -118,5 +121,16 @@ describe("a member that has come back with a new disk", { timeout: 60_000 }, () 
     const applied = (): number => cluster.agent("agent_3").hub("main")?.status()?.applied ?? 0;
     const index = await group.state.map.put("k", "after");
     await until(() => applied() >= index, "it has caught up");
+  });
+
+  test("can take in a newcomer as the leader, even if its snapshot has its former key", async () => {
+    const cluster = await new Cluster().start();
+    const group = await cluster.client();
+    await cluster.replaceDisk("agent_2");
+    for (const key of ["k", "l", "m"]) await group.state.map.put(key, "x".repeat(20_000));
+    await cluster.replaceDisk("agent_2");
+    await group.transferLeadership("agent_2");
+    await cluster.replaceDisk("agent_3");
+    expect(cluster.isLinked("agent_3", "agent_2")).toBe(true);
   });
 });
