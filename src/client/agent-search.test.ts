@@ -538,3 +538,15 @@ describe("finding the leader", () => {
     expect(gateway.problem()).toBeUndefined();
   });
 });
+
+test.each([
+  { denying: 1, heard: "status agent_2 leader 1" },
+  { denying: 2, heard: "closed DENIED" },
+])("if $denying of 2 agents deny a token, the client hears: $heard", async ({ denying, heard }) => {
+  const { agents, groups } = await fakeCluster(2);
+  leads(groups, 1);
+  const denial = deniedError(`${deniedStart}the token is unknown or revoked.`);
+  for (const { guard } of agents.slice(0, denying)) vi.spyOn(guard, "identify").mockReturnValue(denial);
+  const { log } = client({ agents: agents.map(({ address }) => address) });
+  await expect.poll(() => log).toContain(heard);
+});

@@ -38,7 +38,7 @@ export interface SearchUser extends Pick<LinkUser, "answered" | "refused" | "pro
   reported(report: StatusReport, before: StatusReport | undefined): void;
   /** No agent is in use any more. The search goes on. */
   lost(): void;
-  /** The group denies this client, so no other agent would do. */
+  /** An agent denies this client, and no other one has let it in. */
   denied(error: QuorateError): void;
 }
 
@@ -69,6 +69,8 @@ export class AgentSearch {
   /** Set while the agent in use knows no leader: until when we wait for its election, on `performance.now()`. */
   #electionEndMs: number | undefined;
   #problem: QuorateError | undefined;
+  /** A denial in this round. It counts only at the round's end: an agent that does not host the group does not know its tokens. */
+  #denial: QuorateError | undefined;
   #closed = false;
 
   /** Begins in the next turn. */
@@ -120,7 +122,9 @@ export class AgentSearch {
     const target = targets[this.#tried];
     this.#tried = target === undefined ? 0 : this.#tried + 1;
     if (target !== undefined) return this.#try(target);
+    if (this.#current === undefined && this.#denial !== undefined) return this.#user.denied(this.#denial);
     if (this.#current === undefined) this.#cluster.roundFailed();
+    this.#denial = undefined;
     this.#retry = setTimeout(() => this.#seek(), this.#pauseMs());
   }
 
@@ -188,8 +192,8 @@ export class AgentSearch {
       opened: (link) => this.#opened(contact, link),
       lost: (error) => {
         if (error.code === "OVERLOADED") this.#cluster.skippedEarly();
-        if (error.message.startsWith(deniedStart)) this.#user.denied(error);
-        else this.#drop(contact, error);
+        if (error.message.startsWith(deniedStart)) this.#denial = error;
+        this.#drop(contact, error);
       },
     };
     contact.leave.push(this.#pool.watch(target, watcher, this.#cluster));
@@ -277,6 +281,7 @@ export class AgentSearch {
     clearTimeout(this.#answerTimer);
     this.#answerTimeoutMs = answerTimeoutMsMin;
     this.#problem = undefined;
+    this.#denial = undefined;
     this.#backOff.reset();
     this.#cluster.settled(link.cluster);
     this.#user.moved(link);
