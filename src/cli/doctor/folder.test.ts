@@ -134,6 +134,14 @@ describe("an agent that runs", () => {
     ]);
   });
 
+  test("without the keys that were put into its folder later", async () => {
+    await run(place);
+    const keys = temporaryFolder();
+    await makeMissingKeys(keys, [place.id], () => []);
+    cpSync(join(keys, `${place.id}.pem`), join(place.dataFolder, "keys.pem"));
+    expect(await found()).toEqual([`problem: process ${process.pid} runs it without its TLS keys`]);
+  });
+
   test("at another address than the others expect", async () => {
     await run(place, "127.0.0.1:0");
     expect(await found()).toEqual([

@@ -174,7 +174,16 @@ async function checkProcess(
     explainStopped(found, place, listener);
     return;
   }
-  const isFound = listener.kind === "agent" && listener.id === id;
+  const isThis = (one: Listener): boolean => one.kind === "agent" && one.id === id;
+  const isFound = isThis(listener);
+  // An agent without keys looks for them only at its start.
+  if (credentials !== undefined && !isFound && isThis(await findListener(address, undefined, timeoutMs))) {
+    found.problem(
+      `process ${holder} runs it without its TLS keys`,
+      "Restart it: it was started before they were there.",
+    );
+    return;
+  }
   const movedTo = isFound ? undefined : await reachedAt(place, timeoutMs);
   if (movedTo === undefined) explainRunning(found, place, holder, listener);
   else found.fine(`process ${holder} runs it, and others reach it, at ${movedTo}`);
