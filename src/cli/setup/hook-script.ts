@@ -23,7 +23,7 @@ ask() {
     case $? in
       0) exit 0 ;;
       7) why="its agent has died, or a sandbox blocks its socket" ;;
-      22) why="the tool call has more than 1 MiB, or its agent cannot decide" ;;
+      22) why="the tool call has more than 1 MiB, its agent cannot decide, or @local may not write" ;;
       127) why="curl is not installed" ;;
       *) why="its agent gave no answer" ;;
     esac
