@@ -1,6 +1,6 @@
 /** Handles one request: finds its route, validates it, runs it, and writes the response. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextPoll, setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
 
 import type { AgentRuntime } from "../agent/agent.ts";
@@ -60,13 +60,15 @@ export async function answer(
     const query = queryOf(row, search, lastEvent, agent);
     const { group, as, timeout } = query;
     const proposer = nameOf(as, proofOf(client)?.name);
-    const denied = route.needs && agent.clientGuard.whyAgentUseDenied(client, route.needs);
-    if (denied !== undefined) throw deniedError(denied);
+    checkRole(route, agent, client);
     checkEntrance(route, request);
     const body =
       route.method === "GET"
         ? undefined
         : checkedBody(route.body, await readBody(request, route.body === undefined));
+    // While this agent stood still, the client may have left, and acquired and released at another one. Node reads the end of a
+    // connection one poll after the request.
+    if (acquires(route)) await nextPoll();
     if (mayWait(route, request, query) && !closeOnHalfClose(response)) return;
     const isStream = wantsStream(route, request);
     const signal = isStream ? untilAnswered(response, gone) : gone;
@@ -144,6 +146,11 @@ function keyOf({ method, ignoresKey }: Route, key: unknown): string | undefined 
     : checkRequestId("Idempotency-Key", key);
 }
 
+function checkRole({ needs }: Route, { clientGuard }: AgentRuntime, client: ClientId): void {
+  const denied = needs && clientGuard.whyAgentUseDenied(client, needs);
+  if (denied !== undefined) throw deniedError(denied);
+}
+
 function checkEntrance({ isSocketOnly }: Route, { socket }: IncomingMessage): void {
   // A closed connection has no address either.
   if (!isSocketOnly || (socket.remoteAddress === undefined && !socket.destroyed)) return;
@@ -156,6 +163,10 @@ function checkEntrance({ isSocketOnly }: Route, { socket }: IncomingMessage): vo
 
 function wantsStream(route: Route, { headers }: IncomingMessage): boolean {
   return route.stream !== undefined && headers.accept?.includes("text/event-stream") === true;
+}
+
+function acquires({ query = {} }: Route): boolean {
+  return "claim" in query && "wait" in query;
 }
 
 /** A stream, a long poll, a request that acquires or awaits something, or one with a timeout. All others end within seconds. */

@@ -101,6 +101,17 @@ test("a client that half-closes may be dead, so it waits for nothing and holds n
   expect(clients.map(({ text }) => text).join()).not.toMatch(/INTERNAL|ABORTED/);
 });
 
+test("a request acquires nothing if its client left before the agent read it", async () => {
+  const agent = await runningAgent();
+  const client = new Client(agent, health);
+  await client.reads("200 OK");
+  // As for an agent that stood still, the request and the end of its connection are both there already.
+  client.socket.write(health.replace("GET /healthz", "PUT /v1/leases/late?claim=one"));
+  await once(client.socket.destroy(), "close");
+  await agent.ask("PUT", "/v1/map/later", 1);
+  expect(await agent.ask("GET", "/v1/leases/late")).toMatchObject({ holders: [] });
+});
+
 test("silent connections keep nobody out", async () => {
   const agent = await runningAgent();
   const silent = Array.from({ length: limits.strangersMax + 100 }, () => new Client(agent));
