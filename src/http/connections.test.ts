@@ -112,6 +112,12 @@ test("a request acquires nothing if its client left before the agent read it", a
   expect(await agent.ask("GET", "/v1/leases/late")).toMatchObject({ holders: [] });
 });
 
+test("a stream tells a proxy not to buffer it", async () => {
+  const client = new Client(await runningAgent(), stream);
+  await client.reads("text/event-stream");
+  expect(client.text).toContain("x-accel-buffering: no");
+});
+
 test("silent connections keep nobody out", async () => {
   const agent = await runningAgent();
   const silent = Array.from({ length: limits.strangersMax + 100 }, () => new Client(agent));

@@ -55,7 +55,12 @@ export async function sendEvents(
   check: () => void,
 ): Promise<void> {
   check();
-  response.writeHead(200, { "content-type": "text/event-stream", "cache-control": "no-store" });
+  response.writeHead(200, {
+    "content-type": "text/event-stream",
+    "cache-control": "no-store",
+    // Otherwise nginx holds events back, and we would renew a lock whose client never hears of it.
+    "x-accel-buffering": "no",
+  });
   response.flushHeaders();
   const fail = (error: unknown): void => {
     clearInterval(beat);
