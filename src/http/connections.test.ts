@@ -118,6 +118,12 @@ test("a stream tells a proxy not to buffer it", async () => {
   expect(client.text).toContain("x-accel-buffering: no");
 });
 
+test("a proxy that sends a host name of its own is told what to send", async () => {
+  const client = new Client(await runningAgent(), health.replace("localhost", "upstream"));
+  await client.reads("DENIED");
+  expect(client.text).toContain("client's Host");
+});
+
 test("silent connections keep nobody out", async () => {
   const agent = await runningAgent();
   const silent = Array.from({ length: limits.strangersMax + 100 }, () => new Client(agent));

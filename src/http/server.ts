@@ -220,10 +220,15 @@ function foreignOrigin({ headers, socket }: IncomingMessage, guest: Guest): Quor
   const isSame = origin === undefined || (URL.canParse(origin) && new URL(origin).host === host);
   if (isExpected) guest.host = host;
   if (isExpected && isSame) return undefined;
-  const from = isSame ? host : (origin ?? host);
+  if (isSame)
+    return notDone(
+      "DENIED",
+      `Requests for the host ${host} are not taken.`,
+      "Without HTTPS, use localhost or a loopback address. A proxy must pass on its client's Host.",
+    );
   return notDone(
     "DENIED",
-    `Requests from ${from} are not taken.`,
+    `Requests from ${origin} are not taken.`,
     "Programs may use the agent, and its own pages; pages of others may not.",
   );
 }
