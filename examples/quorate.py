@@ -188,10 +188,14 @@ class Quorate:
             try:
                 connection.connect()
                 sent = True
-                target = f"{path}?{urlencode({**self._common, **query})}"
+                target = f"{connection.prefix}{path}?{urlencode({**self._common, **query})}"
                 connection.request(method, target, content, headers)
                 response = connection.getresponse()
-                answer = json.loads(response.read())
+                text = response.read()
+                if response.status >= 300 and b'"outcome"' not in text:
+                    # The error of a proxy: an agent may have got the request.
+                    raise HTTPException(f"{response.status} {response.reason}")
+                answer = json.loads(text)
                 if response.status not in (503, 504):
                     # Begin with this agent next time: the ones before it may still hang.
                     self._agents = [agent, *(other for other in self._agents if other != agent)]
@@ -242,11 +246,12 @@ class Lease:
 
 
 class _Connection(HTTPConnection):
-    """To http://host:port, https://host:port, or the path of a Unix socket."""
+    """To http://host:port or https://host:port, with the path prefix of a proxy if any, or to the path of a Unix socket."""
 
     def __init__(self, agent: str, tls: Optional[ssl.SSLContext], seconds: float) -> None:
         super().__init__(urlsplit(agent).netloc or "localhost", timeout=seconds)
         self._path = "" if "://" in agent else agent
+        self.prefix = "" if self._path else urlsplit(agent).path.rstrip("/")
         self._tls = (tls or ssl.create_default_context()) if agent.startswith("https:") else None
 
     def connect(self) -> None:

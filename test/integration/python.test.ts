@@ -217,16 +217,19 @@ test("a refusal after an unanswered try does not say notDone", async () => {
   expect(await outputOf(program)).toBe("NOT_FOUND unknown");
 });
 
-test("a request goes to the next agent if a proxy answers with an error page", async () => {
+test("a request goes to the next agent if a proxy answers with an error of its own, and keeps its prefix", async () => {
   const program = python(
     "import http.server, threading",
     "class Proxy(http.server.BaseHTTPRequestHandler):",
-    "  def do_GET(self): self.send_error(502)",
+    "  def do_GET(self):",
+    "    print(self.path.split('?')[0])",
+    "    if 'json' in self.path: self.error_message_format = '{\"message\": \"%(message)s\"}'",
+    "    self.send_error(502)",
     "  def log_message(*_): pass",
     "proxy = http.server.HTTPServer(('127.0.0.1', 0), Proxy)",
-    "threading.Thread(target=proxy.handle_request).start()",
-    "q._agents.insert(0, f'http://127.0.0.1:{proxy.server_port}')",
+    "threading.Thread(target=proxy.serve_forever, daemon=True).start()",
+    "q._agents[:0] = [f'http://127.0.0.1:{proxy.server_port}{prefix}' for prefix in ('', '/json/')]",
     "print(q.get('absent'))",
   );
-  expect(await outputOf(program)).toBe("None");
+  expect(await outputOf(program)).toBe("/v1/map/absent\n/json/v1/map/absent\nNone");
 });
