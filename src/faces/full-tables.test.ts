@@ -1,0 +1,35 @@
+/** Goal: large tables can be listed, and full ones name their remedy. Method: real handles and state in simulated time. */
+import { expect, test } from "vitest";
+import { newSigner, nodeVerifier } from "../../test/support/signers.ts";
+import { sign } from "../attestation/dsse.ts";
+import { limits } from "../core/limits.ts";
+import { grantParts } from "../state/grants.ts";
+import { gateParts, type Json, motionParts, queueParts } from "../state/index.ts";
+import { statementParts } from "../state/statements.ts";
+import type { TableMachineParts } from "../state/table.ts";
+import { TestTable, withRowCount } from "../state/test-table.ts";
+import { rejectedError } from "./call.ts";
+
+const motion = { question: "Merge?", choices: ["yes", "no"], voters: ["ann"] };
+const stored = { voters: [["ann", 1]], rule: "majority", quorum: 1, vetoes: [], sealed: true, closesInMs: 1 };
+const predicate = { by: "ann", number: 1, says: "a", verdict: "affirm" };
+const subject = { name: "it", sha256: "ab".repeat(32) };
+const signed = sign({ subject, type: "statement", predicate }, newSigner());
+
+test.each<[string, TableMachineParts, string, Readonly<Record<string, Json>>]>([
+  ["quorate gates forget", gateParts, "enter", { hash: "h", claim: "c", ttlMs: 1 }],
+  ["quorate vote forget", motionParts, "open", { ...motion, ...stored }],
+  ["quorate queue remove", queueParts, "enqueue", { value: 1, key: "", delayMs: 0, attemptsMax: 1 }],
+  ["quorate access", grantParts({} as never), "grant", { role: "read" }],
+  ["another group", statementParts, "attest", { signed }],
+])("the refusal of a full table has the remedy: %s", (remedy, parts, command, fields) => {
+  const table = new TestTable(parts, undefined, nodeVerifier);
+  const call = (): unknown => {
+    try {
+      return table.call("ann", command, { name: "a", ...fields });
+    } catch (error) {
+      return rejectedError((error as Error).message).hint;
+    }
+  };
+  expect(withRowCount(limits.statementRowsMax, call)).toContain(remedy);
+});
