@@ -1,14 +1,17 @@
 /** Goal: large tables can be listed, and full ones name their remedy. Method: real handles and state in simulated time. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { newSigner, nodeVerifier } from "../../test/support/signers.ts";
 import { sign } from "../attestation/dsse.ts";
 import { limits } from "../core/limits.ts";
 import { grantParts } from "../state/grants.ts";
-import { gateParts, type Json, motionParts, queueParts } from "../state/index.ts";
+import { gateParts, type Json, motionParts, queueParts, TableMachine } from "../state/index.ts";
 import { statementParts } from "../state/statements.ts";
-import type { TableMachineParts } from "../state/table.ts";
+import { Table, type TableMachineParts } from "../state/table.ts";
 import { TestTable, withRowCount } from "../state/test-table.ts";
 import { rejectedError } from "./call.ts";
+import { queueFace } from "./queues/queue-face.ts";
+import { TableClient } from "./table-client.ts";
+import { SmallWorld } from "./test-world.ts";
 
 const motion = { question: "Merge?", choices: ["yes", "no"], voters: ["ann"] };
 const stored = { voters: [["ann", 1]], rule: "majority", quorum: 1, vetoes: [], sealed: true, closesInMs: 1 };
@@ -32,4 +35,19 @@ test.each<[string, TableMachineParts, string, Readonly<Record<string, Json>>]>([
     }
   };
   expect(withRowCount(limits.statementRowsMax, call)).toContain(remedy);
+});
+
+test("a list of queues looks at those that are due before it reads the next page", async () => {
+  const small = new SmallWorld({ queues: new TableMachine(queueParts) });
+  const queues = queueFace(small.join("ann").client, "queues");
+  for (const name of ["a", "b"]) await small.during(100, queues.enqueue(name, 1, { delayMs: 1000 }));
+  await small.pass(2000);
+  const page = vi.spyOn(Table.prototype, "page");
+  const look = vi.spyOn(TableClient.prototype, "commandToRead");
+  onTestFinished(() => void vi.restoreAllMocks());
+  page.mockImplementationOnce(function (this: Table) {
+    return { rows: [{ key: "a", value: this.rows("queue ", 1)[0]!.value }], next: { next: "a" } };
+  });
+  expect(await small.during(500, queues.list())).toMatchObject([{ ready: 1 }, { ready: 1 }]);
+  expect(look.mock.invocationCallOrder[0]).toBeLessThan(page.mock.invocationCallOrder[1]!);
 });

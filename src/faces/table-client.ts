@@ -136,12 +136,23 @@ export class TableClient<Row extends object = object> {
   /** All rows, sorted by name: reads one page after another. */
   async list(read: CheckedRead, query = "list"): Promise<readonly Row[]> {
     const all: Row[] = [];
+    for await (const rows of this.pages(read, query)) all.push(...rows);
+    return all;
+  }
+
+  /** For work on each row. Work on all rows at once would block the process, which may be the group's leader. */
+  async *pages(read: CheckedRead, query = "list", details: Details = {}): AsyncIterable<readonly Row[]> {
     const rowsOf = (page: Page<Row>): readonly Row[] => page[`${this.rows.of}s`] as readonly Row[];
     for (let after: string | undefined; ;) {
-      const page = await this.#view(query, after === undefined ? {} : { after }, read, rowsOf);
-      all.push(...rowsOf(page));
+      const page = await this.#view(
+        query,
+        { ...details, ...(after !== undefined && { after }) },
+        read,
+        rowsOf,
+      );
+      yield rowsOf(page);
       after = page["next"] as string | undefined;
-      if (after === undefined) return all;
+      if (after === undefined) return;
     }
   }
 

@@ -36,6 +36,8 @@ interface EnqueueOptions extends ConnectionOptions, FileOptions {
 type ShownQueue = QueueState & { readonly blockedTasks?: readonly TaskPlace[] };
 
 const blockedShownMax = 5;
+/** Questions about all queues at once would block the agent, and time out. */
+const askedAtOnce = 500;
 
 export function queueCommand(context: CommandContext): Command {
   const command = newCommand("queue", "task queues: add tasks, and run a command for each", [
@@ -63,14 +65,15 @@ function listCommand(context: CommandContext): Command {
   );
   return useGroup(context, command, async ({ log, call }) => {
     const all = await log.state.queues.list(call);
-    const queues = await Promise.all(
-      all.map(async (queue): Promise<ShownQueue> => {
-        if (queue.blocked === 0) return queue;
-        // Agents of the first release don't support this query.
-        const blockedTasks = await log.state.queues.blocked(queue.name, call).catch(() => []);
-        return { ...queue, blockedTasks };
-      }),
-    );
+    const shown = async (queue: QueueState): Promise<ShownQueue> => {
+      if (queue.blocked === 0) return queue;
+      // Agents of the first release don't support this query.
+      const blockedTasks = await log.state.queues.blocked(queue.name, call).catch(() => []);
+      return { ...queue, blockedTasks };
+    };
+    const queues: ShownQueue[] = [];
+    for (let at = 0; at < all.length; at += askedAtOnce)
+      queues.push(...(await Promise.all(all.slice(at, at + askedAtOnce).map(shown))));
     context.result({ queues }, [...queueLines(queues, context), ...blockedLines(queues, context)]);
   });
 }

@@ -125,9 +125,9 @@ export function queueFace<V extends Json>(client: GroupClient, machine: string):
     },
     list: async (call) => {
       const read = checkRead(call);
-      const all = await withoutDeadWorkers(table, read, async (within) => table.list(within));
+      const all = await withoutDeadWorkers(table, read, async (within) => allNoticed(table, within));
       if (read.at !== "local") await removeAbandoned(table, all, read);
-      return Promise.all(all.filter(isInUse).map(async (queue) => noticed(table, queue, read)));
+      return all.filter(isInUse);
     },
     find: async (queue, id, call) => {
       const argument = { name: table.named(queue), id: checkToken(id, "id") };
@@ -206,6 +206,14 @@ async function noticed(table: Table, seen: QueueState, { at, ...wait }: CheckedR
     if (delayed + claimed - queue.delayed - queue.claimed < limits.tasksDuePerCommandMax) break;
   }
   return queue;
+}
+
+/** Page by page: a session has no room for a `look` at every queue at once. */
+async function allNoticed(table: Table, read: CheckedRead): Promise<readonly QueueState[]> {
+  const all: QueueState[] = [];
+  for await (const page of table.pages(read))
+    all.push(...(await Promise.all(page.map(async (queue) => noticed(table, queue, read)))));
+  return all;
 }
 
 /** The state with all expired claims and due tasks noticed. Its `waiting` may still count dead workers. */
