@@ -9,9 +9,11 @@ import { statementParts } from "../state/statements.ts";
 import { Table, type TableMachineParts } from "../state/table.ts";
 import { TestTable, withRowCount } from "../state/test-table.ts";
 import { rejectedError } from "./call.ts";
+import { checkRead } from "./options.ts";
 import { queueFace } from "./queues/queue-face.ts";
 import { TableClient } from "./table-client.ts";
 import { SmallWorld } from "./test-world.ts";
+import { motionFace, openMotions } from "./votes/motion-face.ts";
 
 const motion = { question: "Merge?", choices: ["yes", "no"], voters: ["ann"] };
 const stored = { voters: [["ann", 1]], rule: "majority", quorum: 1, vetoes: [], sealed: true, closesInMs: 1 };
@@ -50,4 +52,18 @@ test("a list of queues looks at those that are due before it reads the next page
   });
   expect(await small.during(500, queues.list())).toMatchObject([{ ready: 1 }, { ready: 1 }]);
   expect(look.mock.invocationCallOrder[0]).toBeLessThan(page.mock.invocationCallOrder[1]!);
+});
+
+test("closed motions are not sent to a client that lists open ones", async () => {
+  const machine = new TableMachine(motionParts);
+  const small = new SmallWorld({ motions: machine });
+  const { client } = small.join("ann");
+  const motions = motionFace(client, "motions");
+  for (const name of ["closed", "open"]) await small.during(100, motions.open(name, motion));
+  await small.during(100, motions.close("closed"));
+  const query = vi.spyOn(machine, "query");
+  expect(await small.during(100, motions.list({ mine: true }))).toMatchObject([{ name: "open" }]);
+  expect(await small.during(100, openMotions(client, "motions", checkRead({})))).toHaveLength(1);
+  for (const { value } of query.mock.results) expect(value).toMatchObject({ motions: [{ name: "open" }] });
+  expect(await small.during(100, motions.list())).toHaveLength(2);
 });

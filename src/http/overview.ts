@@ -1,6 +1,6 @@
 /** Reads what the page shows of a group's state, as plain rows: what waits for people, and who does what. */
 import { QuorateError } from "../core/errors.ts";
-import type { MotionState } from "../faces/votes/motion-face.ts";
+import { type MotionState, openMotions } from "../faces/votes/motion-face.ts";
 import { checkRead, type ReadCall } from "../faces/options.ts";
 import { activityIn, taskCounts } from "../faces/who.ts";
 import { missingAt } from "../state/gate-rows.ts";
@@ -57,14 +57,14 @@ export async function rowsIn(group: CallerGroup): Promise<OverviewRows> {
 }
 
 async function read(
-  { hub, log: { state }, gates, queues: tasks }: CallerGroup,
+  { hub, client, log: { state }, gates, queues: tasks }: CallerGroup,
   call: ReadCall,
 ): Promise<OverviewRows> {
   const orNone = <Kind extends StockKind>(kind: Kind) =>
     hasState(hub, kind) ? state[kind] : { list: async () => [] };
   const [unfinished, motions, { areas, locks, queues }] = await Promise.all([
     hasState(hub, "gates") ? gates.list(checkRead(call), "unfinished") : [],
-    orNone("motions").list(call),
+    hasState(hub, "motions") ? openMotions(client, "motions", checkRead(call)) : [],
     activityIn(
       { areas: orNone("areas"), leases: orNone("leases"), queues: orNone("queues") },
       undefined,
@@ -87,7 +87,7 @@ async function read(
   const oldestFirst = unfinished.map(shownGate).toSorted((a, b) => a.since - b.since);
   return {
     approvals: oldestFirst.filter(({ missing }) => missing.length > 0),
-    motions: motions.filter(({ outcome }) => outcome === undefined),
+    motions,
     doubts: oldestFirst.filter(({ kind }) => kind === "inDoubt"),
     dead: dead.map((task) => Object.assign(task, { value: preview(task.value) })),
     activity: [

@@ -89,6 +89,7 @@ export const motionParts: TableMachineParts = {
 /** Counting a Schulze vote takes the cube of its choices in steps. A page ends after this many, so that it can't block the agent. */
 const pageStepsMax = 2_000_000;
 
+/** With `open`, it leaves out closed motions. So a page may be empty although more follow. */
 function list(table: Table, fields: Fields, clock: TableClock): Json {
   const { rows, next } = table.page<MotionRow>(motionKey(""), fields);
   const motions: MotionState[] = [];
@@ -97,6 +98,7 @@ function list(table: Table, fields: Fields, clock: TableClock): Json {
     if (steps >= pageStepsMax) return { motions, next: motions.at(-1)!.name };
     const { about } = value.asked;
     const row = withTime(value, clock);
+    if (row.isClosed && fields.value("open") === true) continue;
     if (row.isClosed && "rule" in about && about.rule === "schulze")
       steps += about.choices.length ** 2 * (about.choices.length + value.ballots.length);
     motions.push(stateOf(key, row, clock));

@@ -25,6 +25,7 @@ import {
   optional,
   checkFrom,
   checkRead,
+  type CheckedRead,
   type Checks,
   type WatchOptions,
   type ReadCall,
@@ -184,10 +185,8 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
     get,
     list: async (call) => {
       const { mine, ...read } = checkList(call);
-      const all = await table.list(read);
-      const waits = ({ outcome, missing }: StoredMotion): boolean =>
-        outcome === undefined && missing.includes(proposer);
-      return (mine ? all.filter(waits) : all).map((motion) => seenBy(proposer, motion));
+      if (!mine) return listed(table, read, "all");
+      return (await listed(table, read, "open")).filter(({ missing }) => missing.includes(proposer));
     },
     watch: (options) => {
       const from = checkFrom("watch", options);
@@ -201,6 +200,29 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
       });
     },
   };
+}
+
+/** The open motions, sorted by name. */
+export async function openMotions(
+  client: GroupClient,
+  machine: string,
+  read: CheckedRead,
+): Promise<readonly MotionState[]> {
+  return listed(new TableClient(client, machine, { of: "motion", mayBeStale }), read, "open");
+}
+
+async function listed(
+  table: TableClient<StoredMotion>,
+  read: CheckedRead,
+  which: "all" | "open",
+): Promise<readonly MotionState[]> {
+  const motions: MotionState[] = [];
+  for await (const page of table.pages(read, "list", { open: which === "open" })) {
+    // Agents of earlier builds ignore `open`.
+    const wanted = page.filter(({ outcome }) => which === "all" || outcome === undefined);
+    motions.push(...wanted.map((motion) => seenBy(table.client.proposer, motion)));
+  }
+  return motions;
 }
 
 async function awaitOutcome(
