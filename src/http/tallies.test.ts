@@ -23,3 +23,15 @@ test("a count continues over several scrapes, which meanwhile report the last co
   gates = gates.map(() => "ran");
   expect([await looks(), await looks()]).toEqual([4, 0]);
 });
+
+test("finished gates are not read, so they can't delay the count of those in doubt", async () => {
+  const asked: string[] = [];
+  await new Tallies({
+    kinds: new Map([["gates", "gates"]]),
+    query: (question, _at, done) => {
+      asked.push(callCodec.decode(decodeQuestion(question).question).name);
+      done({ kind: "reply", bytes: encodeAnswer("answered", 1, encodeWith(resultCodec, { gates: [] })) });
+    },
+  }).count();
+  expect(asked).toEqual(["unfinished"]);
+});

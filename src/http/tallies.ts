@@ -13,7 +13,7 @@ import {
 } from "../state/index.ts";
 import type { MetricName } from "./exposition.ts";
 
-/** There may be a million gates, so one scrape reads at most this many pages per table. The next scrape continues from there. */
+/** Tables may be large, so one scrape reads at most this many pages per table. The next scrape continues from there. */
 const pagesMax = 4;
 
 /** The part of a `GroupHub` that we use. */
@@ -61,7 +61,9 @@ class Tally<Row> {
   async count(hub: TallySource): Promise<readonly Count[]> {
     for (let pages = 0; pages < pagesMax; pages++) {
       const argument = this.#after === undefined ? {} : { after: this.#after };
-      const page = await askTable<Page<Row>>(hub, this.#machine, "list", argument);
+      // Finished gates count for nothing, and a million of them would delay an alert by hours.
+      const query = this.#table === "gates" ? "unfinished" : "list";
+      const page = await askTable<Page<Row>>(hub, this.#machine, query, argument);
       if (page === undefined) return [];
       this.#add(page[this.#table]!);
       this.#after = page.next;
