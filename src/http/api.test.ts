@@ -286,3 +286,11 @@ test.each([
 ])("a body for %s that has none of the allowed forms is told which they are", async (path, body, forms) => {
   expect((await agent.ask("PUT", path, body))["detail"]).toContain(forms);
 });
+
+test("a long list is sent in parts, and arrives whole beside the other fields", async () => {
+  const value = Array.from({ length: 1101 }, (_, at) => ({ at }));
+  const { version } = await agent.ask("PUT", "/v1/map/long", value);
+  const response = await fetch(`${agent.url}/v1/map/long`);
+  expect(response.headers.get("transfer-encoding")).toBe("chunked");
+  expect(await response.json()).toMatchObject({ value, version });
+});

@@ -7,7 +7,6 @@ import type { AgentRuntime } from "../agent/agent.ts";
 import { badOption } from "../core/arguments.ts";
 import { toHex } from "../core/byte-text.ts";
 import { notDone } from "../core/errors.ts";
-import { limits } from "../core/limits.ts";
 import { checkRequestId, ordinaryCall } from "../faces/options.ts";
 import { compactedError } from "../faces/stream.ts";
 import { checkNoBody, parseBody, readBody } from "./body.ts";
@@ -17,6 +16,7 @@ import { HttpError, problemOf } from "./problem.ts";
 import { common } from "./query.ts";
 import type { Event, Request, Route } from "./route.ts";
 import { routes } from "./routes.ts";
+import { longListIn, send, sendInParts } from "./send.ts";
 import { deniedError } from "../net/gateway.ts";
 import { type ClientId, clientIds, proofOf } from "../state/access.ts";
 import { endsWithin } from "../platform/ends-within.ts";
@@ -97,7 +97,12 @@ export async function answer(
       const events = route.stream!(Object.assign(call, { onProgress: progress.reached }));
       const resumed = await checkedEvents(events, used, lastEvent, call);
       await sendEvents(response, resumed, signal, progress, () => used && checkMember(agent, used.hub));
-    } else send(response, 200, route.type ?? "application/json", await route.run(call));
+    } else {
+      const result = await route.run(call);
+      const list = longListIn(result);
+      if (list === undefined) send(response, 200, route.type ?? "application/json", result);
+      else await sendInParts(response, result as object, list);
+    }
   } catch (error) {
     if (!gone.aborted) refuse(response, error);
   } finally {
@@ -319,21 +324,4 @@ export function refuse(response: ServerResponse, error: unknown): void {
   // Most clients send their whole body before they read the response, so drain the rest.
   response.req.resume();
   send(response, problem.status, "application/problem+json", problem);
-}
-
-function send(response: ServerResponse, status: number, type: string, value: unknown): void {
-  // Node sends a string body in the same write as the headers.
-  const body = typeof value === "string" ? value : `${JSON.stringify(value)}\n`;
-  const length = String(Buffer.byteLength(body));
-  response.writeHead(status, ["content-type", type, "content-length", length, "cache-control", "no-store"]);
-  // Node holds a `write` back until the next tick, so the answers of a batch leave together. `end(body)` would send each at once, and
-  // more slowly, as two chunks.
-  response.write(body);
-  process.nextTick(end, response);
-}
-
-function end(response: ServerResponse): void {
-  response.end();
-  // Disconnect a client that stops reading.
-  if (response.writableLength > 0) response.setTimeout(limits.clientUnreadMsMax);
 }
