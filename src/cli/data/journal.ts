@@ -12,9 +12,9 @@ import {
 } from "../../journal/index.ts";
 import { unlessMalformed } from "../../core/errors.ts";
 import type { GroupName, LogIndex } from "../../core/ids.ts";
-import { logCodec } from "../../log/codec.ts";
-import { pbftCodec } from "../../pbft/codec.ts";
-import { checksum } from "../../platform/checksum.ts";
+import { logCodecWith } from "../../log/codec.ts";
+import { pbftCodecWith } from "../../pbft/codec.ts";
+import { checksum, checksumRange } from "../../platform/checksum.ts";
 import { readIdentity, requireJournal, snapshotFolderOf } from "../../files/data-folder.ts";
 import { lockHolder } from "../../files/folder-lock.ts";
 import { NodeDisk } from "../../files/node-disk.ts";
@@ -35,6 +35,8 @@ interface Lost {
   readonly data: string;
   readonly error: Pick<Failure, "code" | "message" | "hint">;
 }
+
+const codecs = [logCodecWith(checksumRange), pbftCodecWith(checksumRange)] as const;
 
 type SnapshotPlace = Pick<SnapshotReport, "group" | "index">;
 
@@ -145,13 +147,13 @@ export async function checkJournal(folder: string): Promise<CheckedJournal> {
   return { agent, data: folder, inUseBy, report, snapshots, missingSnapshots, sound };
 }
 
-/** The index of the snapshot that a group starts from, if any. The journal does not name the mechanism, so we try both codecs. */
+/** The index of the snapshot that a group starts from, if any. The journal does not name the mechanism, so we keep the codec that fits. */
 function baseSnapshotIn(records: Iterable<Uint8Array>): LogIndex | undefined {
+  let fitting: (typeof codecs)[number] | undefined;
   let index: LogIndex | undefined;
   for (const bytes of records) {
-    const record =
-      unlessMalformed(() => logCodec.decodeRecord(bytes)) ??
-      unlessMalformed(() => pbftCodec.decodeRecord(bytes));
+    fitting ??= codecs.find((codec) => unlessMalformed(() => codec.decodeRecord(bytes)));
+    const record = unlessMalformed(() => fitting?.decodeRecord(bytes));
     if (record?.kind === "base")
       index = record.snapshot && ("content" in record ? record.content : record).index;
   }
