@@ -550,3 +550,17 @@ test.each([
   const { log } = client({ agents: agents.map(({ address }) => address) });
   await expect.poll(() => log).toContain(heard);
 });
+
+test("the denial of an agent outside the group does not end a client whose members are away", async () => {
+  const { agents, groups } = await fakeCluster(1);
+  const [member, outsider] = [agents[0]!, await new FakeAgent("outsider", await freePort()).start()];
+  member.agents = [...member.agents, ...outsider.agents];
+  leads(groups, 0);
+  const denial = deniedError(`${deniedStart}the token is unknown or revoked.`);
+  const identify = vi.spyOn(outsider.guard, "identify").mockReturnValue(denial);
+  const { log } = client({ agents: [member.address], retryMsMax: 1 });
+  await expect.poll(() => log).toContain("status agent_1 leader 1");
+  await member.close();
+  await until(() => identify.mock.calls.length > 2, "it has made several rounds");
+  expect(log).not.toContain("closed DENIED");
+});

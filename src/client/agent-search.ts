@@ -71,6 +71,8 @@ export class AgentSearch {
   #problem: QuorateError | undefined;
   /** A denial in this round. It counts only at the round's end: an agent that does not host the group does not know its tokens. */
   #denial: QuorateError | undefined;
+  /** Of the agent in use, or of the last one. */
+  #lastReport: StatusReport | undefined;
   #closed = false;
 
   /** Begins in the next turn. */
@@ -192,11 +194,18 @@ export class AgentSearch {
       opened: (link) => this.#opened(contact, link),
       lost: (error) => {
         if (error.code === "OVERLOADED") this.#cluster.skippedEarly();
-        if (error.message.startsWith(deniedStart)) this.#denial = error;
+        if (error.message.startsWith(deniedStart) && !this.#isOutsider(target)) this.#denial = error;
         this.#drop(contact, error);
       },
     };
     contact.leave.push(this.#pool.watch(target, watcher, this.#cluster));
+  }
+
+  /** Whether the last agent in use has named this address as that of an agent outside the group. */
+  #isOutsider(target: string): boolean {
+    const { agents = [], status } = this.#lastReport ?? {};
+    const agent = agents.find(({ address }) => address === target);
+    return agent !== undefined && status !== undefined && !takesPart({ ...status, self: agent.id });
   }
 
   /** A suspended process accepts connections but never answers. So we skip a silent candidate if another one may do better. */
@@ -243,6 +252,7 @@ export class AgentSearch {
       else if (!this.#mayHang) this.#drop(contact);
     }
     if (contact !== this.#current) return;
+    this.#lastReport = report;
     this.#user.reported(report, before);
     const hasLed = before?.status?.role === "leader";
     this.#follow(hasWorkingLeader(status), hasLed ? steppedDownMsMax : leaderlessMsMax);
