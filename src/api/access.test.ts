@@ -6,6 +6,7 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { Agent as HttpAgent, request, type IncomingMessage } from "node:http";
 import { request as secureRequest } from "node:https";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -70,6 +71,16 @@ async function fate(work: Promise<unknown> | AsyncIterable<unknown>): Promise<st
 const denied = "DENIED notDone";
 
 describe("without keys", { timeout: 60_000 }, () => {
+  test("an unknown token is denied although another agent hangs", async () => {
+    const { addresses } = await cluster(["a"]);
+    const port = await freePort();
+    const hanging = createServer((socket) => socket.resume().on("error", () => {})).listen(port, "127.0.0.1");
+    onTestFinished(() => void hanging.close());
+    const options = { agents: [...addresses, `127.0.0.1:${port}`], token: newToken(), timeoutMs: 200 };
+    // On a busy machine, the denial may take longer than one call waits.
+    await expect.poll(async () => fate(connect(options))).toBe(denied);
+  });
+
   test("S39: a token works at once at every agent, for its prefix and nothing else", async () => {
     const { own, addresses } = await cluster(["a", "b", "c"]);
     for (const address of addresses) {

@@ -258,7 +258,8 @@ async function openHost(options: HostWanted, ifNone: "wait" | "fail"): Promise<H
       const host = new ClientHost(pool, name, options.signingKey, async () => finder?.close());
       close = () => void host.close();
       if (!isWanted) return close();
-      attempt.whenLate ??= () => silentAgent(pool.targets().join(", "), timeoutMs);
+      const { whenLate = () => silentAgent(pool.targets().join(", "), timeoutMs) } = attempt;
+      attempt.whenLate = () => pool.denial ?? whenLate();
       await (finder?.unlessMoved(pool.open()) ?? pool.open());
       close = () => {};
       attempt.succeed(host);

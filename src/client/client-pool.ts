@@ -71,6 +71,8 @@ export class ClientPool {
   found: string | undefined;
   /** The round trip to that agent; 0 until then. Not from a later `find`, whose link may be open already, or busy. */
   roundTripMs = 0;
+  /** A `DENIED` that the last `find` has heard. It says more than the silence of the agents that `find` still waits for. */
+  denial: QuorateError | undefined;
   readonly #options: ClientOptions;
   readonly #links = new Map<string, SharedLink>();
   readonly #gateways = new Set<RemoteGateway | RemoteFleet>();
@@ -153,6 +155,7 @@ export class ClientPool {
             errors.set(at, error);
             const all = [...errors.values()];
             const denial = all.findLast(({ code }) => code === "DENIED");
+            this.denial = denial;
             // An overloaded agent proves that our cluster is still there. Report that, so that the caller does not move to
             // another cluster.
             const overload = wanted.mayChange ? undefined : all.find(({ code }) => code === "OVERLOADED");
