@@ -79,7 +79,7 @@ describe("journal check", { timeout: 60_000 }, () => {
     expect(await place.run(["journal", "check"])).toMatchObject({ code: 0 });
     rmSync(join(place.folder, ".quorate/agent_1/snapshots"), { recursive: true });
     const check = await place.run(["journal", "check"]);
-    expect(check).toMatchObject({ code: 1, stdout: expect.stringMatching(/main +\d+ +MISSING/) });
+    expect(check).toMatchObject({ code: 1, stdout: expect.stringMatching(/main +\d+ +MISSING/) as string });
     expect((await place.run(["doctor"])).stdout).toMatch(/the snapshot of main up to entry \d+ is missing/);
 
     rmSync(join(place.folder, ".quorate/agent_1/journal"), { recursive: true });
