@@ -9,9 +9,10 @@ import { request as secureRequest } from "node:https";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { TestKeys } from "../../test/support/keys.ts";
 import { freePort, temporaryFolder } from "../../test/support/runtime.ts";
+import { ClientPool } from "../client/client-pool.ts";
 import { RemoteBackup } from "../client/remote-backup.ts";
 import { QuorateError } from "../core/errors.ts";
 import { standardState, type BuiltInState } from "../faces/state-kinds.ts";
@@ -77,6 +78,12 @@ describe("without keys", { timeout: 60_000 }, () => {
     const hanging = createServer((socket) => socket.resume().on("error", () => {})).listen(port, "127.0.0.1");
     onTestFinished(() => void hanging.close());
     const options = { agents: [...addresses, `127.0.0.1:${port}`], token: newToken(), timeoutMs: 200 };
+    // The search has the same timeout as the call. Here the call's always ends first.
+    const { find } = ClientPool.prototype as { find: (this: ClientPool) => ReturnType<ClientPool["find"]> };
+    const late = vi.spyOn(ClientPool.prototype, "find").mockImplementation(async function (this: ClientPool) {
+      return find.call(this).catch(async () => new Promise<never>(() => {}));
+    });
+    onTestFinished(() => late.mockRestore());
     // On a busy machine, the denial may take longer than one call waits.
     await expect.poll(async () => fate(connect(options))).toBe(denied);
   });
