@@ -73,3 +73,16 @@ test("a watch reports the end of values that a restarted agent no longer has", a
   await fleet.setValue("load", 0.2);
   expect((await changes.next()).value).toEqual({ key: "load", value: 0.2 });
 });
+
+test("a change that a client left at a suspended agent does not replace its later one", async () => {
+  const cluster = await new ProcessCluster({ count: 2 }).start();
+  await using client = await connect({ agents: cluster.members.map(({ address }) => address) });
+  const fleet = client.group("shared", { mechanism: "gossip" });
+  await Promise.all(cluster.members.map(async ({ id }) => allSee([fleet], id, "alive")));
+  const victim = cluster.members.find(({ id }) => id === fleet.status().self)!;
+  victim.child.signal("SIGSTOP");
+  await fleet.setValue("model", "v1");
+  const after = await fleet.setValue("model", "v2");
+  victim.child.signal("SIGCONT");
+  expect(await (await fleetAt(victim)).getValue("model", { after })).toBe("v2");
+}, 30_000);

@@ -61,6 +61,24 @@ test("the first watch is answered at once, even without values, and the next one
   expect(changesOf(fleet, first.through)?.changes).toEqual([{ key: key("k"), value: "v" }]);
 });
 
+test("after a standstill, a change is dropped if its client turns out to be gone, and the others keep their order", () => {
+  let stillMicros = 0;
+  const fleet = aloneFleet({
+    monotonic: () => (time.monotonic() + stillMicros) as Micros,
+    wall: () => time.wall(),
+  });
+  const set = (name: string, value: Json): (() => void) =>
+    fleet.ask({ kind: "change", key: key(name), change: { kind: "set", value }, seenBy: "self" }, () => {});
+  stillMicros = 60_000_000;
+  const cancel = set("left behind", 1);
+  set("k", 1);
+  stillMicros = 0;
+  set("k", 2);
+  cancel();
+  time.pass(61_000);
+  expect(changesOf(fleet)?.changes).toEqual([{ key: key("k"), value: 2 }]);
+});
+
 test("a watcher that comes from another agent gets everything, including deletions", () => {
   const fleet = aloneFleet();
   change(fleet, "gone", { kind: "set", value: 1 });

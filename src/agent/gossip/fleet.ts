@@ -86,6 +86,15 @@ export class Fleet implements FleetGateway {
   }
 
   ask(request: FleetRequest, done: FleetDone): Cancel {
+    if (!this.#host.isCatchingUp) return this.#begin(request, done);
+    // The client may have moved to another agent meanwhile. A change that it left here would replace its later ones.
+    let cancel = this.#host.hold(() => {
+      cancel = this.#begin(request, done);
+    });
+    return () => cancel();
+  }
+
+  #begin(request: FleetRequest, done: FleetDone): Cancel {
     if (this.#isClosed) return this.#answerSoon(done, { kind: "closed" });
     switch (request.kind) {
       case "fleet":
@@ -152,6 +161,7 @@ export class Fleet implements FleetGateway {
 
   /** Tells peers that this agent leaves. Resolves once enough of them know, or after `withinMs`. */
   async leave(withinMs: number): Promise<void> {
+    if (this.#host.isCatchingUp) await new Promise<void>((resolve) => this.#host.hold(resolve));
     this.#host.act((core, now, out) => core.leave(now, out));
     await this.#host.until(({ hasLeft }) => hasLeft, withinMs);
   }

@@ -27,6 +27,12 @@ export interface GossipHostOptions extends Omit<GossipOptions, "random"> {
 
 /** How often {@link GossipHost.until} checks its condition. */
 const checkIntervalMicros = 10_000;
+/** If its timer is this late, the process stood still. */
+const stillMicros = 250_000;
+/** After that it takes this long to read what has come meanwhile. */
+const catchUpMicros = 10_000;
+/** And so many turns, however slow: one reads a connection's requests, one its end, and one reports that. */
+const catchUpTurns = 3;
 
 export class GossipHost {
   readonly core: Gossip;
@@ -36,6 +42,8 @@ export class GossipHost {
   #armedFor: Micros = Number.POSITIVE_INFINITY as Micros;
   /** The checks of pending `until` calls. */
   readonly #checks = new Set<() => void>();
+  /** Tasks that wait until the process has caught up. Undefined if it has. */
+  #held: Set<() => void> | undefined;
   #isClosed = false;
 
   constructor(options: GossipHostOptions) {
@@ -54,6 +62,18 @@ export class GossipHost {
     const result = input(this.core, this.#now(), this.#out);
     this.#carryOut();
     return result;
+  }
+
+  /** The process stood still a moment ago, and may not have noticed yet which connections have ended. */
+  get isCatchingUp(): boolean {
+    this.#noticeStandstill();
+    return this.#held !== undefined;
+  }
+
+  /** Only while {@link isCatchingUp}: runs the task after that, or at `close`. Returns a function that cancels it. */
+  hold(task: () => void): () => void {
+    this.#held?.add(task);
+    return () => this.#held?.delete(task);
   }
 
   /** Resolves to true once the condition holds, or to false after the timeout or at `close`. */
@@ -77,9 +97,26 @@ export class GossipHost {
   /** Idempotent. Stops sending and waking. */
   close(): void {
     this.#isClosed = true;
+    this.#release();
     for (const look of this.#checks) look();
     this.#cancel?.();
     this.#cancel = undefined;
+  }
+
+  #noticeStandstill(): void {
+    const { clock, scheduler } = this.#options;
+    const now = clock.monotonic();
+    if (this.#held !== undefined || this.#isClosed || now - this.#armedFor < stillMicros) return;
+    this.#held = new Set();
+    const wait = (turns: number): void =>
+      scheduler.soon(() => (turns > 1 ? wait(turns - 1) : this.#release()));
+    scheduler.at((now + catchUpMicros) as Micros, () => wait(catchUpTurns));
+  }
+
+  #release(): void {
+    const held = this.#held;
+    this.#held = undefined;
+    for (const task of held ?? []) task();
   }
 
   #now(): Now {
@@ -110,6 +147,7 @@ export class GossipHost {
     this.#cancel?.();
     this.#armedFor = deadline;
     this.#cancel = this.#options.scheduler.at(deadline, () => {
+      this.#noticeStandstill();
       this.#armedFor = Number.POSITIVE_INFINITY as Micros;
       this.act((core, now, out) => core.wake(now, out));
     });
