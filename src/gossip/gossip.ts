@@ -57,6 +57,8 @@ export interface GossipOptions {
 const lateMicrosMax = 100_000;
 /** Members that are asked for a receipt at a time. */
 const receiptsAskedMax = 16;
+/** An agent that leaves gives its ledger to so many peers, since some may leave before they have passed it on. */
+const heirsMax = 8;
 
 export class Gossip implements Core<GossipProtocol> {
   readonly membership: Membership;
@@ -80,8 +82,8 @@ export class Gossip implements Core<GossipProtocol> {
   #keys: string[] = [];
   /** When the next shared value ends by the clock. */
   #endAt: Micros = never;
-  /** Since this agent began to leave, a peer has confirmed its ledger up to this sequence. */
-  #handedOver = 0;
+  /** Since this agent began to leave, these peers have confirmed its ledger up to that sequence. */
+  readonly #handedOver = new Map<AgentId, number>();
 
   constructor(options: GossipOptions, now: Micros) {
     this.#options = options;
@@ -133,11 +135,17 @@ export class Gossip implements Core<GossipProtocol> {
     ) as Micros;
   }
 
-  /** Enough peers have heard that this agent leaves, and one has all its writes. */
+  /** Enough peers have heard that this agent leaves, and have all its writes. */
   get hasLeft(): boolean {
     const { isLeaving, card, roster } = this.membership;
     if (this.#isHandingOver) return false;
     return isLeaving && (roster.thereCount === 0 || !this.#sender.isAbout(card.member));
+  }
+
+  /** It has written something, and knows nobody to give it to until a seed answers. */
+  get awaitsSeeds(): boolean {
+    const isAlone = this.membership.roster.thereCount === 0;
+    return this.values.own !== undefined && isAlone && this.#pushPull.isJoining(this.#lastInputAt);
   }
 
   wake(now: Now, out: Outbox<GossipProtocol>): void {
@@ -287,7 +295,7 @@ export class Gossip implements Core<GossipProtocol> {
         return;
       case "receipt":
         if (message.generation !== this.values.own?.generation) return;
-        if (this.membership.isLeaving) this.#handedOver = Math.max(this.#handedOver, message.through);
+        if (this.membership.isLeaving) this.#noteHandedOver(message.from, message.through);
         this.#receipts.note(message.from, message.through);
         this.#settleReceipts();
         return;
@@ -343,15 +351,33 @@ export class Gossip implements Core<GossipProtocol> {
 
   get #isHandingOver(): boolean {
     const { isLeaving, roster } = this.membership;
-    return isLeaving && roster.thereCount > 0 && this.#handedOver < (this.values.own?.through ?? 0);
+    if (!isLeaving || this.values.own === undefined) return false;
+    const heirs = [...this.#handedOver.keys()].filter((member) => this.#isHeir(member));
+    return heirs.length < Math.min(heirsMax, roster.thereCount);
+  }
+
+  #isHeir(member: AgentId): boolean {
+    return this.#presenceOf(member) === "there" && this.#handedOver.get(member) === this.values.own?.through;
+  }
+
+  #noteHandedOver(member: AgentId, through: number): void {
+    if (through <= (this.#handedOver.get(member) ?? 0)) return;
+    this.#handedOver.set(member, through);
+    if (this.#isHeir(member)) this.#handOver();
   }
 
   /** Rumours carry only the last few writes, and an agent that leaves has no time for anti-entropy. */
   #handOver(): void {
     const { own } = this.values;
     if (own === undefined || !this.#isHandingOver) return;
-    for (const state of this.membership.roster.pick(1, this.#options.random, isThere))
-      this.#antiEntropy.give(cardOf(state).address, [own.since(0)], "forReceipt");
+    const { roster, card } = this.membership;
+    const lacks = (state: MemberState): boolean => isThere(state) && !this.#isHeir(state.member);
+    for (const state of roster.pick(1, this.#options.random, lacks)) {
+      const { address } = cardOf(state);
+      // The peer drops the ledger of a writer that it has not heard of.
+      this.#sender.send(address, { kind: "news", news: [{ ...card }, this.membership.farewell()] });
+      this.#antiEntropy.give(address, [own.since(0)], "forReceipt");
+    }
   }
 
   /** Also sends a receipt if the writer wants one. */

@@ -188,7 +188,12 @@ export class Membership {
   leave(): void {
     if (this.isLeaving) return;
     this.isLeaving = true;
-    this.#tell(this.#accusation("left", this.card));
+    this.#tell(this.farewell());
+  }
+
+  /** The claim that this agent has left. */
+  farewell(): Accusation {
+    return this.#accusation("left", this.card);
   }
 
   #hearAboutSelf(claim: Claim, now: Micros): HearResult {

@@ -3,8 +3,9 @@
  * and suspended, and a client at each of the others reports what it sees.
  */
 import { describe, expect, test, onTestFinished } from "vitest";
-import { connect, type Gossip } from "../../src/index.ts";
+import { Agent, connect, type Gossip } from "../../src/index.ts";
 import { ProcessCluster, type Member } from "../support/process-cluster.ts";
+import { temporaryFolder } from "../support/runtime.ts";
 
 async function fleetAt(member: Member): Promise<Gossip> {
   const client = await connect({ agents: [member.address], pin: true });
@@ -58,6 +59,17 @@ describe("five agents in processes of their own", { timeout: 60_000 }, () => {
     })();
     expect(members.filter(({ status }) => status === "dead")).toEqual([]);
   });
+});
+
+test("an agent that starts, writes and closes at once hands over what it wrote", async () => {
+  const [seed, job] = ["seed", "job"].map((id) => ({ id, dataDir: temporaryFolder() }));
+  const { cluster } = Agent.init(seed!);
+  Agent.init({ ...job!, cluster });
+  await using stays = await Agent.start({ ...seed!, listen: "127.0.0.1:0" });
+  const goes = await Agent.start({ ...job!, listen: "127.0.0.1:0", join: [stays.address] });
+  await goes.group("shared", { mechanism: "gossip" }).setValue("result", 42);
+  await goes.close();
+  expect(await stays.group("shared", { mechanism: "gossip" }).getValue("result")).toBe(42);
 });
 
 test("a watch reports the end of values that a restarted agent no longer has", async () => {

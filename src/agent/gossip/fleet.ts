@@ -159,9 +159,10 @@ export class Fleet implements FleetGateway {
     };
   }
 
-  /** Tells peers that this agent leaves. Resolves once enough of them know, or after `withinMs`. */
+  /** Tells peers that this agent leaves. Resolves once enough of them know, or after `withinMs`. A new agent may wait as long for its seeds first. */
   async leave(withinMs: number): Promise<void> {
     if (this.#host.isCatchingUp) await new Promise<void>((resolve) => this.#host.hold(resolve));
+    if (this.#host.core.awaitsSeeds) await this.#host.until(({ awaitsSeeds }) => !awaitsSeeds, withinMs);
     this.#host.act((core, now, out) => core.leave(now, out));
     await this.#host.until(({ hasLeft }) => hasLeft, withinMs);
   }

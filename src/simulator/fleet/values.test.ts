@@ -110,6 +110,20 @@ test("an agent that leaves hands over the writes that no rumour carries", () => 
   expect([fleet.read("count/0", others), fleet.read("count/9", others)]).toEqual([[1], [1]]);
 });
 
+test("no write is lost when most agents leave, one right after the other", () => {
+  const fleet = new SharingFleet({ seed: 1, count: 8 });
+  const [stayer, ...leavers] = fleet.agents;
+  for (const leaver of leavers) {
+    for (let key = 0; key < 40; key++) fleet.change(leaver, `count/${key}`, { kind: "add", amount: 1 });
+  }
+  for (const leaver of leavers) {
+    fleet.act(leaver, (core, now, out) => core.leave(now, out));
+    expect(fleet.run(fleet.nowMs + 500, () => leaver.core.hasLeft)).toBe(true);
+    fleet.crash(leaver);
+  }
+  expect(fleet.read("count/0", [stayer!])).toEqual([7]);
+});
+
 describe("G7: all agents read the last write", () => {
   test.each(seedsTo(4))("after loss, repetition, partitions and restarts (seed %i)", (seed) => {
     const fleet = new SharingFleet({
