@@ -78,6 +78,17 @@ describe("an agent that joins", () => {
     expect([[], [b]].map(askedWhileThere)).toEqual([true, false]);
   });
 
+  test("goes on asking its seeds, however many members have left", () => {
+    const gone = cardsOf(500);
+    const agent = new SteppedAgent({ known: [aCard("a"), ...gone], seeds: [addressOf("seed")] });
+    agent.hear("a", { kind: "news", news: gone.map((card) => accuse(card, "left", card.member)) });
+    for (let second = 1; second <= 150; second++) {
+      agent.runTo(second * 1000);
+      agent.hear("a", { kind: "ack", sequence: agent.said("ping").at(-1)!.message.sequence, news: [] });
+    }
+    expect(agent.said("exchange").map(({ to }) => to)).toContain(addressOf("seed"));
+  });
+
   test("does not mistake a long idle time for a suspension", () => {
     const agent = new SteppedAgent({ seeds: [addressOf("a")] });
     agent.hear("a", exchangeFrom(aCard("a")));

@@ -139,7 +139,8 @@ export class PushPull {
     for (const gone of roster.pick(tries, random, isWorthATry)) {
       this.#exchange(cardOf(gone).address, "wantsAnswer", now);
     }
-    if (this.#seeds.length > 0 && random.chance(Math.min(1, this.#seeds.length / (roster.count + 1)))) {
+    // Count only the agents that can ask: those that are gone may be thousands.
+    if (this.#seeds.length > 0 && random.chance(Math.min(1, this.#seeds.length / thereCount))) {
       this.#exchange(random.pick(this.#seeds), "wantsAnswer", now);
     }
   }
