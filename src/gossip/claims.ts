@@ -63,6 +63,13 @@ export function nextIncarnation({
   incarnation,
 }: Omit<Incarnation, "member">): Omit<Incarnation, "member"> | undefined {
   if (incarnation < incarnationMax) return { generation, incarnation: incarnation + 1 };
+  return nextGeneration({ generation });
+}
+
+/** Undefined at the end of the range. */
+export function nextGeneration({
+  generation,
+}: Pick<Incarnation, "generation">): Omit<Incarnation, "member"> | undefined {
   return generation < Number.MAX_SAFE_INTEGER ? { generation: generation + 1, incarnation: 0 } : undefined;
 }
 

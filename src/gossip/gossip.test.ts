@@ -3,12 +3,12 @@
  * agent, whose peers say only what the test does. `src/simulator/fleet` has whole fleets.
  */
 import { describe, expect, test } from "vitest";
-import { agentId, limits, type Address, type AgentId } from "../core/index.ts";
+import { agentId, limits, Prng, type Address, type AgentId } from "../core/index.ts";
 import type { Card } from "./claims.ts";
 import { encodeGossip } from "./codec.ts";
 import { keyOf, lastKind } from "./kinds.ts";
 import type { Exchange, Rumour } from "./messages.ts";
-import { saidAfter, type ValueChange } from "./operations.ts";
+import { saidAfter, valueOf, type ValueChange } from "./operations.ts";
 import { aCard, accuse, addressOf, cardsOf, SteppedAgent, at } from "./test-members.ts";
 import { gossipProfiles } from "./timings.ts";
 
@@ -311,6 +311,22 @@ describe("an agent", () => {
 });
 
 describe("shared values that end", () => {
+  test("G13: end with their own life, even if an earlier one had a higher generation", () => {
+    const [before, agent] = [
+      new SteppedAgent({ generation: 9 }),
+      new SteppedAgent({ generation: 2, random: new Prng(1) }),
+    ];
+    const keys = [before, agent].map((life, place) => {
+      const key = keyOf(lastKind, "", `${place}`);
+      const change = { kind: "set", value: place, endsWithAgent: true } as const;
+      life.act((core, now, out) => core.write(key, saidAfter(core.values, key, change, now)!, now, out));
+      return key;
+    });
+    const earlier = before.core.values.own!.since(0);
+    agent.hear("a", { kind: "news", news: [accuse(before.core.membership.card, "dead", "a"), earlier] });
+    expect(keys.map((key) => valueOf(agent.core.values, key))).toEqual([undefined, 1]);
+  });
+
   test("G13: are reported when their time is over, or their writer is found dead", () => {
     const key = keyOf(lastKind, "", "gpu0");
     const writer = new SteppedAgent({ self: agentId("n0") });

@@ -160,7 +160,9 @@ export class Gossip implements Core<GossipProtocol> {
 
   receive(from: AgentId | Address, message: GossipMessage, now: Now, out: Outbox<GossipProtocol>): void {
     this.#begin(now, out);
+    const { generation } = this.membership.card;
     this.#handle(from as Address, message, now);
+    if (this.membership.card.generation !== generation) pushAll(this.#keys, this.values.renew(now));
     this.#emitEvents(now, out);
   }
 

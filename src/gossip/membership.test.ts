@@ -343,7 +343,7 @@ describe("an agent", () => {
     for (const claim of [before, accuse(before, "dead", "a"), accuse(before, "left", "me")]) {
       const table = new Table([], aCard("me", { generation: 2 }));
       table.hear(claim);
-      expect(table.told).toEqual([{ ...before, incarnation: 6 }]);
+      expect(table.told).toEqual([{ ...before, generation: 10, incarnation: 0 }]);
       expect(compareIncarnations(table.membership.card, before)).toBeGreaterThan(0);
     }
   });
@@ -366,7 +366,7 @@ describe("an agent", () => {
   });
 
   test("reports another agent that uses its name and its address", () => {
-    const table = new Table();
+    const table = new Table([], aCard("me", { generation: 2 }));
     const copy = (incarnation: number) => aCard("me", { generation: 2, incarnation });
     // Each outranks the other.
     const outranked = (): void => void table.hear(copy(table.membership.card.incarnation + 1));

@@ -3,6 +3,7 @@ import { equalBytes, limits, never, type Address, type AgentId, type Micros } fr
 import {
   cardOf,
   compareIncarnations,
+  nextGeneration,
   nextIncarnation,
   isThere,
   outranks,
@@ -227,7 +228,11 @@ export class Membership {
 
   /** Raises the incarnation above that of `outranked`, so that peers accept the card (G3). */
   #raiseIncarnation(card: Card, outranked: Incarnation): void {
-    const next = nextIncarnation(compareIncarnations(outranked, card) > 0 ? outranked : card);
+    // An earlier life had a faster clock. In its generation, the values that ended with it would be back (G13).
+    const isOtherLife = outranked.generation > card.generation;
+    const next = isOtherLife
+      ? nextGeneration(outranked)
+      : nextIncarnation(compareIncarnations(outranked, card) > 0 ? outranked : card);
     if (next === undefined) return;
     this.card = { ...card, ...next };
     this.#tell(this.card);

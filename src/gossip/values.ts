@@ -151,6 +151,18 @@ export class Values {
     return turned;
   }
 
+  /** This agent's generation has risen within its life: repeats the writes that end with it (G13). Returns their keys. */
+  renew(now: Now): readonly string[] {
+    const keys: string[] = [];
+    for (const key of this.#ending.keys()) {
+      const write = this.read(lastKind, key);
+      if (write.during === undefined || write.by !== this.life) continue;
+      this.write(key, { ...write, stamp: write.stamp + 1, during: this.generation }, now);
+      keys.push(key);
+    }
+    return keys;
+  }
+
   /** This agent's own part of the state. */
   ownWord<State>(kind: Kind<State>, key: string): State {
     const content = this.own?.get(key)?.content;
