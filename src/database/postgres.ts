@@ -30,6 +30,12 @@ const returning = `RETURNING CASE current_setting('synchronous_commit') WHEN 'of
   set_config('client_min_messages', 'warning', true)`;
 /** Each read tells whether a standby answers it: behind one name or pooler, the next query may reach another server. */
 const server = "pg_is_in_recovery() AS is_standby";
+/** Row-level security without a policy hides all rows, with no error. */
+const hidesRows = (table: string): string =>
+  `row_security_active('${table}') AND NOT EXISTS (SELECT FROM pg_policy WHERE polrelid = '${table}'::regclass) AS is_hidden`;
+/** And `search_path` skips a schema that we may not use, although we have rights to the tables in it. */
+const hidesTables = `EXISTS (SELECT FROM pg_class WHERE relname = 'quorate_heads'
+  AND has_table_privilege(oid, 'UPDATE') AND NOT has_schema_privilege(relnamespace, 'USAGE')) AS is_hidden`;
 const undefinedTable = "42P01";
 /** Another replica has just created the tables. */
 const duplicates = new Set(["23505", "42P07", "42710"]);
@@ -95,7 +101,7 @@ export class Postgres implements Engine {
 
   async head(): Promise<Head | undefined> {
     const [row] = await this.#query<Record<string, string>>(
-      `SELECT ${columns}, is_standby FROM ${server} LEFT JOIN quorate_heads ON folder = $1`,
+      `SELECT ${columns}, is_standby, ${hidesRows("quorate_heads")} FROM ${server} LEFT JOIN quorate_heads ON folder = $1`,
       [this.#folder],
     );
     if (row === undefined || row["epoch"] === null) return undefined;
@@ -188,7 +194,8 @@ export class Postgres implements Engine {
     // Bytes come as text. Base64 is a third shorter than the usual hexadecimal, and quicker to decode. The limit comes first, since without
     // statistics Postgres would encode all later rows for each page.
     const rows = await this.#query<PartRow>(
-      `SELECT key::int, file::float8, part::float8, at::float8, length, encode(bytes, 'base64') AS text, ${server}
+      `SELECT key::int, file::float8, part::float8, at::float8, length, encode(bytes, 'base64') AS text, ${server},
+         ${hidesRows("quorate_parts")}
        FROM unnest($2::bigint[], $3::bigint[]) WITH ORDINALITY AS k (a, b, key) LEFT JOIN LATERAL (
          SELECT * FROM quorate_parts WHERE folder = $1 AND (file, part) > (a, b) ORDER BY file, part LIMIT $4
        ) p ON true`,
@@ -276,11 +283,20 @@ export class Postgres implements Engine {
         .query<Row>({ text, values: parameters, ...(name && { name }) })
         .catch(async (error: pg.DatabaseError) => {
           if (error.code !== undefinedTable) throw error;
-          return connected.query<Row>(`SELECT is_standby FROM ${server} WHERE is_standby`);
+          return connected.query<Row>(
+            `SELECT * FROM (SELECT ${server}, ${hidesTables}) causes WHERE is_standby OR is_hidden`,
+          );
         });
       // We could never take over there, and its lag would look like a rollback.
       if (rows.some((row) => "is_standby" in row && row.is_standby))
         throw notDone("CANNOT_CONNECT", `${this.name} is a read-only standby.`, "Name the primary.");
+      // This would look as if the folder were gone.
+      if (rows.some((row) => "is_hidden" in row && row.is_hidden))
+        throw notDone(
+          "DENIED",
+          `${this.name} hides its tables from this user.`,
+          "Grant USAGE on their schema. Turn their row-level security off, or add a policy.",
+        );
       if (this.#unconfirmed.has(client))
         throw new Error("its synchronous standby has not confirmed the commit");
       const isWanted = this.#pool.ending || this.#pool.waitingCount > 0;

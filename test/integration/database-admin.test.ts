@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type PostgresServer, startPostgres } from "../../bench/postgres.ts";
 import { schema } from "../../src/database/postgres.ts";
+import { openEngine } from "../../src/database/url.ts";
 import { Agent } from "../../src/index.ts";
 import { silentLogger } from "../../src/platform/logger.ts";
 import { missingPackage } from "../support/debian.ts";
@@ -43,5 +44,28 @@ describe.skipIf(missing !== undefined)("in Postgres", { timeout: 60_000 }, () =>
       ),
     );
     await expect(started).rejects.toThrow("has gone back in time");
+  });
+
+  test("tables that are hidden from the role do not count as gone", async () => {
+    const { url, admin } = await placeOf("hidden");
+    const engine = await openEngine(url);
+    onTestFinished(async () => engine.close());
+    const reads = async (): Promise<unknown[]> =>
+      Promise.all(
+        [engine.head(), engine.parts([[0, 0]], 1)].map(async (read) => read.catch((error: unknown) => error)),
+      );
+    const denied = [{ code: "DENIED" }, { code: "DENIED" }];
+    await admin("REVOKE USAGE ON SCHEMA hidden FROM hidden");
+    expect(await reads()).toMatchObject(denied);
+    await admin(`GRANT USAGE ON SCHEMA hidden TO hidden;
+      ALTER TABLE quorate_heads ENABLE ROW LEVEL SECURITY; ALTER TABLE quorate_parts ENABLE ROW LEVEL SECURITY`);
+    expect(await reads()).toMatchObject(denied);
+    await admin(
+      "CREATE POLICY own ON quorate_heads USING (true); CREATE POLICY own ON quorate_parts USING (true)",
+    );
+    expect(await reads()).toEqual([undefined, [[]]]);
+    // The tables of other roles are none of ours.
+    await admin("DROP TABLE quorate_heads, quorate_parts; CREATE SCHEMA other CREATE TABLE quorate_heads ()");
+    expect(await reads()).toEqual([undefined, [[]]]);
   });
 });
