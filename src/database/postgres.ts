@@ -268,7 +268,7 @@ export class Postgres implements Engine {
     });
   }
 
-  /** Returns no rows if the primary lacks the tables. Drops the connection on failure, so that the next one looks the name up again. */
+  /** A read returns no rows if the primary lacks the tables. Drops the connection on failure, so that the next one looks the name up again. */
   async #query<Row extends object>(
     text: string,
     parameters: Parameter[],
@@ -282,7 +282,7 @@ export class Postgres implements Engine {
       const { rows } = await client
         .query<Row>({ text, values: parameters, ...(name && { name }) })
         .catch(async (error: pg.DatabaseError) => {
-          if (error.code !== undefinedTable) throw error;
+          if (error.code !== undefinedTable || transaction !== undefined) throw error;
           return connected.query<Row>(
             `SELECT * FROM (SELECT ${server}, ${hidesTables}) causes WHERE is_standby OR is_hidden`,
           );

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { type PostgresServer, startPostgres } from "../../bench/postgres.ts";
 import { schema } from "../../src/database/postgres.ts";
 import { openEngine } from "../../src/database/url.ts";
+import { Writer } from "../../src/database/writer.ts";
 import { Agent } from "../../src/index.ts";
 import { silentLogger } from "../../src/platform/logger.ts";
 import { missingPackage } from "../support/debian.ts";
@@ -67,5 +68,15 @@ describe.skipIf(missing !== undefined)("in Postgres", { timeout: 60_000 }, () =>
     // The tables of other roles are none of ours.
     await admin("DROP TABLE quorate_heads, quorate_parts; CREATE SCHEMA other CREATE TABLE quorate_heads ()");
     expect(await reads()).toEqual([undefined, [[]]]);
+  });
+
+  test("a writer names a table that was dropped", async () => {
+    const { url, admin } = await placeOf("dropped");
+    const engine = await openEngine(url);
+    onTestFinished(async () => engine.close());
+    const writer = (await Writer.take(engine, undefined, {}))!;
+    await admin("DROP TABLE quorate_parts");
+    writer.delete([0, 0], [1, 0]);
+    await expect(writer.flush()).rejects.toThrow('"quorate_parts" does not exist');
   });
 });
