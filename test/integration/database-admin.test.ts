@@ -79,4 +79,15 @@ describe.skipIf(missing !== undefined)("in Postgres", { timeout: 60_000 }, () =>
     writer.delete([0, 0], [1, 0]);
     await expect(writer.flush()).rejects.toThrow('"quorate_parts" does not exist');
   });
+
+  test("a page of parts that takes longer than statement_timeout is made smaller", async () => {
+    const { url, admin } = await placeOf("hurried");
+    const engine = await openEngine(url);
+    onTestFinished(async () => engine.close());
+    await admin(`INSERT INTO quorate_parts SELECT 'main', 1, part, 0, 0, '' FROM generate_series(0, 3) part;
+      ALTER TABLE quorate_parts ENABLE ROW LEVEL SECURITY; ALTER ROLE hurried SET statement_timeout = 500;
+      ALTER ROLE hurried SET enable_sort = off;
+      CREATE POLICY slow ON quorate_parts USING (part < 3 OR pg_sleep(1) IS NULL)`);
+    expect((await engine.parts([[0, 0]], 16))[0]).toMatchObject([{ part: 0 }, { part: 1 }]);
+  });
 });
