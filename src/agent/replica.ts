@@ -370,14 +370,13 @@ export class Replica {
   }
 }
 
-/** Whether the database has gone back in time, and may take the head that says so at a later try. */
-function isStopPending(error: Error): error is QuorateError & { readonly cause: QuorateError } {
+/**
+ * Whether the database has gone back in time, and has not taken the head that says so. A later try may work even after a refusal: the
+ * restore of a dump brings keys and rights last.
+ */
+function isStopPending(error: Error): error is QuorateError & { readonly cause: Error } {
   const { code, cause } = error as QuorateError;
-  return (
-    code === "DIVERGED" &&
-    cause instanceof QuorateError &&
-    ["CANNOT_CONNECT", "DISK_FULL"].includes(cause.code)
-  );
+  return code === "DIVERGED" && cause instanceof Error;
 }
 
 /** The journal gets no new segment once the next snapshot would not fit: the group then refuses writes, but answers reads. */

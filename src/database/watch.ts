@@ -51,8 +51,7 @@ export class HeadWatch {
       // Without a head we keep the known generation: a restore may be under way, and its files must not count as none.
       const marked = { ...(head ?? known), leaseMs: known.leaseMs, writer: "", address: "", stopped };
       await this.#engine.commit("any", { head: marked, puts: [], deletes: [] }).catch((error: Error) => {
-        // A later try may work even after a refusal: the restore of a dump brings keys and rights last.
-        throw wentBack(this.#engine, stopped, notDone("CANNOT_CONNECT", error.message, "Try again.", error));
+        throw wentBack(this.#engine, stopped, error);
       });
       throw wentBack(this.#engine, stopped);
     }
