@@ -365,7 +365,8 @@ export class Gossip implements Core<GossipProtocol> {
   #noteHandedOver(member: AgentId, through: number): void {
     if (through <= (this.#handedOver.get(member) ?? 0)) return;
     this.#handedOver.set(member, through);
-    if (this.#isHeir(member)) this.#handOver();
+    // Go on even if that peer has left meanwhile: the next round of gossip may be too late.
+    if (through === this.values.own?.through) this.#handOver();
   }
 
   /** Rumours carry only the last few writes, and an agent that leaves has no time for anti-entropy. */

@@ -124,6 +124,17 @@ test("no write is lost when most agents leave, one right after the other", () =>
   expect(fleet.read("count/0", [stayer!])).toEqual([7]);
 });
 
+test("agents that leave at the same time hand over without waiting for rounds of gossip", () => {
+  const fleet = new SharingFleet({ seed: 1, count: 6 });
+  const [stayer, ...leavers] = fleet.agents;
+  for (const leaver of leavers) {
+    for (let key = 0; key < 40; key++) fleet.change(leaver, `count/${key}`, { kind: "add", amount: 1 });
+    fleet.act(leaver, (core, now, out) => core.leave(now, out));
+  }
+  fleet.run(30);
+  expect(fleet.read("count/0", [stayer!])).toEqual([5]);
+});
+
 describe("G7: all agents read the last write", () => {
   test.each(seedsTo(4))("after loss, repetition, partitions and restarts (seed %i)", (seed) => {
     const fleet = new SharingFleet({
