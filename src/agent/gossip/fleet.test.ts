@@ -7,15 +7,16 @@ import { limits } from "../../core/limits.ts";
 import { encodeText } from "../../core/text.ts";
 import type { Clock } from "../../driver/world.ts";
 import { dotsKind, keyOf, lastKind, maximumKind, type ValueChange } from "../../gossip/index.ts";
+import { aCard } from "../../gossip/test-members.ts";
 import { silentLogger } from "../../platform/logger.ts";
-import { Fleet } from "./fleet.ts";
+import { Fleet, type FleetOptions } from "./fleet.ts";
 import { encode } from "../../log/layout.ts";
 import { fleetAnswer, type FleetAnswer, type FleetRequest, type Mark } from "../../net/fleet-wire.ts";
 import { timingsOf } from "./tuning.ts";
 
 const time = new ManualTime();
 
-function aloneFleet(clock: Clock = time): Fleet {
+function aloneFleet(clock: Clock = time, more: Partial<FleetOptions> = {}): Fleet {
   const fleet = new Fleet({
     self: "a" as AgentId,
     address: "127.0.0.1:1" as Address,
@@ -26,6 +27,7 @@ function aloneFleet(clock: Clock = time): Fleet {
     logger: silentLogger,
     hasDatagrams: () => true,
     wire: { send: () => {} },
+    ...more,
   });
   onTestFinished(() => fleet.close());
   return fleet;
@@ -51,6 +53,15 @@ const key = (name: string): string => keyOf(lastKind, "s", name);
 
 const change = (fleet: Fleet, name: string, to: ValueChange): FleetAnswer | undefined =>
   answerOf(fleet, { kind: "change", key: key(name), change: to, seenBy: "self" });
+
+test("an agent notices that it stood still for as long as clients wait, even if its probes are rare", () => {
+  let stillMicros = 0;
+  const clock = { monotonic: () => (time.monotonic() + stillMicros) as Micros, wall: () => time.wall() };
+  const timings = { ...timingsOf({ profile: "wan" }), probeIntervalMs: 60_000 };
+  const fleet = aloneFleet(clock, { timings, known: [aCard("b")] });
+  stillMicros = limits.clientSilenceMsMax * 1000;
+  expect(fleet.host.isCatchingUp).toBe(true);
+});
 
 test("the first watch is answered at once, even without values, and the next one waits", () => {
   const fleet = aloneFleet();

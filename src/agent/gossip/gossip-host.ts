@@ -33,6 +33,8 @@ const stillMicros = 250_000;
 const catchUpMicros = 10_000;
 /** And so many turns, however slow: one reads a connection's requests, one its end, and one reports that. */
 const catchUpTurns = 3;
+/** An agent with peers wakes at least this often, so that it notices a standstill that made a client move to one. */
+const sleepMicrosMax = 1_000_000;
 
 export class GossipHost {
   readonly core: Gossip;
@@ -145,8 +147,10 @@ export class GossipHost {
     const { deadline } = this.core;
     if (this.#isClosed || deadline >= this.#armedFor) return;
     this.#cancel?.();
-    this.#armedFor = deadline;
-    this.#cancel = this.#options.scheduler.at(deadline, () => {
+    const { clock, scheduler } = this.#options;
+    const latest = this.core.membership.roster.count > 0 ? clock.monotonic() + sleepMicrosMax : deadline;
+    this.#armedFor = Math.min(deadline, latest) as Micros;
+    this.#cancel = scheduler.at(this.#armedFor, () => {
       this.#noticeStandstill();
       this.#armedFor = Number.POSITIVE_INFINITY as Micros;
       this.act((core, now, out) => core.wake(now, out));
