@@ -45,7 +45,7 @@ class AgentHost extends GroupHost implements RunningAgent {
 
   protected override openFleet(): FleetAccess {
     const { fleet } = this.#runtime;
-    if (fleet !== undefined) return { gateway: fleet, report: () => fleet.report() };
+    if (fleet !== undefined) return { gateway: fleet.direct, report: () => fleet.report() };
     throw badOption(`Agent ${this.id} does not gossip.`, "Start it without `gossip: false`.");
   }
 

@@ -94,7 +94,7 @@ class InProcessFleet {
       });
     }
     member.handle ??= new GossipHandle({
-      client: new FleetClient(member.fleet, () => this.#scheduler.hold()),
+      client: new FleetClient(member.fleet.direct, () => this.#scheduler.hold()),
       name: "shared",
       kinds: this.#options.kinds,
       report: () => member.fleet.report(),

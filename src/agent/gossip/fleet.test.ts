@@ -90,6 +90,25 @@ test("after a standstill, a change is dropped if its client turns out to be gone
   expect(changesOf(fleet)?.changes).toEqual([{ key: key("k"), value: 2 }]);
 });
 
+test("after a standstill, a change from this process is made at once, so closing its handle does not drop it", () => {
+  let stillMicros = 0;
+  const fleet = aloneFleet({
+    monotonic: () => (time.monotonic() + stillMicros) as Micros,
+    wall: () => time.wall(),
+  });
+  stillMicros = 60_000_000;
+  const request = {
+    kind: "change",
+    key: key("k"),
+    change: { kind: "set", value: 1 },
+    seenBy: "self",
+  } as const;
+  fleet.direct.ask(request, () => {})();
+  stillMicros = 0;
+  time.pass(61_000);
+  expect(changesOf(fleet)?.changes).toEqual([{ key: key("k"), value: 1 }]);
+});
+
 test("a watcher that comes from another agent gets everything, including deletions", () => {
   const fleet = aloneFleet();
   change(fleet, "gone", { kind: "set", value: 1 });

@@ -80,6 +80,11 @@ export class Fleet implements FleetGateway {
     return this.#host;
   }
 
+  /** For callers in this process. They can't have moved to another agent, so their requests never wait after a standstill. */
+  get direct(): FleetGateway {
+    return { ask: (request, done) => this.#begin(request, done), learn: (kind) => this.learn(kind) };
+  }
+
   /** Members that are alive or suspect, this agent included. */
   get thereCount(): number {
     return this.#host.core.membership.thereCount;
