@@ -243,13 +243,15 @@ test("a member whose disk hangs does not gather records without end, and continu
   expect(member.core.executed).toBe(executed + 1);
 });
 
-test.each([
-  { proof: "decision", count: 3 },
-  { proof: "decision", count: 5 },
-  { proof: "stable checkpoint", count: 3 },
-])("B28: a member does not restart with other members: $count, by a $proof", ({ proof, count }) => {
-  const member = TestMember.woken().decideThrough(4).stabilize(4);
-  if (proof !== "decision") member.records = member.records.filter(({ kind }) => kind !== "executed");
-  member.messages = new MessageFactory(count);
-  expect(() => member.restart(1)).toThrow(expect.objectContaining({ code: "DATA_FOREIGN" }));
+test("B28: a member does not restart with other members", () => {
+  for (const count of [3, 5]) {
+    const member = TestMember.woken().decideThrough(4).stabilize(4);
+    member.messages = new MessageFactory(count);
+    const foreign = expect.objectContaining({ code: "DATA_FOREIGN" }) as Error;
+    expect(() => member.restart(1)).toThrow(foreign);
+    // Without decisions, the stable checkpoint tells.
+    member.records = member.records.filter(({ kind }) => kind !== "executed");
+    member.durable = member.records.length;
+    expect(() => member.restart(1)).toThrow(foreign);
+  }
 });
