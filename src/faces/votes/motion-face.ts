@@ -217,11 +217,8 @@ async function listed(
   which: "all" | "open",
 ): Promise<readonly MotionState[]> {
   const motions: MotionState[] = [];
-  for await (const page of table.pages(read, "list", { open: which === "open" })) {
-    // Agents of earlier builds ignore `open`.
-    const wanted = page.filter(({ outcome }) => which === "all" || outcome === undefined);
-    motions.push(...wanted.map((motion) => seenBy(table.client.proposer, motion)));
-  }
+  for await (const page of table.pages(read, "list", { open: which === "open" }))
+    motions.push(...page.map((motion) => seenBy(table.client.proposer, motion)));
   return motions;
 }
 
