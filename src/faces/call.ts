@@ -6,8 +6,11 @@ import { limits } from "../core/limits.ts";
 import { deniedError, takesPart, type Gateway } from "../net/gateway.ts";
 import { deniedStart } from "../state/access.ts";
 import { noSuchCall } from "../state/calls.ts";
-import { accessMachine } from "../state/grants.ts";
+import { gatesAreFull } from "../state/gates.ts";
+import { accessMachine, grantsAreFull } from "../state/grants.ts";
+import { motionsAreFull } from "../state/motions.ts";
 import { queuesAreFull } from "../state/queues.ts";
+import { statementsAreFull } from "../state/statements.ts";
 
 /** The form of generated request ids: the session's number and the command's sequence number in it. */
 export const ownRequestId: RegExp = /^@([1-9][0-9]{0,15})\.([1-9][0-9]{0,15})$/;
@@ -144,25 +147,16 @@ export function hasUnknownOutcome(error: unknown): error is QuorateError {
 /** The remedy for each full table, by its refusal. The words of a refusal are part of the state's rules, so they can't grow. */
 const remedies = new Map([
   [
-    `there are ${limits.gatesMax} gates already: forget some`,
+    gatesAreFull,
     "Forget actions that nobody will ask for again, since they could then run again: `quorate gates forget`, or gates.forget for many.",
   ],
-  [
-    `there are ${limits.motionsMax} motions already: forget some`,
-    "Delete closed votes: `quorate vote forget`, or motions.forget for many.",
-  ],
+  [motionsAreFull, "Delete closed votes: `quorate vote forget`, or motions.forget for many."],
   [
     queuesAreFull,
     "All queues share the limit: see `quorate queue`. Start workers, or delete dead letters: `quorate queue remove`, or queues.remove for many.",
   ],
-  [
-    `there are ${limits.grantRowsMax} grants and tokens already`,
-    "A revoked name still counts. Use a name that `quorate access` lists.",
-  ],
-  [
-    "there are as many statements as the limits allow: see statementRowsMax",
-    "Statements can't be deleted. Store further ones in another group.",
-  ],
+  [grantsAreFull, "A revoked name still counts. Use a name that `quorate access` lists."],
+  [statementsAreFull, "Statements can't be deleted. Store further ones in another group."],
 ]);
 
 /** The state machine rejected the command by throwing. Every member did the same, and the state did not change. */

@@ -156,6 +156,8 @@ function changingRules(change: TableCommand): TableCommand {
   };
 }
 
+export const gatesAreFull: string = `there are ${limits.gatesMax} gates already: forget some`;
+
 /** Starts a run. A repeat with the same claim extends that run. */
 function enter(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
@@ -164,8 +166,7 @@ function enter(table: Table, fields: Fields, context: TableContext): Json {
   const ttlMs = fields.integer("ttlMs", 1, limits.leaseMsMax);
   const policy = fields.value("approvers") === undefined ? undefined : readApprovers(fields);
   const row = find(table, name, context);
-  if (row === undefined && table.size >= limits.gatesMax)
-    throw new MalformedError(`there are ${limits.gatesMax} gates already: forget some`);
+  if (row === undefined && table.size >= limits.gatesMax) throw new MalformedError(gatesAreFull);
   const rule = ruleFor(table, name);
   // Only a call's first command may correct the arguments: otherwise two waiting callers would replace each other's arguments
   // for ever.

@@ -100,6 +100,8 @@ export function grantParts(state: GrantContext): TableMachineParts {
   };
 }
 
+export const grantsAreFull: string = `there are ${limits.grantRowsMax} grants and tokens already`;
+
 /**
  * Sets a name's role, and returns the previous grant. The name's token and browsers stay, unless there is a new token or the
  * role is `none`.
@@ -113,7 +115,7 @@ function grant(table: Table, fields: Fields): Json {
   // A full table must not prevent a revocation, or a lower role for all others.
   const isNew = before === undefined && role !== "none" && !name.startsWith("@");
   if (isNew && table.size - denialsIn(table).count >= limits.grantRowsMax)
-    throw new MalformedError(`there are ${limits.grantRowsMax} grants and tokens already`);
+    throw new MalformedError(grantsAreFull);
   const tokenHash = role === "none" ? undefined : (newHash ?? before?.tokenHash);
   if (before?.tokenHash !== undefined && before.tokenHash !== tokenHash)
     table.delete(tokenKey(before.tokenHash));

@@ -106,6 +106,8 @@ function list(table: Table, fields: Fields, clock: TableClock): Json {
   return { motions, ...next };
 }
 
+export const motionsAreFull: string = `there are ${limits.motionsMax} motions already: forget some`;
+
 /** Idempotent: a repeat neither opens a second motion nor changes the first. */
 function open(table: Table, fields: Fields, context: TableContext): Json {
   const name = fields.name("name");
@@ -116,8 +118,7 @@ function open(table: Table, fields: Fields, context: TableContext): Json {
       return { kind: "argumentsDiffer" } satisfies OpenAnswer;
     return { kind: row.isClosed ? "closed" : "open" } satisfies OpenAnswer;
   }
-  if (table.size >= limits.motionsMax)
-    throw new MalformedError(`there are ${limits.motionsMax} motions already: forget some`);
+  if (table.size >= limits.motionsMax) throw new MalformedError(motionsAreFull);
   const opened = { index: context.index, timeMs: context.time };
   const named = asked.signed && { opened, sha256: motionHash(table, motionText(name, asked, opened)) };
   store(table, name, { asked, until: context.now + lastsMs, isClosed: false, ballots: [], ...named });

@@ -126,9 +126,10 @@ function registeredKeys(table: Table, by: string): readonly string[] {
   return table.get<{ readonly keys: readonly string[] }>(keysKey(by))?.keys ?? [];
 }
 
+export const statementsAreFull = "there are as many statements as the limits allow: see statementRowsMax";
+
 function requireRoom(table: Table): void {
-  if (table.size >= limits.statementRowsMax)
-    throw new MalformedError("there are as many statements as the limits allow: see statementRowsMax");
+  if (table.size >= limits.statementRowsMax) throw new MalformedError(statementsAreFull);
 }
 
 /** Advances the time as of which verdicts hold. With a policy, it answers as `explain` does. */
