@@ -3,14 +3,14 @@
  * would put into them; who gets in where is in `src/api/keys.test.ts`.
  */
 import { spawnSync } from "node:child_process";
-import { chmodSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { chmodSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { TestKeys } from "../../../test/support/keys.ts";
 import { hasOpenssl, OpensslAuthority } from "../../../test/support/openssl-authority.ts";
 import { complaint, Notes, temporaryFolder } from "../../../test/support/runtime.ts";
 import { Authority } from "./authority.ts";
-import { agentCredentials, Credentials, distrust, stampOf } from "./credentials.ts";
+import { agentCredentials, Credentials, distrust, ownCredentials, stampOf } from "./credentials.ts";
 
 const blocks = (text: string): string[] => text.match(/-----BEGIN[^-]+-----[^-]+-----END[^-]+-----\n/g) ?? [];
 
@@ -83,6 +83,13 @@ describe("a file of keys", () => {
       const told = await complaint(() => agentCredentials(join(keys.folder, `${name}.pem`), "b"));
       expect(told).toContain(`those of ${whose}, not of agent b`);
     }
+  });
+
+  test.runIf(process.platform !== "win32")("behind a link that leads nowhere is missed", async () => {
+    const dataDir = temporaryFolder();
+    expect(ownCredentials("a", { dataDir })).toBeUndefined();
+    symlinkSync(join(dataDir, "not-mounted"), join(dataDir, "keys.pem"));
+    expect(await complaint(() => ownCredentials("a", { dataDir }))).toMatch(/^BAD_OPTION: .* no such file/);
   });
 
   test("is reloaded once it is replaced; the old keys stay if the new file is invalid or has another name", async () => {

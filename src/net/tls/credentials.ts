@@ -3,7 +3,7 @@
  * authorities that we trust. `quorate keys` makes such files; those of any other authority will do.
  */
 import { constants, createPrivateKey, X509Certificate, type KeyObject } from "node:crypto";
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { lstatSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from "node:tls";
 import { badOption } from "../../core/arguments.ts";
@@ -191,7 +191,7 @@ export function ownCredentials(
 ): Credentials | undefined {
   if (loadedKeys !== undefined) return loadedKeys;
   const path = join(dataDir, credentialsFileName);
-  if (keys === undefined && !existsSync(path)) return undefined;
+  if (keys === undefined && !hasEntry(path)) return undefined;
   return agentCredentials(keys ?? path, agent, logger);
 }
 
@@ -221,6 +221,16 @@ export function distrust(why: string, clock: "its clock" | "the clock here"): st
 
 function whose({ name, isAgent }: Party): string {
   return `${isAgent ? "agent" : "the client"} ${name}`;
+}
+
+/** Also true for a link that leads nowhere, as to a secret that is not mounted: its agent must not start without TLS. */
+function hasEntry(path: string): boolean {
+  try {
+    lstatSync(path);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function isFolder(path: string): boolean {
