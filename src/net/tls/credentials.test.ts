@@ -178,6 +178,17 @@ describe("a file of keys", () => {
     expect(new Credentials(authority.issue("", [authority], "empty")).party.name).toBe("");
   });
 
+  test.skipIf(!hasOpenssl)("names the highest authority of its chain, and none that is only repeated", () => {
+    const folder = temporaryFolder();
+    const root = new OpensslAuthority(folder, "root");
+    const policy = new OpensslAuthority(folder, "policy", root);
+    const path = new OpensslAuthority(folder, "issuing", policy).issue("a", [policy, root]);
+    rewrite(path, (parts) => [...parts, readFileSync(join(folder, "issuing.crt"), "utf8")]);
+    expect(new Credentials(path).widest).toBe("root");
+    rewrite(path, (parts) => [...parts.slice(0, 2), root.certificate, root.certificate]);
+    expect(new Credentials(path).widest).toBeUndefined();
+  });
+
   test("that expires soon is logged once, not for each connection", async () => {
     const keys = await TestKeys.make();
     const notes = new Notes();

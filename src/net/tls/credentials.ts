@@ -85,7 +85,7 @@ export class Credentials {
     return new Date(this.endsAtMs).toISOString().slice(0, 10);
   }
 
-  /** A trusted authority that signed another one in the file, by name. It admits everything below it. */
+  /** The highest trusted authority that signed another one in the file, by name. It admits everything below it. */
   get widest(): string | undefined {
     return this.#held.widest;
   }
@@ -277,7 +277,6 @@ function read(path: string): LoadedKeys {
       "Add the certificate of the authority that the others have theirs from.",
     );
   }
-  const above = believed.find((one) => believed.some((other) => other !== one && other.checkIssued(one)));
   const options: SecureContextOptions = {
     key: key.export({ type: "pkcs8", format: "pem" }),
     // We send intermediate certificates but no root: a side that lacks the root would not trust it anyway.
@@ -297,10 +296,19 @@ function read(path: string): LoadedKeys {
       firstStartOf(believed.filter((one) => own.checkIssued(one))),
     ),
     endsAtMs: endOf(own, believed),
-    widest: above && partyOf(above).name,
+    widest: widestOf(believed),
     options,
     context: contextOf(path, options),
   };
+}
+
+/** The top of a chain, in whatever order the file has it. A renewed copy of an authority is not below the old one. */
+function widestOf(authorities: readonly X509Certificate[]): string | undefined {
+  const above = (one: X509Certificate): X509Certificate[] =>
+    authorities.filter((other) => other.subject !== one.subject && one.checkIssued(other));
+  const signers = authorities.flatMap(above);
+  const top = signers.find((one) => above(one).length === 0) ?? signers[0];
+  return top && partyOf(top).name;
 }
 
 /** A certificate is valid only as long as its authority, or a renewed copy of that. */
