@@ -8,7 +8,7 @@ export const hasOpenssl: boolean = spawnSync("openssl", ["version"]).status === 
 const forAuthorities =
   "basicConstraints=critical,CA:true\nkeyUsage=critical,keyCertSign\nsubjectKeyIdentifier=hash\n";
 const forPeople =
-  "basicConstraints=critical,CA:false\nkeyUsage=critical,digitalSignature\nextendedKeyUsage=serverAuth,clientAuth\nsubjectKeyIdentifier=hash\nauthorityKeyIdentifier=keyid\n";
+  "basicConstraints=critical,CA:false\nkeyUsage=critical,digitalSignature\nsubjectKeyIdentifier=hash\nauthorityKeyIdentifier=keyid\n";
 
 export class OpensslAuthority {
   readonly #folder: string;
@@ -26,8 +26,13 @@ export class OpensslAuthority {
   }
 
   /** Returns the path of a file with the private key of `name`, its certificate, and those of `authorities`. */
-  issue(name: string, authorities: readonly OpensslAuthority[], file = name): string {
-    this.#certify(file, name, forPeople, this);
+  issue(
+    name: string,
+    authorities: readonly OpensslAuthority[],
+    file = name,
+    uses = "serverAuth,clientAuth",
+  ): string {
+    this.#certify(file, name, `${forPeople}extendedKeyUsage=${uses}\n`, this);
     const path = join(this.#folder, `${file}.pem`);
     const own = ["key", "crt"].map((kind) => readFileSync(join(this.#folder, `${file}.${kind}`), "utf8"));
     writeFileSync(path, [...own, ...authorities.map(({ certificate }) => certificate)].join(""));

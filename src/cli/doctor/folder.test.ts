@@ -3,8 +3,9 @@ import { chmodSync, cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writ
 import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Child } from "../../../test/support/child.ts";
+import { TestKeys } from "../../../test/support/keys.ts";
 import { temporaryFolder } from "../../../test/support/runtime.ts";
 import { AgentRuntime } from "../../agent/agent.ts";
 import { createClusterFolder } from "../cluster/cluster-folder.ts";
@@ -65,6 +66,15 @@ describe("an agent that does not run", () => {
   test("another agent's key", async () => {
     cpSync(join(other.dataFolder, "key.pem"), join(place.dataFolder, "key.pem"));
     expect((await found())[0]).toMatch(/^problem: .*private key file holds another.*DATA_FOREIGN$/);
+  });
+
+  test("TLS keys that are not valid yet", async () => {
+    onTestFinished(() => void vi.useRealTimers());
+    vi.setSystemTime(Date.now() + 5 * 24 * 60 * 60 * 1000);
+    const keys = await (await TestKeys.make()).add(place.id, { days: 90 });
+    vi.useRealTimers();
+    writeFileSync(join(place.dataFolder, "keys.pem"), readFileSync(keys), { mode: 0o600 });
+    expect(await found()).toEqual([expect.stringMatching(/^problem: .* is not valid before/), stopped()]);
   });
 
   test("no key at all", async () => {

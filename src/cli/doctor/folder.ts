@@ -122,10 +122,11 @@ function checkCredentials(found: Findings, id: string, dataFolder: string): Cred
     reportDataProblem(found, error);
   }
   if (credentials === undefined) return undefined;
-  const { daysLeft, lastDay, widest } = credentials;
+  const { daysLeft, lastDay, flaw, widest } = credentials;
   const until = `its TLS keys ${daysLeft > 0 ? "are valid until" : "ended on"} ${lastDay}`;
   const renew = `Create new ones with \`quorate keys\`, and copy them to ${dataFolder} as ${credentialsFileName}. The running agent picks them up.`;
-  if (daysLeft >= warningDays) found.fine(until);
+  if (flaw !== undefined) reportDataProblem(found, flaw);
+  else if (daysLeft >= warningDays) found.fine(until);
   else if (daysLeft > 0) found.warning(until, renew);
   else found.problem(until, renew);
   if (widest !== undefined) {

@@ -162,6 +162,20 @@ describe("a file of keys", () => {
     },
   );
 
+  test.skipIf(!hasOpenssl)("for servers alone replaces keys that work only when these expire", () => {
+    onTestFinished(() => void vi.useRealTimers());
+    const authority = new OpensslAuthority(temporaryFolder(), "root");
+    const notes = new Notes();
+    const credentials = new Credentials(authority.issue("a", [authority]), notes);
+    renameSync(authority.issue("a", [authority], "new", "serverAuth"), credentials.path);
+    credentials.refresh();
+    expect(notes.lines.at(-1)).toMatch(/old keys are still in use: .* lacks the extended key usage "client"/);
+    expect(credentials.flaw).toBeUndefined();
+    vi.setSystemTime(credentials.endsAtMs);
+    credentials.refresh();
+    expect(credentials.flaw?.message).toContain("lacks the extended key usage");
+  });
+
   test("counts as changed after chmod, which may have made it readable", async () => {
     const path = join((await TestKeys.make("a")).folder, "a.pem");
     const before = stampOf(path);

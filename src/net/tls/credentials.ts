@@ -7,6 +7,7 @@ import { lstatSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from "node:tls";
 import { badOption } from "../../core/arguments.ts";
+import type { QuorateError } from "../../core/errors.ts";
 import { silentLogger, type Logger } from "../../platform/logger.ts";
 
 /**
@@ -22,6 +23,8 @@ export const nobody: Party = { name: "", isAgent: false };
 
 /** Extended key usage "TLS server": only agents have it. One without any usage may do everything. */
 const serverUse = "1.3.6.1.5.5.7.3.1";
+/** Extended key usage "TLS client": whoever dials needs it, also an agent. */
+const clientUse = "1.3.6.1.5.5.7.3.2";
 const dayMs = 24 * 60 * 60 * 1000;
 /** We log once a day that a certificate expires, starting this many days before. */
 export const warningDays = 30;
@@ -31,6 +34,7 @@ interface LoadedKeys {
   readonly party: Party;
   readonly startsAtMs: number;
   readonly endsAtMs: number;
+  readonly mayDial: boolean;
   readonly widest: string | undefined;
   readonly options: SecureContextOptions;
   readonly context: SecureContext;
@@ -49,7 +53,7 @@ export class Credentials {
   #held: LoadedKeys;
   /** Tells one state of the file from another. */
   #stamp: string;
-  /** When the keys that wait in the file become valid. */
+  /** When to take the keys that wait in the file. */
   #rereadAtMs = Infinity;
   #warnedAtMs = 0;
   readonly #renewed: (() => void)[] = [];
@@ -64,6 +68,8 @@ export class Credentials {
     this.#logger = logger;
     this.#stamp = stampOf(path);
     this.#held = this.#read(path);
+    const { flaw } = this;
+    if (flaw !== undefined) logger.warn(flaw.message);
     this.#warn();
   }
 
@@ -83,6 +89,12 @@ export class Credentials {
   /** As YYYY-MM-DD, in UTC. */
   get lastDay(): string {
     return new Date(this.endsAtMs).toISOString().slice(0, 10);
+  }
+
+  /** Why agents refuse these keys now, apart from their expiry. */
+  get flaw(): QuorateError | undefined {
+    if (!this.#held.mayDial) return notForClients(this.path);
+    return this.#held.startsAtMs > Date.now() ? notValidYet(this.path, this.#held) : undefined;
   }
 
   /** The highest trusted authority that signed another one in the file, by name. It admits everything below it. */
@@ -138,8 +150,12 @@ export class Credentials {
       }
       if (held.startsAtMs > Date.now()) {
         this.#rereadAtMs = held.startsAtMs;
-        const start = new Date(held.startsAtMs).toISOString();
-        throw badOption(`The certificate in ${this.path} is not valid before ${start}.`, "Wait until then.");
+        throw notValidYet(this.path, held);
+      }
+      if (!held.mayDial && this.#held.mayDial && this.daysLeft > 0) {
+        // They still serve clients, which expired keys don't.
+        this.#rereadAtMs = this.endsAtMs;
+        throw notForClients(this.path);
       }
       this.#held = held;
     } catch (error) {
@@ -208,8 +224,25 @@ function partyOf(certificate: X509Certificate): Party {
   const names = subject.split("\n").filter((line) => line.startsWith("CN="));
   // With several names it would be unclear which one counts.
   const name = names.length === 1 ? (names[0] ?? "").slice(3) : "";
-  const uses = certificate.keyUsage as readonly string[] | undefined;
-  return { name, isAgent: uses === undefined || uses.includes(serverUse) };
+  return { name, isAgent: isFor(certificate, serverUse) };
+}
+
+function isFor(certificate: X509Certificate, use: string): boolean {
+  return (certificate.keyUsage as readonly string[] | undefined)?.includes(use) ?? true;
+}
+
+function notValidYet(path: string, { startsAtMs }: LoadedKeys): QuorateError {
+  return badOption(
+    `The certificate in ${path} is not valid before ${new Date(startsAtMs).toISOString()}.`,
+    "Check the clocks here and where it was made, or wait until then.",
+  );
+}
+
+function notForClients(path: string): QuorateError {
+  return badOption(
+    `The certificate in ${path} lacks the extended key usage "client", so no agent lets it in.`,
+    'Get one with "server" and "client" for an agent, or with "client" alone for a client.',
+  );
 }
 
 /** Why a certificate is rejected. If its dates are the reason, adds the time of the verifier's clock, which may be wrong. */
@@ -296,6 +329,7 @@ function read(path: string): LoadedKeys {
       firstStartOf(believed.filter((one) => own.checkIssued(one))),
     ),
     endsAtMs: endOf(own, believed),
+    mayDial: isFor(own, clientUse),
     widest: widestOf(believed),
     options,
     context: contextOf(path, options),
@@ -337,6 +371,7 @@ function readTrust(path: string): LoadedKeys {
     party: nobody,
     startsAtMs: firstStartOf(authorities),
     endsAtMs,
+    mayDial: true,
     widest: undefined,
     options,
     context: contextOf(path, options),
