@@ -13,6 +13,7 @@ import { clusterIdText } from "../../files/cluster-id.ts";
 import {
   type Credentials,
   credentialsFileName,
+  howToReplaceAuthority,
   ownCredentials,
   warningDays,
 } from "../../net/tls/credentials.ts";
@@ -122,13 +123,9 @@ function checkCredentials(found: Findings, id: string, dataFolder: string): Cred
     reportDataProblem(found, error);
   }
   if (credentials === undefined) return undefined;
-  const { daysLeft, lastDay, flaw, widest } = credentials;
-  const until = `its TLS keys ${daysLeft > 0 ? "are valid until" : "ended on"} ${lastDay}`;
   const renew = `Create new ones with \`quorate keys\`, and copy them to ${dataFolder} as ${credentialsFileName}. The running agent picks them up.`;
-  if (flaw !== undefined) reportDataProblem(found, flaw);
-  else if (daysLeft >= warningDays) found.fine(until);
-  else if (daysLeft > 0) found.warning(until, renew);
-  else found.problem(until, renew);
+  checkValidity(found, credentials, renew);
+  const { widest } = credentials;
   if (widest !== undefined) {
     found.warning(
       `any certificate from an authority below ${widest} is accepted`,
@@ -136,6 +133,17 @@ function checkCredentials(found: Findings, id: string, dataFolder: string): Cred
     );
   }
   return credentials;
+}
+
+/** `renew`: how to get new keys from the same authority. */
+function checkValidity(found: Findings, credentials: Credentials, renew: string): void {
+  const { daysLeft, lastDay, flaw, endsWithAuthority } = credentials;
+  const until = `its TLS keys ${daysLeft > 0 ? "are valid until" : "ended on"} ${lastDay}`;
+  const toDo = endsWithAuthority ? `They end with their authority. ${howToReplaceAuthority}` : renew;
+  if (flaw !== undefined) reportDataProblem(found, flaw);
+  else if (daysLeft >= warningDays) found.fine(until);
+  else if (daysLeft > 0) found.warning(until, toDo);
+  else found.problem(until, toDo);
 }
 
 /** Its journal and snapshots. */

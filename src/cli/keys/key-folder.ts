@@ -7,7 +7,13 @@ import { dirname, join } from "node:path";
 import { refuseExisting } from "../../files/backup/backup-writer.ts";
 import { makeFolderDurably, writeFileDurably } from "../../files/durable-file.ts";
 import { Authority } from "../../net/tls/authority.ts";
-import { authoritiesIn, Credentials, credentialsFileName, type Party } from "../../net/tls/credentials.ts";
+import {
+  authoritiesIn,
+  Credentials,
+  credentialsFileName,
+  howToReplaceAuthority,
+  type Party,
+} from "../../net/tls/credentials.ts";
 import { refusal, usageFailure, withHint } from "../failure.ts";
 import { compareNames } from "../name-order.ts";
 
@@ -42,8 +48,6 @@ export interface NewKeys {
 
 const authorityName = "authority";
 const dayMs = 24 * 60 * 60 * 1000;
-
-export const howToReplaceAuthority = "Replace the authority: docs/guides/several-machines.md says how.";
 
 /**
  * Rejects with `DATA_EXISTS` if such a key exists, `DATA_MISSING` if the authority is missing, and `BAD_OPTION` if it has expired. Then

@@ -5,12 +5,12 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { present } from "../../core/assert.ts";
 import { agentId } from "../../core/ids.ts";
 import { shellQuoted } from "../../core/shell-quoted.ts";
-import { credentialsFileName, warningDays } from "../../net/tls/credentials.ts";
+import { credentialsFileName, howToReplaceAuthority, warningDays } from "../../net/tls/credentials.ts";
 import type { CommandContext } from "../context.ts";
 import { usageFailure } from "../failure.ts";
 import { newCommand, timeIn } from "../options.ts";
 import { tableLines } from "../terminal/table.ts";
-import { howToReplaceAuthority, type KeyFile, keysIn, makeKeys } from "./key-folder.ts";
+import { type KeyFile, keysIn, makeKeys } from "./key-folder.ts";
 
 interface KeysOptions {
   readonly in: string;

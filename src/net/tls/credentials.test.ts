@@ -214,6 +214,20 @@ describe("a file of keys", () => {
     expect(notes.lines[0]).toContain("ends in 19 days: make another one with `quorate keys`");
     expect(notes.lines[1]).toContain("has ended");
   });
+
+  test("that ends with its authority says so, and its end is logged at once", async () => {
+    onTestFinished(() => void vi.useRealTimers());
+    const notes = new Notes();
+    const credentials = new Credentials(await (await TestKeys.make()).add("a", { days: 9999 }), notes);
+    for (const afterEndMs of [-2000, -1000, 1000, 2000]) {
+      vi.setSystemTime(credentials.endsAtMs + afterEndMs);
+      credentials.refresh();
+    }
+    expect(notes.lines).toEqual([
+      expect.stringContaining("ends within a day, like its authority. Replace the authority"),
+      expect.stringContaining("has ended, like its authority"),
+    ]);
+  });
 });
 
 test("an expired certificate is rejected in the same words for a minute, so that logs can skip the repeats", () => {

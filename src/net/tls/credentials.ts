@@ -29,11 +29,14 @@ const dayMs = 24 * 60 * 60 * 1000;
 /** We log once a day that a certificate expires, starting this many days before. */
 export const warningDays = 30;
 
+export const howToReplaceAuthority = "Replace the authority: docs/guides/several-machines.md says how.";
+
 interface LoadedKeys {
   readonly text: string;
   readonly party: Party;
   readonly startsAtMs: number;
   readonly endsAtMs: number;
+  readonly endsWithAuthority: boolean;
   readonly mayDial: boolean;
   readonly widest: string | undefined;
   readonly options: SecureContextOptions;
@@ -79,6 +82,11 @@ export class Credentials {
 
   get endsAtMs(): number {
     return this.#held.endsAtMs;
+  }
+
+  /** If so, another certificate from the same authority lasts no longer. */
+  get endsWithAuthority(): boolean {
+    return this.#held.endsWithAuthority;
   }
 
   /** Not rounded; negative once the certificate has expired. */
@@ -167,9 +175,10 @@ export class Credentials {
   }
 
   #warn(): void {
-    const nowMs = Date.now();
     const { daysLeft } = this;
-    if (daysLeft >= warningDays || nowMs - this.#warnedAtMs < dayMs) return;
+    const nowMs = Date.now();
+    const hasJustEnded = daysLeft < 0 && this.#warnedAtMs <= this.endsAtMs;
+    if (daysLeft >= warningDays || (nowMs - this.#warnedAtMs < dayMs && !hasJustEnded)) return;
     this.#warnedAtMs = nowMs;
     const when =
       daysLeft < 0
@@ -177,7 +186,11 @@ export class Credentials {
         : daysLeft < 1
           ? "ends within a day"
           : `ends in ${Math.floor(daysLeft)} days`;
-    this.#logger.warn(`the certificate in ${this.path} ${when}: make another one with \`quorate keys\``);
+    this.#logger.warn(
+      this.endsWithAuthority
+        ? `the certificate in ${this.path} ${when}, like its authority. ${howToReplaceAuthority}`
+        : `the certificate in ${this.path} ${when}: make another one with \`quorate keys\``,
+    );
   }
 }
 
@@ -321,14 +334,15 @@ function read(path: string): LoadedKeys {
     // No session tickets: with one, a certificate that is no longer valid would still let its holder in.
     secureOptions: constants.SSL_OP_NO_TICKET,
   };
+  // A certificate is valid only as long as its authority, or a renewed copy of that.
+  const issuers = believed.filter((one) => own.checkIssued(one));
+  const [ownEndMs, issuersEndMs] = [Date.parse(own.validTo), lastEndOf(issuers)];
   return {
     text,
     party: partyOf(own),
-    startsAtMs: Math.max(
-      Date.parse(own.validFrom),
-      firstStartOf(believed.filter((one) => own.checkIssued(one))),
-    ),
-    endsAtMs: endOf(own, believed),
+    startsAtMs: Math.max(Date.parse(own.validFrom), firstStartOf(issuers)),
+    endsAtMs: Math.min(ownEndMs, issuersEndMs),
+    endsWithAuthority: issuersEndMs <= ownEndMs,
     mayDial: isFor(own, clientUse),
     widest: widestOf(believed),
     options,
@@ -345,10 +359,11 @@ function widestOf(authorities: readonly X509Certificate[]): string | undefined {
   return top && partyOf(top).name;
 }
 
-/** A certificate is valid only as long as its authority, or a renewed copy of that. */
-function endOf(own: X509Certificate, authorities: readonly X509Certificate[]): number {
-  const ends = authorities.filter((one) => own.checkIssued(one)).map(({ validTo }) => Date.parse(validTo));
-  return Math.min(Date.parse(own.validTo), ends.length > 0 ? Math.max(...ends) : Infinity);
+/** When the last of these authorities expires; never if there is none. */
+function lastEndOf(authorities: readonly X509Certificate[]): number {
+  return authorities.length > 0
+    ? Math.max(...authorities.map(({ validTo }) => Date.parse(validTo)))
+    : Infinity;
 }
 
 /** When the first of these authorities becomes valid; 0 if there is none. */
@@ -365,12 +380,12 @@ function readTrust(path: string): LoadedKeys {
     allowPartialTrustChain: true,
     minVersion: "TLSv1.3",
   } as const;
-  const endsAtMs = Math.max(...authorities.map(({ validTo }) => Date.parse(validTo)));
   return {
     text,
     party: nobody,
     startsAtMs: firstStartOf(authorities),
-    endsAtMs,
+    endsAtMs: lastEndOf(authorities),
+    endsWithAuthority: true,
     mayDial: true,
     widest: undefined,
     options,
