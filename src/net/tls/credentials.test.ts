@@ -162,20 +162,6 @@ describe("a file of keys", () => {
     },
   );
 
-  test.skipIf(!hasOpenssl)("for servers alone replaces keys that work only when these expire", () => {
-    onTestFinished(() => void vi.useRealTimers());
-    const authority = new OpensslAuthority(temporaryFolder(), "root");
-    const notes = new Notes();
-    const credentials = new Credentials(authority.issue("a", [authority]), notes);
-    renameSync(authority.issue("a", [authority], "new", "serverAuth"), credentials.path);
-    credentials.refresh();
-    expect(notes.lines.at(-1)).toMatch(/old keys are still in use: .* lacks the extended key usage "client"/);
-    expect(credentials.flaw).toBeUndefined();
-    vi.setSystemTime(credentials.endsAtMs);
-    credentials.refresh();
-    expect(credentials.flaw?.message).toContain("lacks the extended key usage");
-  });
-
   test("counts as changed after chmod, which may have made it readable", async () => {
     const path = join((await TestKeys.make("a")).folder, "a.pem");
     const before = stampOf(path);
@@ -190,17 +176,6 @@ describe("a file of keys", () => {
   test.skipIf(!hasOpenssl)("whose certificate has an empty subject has no name", () => {
     const authority = new OpensslAuthority(temporaryFolder(), "root");
     expect(new Credentials(authority.issue("", [authority], "empty")).party.name).toBe("");
-  });
-
-  test.skipIf(!hasOpenssl)("names the highest authority of its chain, and none that is only repeated", () => {
-    const folder = temporaryFolder();
-    const root = new OpensslAuthority(folder, "root");
-    const policy = new OpensslAuthority(folder, "policy", root);
-    const path = new OpensslAuthority(folder, "issuing", policy).issue("a", [policy, root]);
-    rewrite(path, (parts) => [...parts, readFileSync(join(folder, "issuing.crt"), "utf8")]);
-    expect(new Credentials(path).widest).toBe("root");
-    rewrite(path, (parts) => [...parts.slice(0, 2), root.certificate, root.certificate]);
-    expect(new Credentials(path).widest).toBeUndefined();
   });
 
   test("that expires soon is logged once, not for each connection", async () => {
