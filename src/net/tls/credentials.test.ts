@@ -3,6 +3,7 @@
  * would put into them; who gets in where is in `src/api/keys.test.ts`.
  */
 import { spawnSync } from "node:child_process";
+import { createPrivateKey } from "node:crypto";
 import { chmodSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
@@ -55,6 +56,16 @@ describe("a file of keys", () => {
   test.each<[string, (parts: string[]) => readonly string[], string]>([
     ["nothing", () => [], "no private key"],
     ["no private key", ([, ...others]) => others, "no private key"],
+    [
+      "a key with a password",
+      ([key = "", ...others]) => [
+        String(
+          createPrivateKey(key).export({ type: "pkcs8", format: "pem", cipher: "aes256", passphrase: "x" }),
+        ),
+        ...others,
+      ],
+      "has a password",
+    ],
     ["no certificate", ([key = ""]) => [key], "No certificate"],
     ["no authority", ([key = "", own = ""]) => [key, own], "no certificate of an authority"],
     ["two private keys", ([key = "", ...others]) => [key, ...others, key], "several private keys"],

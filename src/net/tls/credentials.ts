@@ -418,7 +418,9 @@ function textOf(path: string): string {
     const why = reasons[code ?? ""] ?? message;
     throw badOption(
       `The keys in ${path} can't be read: ${why}.`,
-      "Name a file that `quorate keys` has made.",
+      code === "EACCES"
+        ? "Let this user read it: check the owner and the mode of the file, and of its folder."
+        : "Name a file that `quorate keys` has made.",
       cause,
     );
   }
@@ -429,6 +431,12 @@ function keyIn(path: string, text: string): KeyObject {
     throw badOption(
       `${path} has several private keys.`,
       "Leave its own. Of an authority the certificate is enough: its private key could let in anyone.",
+    );
+  }
+  if (/BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: 4,ENCRYPTED/.test(text)) {
+    throw badOption(
+      `The private key in ${path} has a password.`,
+      "Replace it with one that has none: `openssl pkey -in FILE` prints that.",
     );
   }
   try {
