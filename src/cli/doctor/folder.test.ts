@@ -1,5 +1,14 @@
 /** A data folder that is damaged by hand in each way, and the port of its agent. */
-import { chmodSync, cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  cpSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -62,6 +71,17 @@ describe("an agent that does not run", () => {
       stopped(),
     ]);
   });
+
+  test.runIf(process.getuid?.() === 0)(
+    "a key of another owner, which chmod alone would lock away",
+    async () => {
+      const key = join(place.dataFolder, "key.pem");
+      chownSync(key, 1000, 0);
+      chmodSync(key, 0o440);
+      const advice = (await folderFindings(place, timeoutMs)).map(({ toDo }) => toDo);
+      expect(advice).toContain(`chown 0 ${key} && chmod 600 ${key}`);
+    },
+  );
 
   test("another agent's key", async () => {
     cpSync(join(other.dataFolder, "key.pem"), join(place.dataFolder, "key.pem"));

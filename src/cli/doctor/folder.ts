@@ -110,7 +110,10 @@ function checkPermissions(found: Findings, dataFolder: string): void {
   for (const [name, what, mode] of parts) {
     const path = join(dataFolder, name);
     if (!existsSync(path) || (statSync(path).mode & 0o077) === 0) continue;
-    found.warning(`${what} can be read by other users`, `chmod ${mode} ${shellQuoted(path)}`);
+    // A mounted secret belongs to root. With chmod alone, the agent could no longer read it.
+    const { uid } = statSync(dataFolder);
+    const first = statSync(path).uid === uid ? "" : `chown ${uid} ${shellQuoted(path)} && `;
+    found.warning(`${what} can be read by other users`, `${first}chmod ${mode} ${shellQuoted(path)}`);
   }
 }
 
