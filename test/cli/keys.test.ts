@@ -52,6 +52,9 @@ describe("agents with keys", { timeout: 90_000 }, () => {
     expect(joined).toMatchObject({ members: [{}, {}, {}, { id: "d", part: "voter" }] });
     const page = await place.run(["doctor", "--data", "d"]);
     expect(page.stdout).toContain("its TLS keys are valid until");
+    await place.run(["keys", "--client", "ann", "--force", "--days", "3"]);
+    const fromAfar = await place.run(["doctor", "--agent", a, ...asAnn]);
+    expect(fromAfar.stdout).toMatch(/keys\/ann\.pem\n +! its TLS keys are valid until/);
   });
 });
 

@@ -22,7 +22,7 @@ import { probeDisk, diskFindings } from "./disk.ts";
 import { type Finding, Findings, names } from "../../client/diagnosis/findings.ts";
 import { grouped } from "../../platform/grouped.ts";
 import { countsOf, pageLines } from "./printed-findings.ts";
-import { embeddedFindings, reportDataProblem, folderFindings } from "./folder.ts";
+import { embeddedFindings, reportDataProblem, folderFindings, givenKeysFindings } from "./folder.ts";
 import { accusationLine, evidenceIn } from "../proofs/evidence.ts";
 import { programFindings, watchClocks, clockFindings } from "./here.ts";
 import { clusterFindings } from "./cluster-checks.ts";
@@ -90,6 +90,8 @@ async function examine(options: DoctorOptions, timeoutMs: number, tell: Tell): P
   if (wrong.length > 0) return findings;
   tell("asking the agents");
   const { places, others } = placesOf(options, folders);
+  const given = options.keys === undefined ? undefined : places[0]?.credentials;
+  if (given !== undefined) findings.push(...givenKeysFindings(given));
   const isHere = (id: string): boolean => folders.some((folder) => folder.id === id);
   // An agent counts as local even if its folder is missing, so that it is not reported twice.
   const views = (await queryAgents(places, timeoutMs, { group: allGroups, others })).map((view) =>

@@ -138,6 +138,13 @@ function checkCredentials(found: Findings, id: string, dataFolder: string): Cred
   return credentials;
 }
 
+/** For the file that `--keys` names. Without a data folder, only this one shows that the authority ends. */
+export function givenKeysFindings(credentials: Credentials): readonly Finding[] {
+  const found = new Findings(credentials.path);
+  checkValidity(found, credentials, "Create new ones with `quorate keys`, and replace this file.");
+  return found.list;
+}
+
 /** `renew`: how to get new keys from the same authority. */
 function checkValidity(found: Findings, credentials: Credentials, renew: string): void {
   const { daysLeft, lastDay, flaw, endsWithAuthority } = credentials;
