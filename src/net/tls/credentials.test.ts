@@ -100,7 +100,7 @@ describe("a file of keys", () => {
     const dataDir = temporaryFolder();
     expect(ownCredentials("a", { dataDir })).toBeUndefined();
     symlinkSync(join(dataDir, "not-mounted"), join(dataDir, "keys.pem"));
-    expect(await complaint(() => ownCredentials("a", { dataDir }))).toMatch(/^BAD_OPTION: .* no such file/);
+    expect(await complaint(() => ownCredentials("a", { dataDir }))).toMatch(/^BAD_OPTION: .* leads nowhere/);
   });
 
   test("is reloaded once it is replaced; the old keys stay if the new file is invalid or has another name", async () => {

@@ -414,7 +414,10 @@ function textOf(path: string): string {
     return readFileSync(path, "utf8");
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;
-    const reasons: Record<string, string> = { ENOENT: "there is no such file", EISDIR: "that is a folder" };
+    const reasons: Record<string, string> = {
+      ENOENT: hasEntry(path) ? "it is a link that leads nowhere" : "there is no such file",
+      EISDIR: "that is a folder",
+    };
     const why = reasons[code ?? ""] ?? message;
     throw badOption(
       `The keys in ${path} can't be read: ${why}.`,
