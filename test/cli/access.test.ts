@@ -64,6 +64,13 @@ test(
       "--prefix ci/, or lift",
     );
 
+    // A token also counts for the status if the certificate beside it has no role.
+    await place.run(["keys", "--client", "bob"]);
+    await as(admin, "access", "revoke", "@others");
+    const status = ["status", "--agent", address, "--keys", "keys/bob.pem"];
+    expect((await place.run(status)).stderr).toContain("the certificate of bob has no role");
+    expect(await place.runProcess(status, "", { QUORATE_ACCESS_TOKEN: ci })).toMatchObject({ code: 0 });
+
     expect(await as(admin, "access", "revoke", "@local")).toMatchObject({ code: 0 });
     expect(await as(admin, "backup", "all.backup")).toMatchObject({ code: 0 });
     await first.end();

@@ -154,8 +154,8 @@ export async function queryAgent(
   if (!place.isLikely) return { ...nothing, why: "" };
   try {
     const askedAtMs = Date.now();
-    const { pool, report } = await ClientPool.connect({
-      ...forStatus(reachThrough([place])),
+    const { pool, report } = await connectForStatus({
+      ...reachThrough([place]),
       connectTimeoutMs: timeoutMs,
     });
     const aheadMs = clockAheadMs(report.wallMs, askedAtMs, Date.now());
@@ -189,9 +189,18 @@ export async function queryAgent(
 }
 
 /** A status needs no role, so we send a token only if we need one to connect: another cluster's token must not break `up`. */
-function forStatus(reach: Reach): ClientOptions {
-  const token = reach.credentials?.party === nobody ? tokenOfEnvironment() : undefined;
-  return { ...reach, token, pin: true, name: "quorate-status" };
+async function connectForStatus(
+  reach: Reach & Pick<ClientOptions, "connectTimeoutMs">,
+): ReturnType<typeof ClientPool.connect> {
+  const options = { ...reach, pin: true, name: "quorate-status" };
+  if (reach.credentials?.party === nobody)
+    return ClientPool.connect({ ...options, token: tokenOfEnvironment() });
+  return ClientPool.connect(options).catch(async (error: unknown) => {
+    // A certificate without a role does not get in.
+    const token = error instanceof QuorateError && error.code === "DENIED" ? tokenOfEnvironment() : undefined;
+    if (token === undefined) throw error;
+    return ClientPool.connect({ ...options, token });
+  });
 }
 
 /** The agent read its clock between the two instants, so only a value outside of them proves a difference. */
@@ -207,7 +216,7 @@ export async function queryFirst(
   group: string,
   timeoutMs: number,
 ): Promise<{ readonly report: StatusReport; readonly status: GroupStatus | undefined }> {
-  const { pool, report } = await ClientPool.connect(forStatus(reach));
+  const { pool, report } = await connectForStatus(reach);
   const status = await queryGroupStatus(pool, timeoutMs, group).finally(() => pool.close());
   return { report, status };
 }
