@@ -4,36 +4,55 @@
  */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { expect, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 
+import type { GroupHub } from "../agent/group-hub.ts";
+import type { GroupOptions } from "../driver/group-options.ts";
 import type { GroupStatus } from "../net/gateway.ts";
+import { stockMachines } from "../platform/stock-machines.ts";
 import { metrics } from "./exposition.ts";
 import { hasLeader } from "./metrics.ts";
-import { agentByHttp } from "./test-agent-by-http.ts";
+import { agentByHttp, type AgentByHttp } from "./test-agent-by-http.ts";
 
 const read = (path: string): string =>
   readFileSync(fileURLToPath(new URL(`../../${path}`, import.meta.url)), "utf8");
 
+let agent: AgentByHttp;
+beforeAll(async () => {
+  agent = await agentByHttp();
+  return async () => agent.close();
+});
+
+const scrape = async (): Promise<string> => (await fetch(`${agent.url}/metrics`)).text();
+
+/** Hosts a group until the test ends. */
+function host(name: string, options: Partial<GroupOptions> = {}): GroupHub {
+  const hub = agent.runtime.host({ name, mechanism: "raft", members: ["a"], machines: {}, ...options });
+  onTestFinished(() => hub.close());
+  return hub;
+}
+
 test("an agent counts what its groups hold, also where a name has quotes", async () => {
-  const agent = await agentByHttp();
-  try {
-    const scrape = async (): Promise<string> => (await fetch(`${agent.url}/metrics`)).text();
-    await agent.ask("POST", "/v1/queues/say%20%22hi%22/tasks", { value: 1 });
-    await agent.ask("PUT", "/v1/leases/one?claim=a&wait=1ms");
-    await agent.ask("PUT", "/v1/leases/one?claim=b&wait=1ms");
-    const text = await scrape();
-    expect(text).toContain('quorate_queue_tasks{group="main",queue="say \\"hi\\"",state="ready"} 1\n');
-    expect(text).toContain('quorate_group_info{group="main",mechanism="raft"} 1\n');
-    expect(text).toMatch(/quorate_commit_seconds_bucket{group="main",le="\+Inf"} [3-9]\n/);
-    for (const name of ["is_leader", "has_leader", "lease_holders", "lease_waiters", "leader_changes_total"])
-      expect(text).toContain(`quorate_${name}{group="main"} 1\n`);
-    expect(await Promise.all([scrape(), scrape()])).toEqual([
-      expect.stringContaining('quorate_lease_holders{group="main"} 1\n'),
-      expect.stringContaining('quorate_lease_holders{group="main"} 1\n'),
-    ]);
-  } finally {
-    await agent.close();
-  }
+  await agent.ask("POST", "/v1/queues/say%20%22hi%22/tasks", { value: 1 });
+  await agent.ask("PUT", "/v1/leases/one?claim=a&wait=1ms");
+  await agent.ask("PUT", "/v1/leases/one?claim=b&wait=1ms");
+  const text = await scrape();
+  expect(text).toContain('quorate_queue_tasks{group="main",queue="say \\"hi\\"",state="ready"} 1\n');
+  expect(text).toContain('quorate_group_info{group="main",mechanism="raft"} 1\n');
+  expect(text).toMatch(/quorate_commit_seconds_bucket{group="main",le="\+Inf"} [3-9]\n/);
+  for (const name of ["is_leader", "has_leader", "lease_holders", "lease_waiters", "leader_changes_total"])
+    expect(text).toContain(`quorate_${name}{group="main"} 1\n`);
+  expect(await Promise.all([scrape(), scrape()])).toEqual([
+    expect.stringContaining('quorate_lease_holders{group="main"} 1\n'),
+    expect.stringContaining('quorate_lease_holders{group="main"} 1\n'),
+  ]);
+});
+
+test("an agent that is not a member does not report its copy of the state", async () => {
+  host("other", { members: [], joining: true, machines: stockMachines() });
+  const text = await scrape();
+  expect(text).toContain('quorate_term{group="other"}');
+  expect(text).not.toContain('quorate_gates_in_doubt{group="other"}');
 });
 
 test("a member without an election timeout has no leader after a long silence", () => {

@@ -29,7 +29,8 @@ export async function metricsOf(agent: AgentRuntime): Promise<string> {
     const status = hub?.status();
     if (hub === undefined || status === undefined) continue;
     addGroup(to, hub, status);
-    await addState(to, hub);
+    // The copy of a removed agent stays as it was, and would raise alerts for ever.
+    if (takesPart(status)) await addState(to, hub);
   }
   return to.text();
 }
