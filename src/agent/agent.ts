@@ -245,6 +245,11 @@ export class AgentRuntime {
     return this.#hosting.groups();
   }
 
+  /** Groups that it does not host because of an error. */
+  get failedGroups(): readonly string[] {
+    return [...this.#hosting.failedGroups];
+  }
+
   /** Its part in the fleet; undefined where it does not gossip. */
   get fleet(): Fleet | undefined {
     return this.#gossip?.fleet;

@@ -47,6 +47,8 @@ const decidedNotedMs = 2000;
 export class Hosting {
   /** The groups that the journal had at the start. */
   stored: readonly GroupName[] = [];
+  /** Groups that an error has ended here, or kept from starting, and that were not hosted again. */
+  readonly failedGroups: Set<GroupName> = new Set();
   readonly self: AgentId;
   readonly #options: HostingOptions;
   readonly #driver: Driver;
@@ -135,10 +137,12 @@ export class Hosting {
     } catch (error) {
       if (!this.#startRepair(group, hub, error)) {
         this.#network.unregister?.(group.name);
+        this.failedGroups.add(group.name);
         throw error;
       }
     }
     this.#hubs.set(group.name, hub);
+    this.failedGroups.delete(group.name);
     this.#noteKinds(hub);
     const stopped = hub.status()?.contradiction;
     if (stopped !== undefined) reporter.stopped(stopped);
@@ -214,6 +218,7 @@ export class Hosting {
       accessChanged: () => this.#options.accessChanged?.(hub),
       closed: (failure) => {
         this.#hubs.delete(group.name);
+        if (failure !== undefined) this.failedGroups.add(group.name);
         this.#network.unregister?.(group.name);
         if (failure !== undefined && this.#options.hasStandbys === true)
           scheduler.soon(() => this.fail(failure));

@@ -31,6 +31,13 @@ export const agentRoutes: readonly Route[] = [
     does: "Readiness check: returns 200 if the agent is a member of each of its groups, answers for them, and knows their leaders.",
     answer: v.object({ agent: v.string(), groups: v.array(v.string()) }),
     run: async ({ agent }) => {
+      const failed = agent.failedGroups.join(", ");
+      if (failed !== "")
+        throw notDone(
+          "NOT_READY",
+          `An error has ended ${failed} on agent ${agent.id}.`,
+          "Look at its log, and at what its program was told.",
+        );
       for (const hub of agent.hubs) checkMember(agent, hub);
       const waiting = agent.groups.filter((name) => !hasLeader(agent.hub(name)?.status()));
       if (waiting.length > 0)

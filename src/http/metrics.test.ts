@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 
 import type { GroupHub } from "../agent/group-hub.ts";
+import { notDone } from "../core/errors.ts";
 import type { GroupOptions } from "../driver/group-options.ts";
 import type { GroupStatus } from "../net/gateway.ts";
 import { stockMachines } from "../platform/stock-machines.ts";
@@ -53,6 +54,17 @@ test("an agent that is not a member does not report its copy of the state", asyn
   const text = await scrape();
   expect(text).toContain('quorate_term{group="other"}');
   expect(text).not.toContain('quorate_gates_in_doubt{group="other"}');
+});
+
+test("a group that an error has ended has no leader here, until it is opened again", async () => {
+  host("closed").close();
+  host("broken").failed(notDone("DATA_VERSION", "A state is missing.", "Add it."));
+  expect((await scrape()).match(/^.*"(closed|broken)".*/gm)).toEqual([
+    'quorate_has_leader{group="broken"} 0',
+  ]);
+  expect(await agent.ask("GET", "/readyz")).toMatchObject({ status: 503, code: "NOT_READY" });
+  host("broken").close();
+  expect(await agent.ask("GET", "/readyz")).toMatchObject({ status: 200 });
 });
 
 test("a member without an election timeout has no leader after a long silence", () => {

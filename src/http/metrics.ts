@@ -24,10 +24,14 @@ export function hasLeader(status: GroupStatus | undefined): boolean {
 export async function metricsOf(agent: AgentRuntime): Promise<string> {
   const to = new Exposition();
   addAgent(to, agent);
-  for (const name of agent.groups) {
+  for (const name of [...agent.groups, ...agent.failedGroups]) {
     const hub = agent.hub(name);
     const status = hub?.status();
-    if (hub === undefined || status === undefined) continue;
+    if (hub === undefined || status === undefined) {
+      // The group has ended here, or this member waits for its repair. No alert would fire without a series.
+      to.add("quorate_has_leader", false, { group: name });
+      continue;
+    }
     addGroup(to, hub, status);
     // The copy of a removed agent stays as it was, and would raise alerts for ever.
     if (takesPart(status)) await addState(to, hub);
