@@ -3,7 +3,7 @@ import * as v from "valibot";
 
 import { notDone } from "../core/errors.ts";
 import { programVersion } from "../platform/program-version.ts";
-import { hasLeader, metricsOf } from "./metrics.ts";
+import { forEachGroup, hasLeader, metricsOf } from "./metrics.ts";
 import { checkMember } from "./callers.ts";
 import { route, type Route } from "./route.ts";
 
@@ -38,8 +38,13 @@ export const agentRoutes: readonly Route[] = [
           `An error has ended ${failed} on agent ${agent.id}.`,
           "Look at its log, and at what its program was told.",
         );
-      for (const hub of agent.hubs) checkMember(agent, hub);
-      const waiting = agent.groups.filter((name) => !hasLeader(agent.hub(name)?.status()));
+      const waiting: string[] = [];
+      await forEachGroup(agent.groups, (name) => {
+        const hub = agent.hub(name);
+        if (hub === undefined) return;
+        checkMember(agent, hub);
+        if (!hasLeader(hub.status())) waiting.push(name);
+      });
       if (waiting.length > 0)
         throw notDone(
           "NOT_READY",

@@ -11,6 +11,7 @@ import { notDone } from "../core/errors.ts";
 import type { GroupOptions } from "../driver/group-options.ts";
 import type { GroupStatus } from "../net/gateway.ts";
 import { stockMachines } from "../platform/stock-machines.ts";
+import { agentRoutes } from "./agent-routes.ts";
 import { metrics } from "./exposition.ts";
 import { hasLeader } from "./metrics.ts";
 import { agentByHttp, type AgentByHttp } from "./test-agent-by-http.ts";
@@ -65,6 +66,25 @@ test("a group that an error has ended has no leader here, until it is opened aga
   expect(await agent.ask("GET", "/readyz")).toMatchObject({ status: 503, code: "NOT_READY" });
   host("broken").close();
   expect(await agent.ask("GET", "/readyz")).toMatchObject({ status: 200 });
+});
+
+test.each(["/metrics", "/readyz"])("%s lets other work run between many groups", async (path) => {
+  let hasYielded = false;
+  setImmediate(() => (hasYielded = true));
+  const seen = new Set<boolean>();
+  const plain = host(`plain${path.length}`);
+  const hub = (): GroupHub => {
+    seen.add(hasYielded);
+    return plain;
+  };
+  const { id, clients, syncTimes } = agent.runtime;
+  const groups = Array.from({ length: 40 }, (_, at) => `g${at}`);
+  const many = { id, clients, syncTimes, groups, failedGroups: [], hubs: [], hub };
+  await agentRoutes
+    .find((route) => route.path === path)!
+    .run({ agent: many } as never)
+    .catch(() => {});
+  expect([...seen]).toEqual([false, true]);
 });
 
 test("a member without an election timeout has no leader after a long silence", () => {

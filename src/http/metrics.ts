@@ -1,4 +1,6 @@
 /** Collects the metrics of an agent and its groups. All reads are local: a scrape contacts no other agent. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+
 import type { AgentRuntime } from "../agent/agent.ts";
 import type { GroupHub } from "../agent/group-hub.ts";
 import { hasWorkingLeader, takesPart, type GroupStatus } from "../net/gateway.ts";
@@ -12,6 +14,7 @@ const tallies = new WeakMap<GroupHub, Tallies>();
 /** Each queue makes six series, and a page has up to a thousand queues. */
 const queuePagesMax = 4;
 const leaderSilenceMsMax = 5000;
+const groupsPerTurn = 32;
 
 /** A learner, or a voter that never campaigns, has no election timeout. It would name a dead leader for ever. */
 export function hasLeader(status: GroupStatus | undefined): boolean {
@@ -21,21 +24,30 @@ export function hasLeader(status: GroupStatus | undefined): boolean {
   return hasTimeout || status.lagMs <= leaderSilenceMsMax;
 }
 
+/** Visits a few groups in each turn of the event loop. Thousands at once would take longer than an election timeout. */
+export async function forEachGroup(
+  names: readonly string[],
+  visit: (name: string) => Promise<void> | void,
+): Promise<void> {
+  for (let at = 0; at < names.length; at += groupsPerTurn) {
+    if (at > 0) await nextTurn();
+    await Promise.all(names.slice(at, at + groupsPerTurn).map(async (name) => visit(name)));
+  }
+}
+
 export async function metricsOf(agent: AgentRuntime): Promise<string> {
   const to = new Exposition();
   addAgent(to, agent);
-  for (const name of [...agent.groups, ...agent.failedGroups]) {
+  await forEachGroup([...agent.groups, ...agent.failedGroups], async (name) => {
     const hub = agent.hub(name);
     const status = hub?.status();
-    if (hub === undefined || status === undefined) {
-      // The group has ended here, or this member waits for its repair. No alert would fire without a series.
-      to.add("quorate_has_leader", false, { group: name });
-      continue;
-    }
+    // The group has ended here, or this member waits for its repair. No alert would fire without a series.
+    if (hub === undefined || status === undefined)
+      return to.add("quorate_has_leader", false, { group: name });
     addGroup(to, hub, status);
     // The copy of a removed agent stays as it was, and would raise alerts for ever.
     if (takesPart(status)) await addState(to, hub);
-  }
+  });
   return to.text();
 }
 
