@@ -53,6 +53,11 @@ groups:
         for: 5m
         annotations:
           summary: "{{ $value }} actions of {{ $labels.group }} may have run or not. Find out, and resolve them."
+      - alert: QuorateStateFills
+        expr: max by (job, group, kind, machine) (quorate_state_fill_ratio) > 0.8
+        for: 5m
+        annotations:
+          summary: "The {{ $labels.kind }} of {{ $labels.group }} are at {{ $value | humanizePercentage }} of their limit. Then new ones are refused."
       - alert: QuorateBackupOld
         expr: |
           group by (job, group) (quorate_group_info{mechanism!="pbft"}) unless on (job, group)

@@ -46,6 +46,10 @@ export const metrics = {
   quorate_lease_waiters: ["gauge", "Clients that wait for a lease."],
   quorate_gates_in_doubt: ["gauge", "Actions that may have run. Someone has to find out, and resolve them."],
   quorate_motions_open: ["gauge", "Motions that are put to the vote."],
+  quorate_state_fill_ratio: [
+    "gauge",
+    "How full a state is. At 1 it refuses new gates, leases, tasks, motions, statements or grants.",
+  ],
   quorate_last_backup_timestamp_seconds: [
     "gauge",
     "When a client last read a whole backup from this agent since it started.",
@@ -54,7 +58,7 @@ export const metrics = {
 
 export type MetricName = keyof typeof metrics;
 
-type Labels = Readonly<Record<string, string>>;
+export type Labels = Readonly<Record<string, string>>;
 
 export class Exposition {
   readonly #samples = new Map<string, string[]>();

@@ -8,6 +8,7 @@ import { beforeAll, expect, onTestFinished, test } from "vitest";
 
 import type { GroupHub } from "../agent/group-hub.ts";
 import { notDone } from "../core/errors.ts";
+import { limits } from "../core/limits.ts";
 import type { GroupOptions } from "../driver/group-options.ts";
 import type { GroupStatus } from "../net/gateway.ts";
 import { stockMachines } from "../platform/stock-machines.ts";
@@ -85,6 +86,14 @@ test.each(["/metrics", "/readyz"])("%s lets other work run between many groups",
     .run({ agent: many } as never)
     .catch(() => {});
   expect([...seen]).toEqual([false, true]);
+});
+
+test("each state that is used says how near it is to its limit", async () => {
+  await agent.ask("PUT", "/v1/motions/first", { question: "Go?", choices: ["yes", "no"], voters: ["ann"] });
+  const text = await scrape();
+  // The motion, and the head of the table.
+  expect(text).toContain(`quorate_state_fill_ratio{kind="motions",group="main"} ${2 / limits.motionsMax}\n`);
+  expect(text).not.toContain('quorate_state_fill_ratio{kind="motions",group="signed"}');
 });
 
 test("a member without an election timeout has no leader after a long silence", () => {

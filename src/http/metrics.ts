@@ -5,8 +5,9 @@ import type { AgentRuntime } from "../agent/agent.ts";
 import type { GroupHub } from "../agent/group-hub.ts";
 import { hasWorkingLeader, takesPart, type GroupStatus } from "../net/gateway.ts";
 import { programVersion } from "../platform/program-version.ts";
+import { accessMachine } from "../state/grants.ts";
 import type { Backlog } from "../state/index.ts";
-import { Exposition } from "./exposition.ts";
+import { Exposition, type Labels } from "./exposition.ts";
 import { askTable, statesOf, Tallies } from "./tallies.ts";
 
 const tallies = new WeakMap<GroupHub, Tallies>();
@@ -15,6 +16,8 @@ const tallies = new WeakMap<GroupHub, Tallies>();
 const queuePagesMax = 4;
 const leaderSilenceMsMax = 5000;
 const groupsPerTurn = 32;
+/** Their rows pile up to a limit, at which they refuse new ones. */
+const limitedKinds = ["leases", "gates", "queues", "motions", "statements"];
 
 /** A learner, or a voter that never campaigns, has no election timeout. It would name a dead leader for ever. */
 export function hasLeader(status: GroupStatus | undefined): boolean {
@@ -92,20 +95,37 @@ function lagsOf({ last, peers, standings = [] }: GroupStatus): readonly (readonl
 
 /** A group need not have these machines. */
 async function addState(to: Exposition, hub: GroupHub): Promise<void> {
-  const { name: group } = hub;
   const found = tallies.get(hub) ?? new Tallies(hub);
   tallies.set(hub, found);
-  const labelsOf = (machine: string) => ({ group, ...(hub.kinds.get(machine) !== machine && { machine }) });
-  for (const [name, count, machine] of await found.count()) to.add(name, count, labelsOf(machine));
+  const [tallied] = await Promise.all([found.count(), addFills(to, hub)]);
+  for (const [name, count, machine] of tallied) to.add(name, count, labelsOf(hub, machine));
   for (const machine of statesOf(hub, "queues")) {
     for (const { name: queue, counts, sinceMs } of await backlogsOf(hub, machine)) {
-      const labels = { ...labelsOf(machine), queue };
+      const labels = { ...labelsOf(hub, machine), queue };
       for (const [state, count] of Object.entries(counts))
         to.add("quorate_queue_tasks", count, { ...labels, state });
       const waitMs = sinceMs === undefined ? 0 : Math.max(0, Date.now() - sinceMs);
       to.add("quorate_queue_wait_seconds", waitMs / 1000, labels);
     }
   }
+}
+
+/** Unused states are left out: an agent may have thousands of groups. */
+async function addFills(to: Exposition, hub: GroupHub): Promise<void> {
+  const add = async (machine: string, labels: Labels): Promise<void> => {
+    const fill = await askTable<number>(hub, machine, "fill", {});
+    if (fill !== 0) to.add("quorate_state_fill_ratio", fill, labels);
+  };
+  await Promise.all([
+    add(accessMachine, { group: hub.name, kind: "grants" }),
+    ...limitedKinds.flatMap((kind) =>
+      statesOf(hub, kind).map(async (machine) => add(machine, { kind, ...labelsOf(hub, machine) })),
+    ),
+  ]);
+}
+
+function labelsOf({ name: group, kinds }: GroupHub, machine: string): Labels {
+  return { group, ...(kinds.get(machine) !== machine && { machine }) };
 }
 
 async function backlogsOf(hub: GroupHub, machine: string): Promise<readonly Backlog[]> {

@@ -130,6 +130,7 @@ export const gateParts: TableMachineParts = {
     resolve: ["running", "noDoubt"],
   },
   queries: {
+    fill: (table) => table.size / limits.gatesMax,
     get: (table, fields, clock) => {
       const name = fields.name("name");
       const row = find(table, name, clock);

@@ -81,6 +81,7 @@ export function grantParts(state: GrantContext): TableMachineParts {
       },
     },
     queries: {
+      fill: (table) => (table.size - denialsIn(table).count) / limits.grantRowsMax,
       get: (table, fields) => table.get<Grant>(grantKey(fields.name("name"))) ?? null,
       list: (table, fields) => {
         const { rows, next } = table.page<Grant>(grantKey(""), fields);

@@ -107,6 +107,7 @@ export const leaseParts: TableMachineParts = {
     evict: ["lost"],
   },
   queries: {
+    fill: (table) => table.size / limits.leasesMax,
     get: (table, fields, clock) => {
       const name = fields.name("name");
       return stateOf(table, name, table.get<Lease>(leaseKey(name)) ?? free(1), clock);

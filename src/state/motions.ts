@@ -76,6 +76,7 @@ export const motionParts: TableMachineParts = {
     cast: ["noMotion", "noVoter", "closed", "sign", "badBallot", "stale"],
   },
   queries: {
+    fill: (table) => table.size / limits.motionsMax,
     get: (table, fields, clock) => {
       const name = fields.name("name");
       const row = find(table, name, clock);

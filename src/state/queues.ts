@@ -133,6 +133,7 @@ export const queueParts: TableMachineParts = {
     remove: ["absent"],
   },
   queries: {
+    fill: (table) => table.size / limits.queueRowsMax,
     get: (table, fields, clock) => {
       const name = fields.name("name");
       return stateOf(table, name, clock);

@@ -31,6 +31,7 @@ export const statementParts: TableMachineParts = {
   commands: { attest, revoke, addKey, look },
   declines: { attest: ["stale"], revoke: [false] },
   queries: {
+    fill: (table) => table.size / limits.statementRowsMax,
     explain,
     words: wordsOf,
     objectionToKey: (table, fields) => objectionToKey(table, fields.name("by"), fields.name("key")) ?? null,

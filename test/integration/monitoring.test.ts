@@ -128,6 +128,7 @@ describe.skipIf(missing !== undefined)("with Prometheus", { timeout: 60_000 }, (
       [`quorate_snapshot_failing{${ofGroup}}`, "0x120", "1x120"],
       [`quorate_queue_wait_seconds{${ofGroup},queue="mail"}`, "5x120", "0+60x120"],
       [`quorate_gates_in_doubt{${ofGroup}}`, "0x120", "1x120"],
+      [`quorate_state_fill_ratio{${ofGroup},kind="gates"}`, "0.5x120", "0.9x120"],
       // Time begins at 0 here.
       [`quorate_last_backup_timestamp_seconds{${ofGroup}}`, "60x120", "-172800x120"],
     ] as const;
