@@ -7,6 +7,9 @@ import { forEachGroup, hasLeader, metricsOf } from "./metrics.ts";
 import { checkMember } from "./callers.ts";
 import { route, type Route } from "./route.ts";
 
+/** An agent whose disk hangs knows its leader, but applies nothing. One slow sync should not take it out of service. */
+const readySyncMsMax = 5000;
+
 const group = v.looseObject({
   group: v.string(),
   role: v.string(),
@@ -38,6 +41,8 @@ export const agentRoutes: readonly Route[] = [
           `An error has ended ${failed} on agent ${agent.id}.`,
           "Look at its log, and at what its program was told.",
         );
+      if (agent.syncTimes.syncingMs(performance.now()) > readySyncMsMax)
+        throw notDone("NOT_READY", `The disk of agent ${agent.id} hangs.`, "Ask another agent.");
       const waiting: string[] = [];
       await forEachGroup(agent.groups, (name) => {
         const hub = agent.hub(name);

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { beforeAll, expect, onTestFinished, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
 
 import type { GroupHub } from "../agent/group-hub.ts";
 import { notDone } from "../core/errors.ts";
@@ -94,6 +94,15 @@ test("each state that is used says how near it is to its limit", async () => {
   // The motion, and the head of the table.
   expect(text).toContain(`quorate_state_fill_ratio{kind="motions",group="main"} ${2 / limits.motionsMax}\n`);
   expect(text).not.toContain('quorate_state_fill_ratio{kind="motions",group="signed"}');
+});
+
+test("an agent whose disk hangs is not ready", async () => {
+  const syncingMs = vi.spyOn(agent.runtime.syncTimes, "syncingMs");
+  onTestFinished(() => syncingMs.mockRestore());
+  syncingMs.mockReturnValue(6000);
+  expect(await agent.ask("GET", "/readyz")).toMatchObject({ status: 503, code: "NOT_READY" });
+  syncingMs.mockReturnValue(1500);
+  expect(await agent.ask("GET", "/readyz")).toMatchObject({ status: 200 });
 });
 
 test("a member without an election timeout has no leader after a long silence", () => {
