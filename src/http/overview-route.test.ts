@@ -1,6 +1,7 @@
-/** Goal: the page's search finds what the page shows. Method: requests to a real agent. */
+/** Goal: the page's data is fresh, can be searched, and blocks no agent. Method: requests to a real agent, and the parts alone. */
 import { expect, onTestFinished, test } from "vitest";
 
+import { inSteps } from "./overview.ts";
 import { agentByHttp } from "./test-agent-by-http.ts";
 
 test("a search looks at names and at arguments as they are shown, and not at times", async () => {
@@ -20,4 +21,16 @@ test("a search looks at names and at arguments as they are shown, and not at tim
     expect(await agent.ask("GET", `/v1/overview?search=${search}`)).toMatchObject({
       approvals: { rows: [{ name }] },
     });
+});
+
+test("the agent works between the steps of a long list", async () => {
+  const rows = Array.from({ length: 1001 }, (_, at) => at);
+  const events: string[] = [];
+  setImmediate(() => events.push("other work"));
+  const results = await inSteps(rows, (some) => {
+    events.push("step");
+    return some;
+  });
+  expect(results).toEqual(rows);
+  expect(events).toEqual(["step", "other work", "step", "step"]);
 });

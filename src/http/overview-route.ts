@@ -6,7 +6,7 @@ import type { OwnRights } from "../faces/access-face.ts";
 import { deniedError } from "../net/gateway.ts";
 import { allows, whyDenied } from "../state/access.ts";
 import { type HealthReport, healthOf } from "./group-health.ts";
-import { type OverviewRows, rowsIn, shownGate, type ShownGate } from "./overview.ts";
+import { inSteps, type OverviewRows, rowsIn, shownGate, type ShownGate } from "./overview.ts";
 import { optional, whole, withDefault } from "./query.ts";
 import { route, type Route } from "./route.ts";
 
@@ -88,10 +88,11 @@ export const overviewRoute: Route = route({
     const gate =
       query.gate === undefined ? undefined : await log.state.gates.get(query.gate, { at: "local" });
     const search = query.search.trim().toLowerCase();
-    const shown = <Row extends { readonly name: string; readonly kind?: string }>(
+    const shown = async <Row extends { readonly name: string; readonly kind?: string }>(
       rows: readonly Row[],
-    ): ListHead<Row> => {
-      const found = rows.filter(
+    ): Promise<ListHead<Row>> => {
+      const found = await filtered(
+        rows,
         (row) =>
           // A role with prefixes sees no areas, as everywhere.
           allows(me, { role: "read", names: row.kind === "area" ? undefined : [row.name] }) &&
@@ -103,9 +104,11 @@ export const overviewRoute: Route = route({
         (characters += JSON.stringify(row).length) <= partCharactersMax || at === 0;
       return { rows: found.slice(0, query.rows).filter(fits), total: found.length };
     };
-    const isMine = ({ missing }: { readonly missing: readonly string[] }): number =>
-      Number(missing.includes(client.proposer));
-    const motions = shown(all.motions.filter(isMine));
+    const isMine = ({ missing }: { readonly missing: readonly string[] }): boolean =>
+      missing.includes(client.proposer);
+    const own = await filtered(all.approvals, isMine);
+    const approvals = await shown(own.concat(await filtered(all.approvals, (row) => !isMine(row))));
+    const motions = await shown(await filtered(all.motions, isMine));
     const inOwnOrder = motions.rows.map((motion) => {
       const { name, choices } = motion;
       return Object.assign({}, motion, choices && { choices: orderedFor(client.proposer, name, choices) });
@@ -116,15 +119,19 @@ export const overviewRoute: Route = route({
       me,
       isCurrent: all.isCurrent,
       gate: gate === undefined ? null : shownGate(gate),
-      approvals: shown(all.approvals.toSorted((a, b) => isMine(b) - isMine(a))),
+      approvals,
       motions: { ...motions, rows: inOwnOrder },
-      doubts: shown(all.doubts),
-      dead: shown(all.dead),
-      activity: shown(all.activity),
+      doubts: await shown(all.doubts),
+      dead: await shown(all.dead),
+      activity: await shown(all.activity),
       health: shared.health.last ?? null,
     };
   },
 });
+
+async function filtered<Row>(rows: readonly Row[], fits: (row: Row) => boolean): Promise<readonly Row[]> {
+  return inSteps(rows, (some) => some.filter(fits));
+}
 
 /** `text` is in lower case. Numbers count only in arguments and ids: a time would fit "17" in every row. */
 function hasText(value: unknown, text: string): boolean {

@@ -1,4 +1,6 @@
 /** Reads what the page shows of a group's state, as plain rows: what waits for people, and who does what. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+
 import { QuorateError } from "../core/errors.ts";
 import { type MotionState, openMotions } from "../faces/votes/motion-face.ts";
 import { checkRead, type ReadCall } from "../faces/options.ts";
@@ -46,6 +48,7 @@ const groupAnswerMs = 1500;
 /** We read the tasks of at most this many queues. */
 const queuesMax = 100;
 const valueCharactersMax = 300;
+const rowsAtOnce = 500;
 
 export async function rowsIn(group: CallerGroup): Promise<OverviewRows> {
   try {
@@ -84,7 +87,8 @@ async function read(
     tasksThatAre<ClaimedTask>("claimed"),
     tasksThatAre<TaskPlace>("blocked"),
   ]);
-  const oldestFirst = unfinished.map(shownGate).toSorted((a, b) => a.since - b.since);
+  const gatesShown = await inSteps(unfinished, (some) => some.map(shownGate));
+  const oldestFirst = gatesShown.toSorted((a, b) => a.since - b.since);
   return {
     approvals: oldestFirst.filter(({ missing }) => missing.length > 0),
     motions,
@@ -101,8 +105,22 @@ async function read(
   };
 }
 
+/** Work on all rows of a long list at once blocks the agent until the others elect a new leader. */
+export async function inSteps<Row, Result>(
+  rows: readonly Row[],
+  work: (some: readonly Row[]) => readonly Result[],
+): Promise<readonly Result[]> {
+  const results: Result[] = [];
+  for (let at = 0; at < rows.length; at += rowsAtOnce) {
+    // oxlint-disable-next-line no-await-in-loop -- lets the agent work in between
+    if (at > 0) await nextTurn();
+    results.push(...work(rows.slice(at, at + rowsAtOnce)));
+  }
+  return results;
+}
+
 export function shownGate(gate: GateState): ShownGate {
-  return { ...gate, missing: missingAt(gate) };
+  return Object.assign({}, gate, { missing: missingAt(gate) });
 }
 
 function areaRow(own: AreaHolder, all: readonly AreaHolder[]): ActivityRow {
