@@ -1,6 +1,7 @@
 /** Goal: the page's data is fresh, can be searched, and blocks no agent. Method: requests to a real agent, and the parts alone. */
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 
+import { CachedWork } from "./overview-route.ts";
 import { inSteps } from "./overview.ts";
 import { agentByHttp } from "./test-agent-by-http.ts";
 
@@ -33,4 +34,16 @@ test("the agent works between the steps of a long list", async () => {
   });
   expect(results).toEqual(rows);
   expect(events).toEqual(["step", "other work", "step", "step"]);
+});
+
+test("an agent that stood still during a read does not keep its result for long", async () => {
+  const now = vi.spyOn(performance, "now").mockReturnValue(0);
+  onTestFinished(() => now.mockRestore());
+  const cache = new CachedWork<string>();
+  const interrupted = cache.get(async () => "old", 1);
+  now.mockReturnValue(60_000);
+  await interrupted;
+  expect(await cache.get(async () => "new", 1)).toBe("old");
+  now.mockReturnValue(70_000);
+  expect(await cache.get(async () => "new", 2)).toBe("new");
 });

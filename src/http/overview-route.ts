@@ -26,9 +26,9 @@ export type Overview = { readonly [List in keyof Lists]: ListHead<Lists[List][nu
 };
 
 /** Caches the result of some work for all requests, and runs the work only once at a time. */
-class CachedWork<T> {
+export class CachedWork<T> {
   #running: Promise<T> | undefined;
-  #done: { value: T; index: number; atMs: number; tookMs: number } | undefined;
+  #done: { value: T; index: number; atMs: number; costMs: number } | undefined;
 
   /** The last result, unless it is far out of date. */
   get last(): T | undefined {
@@ -39,12 +39,16 @@ class CachedWork<T> {
   async get(work: () => Promise<T>, index: number): Promise<T> {
     const startMs = performance.now();
     const done = this.#done;
-    // However large the state is, we spend at most a third of the time on it.
-    if (done && startMs - done.atMs < Math.max(2 * done.tookMs, done.index === index ? freshMs : 0))
+    // However large the state is, we spend at most a third of a core on it.
+    if (done && startMs - done.atMs < Math.max(2 * done.costMs, done.index === index ? freshMs : 0))
       return done.value;
+    const before = process.cpuUsage();
     this.#running ??= work()
       .then((value) => {
-        this.#done = { value, index, atMs: performance.now(), tookMs: performance.now() - startMs };
+        const atMs = performance.now();
+        // Time in which the agent waited or stood still is no reason to keep an old result.
+        const { user, system } = process.cpuUsage(before);
+        this.#done = { value, index, atMs, costMs: Math.min(atMs - startMs, (user + system) / 1000) };
         return value;
       })
       .finally(() => (this.#running = undefined));
