@@ -10,7 +10,7 @@ import { inSteps, type OverviewRows, rowsIn, shownGate, type ShownGate } from ".
 import { optional, whole, withDefault } from "./query.ts";
 import { route, type Route } from "./route.ts";
 
-type Lists = Omit<OverviewRows, "isCurrent">;
+type Lists = Omit<OverviewRows, "isCurrent" | "readAtMs">;
 /** The first rows of a list, and how many match the search. */
 export type ListHead<Row> = { readonly rows: readonly Row[]; readonly total: number };
 
@@ -19,6 +19,7 @@ export type Overview = { readonly [List in keyof Lists]: ListHead<Lists[List][nu
   readonly timeMs: number;
   readonly me: OwnRights;
   readonly isCurrent: boolean;
+  readonly readAtMs: number;
   /** The gate that the query names; null if there is none. */
   readonly gate: ShownGate | null;
   /** Null while the agent asks the members for the first time. */
@@ -122,6 +123,7 @@ export const overviewRoute: Route = route({
       timeMs: Date.now(),
       me,
       isCurrent: all.isCurrent,
+      readAtMs: all.readAtMs,
       gate: gate === undefined ? null : shownGate(gate),
       approvals,
       motions: { ...motions, rows: inOwnOrder },

@@ -42,6 +42,8 @@ export interface OverviewRows {
   readonly activity: readonly ActivityRow[];
   /** False: the group did not answer, so this is the agent's own copy. */
   readonly isCurrent: boolean;
+  /** When the read began. A large state takes seconds, and is then read less often. */
+  readonly readAtMs: number;
 }
 
 const groupAnswerMs = 1500;
@@ -63,6 +65,7 @@ async function read(
   { hub, client, log: { state }, gates, queues: tasks }: CallerGroup,
   call: ReadCall,
 ): Promise<OverviewRows> {
+  const readAtMs = Date.now();
   const orNone = <Kind extends StockKind>(kind: Kind) =>
     hasState(hub, kind) ? state[kind] : { list: async () => [] };
   const [unfinished, motions, { areas, locks, queues }] = await Promise.all([
@@ -102,6 +105,7 @@ async function read(
       ...blocked.map(blockedRow),
     ],
     isCurrent: call.at !== "local",
+    readAtMs,
   };
 }
 

@@ -1,7 +1,7 @@
 /** The page of an agent: puts the sections together, and keeps them up to date. */
 import { needsYou, waitingCount } from "./needs-you.js";
 import { html } from "./html.js";
-import { field, text, visible } from "./parts.js";
+import { field, nowMs, text, visible } from "./parts.js";
 import { render } from "./preact.js";
 import {
   ask,
@@ -26,6 +26,8 @@ import { whoDoesWhat } from "./who-does-what.js";
 
 const refreshMs = 1000;
 const hiddenRefreshMs = 10_000;
+/** The page tells the age of older data. */
+const currentMs = 5000;
 
 function page() {
   const { overview, notice } = state;
@@ -111,14 +113,18 @@ function login() {
 
 function trouble() {
   const { overview, problem, heardAtMs } = state;
+  const readAt = overview && new Date(heardAtMs - (overview.timeMs - overview.readAtMs));
+  const since = readAt && `What you see is from ${readAt.toLocaleTimeString()}. `;
   if (problem === undefined || isSignedOut(problem)) {
-    if (overview?.isCurrent !== false) return undefined;
+    if (overview === undefined) return undefined;
+    if (overview.isCurrent)
+      return nowMs() - overview.readAtMs > currentMs && html`<p class="banner">${since}</p>`;
     const cause = overview.health?.findings.find(({ level }) => level === "problem");
     return html`<p class="banner">
       The group decides nothing at the moment, so this may be out of date. ${cause && sentence(cause)}
     </p>`;
   }
-  if (problem.status !== 0) return html`<p class="banner">${text(problem.message)}</p>`;
+  if (problem.status !== 0) return html`<p class="banner">${text(problem.message)} ${since}</p>`;
   const others = (overview?.health?.members ?? [])
     .filter(({ id }) => id !== overview?.agent)
     .map(
@@ -127,7 +133,6 @@ function trouble() {
             >Open agent ${text(id)}</a
           >`,
     );
-  const since = overview && `What you see is from ${new Date(heardAtMs).toLocaleTimeString()}. `;
   return html`<p class="banner">Lost touch with the agent. ${since}Trying again.${others}</p>`;
 }
 
@@ -177,7 +182,11 @@ addEventListener("hashchange", () => {
   void refresh();
 });
 addEventListener("online", () => void refresh());
-document.addEventListener("visibilitychange", () => void refresh());
+document.addEventListener("visibilitychange", () => {
+  // After a sleep the data is old, and the agent may not answer.
+  set({});
+  void refresh();
+});
 set({});
 
 /** How long a notice stays. */

@@ -26,9 +26,10 @@ function report({ leader, members, findings }) {
         <td>${disk}</td>
       </tr>`,
   );
+  const isWell = findings.length === 0 && members.every(({ behind }) => behind !== undefined);
   return html`<div class="card">
     <p>
-      ${leader === undefined ? "No member leads." : html`${text(leader)} leads.`}${findings.length === 0 && " All is well."}
+      ${leader === undefined ? "No member leads." : html`${text(leader)} leads.`}${isWell && " All is well."}
     </p>
     ${findings.map((finding) => html`<p class="warning"><span class="kind">${finding.level}</span> ${sentence(finding)}</p>`)}
     <table>

@@ -251,6 +251,21 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await page.getByRole("dialog", { name: "Approve refund:1?" }).getByText("did not answer").waitFor();
   });
 
+  test("tells when its data is old, and calls no group well whose members don't answer", async () => {
+    await using place = new Workplace();
+    await place.up("--agents", "1");
+    const { url } = (await place.json(["status", "--url"])) as { url: string };
+    const page = await open(await newContext(), url);
+    await page.route("**/overview?*", async (route) => {
+      const json = (await (await route.fetch()).json()) as { timeMs: number };
+      const health = { leader: "a", members: [{ id: "a", role: "unreachable" }], findings: [] };
+      await route.fulfill({ json: { ...json, readAtMs: json.timeMs - 60_000, health } });
+    });
+    await shows(page, "What you see is from");
+    expect(await page.getByText("a leads.").textContent()).not.toContain("All is well");
+    await page.unrouteAll({ behavior: "ignoreErrors" });
+  });
+
   test("says why it can't approve a gate whose name a browser drops from paths", async () => {
     await using place = new Workplace();
     await place.up("--agents", "1");
