@@ -80,14 +80,19 @@ export async function takeName(name) {
 /**
  * Rejects with a {@link Problem}.
  * @param {string} path @param {Record<string, string>} query @param {string | undefined} bearer @param {object} [body]
+ * @param {string} [key] With the same key, a repeat gets the first answer.
  * @returns {Promise<Record<string, unknown>>}
  */
-async function request(path, query, bearer, body) {
+async function request(path, query, bearer, body, key) {
   /** @type {Record<string, unknown>} */
   let answer;
   try {
     const response = await fetch(`/v1/${path}?${new URLSearchParams({ group, ...query })}`, {
-      headers: { "content-type": "application/json", ...(bearer && { authorization: `Bearer ${bearer}` }) },
+      headers: {
+        "content-type": "application/json",
+        ...(bearer && { authorization: `Bearer ${bearer}` }),
+        ...(key && { "idempotency-key": key }),
+      },
       signal: AbortSignal.timeout(answerMsMax),
       ...(body && { method: "POST", body: JSON.stringify(body) }),
     });
@@ -102,23 +107,25 @@ async function request(path, query, bearer, body) {
   throw new Problem(Number(answer["status"]), String(answer["detail"]) + doubt);
 }
 
-/** @param {string} path @param {Record<string, string>} query @param {object} [body] */
-async function requestAsPerson(path, query, body) {
+/** @param {string} path @param {Record<string, string>} query @param {object} [body] @param {string} [key] */
+async function requestAsPerson(path, query, body, key) {
   const bearer = token();
   const as = bearer === undefined && state.overview?.me.name === undefined ? ownName() : undefined;
-  return request(path, { ...query, ...(as && { as }) }, bearer, body);
+  return request(path, { ...query, ...(as && { as }) }, bearer, body, key);
 }
+
+/** The keys of what the open dialog has sent. Without one, a second yes would take the effect of the first for another person's. */
+const keys = /** @type {Map<string, string>} */ (new Map());
 
 /** Sends a command about one thing. @param {string} kind @param {string | undefined} name @param {string} verb @param {object} body */
 export async function post(kind, name, verb, body) {
   // URLs drop these segments, also if they are escaped.
   if (name === "." || name === "..")
     throw new Error(`Not done: a browser can't send the name "${name}". Use the quorate command.`);
-  return requestAsPerson(
-    name === undefined ? `${kind}/${verb}` : `${kind}/${encodeURIComponent(name)}/${verb}`,
-    {},
-    body,
-  );
+  const path = name === undefined ? `${kind}/${verb}` : `${kind}/${encodeURIComponent(name)}/${verb}`;
+  const command = JSON.stringify(body);
+  if (!keys.has(command)) keys.set(command, crypto.getRandomValues(new Uint32Array(4)).join("-"));
+  return requestAsPerson(path, {}, body, keys.get(command));
 }
 
 /** @param {string} gate */
@@ -150,6 +157,7 @@ export function isSignedOut(problem) {
 /** @param {Question} question */
 export function ask(question) {
   if (state.isSending) return;
+  keys.clear();
   set({ question, failure: "", notice: "" });
   setTimeout(() => set({ armed: question }), unarmedMs);
 }

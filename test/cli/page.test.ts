@@ -247,8 +247,15 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     // A browser lets a page refuse only the first Escape.
     for (const key of ["Escape", "Escape"]) await page.keyboard.press(key);
     await page.locator('[aria-label="Refuse refund:1"]').dispatchEvent("click");
+    await request.fetch();
     await request.abort();
     await page.getByRole("dialog", { name: "Approve refund:1?" }).getByText("did not answer").waitFor();
+
+    // Only the answer was lost.
+    expect(await gates.once("refund:1", odd, () => {})).toMatchObject({ kind: "ran" });
+    await page.unrouteAll();
+    await press(page, "Yes, approve");
+    await shows(page, "You approved refund:1.");
   });
 
   test("tells when its data is old, and calls no group well whose members don't answer", async () => {
