@@ -64,6 +64,11 @@ export function token() {
   return localStorage.getItem(tokenKey) ?? undefined;
 }
 
+/** All tabs of a browser share this. */
+function identity() {
+  return token() ?? localStorage.getItem(nameKey);
+}
+
 /** The proven name, or else the one that the person has typed. Only an admin is taken at its word. */
 export function ownName() {
   const { name, role = "admin" } = state.overview?.me ?? {};
@@ -116,12 +121,16 @@ async function requestAsPerson(path, query, body, key) {
 
 /** The keys of what the open dialog has sent. Without one, a second yes would take the effect of the first for another person's. */
 const keys = /** @type {Map<string, string>} */ (new Map());
+/** Whom the open dialog asked. */
+let asked = identity();
 
 /** Sends a command about one thing. @param {string} kind @param {string | undefined} name @param {string} verb @param {object} body */
 export async function post(kind, name, verb, body) {
   // URLs drop these segments, also if they are escaped.
   if (name === "." || name === "..")
     throw new Error(`Not done: a browser can't send the name "${name}". Use the quorate command.`);
+  if (asked !== identity())
+    throw new Error("Not sent: another tab has changed who you are. Cancel, and look again.");
   const path = name === undefined ? `${kind}/${verb}` : `${kind}/${encodeURIComponent(name)}/${verb}`;
   const command = JSON.stringify(body);
   if (!keys.has(command)) keys.set(command, crypto.getRandomValues(new Uint32Array(4)).join("-"));
@@ -158,6 +167,7 @@ export function isSignedOut(problem) {
 export function ask(question) {
   if (state.isSending) return;
   keys.clear();
+  asked = identity();
   set({ question, failure: "", notice: "" });
   setTimeout(() => set({ armed: question }), unarmedMs);
 }

@@ -232,6 +232,13 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
       async () => gates.resolve("pay", token, "notRun"),
       "pay does not count as run",
     );
+    const signInInOtherTab = async (name: string): Promise<void> => {
+      const tab = await open(page.context(), await linkFor(name));
+      await press(tab, "Sign in");
+      await shows(tab, "You are signed in");
+      await tab.close();
+    };
+    await late("Approve refund:2", async () => signInInOtherTab("bob"), "has changed who you are");
     await late("Approve refund:2", async () => asAdmin("gates", "forget", "refund:2"), "changed nothing");
 
     // Both clicks come in one task, so no timer runs between them.
