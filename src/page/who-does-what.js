@@ -33,7 +33,7 @@ function activityRow(row) {
 function releasing({ kind, name, id, client = "", token, heardAtMs }, title) {
   const next =
     kind === "task"
-      ? "It goes back to its queue, and this attempt counts as failed."
+      ? "This attempt counts as failed. It goes back to its queue, or becomes a dead letter if that was its last."
       : "The next in line gets it at once.";
   return {
     title: `Release ${title}?`,
