@@ -29,9 +29,9 @@ const licences = ["preact", "htm"]
   .join("\n");
 
 const page = read("cluster.html")
-  .replace("/page/icon.svg", () => `data:image/svg+xml,${encodeURIComponent(read("icon.svg"))}`)
+  .replace("page/icon.svg", () => `data:image/svg+xml,${encodeURIComponent(read("icon.svg"))}`)
   .replaceAll(
-    /<link rel="stylesheet" href="\/page\/(\S+)" \/>/g,
+    /<link rel="stylesheet" href="page\/(\S+)" \/>/g,
     (_, /** @type {string} */ name) => `<style>${read(name)}</style>`,
   )
   .replace(/<script .*<\/script>/, () => `<script type="module">\n${outputFiles[0]?.text}</script>`);

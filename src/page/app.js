@@ -63,7 +63,7 @@ function sections(overview) {
     ${missed && html`<p class="warning">There is no gate ${text(missed)}.</p>`}
     ${isUnproven && html`<p class="faint">To approve or vote, sign in with a link from <code>quorate login NAME</code>.</p>`}
     ${needsYou(overview)} ${whoDoesWhat(overview)} ${theGroup(overview)}
-    <p class="faint"><a href="/cluster">A cluster to break</a> shows how agents agree, in a simulation.</p>`;
+    <p class="faint"><a href="cluster">A cluster to break</a> shows how agents agree, in a simulation.</p>`;
 }
 
 function person() {

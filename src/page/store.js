@@ -8,8 +8,10 @@
  */
 
 const group = new URLSearchParams(location.search).get("group") ?? "main";
+/** Behind a proxy, each prefix may lead to another cluster. */
+const prefix = location.pathname.slice(0, -1);
 /** Not a cookie: those go to every port of this host, and so to other programs' servers. */
-const tokenKey = `quorate token ${group}`;
+const tokenKey = `quorate token ${group}${prefix}`;
 const nameKey = "quorate name";
 const answerMsMax = 6000;
 /** Longer than a double tap, whose second half may land on the dialog's button. */
@@ -92,7 +94,7 @@ async function request(path, query, bearer, body, key) {
   /** @type {Record<string, unknown>} */
   let answer;
   try {
-    const response = await fetch(`/v1/${path}?${new URLSearchParams({ group, ...query })}`, {
+    const response = await fetch(`v1/${path}?${new URLSearchParams({ group, ...query })}`, {
       headers: {
         "content-type": "application/json",
         ...(bearer && { authorization: `Bearer ${bearer}` }),

@@ -280,6 +280,23 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await page.unrouteAll({ behavior: "ignoreErrors" });
   });
 
+  test("works behind a proxy with a prefix, and sends its token to no other prefix", async () => {
+    await using place = new Workplace();
+    const { linkFor } = await withRule(place, 1);
+    const link = await linkFor("ann");
+    const context = await newContext();
+    await context.route("**", async (route) => {
+      const url = route.request().url();
+      const inner = url.replace(/\/(one|two)\//, "/");
+      await (inner === url ? route.abort() : route.continue({ url: inner }));
+    });
+    const page = await open(context, link.replace("/#", "/one/#"));
+    await press(page, "Sign in");
+    await shows(page, "ann, write");
+    await page.goto(new URL("/two/", link).href);
+    await shows(page, "To approve or vote, sign in");
+  });
+
   test("says why it can't approve a gate whose name a browser drops from paths", async () => {
     await using place = new Workplace();
     await place.up("--agents", "1");
