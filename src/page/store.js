@@ -6,6 +6,7 @@
  * that moves, can't redirect a click. `act` resolves to what it did, and rejects if it did not do that.
  * @typedef {{ title: string, body: unknown, yes: string, act: (form: FormData) => Promise<string> }} Question
  */
+/** @typedef {{ key: string, isFirst: boolean }} Attempt With the same key, a repeat gets the first answer. */
 
 const group = new URLSearchParams(location.search).get("group") ?? "main";
 /** Behind a proxy, each prefix may lead to another cluster. */
@@ -87,10 +88,10 @@ export async function takeName(name) {
 /**
  * Rejects with a {@link Problem}.
  * @param {string} path @param {Record<string, string>} query @param {string | undefined} bearer @param {object} [body]
- * @param {string} [key] With the same key, a repeat gets the first answer.
+ * @param {Attempt} [attempt]
  * @returns {Promise<Record<string, unknown>>}
  */
-async function request(path, query, bearer, body, key) {
+async function request(path, query, bearer, body, attempt) {
   /** @type {Record<string, unknown>} */
   let answer;
   try {
@@ -98,7 +99,7 @@ async function request(path, query, bearer, body, key) {
       headers: {
         "content-type": "application/json",
         ...(bearer && { authorization: `Bearer ${bearer}` }),
-        ...(key && { "idempotency-key": key }),
+        ...(attempt && { "idempotency-key": attempt.key }),
       },
       signal: AbortSignal.timeout(answerMsMax),
       ...(body && { method: "POST", body: JSON.stringify(body) }),
@@ -108,17 +109,21 @@ async function request(path, query, bearer, body, key) {
   } catch {
     throw new Problem(0, "The agent did not answer. This may or may not have been done: look again.");
   }
+  // The agent can't know whether a key that it denies was used before.
+  const isDenied = answer["code"] === "DENIED" && attempt?.isFirst;
   // Hints are for programmers.
   const doubt =
-    body && answer["outcome"] === "unknown" ? " It may or may not have been done: look again." : "";
+    body && answer["outcome"] === "unknown" && !isDenied
+      ? " It may or may not have been done: look again."
+      : "";
   throw new Problem(Number(answer["status"]), String(answer["detail"]) + doubt);
 }
 
-/** @param {string} path @param {Record<string, string>} query @param {object} [body] @param {string} [key] */
-async function requestAsPerson(path, query, body, key) {
+/** @param {string} path @param {Record<string, string>} query @param {object} [body] @param {Attempt} [attempt] */
+async function requestAsPerson(path, query, body, attempt) {
   const bearer = token();
   const as = bearer === undefined && state.overview?.me.name === undefined ? ownName() : undefined;
-  return request(path, { ...query, ...(as && { as }) }, bearer, body, key);
+  return request(path, { ...query, ...(as && { as }) }, bearer, body, attempt);
 }
 
 /** The keys of what the open dialog has sent. Without one, a second yes would take the effect of the first for another person's. */
@@ -135,8 +140,10 @@ export async function post(kind, name, verb, body) {
     throw new Error("Not sent: another tab has changed who you are. Cancel, and look again.");
   const path = name === undefined ? `${kind}/${verb}` : `${kind}/${encodeURIComponent(name)}/${verb}`;
   const command = JSON.stringify(body);
-  if (!keys.has(command)) keys.set(command, crypto.getRandomValues(new Uint32Array(4)).join("-"));
-  return requestAsPerson(path, {}, body, keys.get(command));
+  const isFirst = !keys.has(command);
+  const key = keys.get(command) ?? crypto.getRandomValues(new Uint32Array(4)).join("-");
+  keys.set(command, key);
+  return requestAsPerson(path, {}, body, { key, isFirst });
 }
 
 /** @param {string} gate */

@@ -211,7 +211,11 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     })()`);
     expect(lefts).toEqual(lefts.toSorted((a, b) => a - b));
 
-    const late = async (first: string, meanwhile: () => Promise<unknown>, says: string): Promise<void> => {
+    const late = async (
+      first: string,
+      meanwhile: () => Promise<unknown>,
+      says: string | RegExp,
+    ): Promise<void> => {
       await press(page, first);
       await meanwhile();
       await page.locator("dialog .yes").click();
@@ -232,6 +236,9 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
       async () => gates.resolve("pay", token, "notRun"),
       "pay does not count as run",
     );
+    const grant = async (role: string) => asAdmin("access", "grant", "ann", "--role", role);
+    await late("Approve refund:2", async () => grant("read"), /this needs write\.$/);
+    await grant("write");
     const signInInOtherTab = async (name: string): Promise<void> => {
       const tab = await open(page.context(), await linkFor(name));
       await press(tab, "Sign in");
