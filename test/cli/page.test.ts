@@ -272,11 +272,13 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await shows(page, "You approved refund:1.");
   });
 
-  test("tells when its data is old, and calls no group well whose members don't answer", async () => {
+  test("keeps spaces, tells when its data is old, and calls no group well whose members don't answer", async () => {
     await using place = new Workplace();
     await place.up("--agents", "1");
     const { url } = (await place.json(["status", "--url"])) as { url: string };
+    await place.json(["vote", "open", "go", "Two  spaces", "--voters", "http"]);
     const page = await open(await newContext(), url);
+    expect(await page.getByText("Two spaces").innerText()).toBe("Two  spaces");
     await page.route("**/overview?*", async (route) => {
       const json = (await (await route.fetch()).json()) as { timeMs: number };
       const health = { leader: "a", members: [{ id: "a", role: "unreachable" }], findings: [] };
