@@ -18,10 +18,9 @@ export function withUrl(command: Command): Command {
     "where browsers reach an agent (default: as `quorate status --url`)",
     (text) => {
       const url = URL.canParse(text) ? new URL(text) : undefined;
-      if (url?.pathname === "/" && /^https?:$/.test(url.protocol)) return url.origin;
-      throw new InvalidArgumentError(
-        "Give an address without a path, like https://quorate.example.com:7101.",
-      );
+      // The path is the prefix of a proxy.
+      if (url && /^https?:$/.test(url.protocol)) return url.origin + url.pathname.replace(/\/+$/, "");
+      throw new InvalidArgumentError("Give a URL like https://quorate.example.com:7101.");
     },
   );
 }

@@ -229,6 +229,9 @@ test("the QR code of a login has its link", { timeout: 60_000 }, async () => {
   expect((jsQR as unknown as typeof jsQR.default)(pixels, width, height)?.data).toBe(link ?? "a link");
   expect((await ann("login", "bob")).stderr).toContain("DENIED");
   expect((await ann("login", "ann", "--url", "example.com")).code).toBe(2);
+  expect((await ann("login", "ann", "--url", "http://localhost/quorate/")).stdout).toContain(
+    "http://localhost/quorate/#login=",
+  );
 });
 
 test("a first rule fails if nobody reads the admin's token, and a repeat demotes local clients", async () => {
