@@ -5,6 +5,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import fc from "fast-check";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { MemoryEngine } from "../../test/support/database-place.ts";
+import { notDone } from "../core/errors.ts";
 import { groupName, logIndex } from "../core/ids.ts";
 import { FolderLock } from "../files/folder-lock.ts";
 import { snapshotFileName } from "../journal/snapshot-format.ts";
@@ -231,19 +232,17 @@ test("pages do not grow on a slow link", async () => {
   expect(textsIn(stage.copy.path)).toEqual({ "journal/a": "x".repeat(100) });
 });
 
-test("a page that times out is asked for in smaller ones, but a quick failure ends the pass", async () => {
+test("a page that times out is asked for in smaller ones, but a refusal ends the pass", async () => {
   const stage = await Stage.start();
   await stage.append("journal/a", ...many(100));
-  let [nowMs, failureMs] = [performance.now(), 0];
-  vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  let failure = notDone("DENIED", "no right", "");
   const parts = stage.engine.parts.bind(stage.engine);
   stage.engine.parts = async (after, count) => {
     if (count <= 8) return parts(after, count);
-    nowMs += failureMs;
-    throw new Error("no answer");
+    throw failure;
   };
-  await expect(stage.takeOver()).rejects.toThrow("no answer");
-  failureMs = 5000;
+  await expect(stage.takeOver()).rejects.toThrow("no right");
+  failure = notDone("CANNOT_CONNECT", "no answer", "");
   expect(await stage.takeOver()).toEqual({ "journal/a": "x".repeat(100) });
 });
 

@@ -4,7 +4,7 @@
  */
 import { closeSync, ftruncateSync, mkdirSync, openSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { notDone } from "../core/errors.ts";
+import { notDone, type QuorateError } from "../core/errors.ts";
 import { writeAll } from "../files/durable-file.ts";
 import { snapshotOfFile } from "../journal/snapshot-format.ts";
 import { type Engine, type Head, lastNumber, type Part, type PartKey } from "./engine.ts";
@@ -140,14 +140,13 @@ export class FileLoader {
     }
   }
 
-  /** Large parts may follow small ones, and make a page time out on a slow link. Each new pass would fail there too, so we ask for less. */
+  /** A page may time out, on a slow link or by a limit of the server. Each new pass would fail there too, so we ask for less. */
   async #page(pass: Pass, after: PartKey, count: number, countMin: number): Promise<readonly Part[]> {
-    const askedAtMs = performance.now();
     try {
       return (await this.#engine.parts([after], count))[0]!;
     } catch (error) {
-      const wasSlow = performance.now() - askedAtMs >= quickPageMs;
-      if (!wasSlow || count <= countMin || pass !== this.#pass) throw error;
+      const mayPass = (error as QuorateError).code === "CANNOT_CONNECT";
+      if (!mayPass || count <= countMin || pass !== this.#pass) throw error;
       return this.#page(pass, after, countMin, countMin);
     }
   }

@@ -37,7 +37,6 @@ const hidesRows = (table: string): string =>
 const hidesTables = `EXISTS (SELECT FROM pg_class WHERE relname = 'quorate_heads'
   AND has_table_privilege(oid, 'UPDATE') AND NOT has_schema_privilege(relnamespace, 'USAGE')) AS is_hidden`;
 const undefinedTable = "42P01";
-const cancelled = "57014";
 /** Another replica has just created the tables. */
 const duplicates = new Set(["23505", "42P07", "42710"]);
 /** A prepared statement is missing, or there twice: a pooler has given us another connection. */
@@ -46,8 +45,6 @@ const ofPoolers = new Set(["26000", "42P05"]);
 const refusedLogin =
   /SASL|SSL|certificate|authentication failed|no such (user|database)|unsupported startup parameter/;
 const answerMsMax = 5000;
-/** A loader checks its last part, and must see whether another follows. */
-const partsMin = 2;
 
 type Parameter = boolean | string | number | readonly number[] | Uint8Array;
 /** A key that no part follows has one row, without a text. */
@@ -203,11 +200,7 @@ export class Postgres implements Engine {
          SELECT * FROM quorate_parts WHERE folder = $1 AND (file, part) > (a, b) ORDER BY file, part LIMIT $4
        ) p ON true`,
       [this.#folder, after.map(([file]) => file), after.map(([, part]) => part), count],
-    ).catch((error: QuorateError) => {
-      if ((error.cause as pg.DatabaseError | undefined)?.code !== cancelled || count <= partsMin) throw error;
-    });
-    // `statement_timeout` would end this page in each new pass.
-    if (rows === undefined) return this.parts(after, partsMin);
+    );
     const pages = after.map((): Part[] => []);
     // We sort here: Postgres would sort the encoded bytes along, on its disk.
     rows.sort((a, b) => a.file - b.file || a.part - b.part);

@@ -2,6 +2,7 @@
 import { tmpdir } from "node:os";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type PostgresServer, startPostgres } from "../../bench/postgres.ts";
+import { LocalCopy } from "../../src/database/local-copy.ts";
 import { schema } from "../../src/database/postgres.ts";
 import { openEngine } from "../../src/database/url.ts";
 import { Writer } from "../../src/database/writer.ts";
@@ -84,10 +85,14 @@ describe.skipIf(missing !== undefined)("in Postgres", { timeout: 60_000 }, () =>
     const { url, admin } = await placeOf("hurried");
     const engine = await openEngine(url);
     onTestFinished(async () => engine.close());
-    await admin(`INSERT INTO quorate_parts SELECT 'main', 1, part, 0, 0, '' FROM generate_series(0, 3) part;
+    await admin(`INSERT INTO quorate_parts SELECT 'main', 1, part, 0, 0, 'journal/a' FROM generate_series(0, 5) part;
       ALTER TABLE quorate_parts ENABLE ROW LEVEL SECURITY; ALTER ROLE hurried SET statement_timeout = 500;
       ALTER ROLE hurried SET enable_sort = off;
-      CREATE POLICY slow ON quorate_parts USING (part < 3 OR pg_sleep(1) IS NULL)`);
-    expect((await engine.parts([[0, 0]], 16))[0]).toMatchObject([{ part: 0 }, { part: 1 }]);
+      CREATE POLICY slow ON quorate_parts USING (pg_sleep(0.1) IS NOT NULL)`);
+    await expect(engine.parts([[0, 0]], 16)).rejects.toThrow("statement timeout");
+    using copy = await LocalCopy.open(engine);
+    const writer = (await Writer.take(engine, undefined, {}))!;
+    onTestFinished(() => writer.close());
+    expect((await copy.loader.load(writer)).byPath.get("journal/a")?.lastPart).toBe(5);
   });
 });
