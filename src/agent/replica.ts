@@ -34,6 +34,7 @@ const checkIntervalMs = 150;
 /** With this little of the lease left, the writer has missed a renewal by 200 ms, and a standby starts to prefetch. */
 const readEarlyMs = 900;
 const warnAgainMs = 60_000;
+const deniedPauseMsMax = 5000;
 const roomCheckMs = 1000;
 /** Loading a state blocks the process, so it can't renew the lease. We extend the lease for that time, by this much per MB. */
 const readMsPerMegabyte = 40;
@@ -57,6 +58,8 @@ export class Replica {
   #firstLoad: Promise<void> | undefined;
   /** When it last logged that a load failed. */
   #warnedAtMs = -Infinity;
+  /** When the database last denied it something, and the pause after that. */
+  #denied = { atMs: -Infinity, pauseMs: 0 };
   #isChecking = false;
   #running: Promise<void> = Promise.resolve();
   /** Ends this replica's turn as the active one. */
@@ -133,8 +136,10 @@ export class Replica {
     };
     const { signal } = this.#closing;
     while (!signal.aborted && failure === undefined) {
+      let isDenied = false;
       // oxlint-disable-next-line no-await-in-loop -- one look after the other
       await this.#turn(ready).catch((error: Error) => {
+        isDenied = (error as QuorateError).code === "DENIED";
         const passes =
           error instanceof QuorateError &&
           (error.code === "DATA_LOCKED" ||
@@ -149,7 +154,8 @@ export class Replica {
         else failure = error;
       });
       const { leftMs } = this.#watch;
-      const pauseMs = leftMs > 0 ? Math.min(checkIntervalMs, Math.ceil(leftMs)) : checkIntervalMs;
+      const checkMs = leftMs > 0 ? Math.min(checkIntervalMs, Math.ceil(leftMs)) : checkIntervalMs;
+      const pauseMs = isDenied ? this.#backOff() : checkMs;
       // oxlint-disable-next-line no-await-in-loop -- and a pause between them
       if (failure === undefined) await sleep(pauseMs, undefined, { signal }).catch(() => {});
     }
@@ -159,6 +165,15 @@ export class Replica {
     if (!isStarted) return refused(failure);
     this.#logger.error(`replica ${this.#options.id} stops: ${failure.message}`);
     this.#options.onFatal?.(failure);
+  }
+
+  /** A wrong password or a missing right lasts, and each try costs a login or a takeover. So the pause doubles while refusals go on. */
+  #backOff(): number {
+    const atMs = performance.now();
+    const isRepeated = atMs - this.#denied.atMs < 2 * deniedPauseMsMax;
+    const pauseMs = isRepeated ? Math.min(2 * this.#denied.pauseMs, deniedPauseMsMax) : checkIntervalMs;
+    this.#denied = { atMs, pauseMs };
+    return pauseMs;
   }
 
   async #turn(ready: () => void): Promise<void> {

@@ -71,6 +71,22 @@ describe.skipIf(missing !== undefined)("in Postgres", { timeout: 60_000 }, () =>
     expect(await reads()).toEqual([undefined, [[]]]);
   });
 
+  test("a replica that may not read the files takes the lease less and less often, until it may", async () => {
+    const { url: dataDir, admin } = await placeOf("unread");
+    await using first = await Agent.start({ id: "a", dataDir });
+    await using second = await Agent.start({ id: "b", dataDir });
+    const takenAtMs: number[] = [];
+    const take = Writer.take.bind(Writer);
+    using _ = vi.spyOn(Writer, "take").mockImplementation(async (...all) => {
+      if (takenAtMs.push(performance.now()) === 5) await admin("GRANT SELECT ON quorate_parts TO unread");
+      return take(...all);
+    });
+    await admin("REVOKE SELECT ON quorate_parts FROM unread");
+    await first.close();
+    await second.group().state.map.put("k", "v", { timeoutMs: 30_000 });
+    expect(takenAtMs[4]! - takenAtMs[3]!).toBeGreaterThan(1000);
+  });
+
   test("a writer names a table that was dropped", async () => {
     const { url, admin } = await placeOf("dropped");
     const engine = await openEngine(url);
