@@ -45,6 +45,8 @@ const ofPoolers = new Set(["26000", "42P05"]);
 const refusedLogin =
   /SASL|SSL|certificate|authentication failed|no such (user|database)|unsupported startup parameter/;
 const answerMsMax = 5000;
+/** Twice the usual lease. */
+const stillMsMax = 3000;
 
 type Parameter = boolean | string | number | readonly number[] | Uint8Array;
 /** A key that no part follows has one row, without a text. */
@@ -63,6 +65,8 @@ export class Postgres implements Engine {
    */
   #kept: pg.PoolClient | undefined;
   #mayPrepare = true;
+  /** The number of the last head that we read, and since when these connections have shown it. */
+  #seen = { number: 0, sinceMs: 0 };
   /** Connections whose commit was told to stop waiting for a synchronous standby. Postgres only warns, and reports success. */
   readonly #unconfirmed = new WeakSet<pg.PoolClient>();
 
@@ -115,6 +119,7 @@ export class Postgres implements Engine {
       generation,
       stopped = "",
     } = row;
+    this.#leaveIfStill(Number(number));
     return {
       epoch: Number(epoch),
       number: Number(number),
@@ -221,6 +226,21 @@ export class Postgres implements Engine {
     if (!this.#pool.ending) this.#pool.end().catch(() => {});
   }
 
+  /** An old primary may stay up after a failover. One who only reads gets no error there, and would never hear of the next replica. */
+  #leaveIfStill(number: number): void {
+    const nowMs = performance.now();
+    if (number === this.#seen.number) {
+      if (nowMs - this.#seen.sinceMs < stillMsMax || this.#pool.ending) return;
+      this.#replacePool();
+    }
+    this.#seen = { number, sinceMs: nowMs };
+  }
+
+  #replacePool(): void {
+    this.#pool.end().catch(() => {});
+    this.#pool = this.#newPool();
+  }
+
   #newPool(): pg.Pool {
     const pool = new pg.Pool({
       connectionString: `${this.#address}?${this.#options.toString()}`,
@@ -249,8 +269,7 @@ export class Postgres implements Engine {
     } catch (error) {
       if (pool === this.#pool) {
         if (pool.ending || !dropRefused(this.#options, (error as Error).message)) throw error;
-        pool.end().catch(() => {});
-        this.#pool = this.#newPool();
+        this.#replacePool();
       }
       return this.#connect();
     }

@@ -87,6 +87,25 @@ describe.skipIf(missing !== undefined)("in Postgres", { timeout: 60_000 }, () =>
     expect(takenAtMs[4]! - takenAtMs[3]!).toBeGreaterThan(1000);
   });
 
+  test("a reader connects again once the head stands still, since the name may lead to a new primary", async () => {
+    const { url, admin } = await placeOf("moved");
+    const engine = await openEngine(url);
+    onTestFinished(async () => engine.close());
+    (await Writer.take(engine, undefined, {}))!.close();
+    using clock = vi.spyOn(performance, "now");
+    const readLater = async (): Promise<unknown> => {
+      clock.mockReturnValue(performance.now() + 5000);
+      return engine.head();
+    };
+    // This shows each new connection.
+    await admin("ALTER ROLE moved NOLOGIN");
+    await readLater();
+    await admin("UPDATE quorate_heads SET number = 2");
+    await readLater();
+    await readLater();
+    await expect(readLater()).rejects.toThrow("not permitted to log in");
+  });
+
   test("a writer names a table that was dropped", async () => {
     const { url, admin } = await placeOf("dropped");
     const engine = await openEngine(url);
