@@ -224,6 +224,7 @@ describe("E5: a watch that has missed takeovers", () => {
 it("a URL is named without its secrets, and refused with the cause", async () => {
   for (const [url, name] of [
     [" PostgreSQL://ann:p@ss@db:5432/app?sslpassword=secret&folder=b\n", "postgresql://db:5432/app?folder=b"],
+    ["postgres://db/app?user=ann@corp&password=p@ss&application_name=a@b", "postgres://db/app"],
     ["etcd://ann:secret@a:1,b/jobs/", "etcd://a:1,b/jobs"],
     ['"postgres://ann:a#b@db/app/?Folder=b"', "postgres://db/app?folder=b"],
     ["jdbc:postgresql://db/app?password=secret", "postgresql://db/app"],
@@ -238,6 +239,8 @@ it("a URL is named without its secrets, and refused with the cause", async () =>
     ["postgres://ann:a/secret@db/app", "%2F"],
     ["postgres://ann:a@b/secret@db/app", "%2F"],
     ["postgres://ann:a@b?secret@db/app", "%2F"],
+    ["postgres://ann:a@secret?b=c@db/app", "%2F"],
+    ["postgres://ann:9/secret?b=c@db/app", "%2F"],
     ["postgres://ann:9%absecret@db/app", "%25"],
     ["etcd://ann:9%absecret@db", "%25"],
     ["postgres://db/app&password=secret", "?option"],

@@ -17,6 +17,9 @@ export interface DatabaseUrl {
   readonly name: string;
 }
 
+/** The options that hold names, secrets or paths. In any other, an `@` ends a password that was not encoded. */
+const mayHoldAt = /^(?:user|password|host|options|\w*name|database|folder|ssl\w+|cacert|cert|key)$/;
+
 /** Also true for `mysql://…` and `host=… port=…`: mistaken for a path, they would give each machine its own locks. */
 export function isDatabaseUrl(data: unknown): data is `${string}://${string}` {
   const url = /^\s*["']?(?:[a-z][\w+:=]+:\/\/|(?:postgres(?:ql)?|etcds?):\/)/i;
@@ -93,7 +96,7 @@ function partsOf(text: string): Omit<DatabaseUrl, "folder" | "name"> {
     scheme === "" ||
     decoded(user) === undefined ||
     /[@&#=]/.test(hosts + path) ||
-    [...query.keys()].some((key) => key.includes("@")) ||
+    [...query].some(([key, value]) => (key + value).includes("@") && !mayHoldAt.test(key)) ||
     (search.includes("@") && user === "" && /:\D/.test(hosts))
   )
     throw badOption(
