@@ -33,6 +33,7 @@ spec:
         - name: replica
           image: registry.example.com/quorate:0.1.0
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
+          # With IPv6: "[::]:7400" and "[$(POD_IP)]:7400".
           args: [agent, --keys, /keys/agent_1.pem, --listen, "0.0.0.0:7400", --advertise, "$(POD_IP):7400"]
           env:
             - name: QUORATE_DATA
