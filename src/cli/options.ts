@@ -180,6 +180,12 @@ export function collected(value: string, previous: readonly string[] = []): stri
   return [...previous, value];
 }
 
+/** Parser for an option that states a demand: a second value must not silently replace the first. */
+export function single(value: string, previous: string = value): string {
+  if (value !== previous) throw new InvalidArgumentError("It was given before, and takes only one value.");
+  return value;
+}
+
 /** Whole milliseconds, up to a day. A bare number is refused, since it could mean seconds or milliseconds. */
 export function timeMs(text: string): number {
   return timeUpTo("1d")(text);

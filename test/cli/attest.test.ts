@@ -64,6 +64,21 @@ test("once says that it waits for statements, and a gate that was never used has
   expect((await place.run(["gates", "receipt", "release:1"])).code).toBe(1);
 });
 
+test.each([
+  "attest verify app.cert --about a.tgz --about b.tgz",
+  "attest verify app.cert --says signed --says clean",
+  "attest verify app.cert --policy boss --policy ann",
+  "attest explain app.tgz --policy ann --says signed --says clean",
+  "attest explain app.tgz --says clean --policy boss --policy ann",
+  "gates rule release:* --policy ann --says signed --says clean",
+  "gates rule release:* --says clean --policy boss --policy ann",
+])("a second demand does not replace the first: %s", async (line) => {
+  await using place = new Workplace();
+  const { code, stderr } = await place.run(line.split(" "));
+  expect(stderr).toContain("takes only one value");
+  expect(code).toBe(2);
+});
+
 test("an empty --out is refused before anything is written", async () => {
   await using place = new Workplace();
   expect(await place.run(["attest", "keys", "--out", ""])).toMatchObject({

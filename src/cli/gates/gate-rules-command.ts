@@ -6,7 +6,7 @@ import { localClients, otherCertificates } from "../../state/grants.ts";
 import { openLog, type OpenLog, rightsIn, useGroup } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { refusal, usageFailure } from "../failure.ts";
-import { type ConnectionOptions, newCommand, wholeNumber } from "../options.ts";
+import { type ConnectionOptions, newCommand, single, wholeNumber } from "../options.ts";
 import { agentPlaces } from "../places.ts";
 import { shownText } from "../input/values.ts";
 import { policyText } from "../../attestation/policy.ts";
@@ -41,9 +41,11 @@ export function ruleCommand(context: CommandContext): Command {
       new Option(
         "--policy <policy>",
         "instead of approvals: whose statements on the hash in the arguments are enough",
-      ).conflicts(["of", "needs"]),
+      )
+        .argParser(single)
+        .conflicts(["of", "needs"]),
     )
-    .option("--says <text>", "with --policy: what those must affirm")
+    .option("--says <text>", "with --policy: what those must affirm", single)
     .addOption(new Option("--remove", "remove the rule").conflicts(["of", "needs", "policy"]))
     .addHelpText(
       "after",

@@ -9,7 +9,7 @@ import type { Explanation } from "../../state/statements.ts";
 import { useGroup, useGroupAsPerson } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { exitCodes, refusal } from "../failure.ts";
-import { collected, type NamedOptions, newCommand, timeUpTo } from "../options.ts";
+import { collected, type NamedOptions, newCommand, single, timeUpTo } from "../options.ts";
 import { tableLines } from "../terminal/table.ts";
 import { shownText } from "../input/values.ts";
 import { verifyCommand } from "./cert.ts";
@@ -48,13 +48,14 @@ export function attestCommand(context: CommandContext): Command {
 function withAbout(command: Command): Command {
   return command
     .argument("<thing>", "a file, or its SHA-256")
-    .requiredOption("--says <text>", "what is said of it, like clean; all must use the same text");
+    .requiredOption("--says <text>", "what is said of it, like clean; all must use the same text", single);
 }
 
 function withPolicy(command: Command): Command {
   return withAbout(command).requiredOption(
     "--policy <policy>",
     "whose affirmations are enough: '2 of ann, bob, (1 of cyd, dee)', or JSON",
+    single,
   );
 }
 

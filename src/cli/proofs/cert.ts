@@ -12,7 +12,7 @@ import type { CommandContext } from "../context.ts";
 import { connectThrough, openLog } from "../connection.ts";
 import { usageFailure } from "../failure.ts";
 import { noValue } from "../map.ts";
-import { newCommand, wholeNumber, withConnection } from "../options.ts";
+import { newCommand, single, wholeNumber, withConnection } from "../options.ts";
 import { reachOf } from "../places.ts";
 import { type Reach } from "../../client/diagnosis/agent-place.ts";
 import { count } from "../../platform/numbers.ts";
@@ -116,9 +116,9 @@ export function verifyCommand(context: CommandContext): Command {
       "--keys <file>",
       "public keys from `quorate attest keys`, from a trusted source; instead of --members",
     )
-    .option("--about <thing>", "it must be about this file, or this SHA-256")
-    .option("--says <text>", "its statements must say this")
-    .option("--policy <policy>", "its statements must meet this policy");
+    .option("--about <thing>", "it must be about this file, or this SHA-256", single)
+    .option("--says <text>", "its statements must say this", single)
+    .option("--policy <policy>", "its statements must meet this policy", single);
   return context.act(withMembers(command), async (file: string, options: VerifyOptions) => {
     const bytes = readFileSync(file);
     const { about, says, policy, members, keys = members } = options;
