@@ -184,6 +184,11 @@ describe.each([
       code: 1,
       stderr: /about another thing/,
     });
+    const blob = `sha256-${subject.sha256}`;
+    writeFileSync(blob, "version 1");
+    expect((await verify("app.cert", "--about", blob)).code).toBe(0);
+    writeFileSync(blob, "version 2");
+    expect((await verify("app.cert", "--about", blob)).code).toBe(2);
     writeFileSync("windows.cert", `\uFEFF${readFileSync("app.cert", "utf8").replaceAll("\n", "\r\n")}`);
     expect((await verify("windows.cert")).code).toBe(0);
     expect(await place.run(["cert", "verify", "app.cert"])).toMatchObject({ code: 2, stderr: /--keys/ });
