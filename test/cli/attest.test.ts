@@ -178,6 +178,7 @@ describe.each([
       /refund:1 ran with \["echo","42.00"\]\n {2}approved by ann at /,
     );
     expect((await verify("release.cert")).stdout).toContain('proves that "clean" was affirmed by ann, bob');
+    expect((await verify("release.cert")).stdout).toMatch(/bob: affirms\n {2}cyd: silent\n {2}expires at /);
     expect((await verify("merge.cert")).stdout).toContain("does not prove that no ballot was left out");
     writeFileSync("app.tgz", "version 2");
     expect(await verify("app.cert", "--about", "app.tgz")).toMatchObject({

@@ -8,6 +8,7 @@ import type { ReadCall } from "../../faces/options.ts";
 import { fileBehind, refuseExisting } from "../../files/backup/backup-writer.ts";
 import { writeFileDurably } from "../../files/durable-file.ts";
 import { readKeys } from "../../proofs/keys.ts";
+import type { StatementsProof } from "../../proofs/sealed.ts";
 import { mergeCertificates, type ProofVerdict } from "../../proofs/verify.ts";
 import { answerMsMax, queryAgents } from "../../client/diagnosis/query-agents.ts";
 import { openLog, type OpenLog } from "../connection.ts";
@@ -127,23 +128,17 @@ export function proofLines(verdict: Extract<ProofVerdict, { kind: "valid" }>): r
 }
 
 function contentLines(verdict: Extract<ProofVerdict, { kind: "valid" }>): readonly string[] {
-  const time = (ms: number): string => new Date(Math.min(ms, 8.64e15)).toISOString();
   switch (verdict.of) {
     case "statements":
       return [
         `${shownText(verdict.says)}: sha256 ${verdict.subject.sha256}, as of ${time(verdict.asOf.timeMs)}`,
-        ...verdict.stands.map(
-          ({ by, stands, reason }) =>
-            `  ${shownText(by)}: ${stands}${reason ? ` (${shownText(reason)})` : ""}`,
-        ),
-        ...(verdict.untilMs === undefined
-          ? []
-          : [`  ${verdict.untilMs > Date.now() ? "expires" : "HAS EXPIRED"} at ${time(verdict.untilMs)}`]),
+        ...standLines(verdict),
       ];
     case "receipt":
       return [
         `${shownText(verdict.gate)} ran with ${exactText(verdict.args)}`,
         ...verdict.approvals.map(({ by, atMs }) => `  approved by ${shownText(by)} at ${time(atMs)}`),
+        ...(verdict.certified === undefined ? [] : standLines(verdict.certified)),
         `  result ${exactText(verdict.result)} at ${time(verdict.finishedAtMs)}`,
       ];
     case "motion":
@@ -158,4 +153,16 @@ function contentLines(verdict: Extract<ProofVerdict, { kind: "valid" }>): readon
     case "decision":
       return [`${verdict.group} decided: ${shownText(verdict.value)}`];
   }
+}
+
+function standLines({ stands, untilMs }: StatementsProof): readonly string[] {
+  const lines = stands.map(
+    ({ by, stands: how, reason }) => `  ${shownText(by)}: ${how}${reason ? ` (${shownText(reason)})` : ""}`,
+  );
+  if (untilMs === undefined) return lines;
+  return [...lines, `  ${untilMs > Date.now() ? "expires" : "HAS EXPIRED"} at ${time(untilMs)}`];
+}
+
+function time(ms: number): string {
+  return new Date(Math.min(ms, 8.64e15)).toISOString();
 }
