@@ -192,6 +192,9 @@ describe.each([
     expect((await verify("app.cert", "--about", blob)).code).toBe(2);
     writeFileSync("windows.cert", `\uFEFF${readFileSync("app.cert", "utf8").replaceAll("\n", "\r\n")}`);
     expect((await verify("windows.cert")).code).toBe(0);
+    for (const file of ["app.cert", "keys.json"])
+      writeFileSync(`wide-${file}`, `\uFEFF${readFileSync(file, "utf8")}`, "utf16le");
+    expect((await place.run(["cert", "verify", "wide-app.cert", "--keys", "wide-keys.json"])).code).toBe(0);
     expect(await place.run(["cert", "verify", "app.cert"])).toMatchObject({ code: 2, stderr: /--keys/ });
 
     context.skip(missing !== undefined, missing);

@@ -20,6 +20,7 @@ import {
   membersFileNear,
   membersFor,
   invalidProof,
+  readAsUtf8,
   withMembers,
   type MembersOptions,
 } from "./members-file.ts";
@@ -120,7 +121,7 @@ export function verifyCommand(context: CommandContext): Command {
     .option("--says <text>", "its statements must say this", single)
     .option("--policy <policy>", "its statements must meet this policy", single);
   return context.act(withMembers(command), async (file: string, options: VerifyOptions) => {
-    const bytes = readFileSync(file);
+    const bytes = readAsUtf8(file);
     const { about, says, policy, members, keys = members } = options;
     if (keys === undefined && bytes.includes('"payloadType"'))
       throw usageFailure(

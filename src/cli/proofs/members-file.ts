@@ -22,6 +22,12 @@ export function withMembers(command: Command): Command {
     .option("--offline", "accepted for clarity: this never asks any agent");
 }
 
+/** Windows PowerShell writes UTF-16 with `>`. */
+export function readAsUtf8(path: string): Buffer {
+  const bytes = readFileSync(path);
+  return bytes[0] === 0xff && bytes[1] === 0xfe ? Buffer.from(bytes.toString("utf16le")) : bytes;
+}
+
 /** The named file, or that of the nearest agent. Throws if there is none, or if it has no keys. */
 export function membersFor({ members }: MembersOptions): Uint8Array {
   const path = members ?? membersFileNear(findDataFolder());
@@ -31,7 +37,7 @@ export function membersFor({ members }: MembersOptions): Uint8Array {
       "Name their cluster.json with --members. Get it from a source that you trust.",
     );
   }
-  const bytes = readFileSync(path);
+  const bytes = readAsUtf8(path);
   try {
     decodeSigners(bytes);
   } catch (error) {
