@@ -32,6 +32,8 @@ export function certify(
 export function receiptRecord(table: Table, fields: Fields, clock: TableClock): RecordReply<string> {
   const name = fields.name("name");
   const row = find(table, name, clock);
+  if (row?.phase.kind === "running") return { none: "is running at the moment" };
+  if (row?.phase.kind === "inDoubt") return { none: "may or may not have run" };
   if (row?.phase.kind !== "ran") return { none: "has not run" };
   const { hash, by, since, certified, phase } = row;
   const approvals = certified === undefined ? (row.ranUnder ?? row.approvals) : undefined;

@@ -56,9 +56,11 @@ test("with pbft and keys, one agent's folder leads to all signers", { timeout: 9
   expect(await place.json(recordAtB)).toMatchObject({ kind: "valid" });
 });
 
-test("once says that it waits for statements, and a gate that was never used has no receipt", async () => {
+test("once says that it waits for statements, and a gate in doubt or never used has no receipt", async () => {
   await using place = new Workplace();
   await place.up("--agents", "1");
+  await place.run(["once", "refund:1", "--", "false"]);
+  expect((await place.run(["gates", "receipt", "refund:1"])).stderr).toContain("may or may not have run");
   await place.json(["gates", "rule", "release:*", "--says", "clean", "--policy", "ann"]);
   await place.start(["once", "release:1", "--", "echo", "ab".repeat(32)]).shows(/waits for the statements/);
   expect((await place.run(["gates", "receipt", "release:1"])).code).toBe(1);
