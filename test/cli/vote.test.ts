@@ -80,6 +80,7 @@ describe("quorate vote", { timeout: 120_000 }, () => {
     await place.up();
     const open = ["vote", "open", "merge:17", "Merge 17?", "--choices", "merge,reject", "--voters"];
     expect(await place.json([...open, "ann,bob,cyd"])).toMatchObject({ kind: "open" });
+    expect(await place.json([...open, "ann", "--voters", "bob,cyd"])).toMatchObject({ kind: "open" });
     expect(await place.run([...open, "ann"])).toMatchObject({ code: 1 });
     expect(await place.run(["vote", "result", "merge:17"])).toMatchObject({ code: 1 });
     expect(await place.run(["vote", "result", "merge:17", "--wait", "200ms"])).toMatchObject({

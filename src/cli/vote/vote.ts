@@ -71,9 +71,9 @@ function stateOf({ outcome, closesAtMs }: MotionState): string {
 }
 
 interface OpenOptions extends ConnectionOptions {
-  readonly choices?: string;
+  readonly choices?: readonly string[];
   readonly number?: string;
-  readonly voters: string;
+  readonly voters: readonly string[];
   readonly rule?: string;
   readonly quorum?: number;
   readonly veto: readonly string[];
@@ -90,9 +90,9 @@ function openCommand(context: CommandContext): Command {
   ])
     .argument("<name>", "names the vote")
     .argument("<question>", "what voters are asked")
-    .option("--choices <list>", "what they choose from, with commas between (default: yes,no)")
+    .option("--choices <list>", "what they choose from, with commas between (default: yes,no)", listed)
     .option("--number <min..max>", "ask for a whole number instead")
-    .requiredOption("--voters <list>", "who votes, with commas between; ann=2 has two votes")
+    .requiredOption("--voters <list>", "who votes, with commas between; ann=2 has two votes", listed)
     .option(
       "--rule <rule>",
       "majority, unanimity, plurality, approval, schulze (rankings), or a share like 2/3 (default: majority)",
@@ -138,7 +138,7 @@ function motionFrom(question: string, options: OpenOptions): ChoiceMotion | Numb
     throw usageFailure("A vote asks for a choice or for a number.", "Give --choices or --number.");
   if (rule !== undefined && number !== undefined)
     throw usageFailure("A vote on a number has no rule: its outcome is the median.", "Leave out --rule.");
-  const named = listed(options.voters);
+  const named = options.voters;
   const weights = Object.fromEntries(
     named.map((voter) => {
       const [, name = voter, weight = "1"] = /^(.+?)\s*=\s*(-?\d*\.?\d+)$/.exec(voter) ?? [];
@@ -162,7 +162,7 @@ function motionFrom(question: string, options: OpenOptions): ChoiceMotion | Numb
     sealed: unsealed !== true,
     signed: options.signed,
   };
-  if (number === undefined) return { ...asked, choices: listed(choices ?? "yes,no"), rule: ruleFrom(rule) };
+  if (number === undefined) return { ...asked, choices: choices ?? ["yes", "no"], rule: ruleFrom(rule) };
   const [, min, max] = /^(-?\d+)\.\.(-?\d+)$/.exec(number) ?? [];
   if (max === undefined) throw usageFailure(`${number} is not a range.`, "Write it like 1..100.");
   return { ...asked, number: { min: Number(min), max: Number(max), step: 1 } };
@@ -173,11 +173,9 @@ function ruleFrom(text: string | undefined): Rule | undefined {
   return whole === undefined ? (text as Rule | undefined) : { atLeast: [Number(part), Number(whole)] };
 }
 
-function listed(text: string): readonly string[] {
-  return text
-    .split(",")
-    .map((part) => part.trim())
-    .filter((part) => part !== "");
+/** A repeated option adds to the list. */
+function listed(text: string, before: readonly string[] = []): readonly string[] {
+  return [...before, ...text.split(",").map((part) => part.trim())].filter((part) => part !== "");
 }
 
 interface CastOptions extends NamedOptions {
