@@ -57,6 +57,10 @@ export function statusCommand(context: CommandContext): Command {
       const what = `No agent that answers has the group ${group}.`;
       throw refusal("CANNOT_CONNECT", what, "`quorate doctor` shows the other groups.");
     }
+    if (views.some(({ report, isHeld }) => report !== undefined || isHeld === true)) {
+      const what = `Agents run, but none tells the status of the group ${group}.`;
+      throw refusal("CANNOT_CONNECT", what, "See their logs, and: quorate doctor");
+    }
     const areHere = places.every(({ dataFolder }) => dataFolder !== undefined);
     throw refusal(
       "CANNOT_CONNECT",

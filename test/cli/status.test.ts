@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 
+import { GroupHub } from "../../src/agent/group-hub.ts";
 import { Agent } from "../../src/index.ts";
 import { SyncTimes } from "../../src/files/sync-times.ts";
 import { root, Workplace } from "./harness.ts";
@@ -28,4 +29,14 @@ test("an agent's status has its sync times, and reports a hanging sync", async (
   } finally {
     await agent.close();
   }
+});
+
+test("an agent that runs and tells no status, as before its repair, is neither well nor to be started", async () => {
+  await using place = new Workplace();
+  Agent.init({ id: "a", dataDir: "a" });
+  await using agent = await Agent.start({ id: "a", dataDir: "a", listen: "127.0.0.1:0" });
+  await agent.group("main", { mechanism: "raft", members: ["a"] }).ready();
+  using _silent = vi.spyOn(GroupHub.prototype, "status").mockReturnValue(undefined);
+  expect((await place.run(["status", "--agent", agent.address])).stderr).toContain("Agents run, but none");
+  expect((await place.run(["doctor", "--agent", agent.address])).code).toBe(1);
 });

@@ -161,3 +161,11 @@ test("an agent that answers for another cluster is not taken for stopped", () =>
   const toDo = clusterFindings([running("a"), foreign]).flatMap((finding) => finding.toDo ?? []);
   expect(toDo).toEqual([expect.stringContaining("init --cluster")]);
 });
+
+test("a group whose members all wait for a repair is a problem", () => {
+  const waiting = (id: string): AgentView => ({ ...running(id), groups: new Map() });
+  expect(issuesIn(clusterFindings(["a", "b", "c"].map(waiting)))).toEqual([
+    "problem: no agent tells the status of the group main",
+  ]);
+  expect(issuesIn(clusterFindings([running("a"), running("b"), waiting("c")]))).toEqual([]);
+});

@@ -12,9 +12,10 @@ import {
   votersMadeAnew,
 } from "../../client/diagnosis/query-agents.ts";
 import { ofAnotherCluster } from "../../files/cluster-id.ts";
-import { counted, duration } from "../../platform/numbers.ts";
+import { count, counted, duration } from "../../platform/numbers.ts";
 import { findSyncTimes } from "./disk.ts";
 import { type Finding, Findings, names } from "../../client/diagnosis/findings.ts";
+import { whyNoStatus } from "../../client/diagnosis/quorum-findings.ts";
 import { grouped } from "../../platform/grouped.ts";
 
 /** Log entries carry the leader's clock: with a larger difference, logged time jumps when the leader changes. */
@@ -36,6 +37,7 @@ export function clusterFindings(
   findCopies(found, running);
   compareVersions(found, running);
   findBrokenLinks(found, running);
+  findSilentGroups(found, running);
   compareClocks(found, running);
   for (const { id, report } of running) {
     if (report?.diskHangsMs === undefined) continue;
@@ -196,6 +198,18 @@ function findBrokenLinks(found: Findings, running: readonly AgentView[]): void {
       "Both run, and their logs say why: check the network, their keys, and their addresses in cluster.json. Right after a start this is normal for a moment.",
     );
   }
+}
+
+/** Groups without any status get no findings of their own. */
+function findSilentGroups(found: Findings, running: readonly AgentView[]): void {
+  const hosted = new Set(running.flatMap(({ report }) => report?.groups ?? []));
+  const silent = [...hosted].filter((group) => !running.some(({ groups }) => groups.has(group)));
+  if (silent.length > 0) found.problem(`no agent tells the status of ${someOf(silent)}`, whyNoStatus);
+}
+
+/** An agent may host thousands of groups. */
+function someOf([first = "", ...others]: readonly string[]): string {
+  return others.length === 0 ? `the group ${first}` : `the group ${first} and ${count(others.length)} more`;
 }
 
 function compareClocks(found: Findings, running: readonly AgentView[]): void {

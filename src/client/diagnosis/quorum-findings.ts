@@ -9,6 +9,10 @@ import { type AgentView, agentsReaching, type KnownLeader, mayRunUnseen } from "
 
 const theyRun = "They run: see the other findings about them";
 
+/** For agents that answer and host a group, but give no status of it. A member that waits for its repair has none. */
+export const whyNoStatus =
+  'If they are far away, give --timeout 10s. If their logs say that they wait for a repair: docs/why-stuck.md, "Their data is damaged".';
+
 export interface Voters {
   readonly views: readonly AgentView[];
   /** Agents that answered. */
@@ -53,7 +57,7 @@ function countVoters(
   const present = voters.length - away.length;
   const isReached = (id: string): boolean => !isMute(id) && agentsReaching(id, views).length > 0;
   const isFar = (id: string): boolean =>
-    !isMute(id) && views.some((view) => view.id === id && mayRunUnseen(view));
+    !isMute(id) && views.some((view) => view.id === id && view.report === undefined && mayRunUnseen(view));
   const reached = away.filter(isReached);
   const far = away.filter((id) => !isReached(id) && isFar(id));
   const missing = away.filter((id) => !isReached(id) && !isFar(id));
@@ -105,8 +109,7 @@ function withoutQuorum(
   views: readonly AgentView[],
 ): string {
   const late = views.filter(({ report, groups }) => report?.groups.includes(group) && !groups.has(group));
-  if (allRun(missing, late))
-    return "They run, but did not tell their status in time. If they are far away, give --timeout 10s.";
+  if (allRun(missing, late)) return `They run, but did not tell their status in time. ${whyNoStatus}`;
   if (allRun(missing, views)) return `${theyRun}.`;
   const damaged = missing.filter((id) => views.some((view) => view.id === id && view.note !== ""));
   if (damaged.length <= spare) return "Nothing is decided until more of them run: start them.";
