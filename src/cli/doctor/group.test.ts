@@ -334,6 +334,15 @@ test("quorate recover is suggested only if the data of too many is here and dama
   expect(isNamed(unreached("b"), unreached("c"))).toBe(false);
 });
 
+test("too many voters made anew can't be removed, so quorate recover is suggested", () => {
+  const survivor = running("a", { status: { role: "candidate" }, report: { links: [] } });
+  const anew = (id: string): AgentView => leaderless(id, { members: [], term: 0, committed: 0, applied: 0 });
+  const advice = (...views: AgentView[]): string =>
+    JSON.stringify(memberFindings("main", [survivor, ...views]));
+  expect(advice(anew("b"), anew("c"))).toContain("lost for good: stop b, c, then quorate recover");
+  expect(advice(anew("b"), silent("c"))).not.toContain("quorate recover");
+});
+
 test("members that answer, but tell their status too late, need not be started", () => {
   const late = ["b", "c"].map((id): AgentView => ({ ...running(id), groups: new Map() }));
   expect(groupFindings("main", [running("a"), ...late]).flatMap(({ toDo }) => toDo ?? [])).toEqual([

@@ -5,7 +5,13 @@ import { byzantineQuorum, neededOf, quorumOf, type QuorumSizes } from "../../cor
 import type { GroupStatus } from "../../net/gateway.ts";
 import { count, counted } from "../../platform/numbers.ts";
 import type { Findings } from "./findings.ts";
-import { type AgentView, agentsReaching, type KnownLeader, mayRunUnseen } from "./query-agents.ts";
+import {
+  type AgentView,
+  agentsReaching,
+  type KnownLeader,
+  mayRunUnseen,
+  votersMadeAnew,
+} from "./query-agents.ts";
 
 const theyRun = "They run: see the other findings about them";
 
@@ -110,11 +116,16 @@ function withoutQuorum(
 ): string {
   const late = views.filter(({ report, groups }) => report?.groups.includes(group) && !groups.has(group));
   if (allRun(missing, late)) return `They run, but did not tell their status in time. ${whyNoStatus}`;
-  if (allRun(missing, views)) return `${theyRun}.`;
-  const damaged = missing.filter((id) => views.some((view) => view.id === id && view.note !== ""));
-  if (damaged.length <= spare) return "Nothing is decided until more of them run: start them.";
+  const anew = votersMadeAnew(views, group).map(({ id }) => id);
+  const isDamaged = (id: string): boolean =>
+    !allRun([id], views) && views.some((view) => view.id === id && view.note !== "");
+  const damaged = missing.filter((id) => anew.includes(id) || isDamaged(id));
+  if (damaged.length <= spare)
+    return allRun(missing, views) ? `${theyRun}.` : "Nothing is decided until more of them run: start them.";
   const putBack = `Nothing is decided without the data of ${damaged.join(", ")}: restore what is missing there.`;
-  return mechanism === "pbft" ? putBack : `${putBack} Only if it is lost for good: quorate recover.`;
+  // `recover` takes an agent that answers for a member that is not lost.
+  const first = anew.length === 0 ? "" : `stop ${anew.join(", ")}, then `;
+  return mechanism === "pbft" ? putBack : `${putBack} Only if it is lost for good: ${first}quorate recover.`;
 }
 
 export function findLostLearners(
