@@ -181,7 +181,10 @@ function compareMembers(found: Findings, group: string, allViews: readonly Agent
   const full = statuses.filter(({ status }) => status.diskFull === true);
   if (full.length > 0) {
     const what = `the disk of ${names(full)} is full`;
-    found.problem(what, "Free some space there; the agent then continues by itself.");
+    found.problem(
+      what,
+      "Free some space there soon; the agent then continues by itself. Start it again if it has ended.",
+    );
   }
   for (const [why, those] of grouped(statuses, ({ status }) => status.snapshotFailure)) {
     if (why === undefined) continue;
