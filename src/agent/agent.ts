@@ -332,7 +332,7 @@ export class AgentRuntime {
   /** The status report for clients. */
   report(hub: GroupHub | undefined): StatusReport {
     const status = hub?.status();
-    const { groups, agents, syncTimes } = this;
+    const { groups, agents, syncTimes, credentials } = this;
     const syncs = syncTimes.report();
     const syncingMs = Math.round(syncTimes.syncingMs(performance.now()));
     return {
@@ -345,6 +345,7 @@ export class AgentRuntime {
       wallMs: Date.now(),
       ...(syncs !== undefined && { syncs }),
       ...(syncingMs >= limits.syncMsMax && { diskHangsMs: syncingMs }),
+      ...(credentials !== undefined && { keysEndAtMs: credentials.endsAtMs }),
       ...(status === undefined ? {} : { status }),
       wireVersionMax: this.#checked.wireVersionMax,
       links: this.links.map(({ id, up, version }) => ({ id, up, ...(version !== undefined && { version }) })),

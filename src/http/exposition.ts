@@ -14,6 +14,10 @@ export const metrics = {
     "gauge",
     "For how long the oldest sync in progress has taken: the disk hangs if this grows.",
   ],
+  quorate_keys_end_timestamp_seconds: [
+    "gauge",
+    "When this agent's TLS keys end. Then nobody can connect to it by its address.",
+  ],
   quorate_group_info: ["gauge", "Always 1. The label `mechanism` says how the group decides."],
   quorate_disk_full: ["gauge", "1 if the disk has no room, so that this agent decides nothing."],
   quorate_snapshot_failing: ["gauge", "1 if this agent can't take a snapshot, so that its log grows."],

@@ -55,12 +55,13 @@ export async function metricsOf(agent: AgentRuntime): Promise<string> {
 }
 
 function addAgent(to: Exposition, agent: AgentRuntime): void {
-  const { clients, syncTimes } = agent;
+  const { clients, syncTimes, credentials } = agent;
   to.add("quorate_build_info", 1, { agent: agent.id, version: programVersion, node: process.versions.node });
   for (const [protocol, count] of Object.entries(clients)) to.add("quorate_clients", count, { protocol });
   to.add("process_resident_memory_bytes", process.memoryUsage.rss());
   to.addHistogram("quorate_disk_sync_seconds", syncTimes.histogram);
   to.add("quorate_disk_syncing_seconds", syncTimes.syncingMs(performance.now()) / 1000);
+  to.add("quorate_keys_end_timestamp_seconds", credentials && credentials.endsAtMs / 1000);
 }
 
 function addGroup(to: Exposition, hub: GroupHub, status: GroupStatus): void {

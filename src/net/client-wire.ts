@@ -129,6 +129,8 @@ export interface StatusReport {
   readonly syncs?: SyncReport;
   /** How long the current journal sync has been running; absent up to `limits.syncMsMax`. */
   readonly diskHangsMs?: number;
+  /** When the TLS keys that it uses end, in milliseconds since 1970; absent without keys. */
+  readonly keysEndAtMs?: number;
 }
 
 /** The state of an agent's link to one peer. */

@@ -169,3 +169,13 @@ test("a group whose members all wait for a repair is a problem", () => {
   ]);
   expect(issuesIn(clusterFindings([running("a"), running("b"), waiting("c")]))).toEqual([]);
 });
+
+test("keys that end soon are reported for agents on other machines", () => {
+  const issuesWith = (days: number): string[] => {
+    const report = { wallMs: 1e12, keysEndAtMs: 1e12 + days * 86_400_000 };
+    return issuesIn(clusterFindings([running("a", { report }), elsewhere("b", { report }), elsewhere("c")]));
+  };
+  expect(issuesWith(31)).toEqual([]);
+  expect(issuesWith(5)).toEqual([expect.stringMatching(/^warning: the TLS keys of b end in /)]);
+  expect(issuesWith(-1)).toEqual(["problem: the TLS keys of b have ended"]);
+});

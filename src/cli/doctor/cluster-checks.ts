@@ -1,6 +1,7 @@
 /** Compares the agents of a cluster: who answers, versions, links, clocks and disks. */
 import { rulesAddedIn } from "../../driver/rules-messages.ts";
 import { takesPart } from "../../net/gateway.ts";
+import { warningDays } from "../../net/tls/credentials.ts";
 import { withoutStop } from "../../core/arguments.ts";
 import {
   type AgentView,
@@ -20,6 +21,7 @@ import { grouped } from "../../platform/grouped.ts";
 
 /** Log entries carry the leader's clock: with a larger difference, logged time jumps when the leader changes. */
 const aheadMsMax = 500;
+const dayMs = 24 * 60 * 60 * 1000;
 
 /** `start`: the command that starts the agents of this machine. */
 export function clusterFindings(
@@ -39,6 +41,7 @@ export function clusterFindings(
   findBrokenLinks(found, running);
   findSilentGroups(found, running);
   compareClocks(found, running);
+  findEndingKeys(found, running);
   for (const { id, report } of running) {
     if (report?.diskHangsMs === undefined) continue;
     // Sync times don't include a sync that has not ended.
@@ -210,6 +213,18 @@ function findSilentGroups(found: Findings, running: readonly AgentView[]): void 
 /** An agent may host thousands of groups. */
 function someOf([first = "", ...others]: readonly string[]): string {
   return others.length === 0 ? `the group ${first}` : `the group ${first} and ${count(others.length)} more`;
+}
+
+/** The keys of an agent whose folder is here are checked with that folder. */
+function findEndingKeys(found: Findings, running: readonly AgentView[]): void {
+  for (const { id, isLocal, report: { keysEndAtMs = Infinity, wallMs = 0 } = {} } of running) {
+    const leftMs = keysEndAtMs - wallMs;
+    if (isLocal || !(leftMs < warningDays * dayMs)) continue;
+    found[leftMs > 0 ? "warning" : "problem"](
+      `the TLS keys of ${id} ${leftMs > 0 ? `end in ${duration(leftMs)}` : "have ended"}`,
+      "Run quorate doctor on its machine: it says how to renew them. Without valid keys, the agent gets no new links.",
+    );
+  }
 }
 
 function compareClocks(found: Findings, running: readonly AgentView[]): void {
