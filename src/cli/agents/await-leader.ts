@@ -7,6 +7,7 @@ import { openLog } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { type CommandFailure, refusal } from "../failure.ts";
 import { agentPlaces } from "../places.ts";
+import { names } from "../../client/diagnosis/findings.ts";
 import { answerMsMax, queryAgents } from "../../client/diagnosis/query-agents.ts";
 import { duration } from "../../platform/numbers.ts";
 
@@ -53,7 +54,8 @@ export async function servingLeader(
 
 async function explained({ cluster, folder }: RunningCluster, waitedMs: number): Promise<Leaderless> {
   const places = agentPlaces({ data: folder, agent: [] });
-  const rows = rowsOf(await queryAgents(places, answerMsMax, { group: groupDefault }), groupDefault);
+  const views = await queryAgents(places, answerMsMax, { group: groupDefault });
+  const rows = rowsOf(views, groupDefault);
   const here = cluster.agents.filter(({ isElsewhere }) => !isElsewhere);
   const there = rows.filter(({ status }) => status !== undefined).map(({ id }) => id);
   const away = rows.filter(({ status }) => status === undefined);
@@ -61,6 +63,8 @@ async function explained({ cluster, folder }: RunningCluster, waitedMs: number):
   const waitsForRemoteMembers = away.some(({ id }) => here.every((agent) => agent.id !== id));
   const found = `${there.join(", ") || "The agents"} found no leader in ${duration(waitedMs)}.`;
   const logs = `See the logs: ${here.map(({ logFile }) => logFile).join(", ")}`;
+  const expired = views.filter(({ report }) => (report?.keysEndAtMs ?? Infinity) <= Date.now());
+  if (expired.length > 0) each.push(`The TLS keys of ${names(expired)} have expired: run quorate doctor.`);
   const toDo = waitsForRemoteMembers
     ? "Check the network to the missing ones, and whether they run. The agents here keep looking for them. "
     : "";
