@@ -288,6 +288,7 @@ describe("the gateway over a hub", () => {
       last: 1,
       committed: 1,
       applied: 1,
+      loggedMs: 0,
       hibernating: false,
       electionPriority: 50,
       lagMs: 2,

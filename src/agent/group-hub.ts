@@ -12,6 +12,7 @@ import {
   entryPayload,
   entrySequence,
   entrySession,
+  entryTime,
   entryTerm,
   isMembersEntry,
 } from "../core/entry.ts";
@@ -94,6 +95,8 @@ export class GroupHub implements GroupObserver {
   #owesInterrupt = false;
   #leaderChanges = 0;
   #closed = false;
+  /** The logged time of the last applied entry; 0 before the first. */
+  #loggedMicros = 0;
 
   /** Programs written for the first release pass one object as both `services` and `reporter`. */
   constructor(
@@ -197,6 +200,7 @@ export class GroupHub implements GroupObserver {
   applied(bytes: Uint8Array, offset: number, answer: Uint8Array): void {
     if (isMembersEntry(bytes, offset))
       this.#reporter.decided?.(entryIndex(bytes, offset), decodeMembers(entryPayload(bytes, offset)));
+    this.#loggedMicros = entryTime(bytes, offset);
     this.#polls.applied(entryLength(bytes, offset));
     if (answer.length === 0) return;
     if (this.#access !== undefined && this.#access.revision !== this.#accessRevision) this.#accessChanged();
@@ -473,7 +477,9 @@ export class GroupHub implements GroupObserver {
   }
 
   status(): GroupStatus | undefined {
-    return this.#hosted === undefined || this.#closed ? undefined : statusOf(this.#hosted);
+    return this.#hosted === undefined || this.#closed
+      ? undefined
+      : statusOf(this.#hosted, this.#loggedMicros);
   }
 
   /** Stops hosting the group. Idempotent. */

@@ -3,7 +3,7 @@ import type { HostedGroup, HostedStatus } from "../driver/hosted.ts";
 import type { GroupStatus, RulesReport } from "../net/gateway.ts";
 import { oneLine } from "../platform/one-line.ts";
 
-export function statusOf(hosted: HostedGroup): GroupStatus {
+export function statusOf(hosted: HostedGroup, loggedMicros: number): GroupStatus {
   const status = hosted.status();
   const { members, snapshotFailure } = status;
   return {
@@ -22,6 +22,7 @@ export function statusOf(hosted: HostedGroup): GroupStatus {
     last: status.last,
     committed: status.committed,
     applied: status.applied,
+    ...(loggedMicros > 0 && { loggedMs: Math.floor(loggedMicros / 1000) }),
     hibernating: status.hibernating,
     electionPriority: status.electionPriority,
     ...(status.holdsLease && { holdsLease: true as const }),

@@ -42,6 +42,8 @@ export interface GroupStatus {
   readonly last: number;
   readonly committed: number;
   readonly applied: number;
+  /** The logged time of the last entry that it applied since its start, in milliseconds since 1970. */
+  readonly loggedMs?: number;
   /** The group is idle, and this member sends no heartbeats until something happens. Absent if the agent's program does not report it. */
   readonly hibernating?: boolean;
   /** It leads, and answers reads by lease at the moment. Absent where it does not. */

@@ -179,3 +179,17 @@ test("keys that end soon are reported for agents on other machines", () => {
   expect(issuesWith(5)).toEqual([expect.stringMatching(/^warning: the TLS keys of b end in /)]);
   expect(issuesWith(-1)).toEqual(["problem: the TLS keys of b have ended"]);
 });
+
+test("logged time is reported if it is ahead of every agent's clock", () => {
+  const issuesWith = (loggedMs: number, wallMs: number): string[] =>
+    issuesIn(
+      clusterFindings([
+        running("a", { report: { wallMs: 1e12 }, status: { loggedMs } }),
+        running("b", { report: { wallMs }, status: { loggedMs } }),
+      ]),
+    );
+  const later = 1e12 + 3_600_000;
+  expect(issuesWith(later, 1e12)).toEqual([expect.stringContaining("logged time of the group main is")]);
+  expect(issuesWith(1e12 + 5000, 1e12)).toEqual([]);
+  expect(issuesWith(later, later)).toEqual([]);
+});

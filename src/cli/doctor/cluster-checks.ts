@@ -21,6 +21,8 @@ import { grouped } from "../../platform/grouped.ts";
 
 /** Log entries carry the leader's clock: with a larger difference, logged time jumps when the leader changes. */
 const aheadMsMax = 500;
+/** Statuses are asked for after the wall clock, which takes seconds with thousands of groups. */
+const loggedAheadMsMax = 60_000;
 const dayMs = 24 * 60 * 60 * 1000;
 
 /** `start`: the command that starts the agents of this machine. */
@@ -41,6 +43,7 @@ export function clusterFindings(
   findBrokenLinks(found, running);
   findSilentGroups(found, running);
   compareClocks(found, running);
+  compareLoggedTimes(found, running);
   findEndingKeys(found, running);
   for (const { id, report } of running) {
     if (report?.diskHangsMs === undefined) continue;
@@ -243,6 +246,22 @@ function compareClocks(found: Findings, running: readonly AgentView[]): void {
       "Synchronise the clocks (chrony, systemd-timesyncd). Decisions are safe, but logged times are wrong.",
     );
   }
+}
+
+/** Logged time never goes back, so it stays ahead after a leader's clock was corrected. */
+function compareLoggedTimes(found: Findings, running: readonly AgentView[]): void {
+  const nowMs = Math.max(...running.map(({ report }) => report?.wallMs ?? Infinity));
+  const ahead = running
+    .flatMap(({ groups }) => [...groups.values()])
+    .map(({ group, loggedMs = 0 }) => ({ group, byMs: loggedMs - nowMs }))
+    .filter(({ byMs }) => byMs > loggedAheadMsMax)
+    .toSorted((a, b) => b.byMs - a.byMs);
+  if (ahead[0] === undefined) return;
+  const groups = someOf([...new Set(ahead.map(({ group }) => group))]);
+  found.warning(
+    `the logged time of ${groups} is ${duration(ahead[0].byMs)} ahead of the agents' clocks`,
+    "If their clocks are right, a leader's was once ahead. Decisions are safe, but statements expire that much early: make them last longer. Logged time never goes back.",
+  );
 }
 
 /** How far the clocks of a majority of agents are ahead of this machine's: we take those as right. Undefined without such a majority. */
