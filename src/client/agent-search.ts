@@ -242,7 +242,7 @@ export class AgentSearch {
     const { status } = report;
     const stopped = status && problemOf(status);
     if (!this.#pool.pin && (status === undefined || !takesPart(status) || stopped !== undefined)) {
-      this.#drop(contact, stopped ?? noMember(this.#group, report.agent));
+      this.#drop(contact, stopped ?? (status ? noMember : noStatus)(this.#group, report.agent));
       return;
     }
     const before = contact === this.#candidate ? undefined : contact.report;
@@ -321,6 +321,17 @@ function noMember(group: GroupName, agent: string): QuorateError {
     outcome: "notDone",
     hint: "It was removed, or waits to be taken in (`quorate members add`): connect to one of the members.",
   });
+}
+
+function noStatus(group: GroupName, agent: string): QuorateError {
+  return new QuorateError(
+    "GROUP_MISMATCH",
+    `Agent ${agent} does not serve the group ${group} at the moment.`,
+    {
+      outcome: "notDone",
+      hint: "It may wait for the others to repair its journal: see its log, and `quorate doctor`.",
+    },
+  );
 }
 
 function withoutGroup(group: GroupName, target: string, failure: LinkFailure): QuorateError {

@@ -39,4 +39,6 @@ test("an agent that runs and tells no status, as before its repair, is neither w
   using _silent = vi.spyOn(GroupHub.prototype, "status").mockReturnValue(undefined);
   expect((await place.run(["status", "--agent", agent.address])).stderr).toContain("Agents run, but none");
   expect((await place.run(["doctor", "--agent", agent.address])).code).toBe(1);
+  const put = await place.run(["put", "k", "1", "--agent", agent.address, "--timeout", "300ms"]);
+  expect(put.stderr).toContain("Agent a does not serve the group main at the moment");
 });
