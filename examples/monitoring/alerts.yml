@@ -58,6 +58,10 @@ groups:
         for: 5m
         annotations:
           summary: "The {{ $labels.kind }} of {{ $labels.group }} are at {{ $value | humanizePercentage }} of their limit. Then new ones are refused."
+      - alert: QuorateKeysEnd
+        expr: quorate_keys_end_timestamp_seconds - time() < 14 * 86400
+        annotations:
+          summary: "The TLS keys of {{ $labels.instance }} end within two weeks. Then it gets no new connections."
       - alert: QuorateBackupOld
         expr: |
           group by (job, group) (quorate_group_info{mechanism!="pbft"}) unless on (job, group)

@@ -131,6 +131,7 @@ describe.skipIf(missing !== undefined)("with Prometheus", { timeout: 60_000 }, (
       [`quorate_state_fill_ratio{${ofGroup},kind="gates"}`, "0.5x120", "0.9x120"],
       // Time begins at 0 here.
       [`quorate_last_backup_timestamp_seconds{${ofGroup}}`, "60x120", "-172800x120"],
+      [`quorate_keys_end_timestamp_seconds{${labels}}`, "31536000x120", "86400x120"],
     ] as const;
     const rules = join(examples, "alerts.yml");
     const names = [...readFileSync(rules, "utf8").matchAll(/alert: (\w+)/g)].map(([, name]) => name);
