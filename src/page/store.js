@@ -56,10 +56,11 @@ export function linked(name) {
 }
 
 class Problem extends Error {
-  /** @param {number} status 0 if the agent did not answer. @param {string} message */
-  constructor(status, message) {
+  /** @param {number} status 0 if the agent did not answer. @param {string} message @param {unknown} [outcome] */
+  constructor(status, message, outcome) {
     super(message);
     this.status = status;
+    this.outcome = outcome;
   }
 }
 
@@ -110,13 +111,10 @@ async function request(path, query, bearer, body, attempt) {
     throw new Problem(0, "The agent did not answer. This may or may not have been done: look again.");
   }
   // The agent can't know whether a key that it denies was used before.
-  const isDenied = answer["code"] === "DENIED" && attempt?.isFirst;
+  const outcome = answer["code"] === "DENIED" && attempt?.isFirst ? "notDone" : answer["outcome"];
   // Hints are for programmers.
-  const doubt =
-    body && answer["outcome"] === "unknown" && !isDenied
-      ? " It may or may not have been done: look again."
-      : "";
-  throw new Problem(Number(answer["status"]), String(answer["detail"]) + doubt);
+  const doubt = body && outcome === "unknown" ? " It may or may not have been done: look again." : "";
+  throw new Problem(Number(answer["status"]), String(answer["detail"]) + doubt, outcome);
 }
 
 /** @param {string} path @param {Record<string, string>} query @param {object} [body] @param {Attempt} [attempt] */
@@ -126,7 +124,7 @@ async function requestAsPerson(path, query, body, attempt) {
   return request(path, { ...query, ...(as && { as }) }, bearer, body, attempt);
 }
 
-/** The keys of what the open dialog has sent. Without one, a second yes would take the effect of the first for another person's. */
+/** The keys of the open dialog's commands that may have counted. Without one, a second yes would take the effect of the first for another person's. */
 const keys = /** @type {Map<string, string>} */ (new Map());
 /** Whom the open dialog asked. */
 let asked = identity();
@@ -142,8 +140,11 @@ export async function post(kind, name, verb, body) {
   const command = JSON.stringify(body);
   const isFirst = !keys.has(command);
   const key = keys.get(command) ?? crypto.getRandomValues(new Uint32Array(4)).join("-");
-  keys.set(command, key);
-  return requestAsPerson(path, {}, body, { key, isFirst });
+  return requestAsPerson(path, {}, body, { key, isFirst }).catch((/** @type {Problem} */ problem) => {
+    // After a refusal, the same key would only get that refusal again.
+    if (problem.outcome !== "notDone") keys.set(command, key);
+    throw problem;
+  });
 }
 
 /** @param {string} gate */

@@ -272,6 +272,29 @@ describe.skipIf(missing !== undefined)("the page", { timeout: 120_000 }, () => {
     await shows(page, "You approved refund:1.");
   });
 
+  test("judges a yes anew after the one before was turned down", async () => {
+    await using place = new Workplace();
+    const { linkFor, asAdmin } = await withRule(place, 1);
+    await using bot = await connect();
+    const askFor = async (cents: number) =>
+      bot.group().state.gates.once("refund:1", cents, () => {}, { whenAsked: "return" });
+    await askFor(1);
+    const page = await signedIn(await linkFor("ann"));
+    const yes = async (says: string | RegExp): Promise<void> => {
+      await Promise.all([page.waitForResponse("**/approve?*"), press(page, "Yes, approve")]);
+      await page.getByText(says).waitFor({ timeout: 5000 });
+    };
+    await press(page, "Approve refund:1");
+    await asAdmin("access", "grant", "ann", "--role", "read");
+    await yes(/this needs write\.$/);
+    await yes(/this needs write\.$/);
+    await asAdmin("access", "grant", "ann", "--role", "write");
+    await askFor(2);
+    await yes("waits for approval of other arguments");
+    await askFor(1);
+    await yes("You approved refund:1.");
+  });
+
   test("keeps spaces, tells when its data is old, and calls no group well whose members don't answer", async () => {
     await using place = new Workplace();
     await place.up("--agents", "1");
