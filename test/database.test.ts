@@ -225,6 +225,7 @@ it("a URL is named without its secrets, and refused with the cause", async () =>
   for (const [url, name] of [
     [" PostgreSQL://ann:p@ss@db:5432/app?sslpassword=secret&folder=b\n", "postgresql://db:5432/app?folder=b"],
     ["postgres://db/app?user=ann@corp&password=p@ss&application_name=a@b", "postgres://db/app"],
+    ["jdbc:postgresql://db/app?ApplicationName=a@b&passfile=/home/a@b/.pgpass", "postgresql://db/app"],
     ["etcd://ann:secret@a:1,b/jobs/", "etcd://a:1,b/jobs"],
     ['"postgres://ann:a#b@db/app/?Folder=b"', "postgres://db/app?folder=b"],
     ["jdbc:postgresql://db/app?password=secret", "postgresql://db/app"],

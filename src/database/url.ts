@@ -18,7 +18,7 @@ export interface DatabaseUrl {
 }
 
 /** The options that hold names, secrets or paths. In any other, an `@` ends a password that was not encoded. */
-const mayHoldAt = /^(?:user|password|host|options|\w*name|database|folder|ssl\w+|cacert|cert|key)$/;
+const mayHoldAt = /^(?:user|password|host|options|\w*name|database|folder|ssl\w+|cacert|cert|key|passfile)$/i;
 
 /** Also true for `mysql://…` and `host=… port=…`: mistaken for a path, they would give each machine its own locks. */
 export function isDatabaseUrl(data: unknown): data is `${string}://${string}` {
