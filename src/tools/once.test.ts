@@ -130,3 +130,14 @@ test("an approver's refusal tells the model not to try again, also with @openai/
   await world.during(50, ann.refuse("pay", "too much"));
   expect(await world.during(50, answer)).toContain("ann has refused pay (too much). Don't try again");
 });
+
+test("arguments that JSON would blur are refused, since no approver could see them", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  const pay = once(
+    { execute: async (_input: object) => "paid" },
+    { key: () => "pay", gates: group.state.gates },
+  );
+  for (const items of [new Set(["tv"]), new Map([["tv", 1]]), Number.NaN, 1n])
+    await expect(pay.execute({ items })).rejects.toThrow("Not run: the arguments of pay hold");
+  await expect(pay.execute({ at: new Date(0), note: undefined, items: [null] })).resolves.toBe("paid");
+});

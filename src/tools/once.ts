@@ -1,6 +1,6 @@
 /** Puts a tool of an agent framework behind a gate. */
 import { connect } from "../api/connect.ts";
-import { badOption, isRecord } from "../core/arguments.ts";
+import { badOption, isPlain, isRecord, shown } from "../core/arguments.ts";
 import { assert } from "../core/assert.ts";
 import type { GateFace } from "../faces/gates/gate-face.ts";
 import type { Json } from "../state/index.ts";
@@ -47,7 +47,7 @@ async function runOnce<Input>(
   signal: AbortSignal | undefined,
 ): Promise<unknown> {
   const name = key(input);
-  const args = asJson(bind === undefined ? input : await bind(input));
+  const args = argumentsOf(name, bind === undefined ? input : await bind(input));
   let result: unknown;
   let hasRun = false;
   const run = async (): Promise<Json> => {
@@ -82,6 +82,21 @@ async function runOnce<Input>(
   return outcome.kind === "ran" ? result : outcome.receipt;
 }
 
+/** JSON makes `{}` of every set and `null` of NaN: approvers would not see them, and different calls would count as the same. */
+function argumentsOf(name: string, bound: unknown): Json {
+  return asJson(bound, (_key, value) => {
+    if (!isLostInJson(value)) return value;
+    throw new NotRun(
+      `Not run: the arguments of ${name} hold ${shown(value)}, which JSON can't keep. Correct them, or tell the user that the tool needs a \`bind\` that returns plain data.`,
+    );
+  });
+}
+
+function isLostInJson(value: unknown): boolean {
+  if (typeof value === "number") return !Number.isFinite(value);
+  return typeof value === "bigint" || (isRecord(value) && !isPlain(value));
+}
+
 /** A result without JSON, like a circular one, goes to the gate as it is: its error says that the action has run. */
 function receiptOf(result: unknown): Json {
   try {
@@ -91,6 +106,6 @@ function receiptOf(result: unknown): Json {
   }
 }
 
-function asJson(value: unknown): Json {
-  return JSON.parse(JSON.stringify(value) ?? "null") as Json;
+function asJson(value: unknown, replacer?: (key: string, value: unknown) => unknown): Json {
+  return JSON.parse(JSON.stringify(value, replacer) ?? "null") as Json;
 }
