@@ -141,3 +141,13 @@ test("arguments that JSON would blur are refused, since no approver could see th
     await expect(pay.execute({ items })).rejects.toThrow("Not run: the arguments of pay hold");
   await expect(pay.execute({ at: new Date(0), note: undefined, items: [null] })).resolves.toBe("paid");
 });
+
+test("if `look` fails, the model still hears that the tool may have taken effect", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  const cause = new Error("the bank is down");
+  const fail = async () => Promise.reject(cause);
+  const pay = once({ execute: fail }, { key: () => "pay", look: fail, gates: group.state.gates });
+  await expect(pay.execute()).rejects.toBe(cause);
+  await expect(pay.execute()).rejects.toThrow("may have taken effect");
+  await expect(pay.execute()).rejects.toMatchObject({ cause });
+});

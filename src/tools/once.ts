@@ -14,7 +14,7 @@ export interface OnceOptions<Input> {
   readonly bind?: ((input: Input) => unknown) | undefined;
   /**
    * Asks the service what became of a run that did not finish: `{ ran: result }`, or `"notRun"` only if it certainly never will. Without
-   * an answer, the gate stays in doubt until a person resolves it.
+   * an answer, or if it throws, the gate stays in doubt until a person resolves it.
    */
   readonly look?: ((input: Input) => Promise<{ readonly ran: unknown } | "notRun" | undefined>) | undefined;
   /** Default: the gates of the nearest agent, as `connect()` finds it. */
@@ -59,9 +59,14 @@ async function runOnce<Input>(
     signal,
     whenAsked: "wait",
     look: async () => {
-      const found = (await look?.(input)) ?? "unknown";
-      // The gate refuses any other answer, like `false`: it must not count as a run.
-      return isRecord(found) && "ran" in found ? { ran: asJson(found.ran) } : found;
+      try {
+        const found = (await look?.(input)) ?? "unknown";
+        // The gate refuses any other answer, like `false`: it must not count as a run.
+        return isRecord(found) && "ran" in found ? { ran: asJson(found.ran) } : found;
+      } catch (cause) {
+        // The model would take this error for the tool's own, and conclude that nothing was done.
+        throw inDoubt(name, { cause });
+      }
     },
   });
   const outcome = await running.catch((error: unknown) => {
@@ -75,11 +80,15 @@ async function runOnce<Input>(
     );
   if (outcome.kind === "argumentsDiffer")
     throw new NotRun(`Not run: ${name} was begun with other arguments. Don't try again; tell the user.`);
-  if (outcome.kind === "inDoubt")
-    throw new NotRun(
-      `Not run: ${name} was begun before, and may have taken effect. Don't try again; ask the user to check.`,
-    );
+  if (outcome.kind === "inDoubt") throw inDoubt(name);
   return outcome.kind === "ran" ? result : outcome.receipt;
+}
+
+function inDoubt(name: string, options?: ErrorOptions): NotRun {
+  return new NotRun(
+    `Not run: ${name} was begun before, and may have taken effect. Don't try again; ask the user to check.`,
+    options,
+  );
 }
 
 /** JSON makes `{}` of every set and `null` of NaN: approvers would not see them, and different calls would count as the same. */
