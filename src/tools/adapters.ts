@@ -47,9 +47,14 @@ function hidesErrors(tool: object): boolean {
 
 /** The tool's own errors stay hidden from the model, as they are by default. */
 function errorFunction(_context: unknown, error: unknown): string {
+  return adviceOf(error) ?? `${swallowedError} Please try again.`;
+}
+
+/** What the guard has to tell the model. Undefined for other errors. */
+function adviceOf(error: unknown): string | undefined {
   if (error instanceof Error && afterRun.has(error))
     return `${error.message} Don't try again; tell the user.`;
-  return error instanceof NotRun ? error.message : `${swallowedError} Please try again.`;
+  return error instanceof NotRun ? error.message : undefined;
 }
 
 function guardedMethod(tool: object, name: string, guard: Guard): Method {
@@ -67,7 +72,7 @@ function guardedMethod(tool: object, name: string, guard: Guard): Method {
       });
     } catch (error) {
       // An error would end the whole run.
-      return thrownMessage(error);
+      return adviceOf(error) ?? thrownMessage(error);
     }
   };
   // `@openai/agents` names a tool after its function by default.

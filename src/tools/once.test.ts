@@ -151,3 +151,11 @@ test("if `look` fails, the model still hears that the tool may have taken effect
   await expect(pay.execute()).rejects.toThrow("may have taken effect");
   await expect(pay.execute()).rejects.toMatchObject({ cause });
 });
+
+test("a finished tool of @openai/agents gives the model the whole advice, however long the key", async () => {
+  await using group = createConsensus("raft", "a", [], { state: { gates: gates() } });
+  const tool = { invoke: async (_context: null, _text: string): Promise<unknown> => 1n };
+  const pay = once(tool, { key: () => "k".repeat(200), gates: group.state.gates });
+  expect(await pay.invoke(null, "{}")).toMatch(/has run.*Don't try again/);
+  expect(await pay.invoke(null, "{}")).toMatch(/may have taken effect.*Don't try again/);
+});
