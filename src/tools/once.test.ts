@@ -39,7 +39,7 @@ test("other arguments are refused, also if `bind` is asynchronous", async () => 
   const options = { key: () => "pay", bind: async (cents: number) => cents, gates: group.state.gates };
   const pay = once({ execute: async (cents: number) => cents }, options);
   await pay.execute(1);
-  await expect(pay.execute(999)).rejects.toThrow("other arguments");
+  await expect(pay.execute(999)).rejects.toThrow("other arguments, and that call may have taken effect");
 });
 
 test("a LangChain tool that also has a method `execute` runs once, by either method", async () => {

@@ -79,7 +79,9 @@ async function runOnce<Input>(
       `Not run: ${outcome.by} has refused ${name} (${outcome.reason}). Don't try again; tell the user.`,
     );
   if (outcome.kind === "argumentsDiffer")
-    throw new NotRun(`Not run: ${name} was begun with other arguments. Don't try again; tell the user.`);
+    throw new NotRun(
+      `Not run: ${name} was also called with other arguments, and that call may have taken effect. Don't try again; tell the user.`,
+    );
   if (outcome.kind === "inDoubt") throw inDoubt(name);
   return outcome.kind === "ran" ? result : outcome.receipt;
 }
