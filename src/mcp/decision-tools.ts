@@ -88,7 +88,7 @@ export const gateTools: readonly Tool[] = [
       if (begun.kind === "refused")
         return `DON'T RUN: ${oneLine(`${begun.by} has refused it: ${begun.reason}`)}`;
       if (begun.kind === "argumentsDiffer")
-        return `DON'T RUN: ${name} was begun with other args. Tell the user.`;
+        return `DON'T RUN: ${name} was also asked for with other args, and that may have taken effect. Tell the user.`;
       if (begun.kind !== "inDoubt")
         return `DON'T RUN: ${oneLine(begun.by)} has done it. Receipt: ${JSON.stringify(begun.receipt)}`;
       return `DON'T RUN: ${oneLine(begun.by)} began it, and may or may not have finished. Ask the user to check, and to settle it with: quorate gates resolve`;
