@@ -59,6 +59,13 @@ describe("a hybrid clock", () => {
     expect(clock.next(noon, 0)).toBeLessThan(stampAt(later(1)));
   });
 
+  test("G15: returns to the time of day when that is corrected, and still exceeds its own earlier write", () => {
+    const clock = new HybridClock();
+    const wrong = clock.next(later(3_600_000), 0);
+    expect(clock.next(noon, 0)).toBe(stampAt(noon));
+    expect(clock.next(noon, wrong)).toBe(wrong + 1);
+  });
+
   test("gives integers in every year", () => {
     const yearMicros = 31_556_952_000_000;
     const stamps = [0, 30, 54, 123, 230, 8000].map((year) =>

@@ -9,6 +9,8 @@ const epochMs = 1_704_067_200_000;
 const countsPerMs = 4096;
 /** For clocks that say 2093 or later. It leaves room for later writes. */
 const latestStamp: number = 2 ** 53 - 2 ** 32;
+/** A peer may advance our clock by `clockAheadMsMax`, and the time of day may then step back by as much. */
+const setBackMsMax = 2 * limits.clockAheadMsMax;
 
 export function stampAt(wall: Micros): number {
   const stamp = Math.max(0, Math.floor(wall / 1000) - epochMs) * countsPerMs;
@@ -25,6 +27,8 @@ export class HybridClock {
 
   /** For a write that replaces one with the timestamp `replaced`; 0 if there is none. */
   next(wall: Micros, replaced: number): number {
+    // The time of day was far ahead, and has been corrected (G15).
+    if (this.#last > stampAt(wall) + setBackMsMax * countsPerMs) this.#last = 0;
     this.#last = Math.max(this.#last + 1, stampAt(wall));
     // Exceed a timestamp from the far future for this write only, and keep our own clock.
     return Math.max(this.#last, replaced + 1);

@@ -358,7 +358,7 @@ export class Fleet implements FleetGateway {
         return;
       case "clockAhead":
         logger.warn(
-          `fleet: the clock of ${event.member} is more than ${limits.clockAheadMsMax / 1000} s ahead of this agent's, which says ${new Date(this.#options.clock.wall() / 1000).toISOString()}; set the one that is wrong: what is written with a clock that is ahead stays in force for as long`,
+          `fleet: ${event.member} has written with a clock more than ${limits.clockAheadMsMax / 1000} s ahead of this agent's, which says ${new Date(this.#options.clock.wall() / 1000).toISOString()}; if one is still wrong, set it: what is written with a clock that is ahead stays in force for as long`,
         );
         return;
       case "nameTaken":
