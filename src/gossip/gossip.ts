@@ -486,7 +486,7 @@ export class Gossip implements Core<GossipProtocol> {
   }
 
   #emitEvents({ monotonic, wall }: Now, out: Outbox<GossipProtocol>): void {
-    if (this.#changes.length > 0 || monotonic >= this.#endAt)
+    if (this.#changes.length > 0 || monotonic >= this.#endAt || wall < this.values.lastEndMs * 1000)
       pushAll(this.#keys, this.values.takeTurned(wall));
     this.#endAt = (monotonic + this.values.nextEndMs * 1000 - wall) as Micros;
     if (this.#changes.length > 0) {

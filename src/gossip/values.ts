@@ -87,6 +87,8 @@ export class Values {
   readonly #ending = new Map<string, boolean | undefined>();
   /** When the next value ends by the clock, in milliseconds since 1970; Infinity if none does. */
   nextEndMs: number = Number.POSITIVE_INFINITY;
+  /** When the last value ended by the clock. It is back if the clock is set to before that. */
+  lastEndMs: number = Number.NEGATIVE_INFINITY;
   #lifeNumber: number | undefined;
   /** The ledger of this life. Undefined until the first write. */
   own: Ledger | undefined;
@@ -137,14 +139,17 @@ export class Values {
     return during !== undefined && during !== this.#options.generationOf(writer);
   }
 
-  /** Keys whose value has ended since the last call, or is back because its writer refuted being dead. */
+  /** Keys whose value has ended since the last call, or is back because its writer refuted being dead or the clock was set back. */
   takeTurned(wall: Micros): readonly string[] {
     const turned: string[] = [];
     this.nextEndMs = Number.POSITIVE_INFINITY;
+    this.lastEndMs = Number.NEGATIVE_INFINITY;
     for (const [key, hadEnded] of this.#ending) {
       const write = this.read(lastKind, key);
       const hasEnded = this.hasEnded(write, wall);
-      if (!hasEnded) this.nextEndMs = Math.min(this.nextEndMs, write.untilMs ?? Number.POSITIVE_INFINITY);
+      const { untilMs = Number.POSITIVE_INFINITY } = write;
+      if (!hasEnded) this.nextEndMs = Math.min(this.nextEndMs, untilMs);
+      else if (wall >= untilMs * 1000) this.lastEndMs = Math.max(this.lastEndMs, untilMs);
       if (hasEnded !== hadEnded) turned.push(key);
       this.#ending.set(key, hasEnded);
     }

@@ -199,3 +199,21 @@ test("a caller that gives up at once does not end another caller's wait for the 
   cancelFirst();
   expect(stopAwaiting.mock.calls).toEqual([[1, "all"]]);
 });
+
+test("a watcher hears of a value that had ended only because the clock was ahead", () => {
+  let aheadMicros = 0;
+  const wall = (): Micros => (time.wall() + aheadMicros) as Micros;
+  const fleet = aloneFleet({ monotonic: () => time.monotonic(), wall });
+  change(fleet, "k", { kind: "set", value: 1, ttlMs: 600_000 });
+  let { through } = changesOf(fleet)!;
+  for (const [micros, expected] of [
+    [3_600_000_000, {}],
+    [0, { value: 1 }],
+  ] as const) {
+    aheadMicros = micros;
+    time.pass(3000);
+    const answer = changesOf(fleet, through);
+    expect(answer?.changes).toEqual([{ key: key("k"), ...expected }]);
+    through = answer!.through;
+  }
+});
