@@ -327,6 +327,19 @@ describe("shared values that end", () => {
     expect(keys.map((key) => valueOf(agent.core.values, key))).toEqual([undefined, 1]);
   });
 
+  test("G13: end with their own life, even if the next one begins with the same generation", () => {
+    const [before, agent] = [new SteppedAgent(), new SteppedAgent({ random: new Prng(1) })];
+    const keys = [before, agent].map((life, place) => {
+      const key = keyOf(lastKind, "", `${place}`);
+      const change = { kind: "set", value: place, endsWithAgent: true } as const;
+      life.act((core, now, out) => core.write(key, saidAfter(core.values, key, change, now)!, now, out));
+      return key;
+    });
+    agent.hear("a", { kind: "news", news: [before.core.values.own!.since(0)] });
+    expect(keys.map((key) => valueOf(agent.core.values, key))).toEqual([undefined, 1]);
+    expect(agent.core.membership.card.generation).toBe(2);
+  });
+
   test("G13: are reported when their time is over, or their writer is found dead", () => {
     const key = keyOf(lastKind, "", "gpu0");
     const writer = new SteppedAgent({ self: agentId("n0") });

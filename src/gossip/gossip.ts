@@ -162,6 +162,7 @@ export class Gossip implements Core<GossipProtocol> {
     this.#begin(now, out);
     const { generation } = this.membership.card;
     this.#handle(from as Address, message, now);
+    if (this.#keys.some((key) => this.values.outlastsItsLife(key))) this.membership.raiseGeneration();
     if (this.membership.card.generation !== generation) pushAll(this.#keys, this.values.renew(now));
     this.#emitEvents(now, out);
   }

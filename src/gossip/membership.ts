@@ -185,6 +185,14 @@ export class Membership {
     this.#raiseIncarnation({ ...this.card, metadata }, this.card);
   }
 
+  /** An earlier life had the same generation: both began from one copy of a disk, and their clocks were behind (G13). */
+  raiseGeneration(): void {
+    const next = nextGeneration(this.card);
+    if (this.isLeaving || next === undefined) return;
+    this.card = { ...this.card, ...next };
+    this.#tell(this.card);
+  }
+
   /** Final for this life: the agent can't come back without a restart. */
   leave(): void {
     if (this.isLeaving) return;

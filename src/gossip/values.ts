@@ -168,6 +168,13 @@ export class Values {
     return keys;
   }
 
+  /** Whether an earlier life wrote the value to end with a generation that this life has, too. */
+  outlastsItsLife(key: string): boolean {
+    if (!this.#ending.has(key)) return false;
+    const { by, during } = this.read(lastKind, key);
+    return during === this.generation && by.startsWith(`${this.#options.self}#`) && by !== this.life;
+  }
+
   /** This agent's own part of the state. */
   ownWord<State>(kind: Kind<State>, key: string): State {
     const content = this.own?.get(key)?.content;

@@ -217,3 +217,10 @@ test("a watcher hears of a value that had ended only because the clock was ahead
     through = answer!.through;
   }
 });
+
+test("a watcher gets all values from a new run that has the generation of the last one", () => {
+  const [before, after] = [aloneFleet(), aloneFleet()];
+  change(before, "k", { kind: "set", value: 1 });
+  change(after, "k", { kind: "set", value: 2 });
+  expect(changesOf(after, changesOf(before)!.through)?.changes).toEqual([{ key: key("k"), value: 2 }]);
+});

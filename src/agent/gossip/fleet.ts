@@ -72,7 +72,8 @@ export class Fleet implements FleetGateway {
 
   constructor(options: FleetOptions) {
     this.#options = options;
-    this.#life = `${options.self}:${options.generation}`;
+    // Runs that begin from one copy of a disk may have the same generation.
+    this.#life = `${options.self}:${options.generation}:${Math.random().toString(36).slice(2)}`;
     this.#host = new GossipHost({ ...options, onEvent: (event) => this.#handleEvent(event) });
   }
 
