@@ -109,6 +109,8 @@ export interface MemberChange {
     | "left"
     | "forgotten";
   readonly card: Card;
+  /** For `restarted`: its address until now, if the new card looks like the refutation of another agent of that name. */
+  readonly rival?: Address;
 }
 
 export type GossipEvent =

@@ -224,3 +224,19 @@ test("a watcher gets all values from a new run that has the generation of the la
   change(after, "k", { kind: "set", value: 2 });
   expect(changesOf(after, changesOf(before)!.through)?.changes).toEqual([{ key: key("k"), value: 2 }]);
 });
+
+test("two agents that outbid each other for a name are logged as a conflict, and not as a restart", () => {
+  const lines: string[] = [];
+  const note = (line: string): void => void lines.push(line);
+  const fleet = aloneFleet(time, {
+    known: [aCard("b")],
+    logger: { ...silentLogger, info: note, warn: note },
+  });
+  const later = aCard("b", { generation: 5000, address: "twin:1" as Address });
+  for (const card of [later, aCard("b", { generation: 5001 })])
+    fleet.host.receive(card.address, { kind: "news", news: [card] });
+  expect(lines).toEqual([
+    "fleet: b has restarted",
+    expect.stringContaining("twin:1 and b:7400 use the name b"),
+  ]);
+});

@@ -341,6 +341,12 @@ export class Fleet implements FleetGateway {
     switch (event.kind) {
       case "members":
         for (const line of linesFor(event.changes)) logger.info(`fleet: ${line}`);
+        for (const { card, rival } of event.changes) {
+          if (rival === undefined) continue;
+          logger.warn(
+            `fleet: the agents at ${hostPortOf(rival)} and ${hostPortOf(card.address)} use the name ${card.member}; if both still run, stop one of them, or give it another name`,
+          );
+        }
         this.#membersRevision += 1;
         onMembers?.(event.changes);
         this.#wakeIdle();
@@ -390,7 +396,9 @@ const namedMax = 5;
 /** An agent that joins a large fleet learns of thousands of members at once: log them in one line. */
 function linesFor(changes: readonly MemberChange[]): readonly string[] {
   return Object.entries(wordsFor).flatMap(([kind, [one, many]]) => {
-    const names = changes.filter(({ change }) => change === kind).map(({ card }) => card.member);
+    const names = changes
+      .filter(({ change, rival }) => change === kind && rival === undefined)
+      .map(({ card }) => card.member);
     if (names.length <= namedMax) return names.map((name) => `${name} ${one}`);
     return [`${names.length} agents ${many}: ${names.slice(0, namedMax).join(", ")} …`];
   });
