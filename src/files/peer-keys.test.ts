@@ -268,6 +268,7 @@ describe("the configurations that groups commit", () => {
 test("the advice for a peer with another key has --group, unless main is its only group", () => {
   const keys = open();
   keys.admit(b, key(1));
+  expect(keys.admit(b, key(2))?.hint).not.toContain("members remove");
   keys.decided(main, index(1), membersOf([a, b]));
   expect(keys.admit(b, key(2))?.hint).toContain("`quorate members remove b`");
   keys.decided(groupName("orders"), index(1), membersOf([a, b]));

@@ -283,14 +283,20 @@ export function forgetPeers(dataFolder: string): void {
 }
 
 function anotherKey(peer: AgentId, groups: readonly string[]): QuorateError {
-  const where =
-    groups.length === 0 ? "" : ` Its groups, open or not, include ${groups.slice(0, 5).join(", ")}.`;
+  const anew = `${peer} has another key than before: its data folder was made anew`;
+  if (groups.length === 0) {
+    return notDone(
+      "DENIED",
+      `${anew}. Gossip goes on, and no group with a log is known to have ${peer}.`,
+      "Before it joins such a group, put the old folder back as it last was, or give it another name.",
+    );
+  }
   const remove = groups.every((group) => group === groupDefault)
     ? `\`quorate members remove ${peer}\``
     : `\`quorate members remove ${peer} --group NAME\` for each of its groups`;
   return notDone(
     "DENIED",
-    `${peer} has another key than before: its data folder was made anew, and it has forgotten what it promised.${where}`,
+    `${anew}, and it has forgotten what it promised. Its groups, open or not, include ${groups.slice(0, 5).join(", ")}.`,
     `Put the old folder back as it last was. Where it is lost: ${remove}, then have it join again (\`quorate init --join\`, \`quorate members add\`).`,
   );
 }
