@@ -340,6 +340,19 @@ describe("shared values that end", () => {
     expect(agent.core.membership.card.generation).toBe(2);
   });
 
+  test("G13: stay ended if the next generation was that of another earlier life", () => {
+    const agent = new SteppedAgent();
+    const keys = [2, 1].map((generation) => {
+      const life = new SteppedAgent({ generation, random: new Prng(generation) });
+      const key = keyOf(lastKind, "", `${generation}`);
+      const change = { kind: "set", value: generation, endsWithAgent: true } as const;
+      life.act((core, now, out) => core.write(key, saidAfter(core.values, key, change, now)!, now, out));
+      agent.hear("a", { kind: "news", news: [life.core.values.own!.since(0)] });
+      return key;
+    });
+    expect(keys.map((key) => valueOf(agent.core.values, key))).toEqual([undefined, undefined]);
+  });
+
   test("G13: are reported when their time is over, or their writer is found dead", () => {
     const key = keyOf(lastKind, "", "gpu0");
     const writer = new SteppedAgent({ self: agentId("n0") });

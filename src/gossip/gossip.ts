@@ -162,8 +162,7 @@ export class Gossip implements Core<GossipProtocol> {
     this.#begin(now, out);
     const { generation } = this.membership.card;
     this.#handle(from as Address, message, now);
-    if (this.#keys.some((key) => this.values.outlastsItsLife(key))) this.membership.raiseGeneration();
-    if (this.membership.card.generation !== generation) pushAll(this.#keys, this.values.renew(now));
+    this.#settleGeneration(generation, this.#keys, now);
     this.#emitEvents(now, out);
   }
 
@@ -339,6 +338,16 @@ export class Gossip implements Core<GossipProtocol> {
     } else if (result === "stale" && claim.kind === "alive" && this.#isFromMember(claim, from)) {
       this.membership.sendAccusation(from, claim.member);
     }
+  }
+
+  /** Leaves a generation with which an earlier life's value for one of the keys ends. In a new one, repeats our own such writes (G13). */
+  #settleGeneration(before: number, keys: readonly string[], now: Now): void {
+    if (keys.some((key) => this.values.outlastsItsLife(key))) this.membership.raiseGeneration();
+    const { generation } = this.membership.card;
+    if (generation === before) return;
+    pushAll(this.#keys, this.values.renew(now));
+    // Another earlier life may have had the new generation, and its values may be here already.
+    this.#settleGeneration(generation, [...this.values.keys()], now);
   }
 
   /** Whether the card came from the member that it describes. */
