@@ -112,6 +112,16 @@ export const gossipStateBugs = [
     title: "of a new agent lasts until its seeds have named the members, or stay silent",
   },
   {
+    pitfall: 65,
+    bug: "a new life keeps a generation with which the values of an earlier one end",
+    file: "src/gossip/gossip.ts",
+    text: "    if (keys.some((key) => this.values.outlastsItsLife(key))) this.membership.raiseGeneration();\n",
+    becomes: "",
+    unseen: "no agent of a storm starts from a copied disk",
+    test: "src/gossip/gossip.test.ts",
+    title: "G13: end with their own life, even if the next one begins with the same generation",
+  },
+  {
     pitfall: 66,
     bug: "what an agent said in an earlier life is taken in again and again",
     file: values,
@@ -161,6 +171,16 @@ export const gossipStateBugs = [
     test: "src/gossip/hybrid-clock.test.ts",
     title:
       "pitfall 67: only gives timestamps above all that it gave or accepted, even if its time is set back",
+  },
+  {
+    pitfall: 67,
+    bug: "timestamps stay ahead after the time of day is corrected",
+    file: "src/gossip/hybrid-clock.ts",
+    text: "    if (this.#last > stampAt(wall) + setBackMsMax * countsPerMs) this.#last = 0;\n",
+    becomes: "",
+    unseen: "all agents of a storm have one clock",
+    test: "src/gossip/hybrid-clock.test.ts",
+    title: "G15: returns to the time of day when that is corrected, and still exceeds its own earlier write",
   },
   {
     pitfall: 67,
