@@ -292,7 +292,7 @@ export class Membership {
       this.#options.sender.send(before.address, { kind: "news", news: [{ ...card }] });
     }
     if (known.kind === "dead" || known.kind === "left") changes.push({ change: "joined", card });
-    // A restart takes its generation from the time of day, a refutation takes the next one.
+    // A refutation takes the next generation. A restart does so only if its clock is behind.
     else if (card.generation === before.generation + 1 && card.address !== before.address)
       changes.push({ change: "restarted", card, rival: before.address });
     else if (card.generation > before.generation) changes.push({ change: "restarted", card });

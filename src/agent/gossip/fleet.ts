@@ -344,7 +344,7 @@ export class Fleet implements FleetGateway {
         for (const { card, rival } of event.changes) {
           if (rival === undefined) continue;
           logger.warn(
-            `fleet: the agents at ${hostPortOf(rival)} and ${hostPortOf(card.address)} use the name ${card.member}; if both still run, stop one of them, or give it another name`,
+            `fleet: two agents at ${hostPortOf(rival)} and ${hostPortOf(card.address)} use the name ${card.member}, or it has moved and its clock is behind; if both run, stop one of them, or give it another name`,
           );
         }
         this.#membersRevision += 1;
