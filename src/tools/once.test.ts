@@ -137,9 +137,13 @@ test("arguments that JSON would blur are refused, since no approver could see th
     { execute: async (_input: object) => "paid" },
     { key: () => "pay", gates: group.state.gates },
   );
-  for (const items of [new Set(["tv"]), new Map([["tv", 1]]), Number.NaN, 1n])
-    await expect(pay.execute({ items })).rejects.toThrow("Not run: the arguments of pay hold");
-  await expect(pay.execute({ at: new Date(0), note: undefined, items: [null] })).resolves.toBe("paid");
+  for (const lost of [new Set(["tv"]), new Map([["tv", 1]]), Number.NaN, 1n])
+    await expect(pay.execute({ items: lost })).rejects.toThrow("Not run: the arguments of pay hold");
+  class Price {
+    readonly cents = 5;
+  }
+  const items = [null, new Price(), Uint8Array.of(1)];
+  await expect(pay.execute({ at: new Date(0), note: undefined, items })).resolves.toBe("paid");
 });
 
 test("if `look` fails, the model still hears that the tool may have taken effect", async () => {

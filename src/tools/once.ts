@@ -105,7 +105,8 @@ function argumentsOf(name: string, bound: unknown): Json {
 
 function isLostInJson(value: unknown): boolean {
   if (typeof value === "number") return !Number.isFinite(value);
-  return typeof value === "bigint" || (isRecord(value) && !isPlain(value));
+  // JSON keeps the fields of a class's instance. One without any has its data elsewhere.
+  return typeof value === "bigint" || (isRecord(value) && !isPlain(value) && Object.keys(value).length === 0);
 }
 
 /** A result without JSON, like a circular one, goes to the gate as it is: its error says that the action has run. */
