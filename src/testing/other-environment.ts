@@ -40,15 +40,17 @@ function withLocale(method: Callable, at: number): Callable {
   });
 }
 
-const day = 86_400_000;
+/** 400 days and 15:23:17, so that each part of a date differs, also the time of day. */
+const behindMs = (((400 * 24 + 15) * 60 + 23) * 60 + 17) * 1000;
 
 /** `Math.random` stays: it gives other numbers anyway. */
 export function inOtherEnvironment<T>(run: () => T): T {
-  const origin = Date.now() - 400 * day;
+  const origin = Date.now() - behindMs;
   let ticks = 0;
   const now = (): number => origin + (ticks += 7);
   // Not a subclass, of which earlier dates would be no instances.
   const otherDate = new Proxy(Date, {
+    apply: () => new Date(now()).toString(),
     construct: (target, given, newTarget) =>
       Reflect.construct(target, given.length === 0 ? [now()] : given, newTarget) as object,
   });

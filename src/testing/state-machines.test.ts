@@ -228,6 +228,8 @@ const flaws: Readonly<Record<string, Readonly<Record<string, Flaw>>>> = {
     "it reads a clock": (machine) => ({
       apply: (command, context) => [machine.apply(command, context) ?? null, new Date().getFullYear()],
     }),
+    "it reads the time of day": () => ({ query: () => new Date().getUTCHours() }),
+    "it reads the date as text": () => ({ query: () => Date().slice(0, 15) }),
     "it sorts by the local locale": (machine) => ({
       apply: (command, context) => {
         machine.apply(command, context);
