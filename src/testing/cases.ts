@@ -30,6 +30,8 @@ export async function forSeeds(
   { seeds = 10, seed: first = 1 }: Seeds,
   run: (prng: Prng) => Promise<void> | void,
 ): Promise<void> {
+  demand(seeds > 0, `\`seeds\` is ${shown(seeds)}, so nothing would be tested`);
+  demand(Number.isInteger(first), `\`seed\` is ${shown(first)}, not a whole number`);
   for (let seed = first; seed < first + seeds; seed++) {
     try {
       // oxlint-disable-next-line no-await-in-loop -- the first failure counts

@@ -189,3 +189,12 @@ describe("a journal with a flaw fails the test for that flaw", () => {
     expect(Object.keys(flaws)).toEqual(titles);
   });
 });
+
+it.each([{ seeds: 0 }, { seeds: Number.NaN }, { seed: Number.NaN }])(
+  "no test passes with %o, which would run nothing",
+  async (seeds) => {
+    const title = "a new journal is empty, and numbers records from 1";
+    const subject = { ...journalOn(memoryDisk), ...seeds };
+    expect(await failures((collect) => runJournalTests(collect, subject), title)).toEqual([title]);
+  },
+);
