@@ -17,7 +17,7 @@ import { search, type DeadEnd } from "./search.ts";
 /** Limit for the search that explains a wrong history. */
 const explainStepsMax = 500_000;
 
-/** Only throws if an operation returns before its call, or if its times are no numbers. */
+/** Throws if an operation returns before its call, if its times are no numbers, or if the model does not know its input. */
 export function checkLinearizable<State, Input, Output>(
   model: Model<State, Input, Output>,
   operations: readonly Operation<Input, Output>[],

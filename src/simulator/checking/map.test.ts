@@ -20,6 +20,11 @@ const lostPut = (client: number, called: number, value: string): MapOperation =>
 const verdict = (...history: MapOperation[]): string => checkLinearizable(mapModel, history).kind;
 
 describe("a map", () => {
+  it("refuses a write without a value, with which every read without one would fit", () => {
+    const none = undefined as never;
+    expect(() => verdict(put(1, [0, 1], none), get(2, [2, 3], none))).toThrow("has a `value`");
+  });
+
   it("gives rising versions, even after a write that was never answered", () => {
     expect(verdict(put(1, [0, 1], "a", 4), put(2, [2, 3], "b", 9))).toBe("linearizable");
     expect(verdict(put(1, [0, 1], "a", 9), put(2, [2, 3], "b", 4))).toBe("notLinearizable");

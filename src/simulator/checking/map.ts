@@ -2,7 +2,7 @@
  * The model of our map from keys to texts. Each value has a higher version than all earlier ones of its key, and a compare-and-set names the
  * expected version. If answers have no versions, only values are compared.
  */
-import { unreachable } from "../../core/assert.ts";
+import { assert, unreachable } from "../../core/assert.ts";
 import type { Model } from "./operations.ts";
 
 export type MapInput =
@@ -116,6 +116,8 @@ function found(state: MapState, output: MapOutput): MapState | undefined {
 }
 
 function written(state: MapState, value: string, output: MapOutput | undefined): MapState | undefined {
+  // For JavaScript: if a history has another name for the field, every read would fit.
+  assert(value !== undefined, "a write of a map has a `value`");
   if (output !== undefined && output.kind !== "written") return undefined;
   if (output?.version === undefined) return { value, version: state.version, isExact: false };
   return output.version > state.version ? { value, version: output.version, isExact: true } : undefined;
