@@ -98,6 +98,11 @@ describe("a scenario", () => {
     });
   });
 
+  it("warns where clients are to be served for less than a full second", () => {
+    const lines = ["expect clients are served for 900ms", "expect clients are served for 1s"];
+    expect(parse("title: A scenario", ...lines).warnings).toEqual([expect.stringMatching(/:2: .* nothing/)]);
+  });
+
   it("has whole sizes", () => {
     expect(worldOf("log kept: 1.005KB").log.limits.logKeptBytesMax).toBe(1005);
   });

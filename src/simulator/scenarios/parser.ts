@@ -177,8 +177,13 @@ function readCommand(line: Line, reader: Reader): Script {
 
 /** `expect no election within 5s` reads well, but is true at once. It is no error, because scripts may rely on such runs. */
 function warningFor({ file, line }: SourcePosition, { entry, given }: Chosen<Command>): string | undefined {
-  if (!["expect CONDITIONS", "expect CONDITIONS within TIME"].includes(entry.form.text)) return undefined;
-  const { text, holdsAtFirst } = (given(noAgents) as { readonly conditions: Expectation }).conditions;
+  if (!entry.form.text.startsWith("expect")) return undefined;
+  const { conditions, time } = given(noAgents) as { readonly conditions: Expectation; readonly time: number };
+  const { text, holdsAtFirst } = conditions;
+  if (entry.form.text.endsWith("for TIME")) {
+    if (time >= 1 || !text.includes("clients are served")) return undefined;
+    return `${file}:${line}: "clients are served" counts full seconds, so it checks nothing. Give 1s or more.`;
+  }
   if (holdsAtFirst !== true) return undefined;
   return `${file}:${line}: this is true at once, so it checks nothing. Write "expect ${text} for TIME".`;
 }
