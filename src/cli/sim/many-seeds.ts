@@ -91,7 +91,8 @@ class SeedSearch {
   /** A search with a fixed number of seeds ends at the first failure. */
   get #isOver(): boolean {
     const isEnough = this.#seedsMax < Number.POSITIVE_INFINITY && this.#tally.failures.length > 0;
-    const isLate = this.#elapsedMs >= this.#untilMs || this.#begun >= this.#seedsMax;
+    // Starting the workers may use up a short time, and no seed at all would look like a pass.
+    const isLate = (this.#begun > 0 && this.#elapsedMs >= this.#untilMs) || this.#begun >= this.#seedsMax;
     return isEnough || isLate || this.#context.interrupts.aborted;
   }
 

@@ -67,6 +67,11 @@ describe("quorate sim", () => {
     expect(err).toContain("nothing is wrong");
   });
 
+  it("runs a seed even if the time is up before the first", async () => {
+    const { out } = await sim(["--minutes", "0.000000001", "--workers", "1", "--steps", "1", "--json"]);
+    expect(JSON.parse(out)).toMatchObject({ seeds: 1 });
+  });
+
   it("runs pbft groups with liars, with fresh seeds", async () => {
     const { code, out, err } = await sim(["--mechanism", "pbft", "--seeds", "5"]);
     expect(code, `${out}${err}`).toBe(exitCodes.ok);
