@@ -52,3 +52,11 @@ describe("quorate sim --workers", { timeout: 60_000 }, () => {
     expect(running.stdout).toMatch(/\d+ seeds? from \d+ on until Ctrl-C: 0 failures/);
   });
 });
+
+test("a run that fails says so even if the reader of its log has gone", async () => {
+  await using place = new Workplace();
+  const scenario = String.raw`title: fails\nexpect k = v at all within 1s\n`;
+  const line = `printf '${scenario}' >fails; { "$0" "$1" sim --scenario fails --seed 1 --log -; echo "code $?" >&2; } | true`;
+  const { stderr } = await place.runProcess([], "", {}, ["sh", "-c", line]);
+  expect(stderr).toMatch(/expectation is violated[^]*code 1\n$/);
+});

@@ -111,6 +111,8 @@ function traceOf({ trace, log }: SimOptions, context: CommandContext): TraceOutp
 }
 
 function toStandardOutput(context: CommandContext): TraceOutput {
+  // Finish even if the reader of the trace has gone. Otherwise a run that fails would end with exit code 0.
+  process.stdout.on("error", () => {});
   return { sink: (line) => context.printers.out.line(line), isOnOutput: true, close: () => {} };
 }
 
