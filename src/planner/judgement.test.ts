@@ -1,7 +1,7 @@
 /** Goal: with liars, the threshold has the lowest cost. Method: compare it with every other one, and with a constant yes or no. */
 import { expect, test } from "vitest";
 import { atLeastErr } from "./chances.ts";
-import { thresholdFor } from "./judgement.ts";
+import { personReasons, thresholdFor } from "./judgement.ts";
 
 test.each([
   [3, 1],
@@ -24,4 +24,14 @@ test.each([
       expect(chosen?.cost ?? 1 / 2).toBeCloseTo(Math.min(wrong, 1, ...costs) / 2, 6);
     }
   }
+});
+
+test("a vote is not suggested where its answer would be yes whatever the voters say", () => {
+  const jury = { errorRate: 0.4, together: 0.4, liars: 1 };
+  expect(personReasons({ ...jury, wrong: 1, missed: 3, voters: 2 }).changes.join()).not.toContain(
+    "With 3 such",
+  );
+  expect(personReasons({ ...jury, wrong: 3, missed: 1, voters: 3 }).changes.join()).not.toContain(
+    "less than",
+  );
 });

@@ -115,7 +115,7 @@ export function personReasons(judgement: Jury): { because: string[]; changes: st
   }
   const odds = oddsOf(judgement).at(-1)!;
   const wouldDo = (change: Partial<Judgement>): boolean =>
-    thresholdFor({ ...judgement, ...change }) !== undefined;
+    (thresholdFor({ ...judgement, ...change })?.yeses ?? 0) > 0;
   const more = Array.from({ length: votersTriedMax }, (_, at) => voters + at + 1);
   const enough = more.find((count) => wouldDo({ voters: count }));
   return {
@@ -126,7 +126,7 @@ export function personReasons(judgement: Jury): { because: string[]; changes: st
       ...(enough === undefined ? [`More voters buy nothing: ${more.at(-1)} would not do either.`] : []),
     ],
     changes: [
-      ...(missed > 0 && voters > 2 * liars
+      ...(wouldDo({ wrong: odds * missed })
         ? [`If a wrong yes costs less than ${figure(odds * missed)}, a vote will do.`]
         : []),
       ...(enough === undefined ? [] : [`With ${enough} such voters, a vote will do.`]),
