@@ -28,13 +28,18 @@ export function certify(
   return { verdict, certified: { args, says, policy, asOf, statements } };
 }
 
+const whyNone = {
+  open: "has not run",
+  running: "is running at the moment",
+  inDoubt: "may or may not have run",
+} as const;
+
 /** `none`: why the gate has no receipt, as the end of a sentence about it. */
 export function receiptRecord(table: Table, fields: Fields, clock: TableClock): RecordReply<string> {
   const name = fields.name("name");
   const row = find(table, name, clock);
-  if (row?.phase.kind === "running") return { none: "is running at the moment" };
-  if (row?.phase.kind === "inDoubt") return { none: "may or may not have run" };
-  if (row?.phase.kind !== "ran") return { none: "has not run" };
+  if (row === undefined) return { none: whyNone.open };
+  if (row.phase.kind !== "ran") return { none: whyNone[row.phase.kind] };
   const { hash, by, since, certified, phase } = row;
   const approvals = certified === undefined ? (row.ranUnder ?? row.approvals) : undefined;
   const { args, ...statements } = certified ?? { args: approvals?.args };
