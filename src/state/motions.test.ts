@@ -192,6 +192,16 @@ describe("a motion", () => {
     });
   });
 
+  it("lists a smaller page if asked to", () => {
+    const motions = new Motions();
+    for (const name of "abc") motions.open({ name });
+    expect(motions.ask("list", { rows: 2 })).toMatchObject({
+      motions: [{ name: "a" }, { name: "b" }],
+      next: "b",
+    });
+    expect(motions.ask("list", { rows: 2, after: "b" })).not.toHaveProperty("next");
+  });
+
   it("asks for numbers, too", () => {
     const motions = new Motions();
     motions.open({ number: { min: 0, max: 100, step: 1, unit: "replicas" } });

@@ -198,9 +198,11 @@ export class Table {
     return this.rows(prefix, count);
   }
 
-  /** One page of the rows with this prefix, for a machine's `list`. `after`: where the previous page ended. */
+  /** One page of the rows with this prefix, for a machine's `list`. `after`: where the previous page ended. `rows`: asks for a smaller page. */
   page<T>(prefix: string, fields: Fields): { readonly rows: readonly Row<T>[]; readonly next: Next } {
     const after = prefix + (fields.value("after") === undefined ? "" : fields.name("after"));
+    const most = limits.tableRowsPerReplyMax;
+    const rowsMax = fields.value("rows") === undefined ? most : fields.integer("rows", 1, most);
     const rows: Row<T>[] = [];
     let byteLength = 0;
     for (const { key, record } of this.flush().from(after)) {
@@ -208,7 +210,7 @@ export class Table {
       if (key === after) continue;
       byteLength += record.length;
       const last = rows.at(-1);
-      const isFull = rows.length === limits.tableRowsPerReplyMax || byteLength > limits.mapRangeBytesMax;
+      const isFull = rows.length === rowsMax || byteLength > limits.mapRangeBytesMax;
       if (last !== undefined && isFull) return { rows, next: { next: last.key } };
       rows.push({ key: key.slice(prefix.length), value: parsed<T>(record) });
     }

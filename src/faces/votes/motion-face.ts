@@ -211,13 +211,16 @@ export async function openMotions(
   return listed(new TableClient(client, machine, { of: "motion", mayBeStale }), read, "open");
 }
 
+/** A full page of motions takes an agent 30 ms. A few callers at once would then delay its heartbeats until the others elect a new leader. */
+const pageRows = 250;
+
 async function listed(
   table: TableClient<StoredMotion>,
   read: CheckedRead,
   which: "all" | "open",
 ): Promise<readonly MotionState[]> {
   const motions: MotionState[] = [];
-  for await (const page of table.pages(read, "list", { open: which === "open" }))
+  for await (const page of table.pages(read, "list", { open: which === "open", rows: pageRows }))
     motions.push(...page.map((motion) => seenBy(table.client.proposer, motion)));
   return motions;
 }
