@@ -162,6 +162,18 @@ describe("a panel", () => {
     }
   });
 
+  it.each([
+    ["schulze", { ranking: ["reject", undefined] }],
+    ["schulze", { ranking: [["reject", undefined]] }],
+    ["schulze", { ranking: [] }],
+    ["approval", { choices: [undefined] }],
+    ["majority", { choice: "reject", abstain: "false" }],
+  ] as const)("under %s, takes %o for a failure of its voter", async (rule, ballot) => {
+    const voters = { a: () => ballot as never, b: says("merge") };
+    const outcome = await createPanel({ choices, voters, rule, quorum: 2 }).ask("?");
+    expect([outcome.kind, outcome.cast, Object.keys(outcome.reasons)]).toEqual(["undecided", 1, ["a"]]);
+  });
+
   it("does not count voters that fail towards a quorum that the caller set", async () => {
     const [yes, fails] = [says("merge"), says("Reject: this deletes the database.")];
     const abstains: Voter = () => ({ abstain: true });

@@ -235,6 +235,16 @@ const after = new RegExp(`(?<!${closing})${closing}+$`, "u");
 
 const bare = (text: string): string => text.replace(before, "").replace(after, "").toLowerCase();
 
+/** Checks the form, which `ballotError` relies on. An empty approval says that no choice is right; an empty ranking says nothing. */
+function isBallot(fields: Readonly<Record<string, unknown>>): fields is Ballot {
+  if ("abstain" in fields) return fields["abstain"] === true;
+  const { choices = [], ranking = [] } = fields;
+  if (!isList(choices) || !isList(ranking)) return false;
+  const ranked = ranking.flat();
+  if ([...choices, ...ranked].includes(undefined)) return false;
+  return "choice" in fields || "choices" in fields || ranked.length > 0;
+}
+
 /** The whole answer must be a choice, in any case. To search in it would count "I would not merge" as "merge". */
 function ballotFrom(answer: unknown, choices: readonly string[]): Ballot {
   if (isRecord(answer)) {
@@ -242,9 +252,7 @@ function ballotFrom(answer: unknown, choices: readonly string[]): Ballot {
     const ballot = Object.fromEntries(
       Object.entries(answer).filter(([, value]) => (value ?? false) !== false),
     );
-    const hasLists = ["choices", "ranking"].every((key) => isList(ballot[key] ?? []));
-    if (hasLists && ["choice", "choices", "ranking", "abstain"].some((key) => key in ballot))
-      return ballot as Ballot;
+    if (isBallot(ballot)) return ballot;
     throw new Error('the answer is not a ballot like { choice: "merge" }');
   }
   const said = String(answer);
