@@ -39,6 +39,14 @@ describe("a motion", () => {
     expect(ballots?.[0]).toEqual({ voter: "ann", ballot: { choice: "merge" }, reason: "it works" });
   });
 
+  it("counts a ballot whose reason is empty", async () => {
+    const { join, during } = world();
+    const { motions } = join("ann");
+    await during(100, motions.open("merge:17", motion));
+    const answer = await during(100, motions.cast("merge:17", { choice: "reject" }, { reason: "" }));
+    expect(answer).toEqual({ kind: "counted" });
+  });
+
   it("closes at its deadline, even if nobody votes", async () => {
     const { join, during } = world();
     const ann = join("ann");

@@ -153,7 +153,8 @@ export function motionFace(client: GroupClient, machine: string): MotionFace {
       const { reason, ...call } = checkCast(options);
       const details = {
         ballot: checkedJson(ballot),
-        ...(reason !== undefined && { reason: checkedJson(reason) }),
+        // The state refuses an empty reason, and the ballot with it.
+        ...(reason !== undefined && reason !== "" && { reason: checkedJson(reason) }),
       };
       const answer = await table.change<CastAnswer | Extract<SignAnswer, { kind: "sign" }>>(
         "cast",
