@@ -29,6 +29,7 @@ function worthLines(count: number, worth: Worth, context: CommandContext): reado
     percent(errors, votes),
   ]);
   const best = shownText(voters[0]!.voter);
+  const verdict = worth.bestAloneWouldDo ? `${best} alone would have done` : `better than ${best} alone`;
   return [
     ...tableLines(["voter", "votes", "errors"], rows, context.printers.out.paint),
     "",
@@ -36,8 +37,6 @@ function worthLines(count: number, worth: Worth, context: CommandContext): reado
     correlation === undefined
       ? "too few errors to say whether they go together"
       : `their errors go together by ${correlation.toFixed(2)}: worth ${independentVoters!.toFixed(1)} independent voters`,
-    worth.bestAloneWouldDo
-      ? `${best} alone would have done: the others helped ${onlyPanelRight} times, and harmed ${onlyBestRight} times`
-      : `better than ${best} alone: the others helped ${onlyPanelRight} times, and harmed ${onlyBestRight} times`,
+    `${verdict}: the others helped ${counted(onlyPanelRight, "time")}, and harmed ${counted(onlyBestRight, "time")}`,
   ];
 }
