@@ -117,6 +117,8 @@ describe("quorate vote", { timeout: 120_000 }, () => {
       place.json(["vote", "cast", "merge:17", "merge", "--as", "bob"]),
     ]);
     expect(result).toMatchObject({ vote: { outcome: { choice: "merge", missing: ["cyd"] } } });
+    for (const [choice, code] of Object.entries({ merge: 0, reject: 1, Merge: 2 }))
+      expect(await place.run(["vote", "result", "merge:17", "--expect", choice])).toMatchObject({ code });
     expect(await place.json(["vote", "list", "--mine", "--as", "cyd"])).toEqual({ votes: [] });
     expect(await place.json(["vote", "forget", "merge:17"])).toMatchObject({ forgotten: true });
   });

@@ -13,6 +13,7 @@ import {
   collected,
   type ConnectionOptions,
   newCommand,
+  single,
   timeOption,
   timeUpTo,
   wholeNumber,
@@ -247,17 +248,29 @@ function notCounted(
   }
 }
 
+interface ResultOptions {
+  readonly wait: number;
+  readonly expect?: string;
+}
+
 function resultCommand(context: CommandContext): Command {
   const command = newCommand("result", "show the outcome; exit code 1 if nothing was chosen", [
     "quorate vote result merge:17 --wait 10min",
+    "quorate vote result merge:17 --expect merge && git merge feature",
   ])
     .argument("<name>", "the vote")
+    .option("--expect <choice>", "exit code 1 also if another choice has won", single)
     .addOption(timeOption("--wait <time>", "how long to wait for the close", "1ms", "not at all"));
   return useGroup(
     context,
     command,
-    async (group, name: string, { wait }: { readonly wait: number }): Promise<ExitCode> => {
+    async (group, name: string, { wait, expect }: ResultOptions): Promise<ExitCode> => {
       const seen = await existing(group, name);
+      if (expect !== undefined && seen.choices?.includes(expect) !== true)
+        throw usageFailure(
+          `${shownText(name)} has no choice ${shownText(expect)}.`,
+          "Give one of its choices, as it is written there.",
+        );
       const { motions } = group.log.state;
       if (seen.outcome === undefined && wait > 1) {
         try {
@@ -273,7 +286,8 @@ function resultCommand(context: CommandContext): Command {
       if (outcome === undefined)
         throw stillOpen(motion, wait > 1 ? "Give a longer --wait." : "Wait for it with --wait.");
       context.result({ vote: motion }, resultLines(motion, outcome, context));
-      return outcome.kind === "undecided" ? exitCodes.failed : exitCodes.ok;
+      const isOther = expect !== undefined && outcome.kind === "chosen" && outcome.choice !== expect;
+      return outcome.kind === "undecided" || isOther ? exitCodes.failed : exitCodes.ok;
     },
   );
 }
