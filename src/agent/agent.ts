@@ -108,6 +108,9 @@ interface AgentContext extends Places, PeersOptions {
   readonly id: AgentId;
 }
 
+/** How long after the start a program may take to open its groups. Not for ever: it may never open one again. */
+const openingMsMax = 60_000;
+
 export class AgentRuntime {
   readonly id: AgentId;
   readonly clientGuard: ClientGuard;
@@ -119,6 +122,7 @@ export class AgentRuntime {
   readonly #gossip: AgentFleet | undefined;
   readonly #server: AgentServer;
   readonly #groupsToJoin: ReadonlySet<string>;
+  readonly #startedMs = performance.now();
   #listensOn = "";
   #address = "";
   #closing: Promise<void> | undefined;
@@ -139,6 +143,7 @@ export class AgentRuntime {
     this.clientGuard = new ClientGuard({
       hubs: () => this.hubs,
       isAgent: (name) => name === this.id || this.#peers.network.addressOf(name as AgentId) !== undefined,
+      awaitsGroup: (asked) => this.#awaitsGroup(asked),
       localAdmin: options.localAdmin,
     });
     this.#gossip = this.#makeGossip();
@@ -292,6 +297,12 @@ export class AgentRuntime {
   /** No group of its journal is left to load. */
   get hostsAllStored(): boolean {
     return this.#hosting.stored.every((name) => this.hub(name) !== undefined);
+  }
+
+  #awaitsGroup(asked: ReadonlySet<GroupHub>): boolean {
+    if (performance.now() - this.#startedMs > openingMsMax) return false;
+    const hubs = this.#hosting.stored.map((name) => this.hub(name));
+    return hubs.some((hub) => hub === undefined || (!asked.has(hub) && hub.isBehind));
   }
 
   /** Hosted groups whose leader this agent does not know, or has no link to. A newcomer has no timer that would make it forget one. */

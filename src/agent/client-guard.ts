@@ -22,6 +22,8 @@ export interface ClientGuardOptions {
   readonly hubs: () => readonly GroupHub[];
   /** Whether this is the id of this agent or of one that it knows. */
   readonly isAgent: (name: string) => boolean;
+  /** Whether a group besides those `asked` may have roles that this agent is yet to load. */
+  readonly awaitsGroup?: (asked: ReadonlySet<GroupHub>) => boolean;
   /** Clients that prove no name are admins here, whatever the groups have decided. */
   readonly localAdmin?: boolean | undefined;
 }
@@ -144,12 +146,15 @@ export class ClientGuard {
     find: (hubs: readonly GroupHub[]) => ClientId | undefined,
   ): ClientId | Promise<ClientId | QuorateError> {
     const lookFurther = async (): Promise<ClientId | QuorateError> => {
-      const hubs = [...new Set([...this.#groups, ...this.#options.hubs().slice(0, otherGroupsMax)])];
-      if (hubs.length === 0)
-        return notDone("NOT_READY", `it has no group yet that could know ${proof}`, "Try again in a moment.");
+      const asked = new Set([...this.#groups, ...this.#othersToAsk()]);
+      const hubs = [...asked];
+      const lacksGroup = hubs.length === 0 || this.#options.awaitsGroup?.(asked) === true;
       const areCurrent = await Promise.all(hubs.map(async (hub) => hub.catchesUp(limits.handshakeMsMax)));
-      const client = find(hubs);
+      // A group that we did not ask may have got its first role meanwhile.
+      const client = find([...this.#groups, ...hubs]);
       if (client !== undefined) return client;
+      if (lacksGroup)
+        return notDone("NOT_READY", `it has no group yet that could know ${proof}`, "Try again in a moment.");
       if (areCurrent.every(Boolean)) return deniedError(`${deniedStart}${proof} ${fault}.`);
       return notDone(
         "NO_QUORUM",
@@ -158,6 +163,13 @@ export class ClientGuard {
       );
     };
     return find(this.#groups) ?? lookFurther();
+  }
+
+  /** The groups that are most likely to have their first role on its way: those with entries to apply, then the last opened. */
+  #othersToAsk(): readonly GroupHub[] {
+    const others = this.#options.hubs().filter((hub) => hub.access?.hasGrants !== true);
+    const byLikelihood = new Set([...others.filter((hub) => hub.isBehind), ...others.toReversed()]);
+    return [...byLikelihood].slice(0, otherGroupsMax);
   }
 }
 

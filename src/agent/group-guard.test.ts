@@ -169,3 +169,16 @@ test("an agent that may be behind does not deny a certificate", async () => {
   log.command(1, 2, callBytes("grant", { name: "eve", role: "read" }), { machine: accessMachine });
   expect(await catchingUp).toBe(clientIds.certificate("eve"));
 });
+
+test("among many groups without roles, the last opened and those that are behind are asked before a denial", async () => {
+  const asked = new Set<number>();
+  const hubs = Array.from({ length: 100 }, (_, at) => ({
+    isBehind: at === 50,
+    catchesUp: async () => asked.add(at).has(at),
+  }));
+  const guard = new ClientGuard({ hubs: () => hubs as unknown as GroupHub[], isAgent: () => false });
+  expect(await guard.identify({ where: "" }, { token: new Uint8Array(32) })).toMatchObject({
+    code: "DENIED",
+  });
+  expect([asked.has(50), asked.has(99), asked.size]).toEqual([true, true, 16]);
+});

@@ -164,6 +164,11 @@ export class GroupHub implements GroupObserver {
     return this.#hosted?.applied ?? 0;
   }
 
+  /** Its log has entries that are not applied yet. */
+  get isBehind(): boolean {
+    return (this.#hosted?.status().last ?? 0) > this.appliedIndex;
+  }
+
   /** The number of new leaders and terms since the group started here, including the first. */
   get leaderChanges(): number {
     return this.#leaderChanges;

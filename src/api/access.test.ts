@@ -318,3 +318,22 @@ test("an agent whose program has not opened its group yet does not call a token 
   const headers = { authorization: `Bearer ${newToken()}` };
   expect((await fetch(`http://${agent.address}/v1/me`, { headers })).status).toBe(503);
 });
+
+test("a restarted agent that has opened only some of its groups does not call a token revoked", async () => {
+  const options = { id: "a", dataDir: join(temporaryFolder(), "a"), listen: "127.0.0.1:0" };
+  const spec = { mechanism: "raft", members: ["a"] } as const;
+  Agent.init({ id: "a", dataDir: options.dataDir });
+  await using before = await Agent.start(options);
+  const token = await before.group("late", spec).access.newToken("ci", "read", call);
+  await before.close();
+
+  await using agent = await Agent.start(options);
+  const statusFor = async (bearer: string): Promise<number> => {
+    const headers = { authorization: `Bearer ${bearer}` };
+    return (await fetch(`http://${agent.address}/v1/me?group=late`, { headers })).status;
+  };
+  await agent.group("early", spec).access.me(call);
+  expect(await statusFor(token)).toBe(503);
+  await agent.group("late", spec).access.me(call);
+  expect([await statusFor(token), await statusFor(newToken())]).toEqual([200, 401]);
+});
