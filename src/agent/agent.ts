@@ -104,6 +104,11 @@ export interface AgentOptions extends GroupTuning, PlaceOptions {
   readonly onFatal?: ((error: Error) => void) | undefined;
 }
 
+export interface AgentReport extends StatusReport {
+  /** Groups that an error has ended. Absent if there are none, or if the report is about one group. */
+  readonly failedGroups?: readonly string[];
+}
+
 interface AgentContext extends Places, PeersOptions {
   readonly id: AgentId;
 }
@@ -341,9 +346,9 @@ export class AgentRuntime {
   }
 
   /** The status report for clients. */
-  report(hub: GroupHub | undefined): StatusReport {
+  report(hub: GroupHub | undefined): AgentReport {
     const status = hub?.status();
-    const { groups, agents, syncTimes, credentials } = this;
+    const { groups, failedGroups, agents, syncTimes, credentials } = this;
     const syncs = syncTimes.report();
     const syncingMs = Math.round(syncTimes.syncingMs(performance.now()));
     return {
@@ -354,6 +359,7 @@ export class AgentRuntime {
       version: programVersion,
       node: process.versions.node,
       wallMs: Date.now(),
+      ...(hub === undefined && failedGroups.length > 0 && { failedGroups }),
       ...(syncs !== undefined && { syncs }),
       ...(syncingMs >= limits.syncMsMax && { diskHangsMs: syncingMs }),
       ...(credentials !== undefined && { keysEndAtMs: credentials.endsAtMs }),

@@ -29,6 +29,11 @@ const {
 describe("problems:", () => {
   test.each<[name: string, views: AgentView[], ills: string[]]>([
     [
+      "a group that has ended on all agents",
+      ["a", "b", "c"].map((id) => running(id, { report: { failedGroups: ["orders"] } })),
+      ["problem: an error has ended orders on a, b, c"],
+    ],
+    [
       "none answers",
       [silent("a"), silent("b")],
       ["warning: none of them answers, so their groups were not checked"],

@@ -1,4 +1,6 @@
 /** Compares the agents of a cluster: who answers, versions, links, clocks and disks. */
+import type { AgentReport } from "../../agent/agent.ts";
+import { groupList } from "../other-groups.ts";
 import { rulesAddedIn } from "../../driver/rules-messages.ts";
 import { takesPart } from "../../net/gateway.ts";
 import { warningDays } from "../../net/tls/credentials.ts";
@@ -41,6 +43,7 @@ export function clusterFindings(
   findCopies(found, running);
   compareVersions(found, running);
   findBrokenLinks(found, running);
+  findFailedGroups(found, running);
   findSilentGroups(found, running);
   compareClocks(found, running);
   compareLoggedTimes(found, running);
@@ -202,6 +205,18 @@ function findBrokenLinks(found: Findings, running: readonly AgentView[]): void {
     found.problem(
       `no link between ${pair}`,
       "Both run, and their logs say why: check the network, their keys, and their addresses in cluster.json. Right after a start this is normal for a moment.",
+    );
+  }
+}
+
+/** If a group has ended on all its members, nothing else shows that it exists. */
+function findFailedGroups(found: Findings, running: readonly AgentView[]): void {
+  const failedAt = (report: AgentReport | undefined): string => groupList(report?.failedGroups ?? []);
+  for (const [groups, those] of grouped(running, ({ report }) => failedAt(report))) {
+    if (groups === "") continue;
+    found.problem(
+      `an error has ended ${groups} on ${names(those)}`,
+      "The agent's log says why, as do the errors that its program got. Mend that, then open the group again.",
     );
   }
 }
