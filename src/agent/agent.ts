@@ -104,11 +104,6 @@ export interface AgentOptions extends GroupTuning, PlaceOptions {
   readonly onFatal?: ((error: Error) => void) | undefined;
 }
 
-export interface AgentReport extends StatusReport {
-  /** Groups that an error has ended. Absent if there are none, or if the report is about one group. */
-  readonly failedGroups?: readonly string[];
-}
-
 interface AgentContext extends Places, PeersOptions {
   readonly id: AgentId;
 }
@@ -346,7 +341,7 @@ export class AgentRuntime {
   }
 
   /** The status report for clients. */
-  report(hub: GroupHub | undefined): AgentReport {
+  report(hub: GroupHub | undefined): StatusReport {
     const status = hub?.status();
     const { groups, failedGroups, agents, syncTimes, credentials } = this;
     const syncs = syncTimes.report();

@@ -131,6 +131,8 @@ export interface StatusReport {
   readonly diskHangsMs?: number;
   /** When the TLS keys that it uses end, in milliseconds since 1970; absent without keys. */
   readonly keysEndAtMs?: number;
+  /** Groups that an error has ended. Absent if there are none, or if the report is about one group. */
+  readonly failedGroups?: readonly string[];
 }
 
 /** The state of an agent's link to one peer. */

@@ -1,5 +1,4 @@
 /** Compares the agents of a cluster: who answers, versions, links, clocks and disks. */
-import type { AgentReport } from "../../agent/agent.ts";
 import { groupList } from "../other-groups.ts";
 import { rulesAddedIn } from "../../driver/rules-messages.ts";
 import { takesPart } from "../../net/gateway.ts";
@@ -211,8 +210,7 @@ function findBrokenLinks(found: Findings, running: readonly AgentView[]): void {
 
 /** If a group has ended on all its members, nothing else shows that it exists. */
 function findFailedGroups(found: Findings, running: readonly AgentView[]): void {
-  const failedAt = (report: AgentReport | undefined): string => groupList(report?.failedGroups ?? []);
-  for (const [groups, those] of grouped(running, ({ report }) => failedAt(report))) {
+  for (const [groups, those] of grouped(running, ({ report }) => groupList(report?.failedGroups ?? []))) {
     if (groups === "") continue;
     found.problem(
       `an error has ended ${groups} on ${names(those)}`,

@@ -1,5 +1,5 @@
 /** Builds the status reports of agents, for tests of the doctor. */
-import type { AgentReport } from "../../agent/agent.ts";
+import type { StatusReport } from "../../net/client-wire.ts";
 import type { GroupStatus } from "../../net/gateway.ts";
 import type { AgentView } from "../../client/diagnosis/query-agents.ts";
 import type { Finding } from "../../client/diagnosis/findings.ts";
@@ -29,7 +29,7 @@ function statusOf(id: string, given: Partial<GroupStatus> = {}): GroupStatus {
 
 export function running(
   id: string,
-  given: { status?: Partial<GroupStatus>; report?: Partial<AgentReport>; aheadMs?: number } = {},
+  given: { status?: Partial<GroupStatus>; report?: Partial<StatusReport>; aheadMs?: number } = {},
 ): AgentView {
   const links = voters.filter((other) => other !== id).map((other) => ({ id: other, up: true, version: 2 }));
   return {
