@@ -166,7 +166,7 @@ export class GroupHub implements GroupObserver {
 
   /** Its log has entries that are not applied yet. */
   get isBehind(): boolean {
-    return (this.#hosted?.status().last ?? 0) > this.appliedIndex;
+    return this.#hosted?.isBehind === true;
   }
 
   /** The number of new leaders and terms since the group started here, including the first. */

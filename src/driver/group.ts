@@ -133,6 +133,10 @@ export class GroupRunner implements HostedGroup, Timed {
     return this.applying.applied;
   }
 
+  get isBehind(): boolean {
+    return this.core.status().last > this.applied;
+  }
+
   status(): HostedStatus {
     const status = this.core.status();
     const silentMicros = this.host.clock.monotonic() - this.#leaderHeardAt;

@@ -195,6 +195,8 @@ export interface HostedGroup {
   readonly role: Role;
   readonly leader: AgentId | undefined;
   readonly applied: LogIndex;
+  /** Its log has entries that are not applied yet. Cheaper than `status`. */
+  readonly isBehind?: boolean;
   /**
    * Queues commands. One turn proposes the waiting ones, in order. The observer reports the outcome of each: `applied` with
    * its session and sequence, or `refused`. Neither comes if the leader is lost, so callers must retry.
