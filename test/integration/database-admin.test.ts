@@ -121,9 +121,9 @@ describe.skipIf(missing !== undefined)("in Postgres", { timeout: 60_000 }, () =>
     const engine = await openEngine(url);
     onTestFinished(async () => engine.close());
     await admin(`INSERT INTO quorate_parts SELECT 'main', 1, part, 0, 0, 'journal/a' FROM generate_series(0, 5) part;
-      ALTER TABLE quorate_parts ENABLE ROW LEVEL SECURITY; ALTER ROLE hurried SET statement_timeout = 500;
+      ALTER TABLE quorate_parts ENABLE ROW LEVEL SECURITY; ALTER ROLE hurried SET statement_timeout = 1000;
       ALTER ROLE hurried SET enable_sort = off;
-      CREATE POLICY slow ON quorate_parts USING (pg_sleep(0.1) IS NOT NULL)`);
+      CREATE POLICY slow ON quorate_parts USING (pg_sleep(0.2) IS NOT NULL)`);
     await expect(engine.parts([[0, 0]], 16)).rejects.toThrow("statement timeout");
     using copy = await LocalCopy.open(engine);
     const writer = (await Writer.take(engine, undefined, {}))!;
