@@ -1,12 +1,11 @@
 /** Collects the metrics of an agent and its groups. All reads are local: a scrape contacts no other agent. */
-import { setImmediate as nextTurn } from "node:timers/promises";
-
 import type { AgentRuntime } from "../agent/agent.ts";
 import type { GroupHub } from "../agent/group-hub.ts";
 import { hasWorkingLeader, takesPart, type GroupStatus } from "../net/gateway.ts";
 import { programVersion } from "../platform/program-version.ts";
 import { accessMachine } from "../state/grants.ts";
 import type { Backlog } from "../state/index.ts";
+import { inBatches } from "../platform/turns.ts";
 import { Exposition, type Labels } from "./exposition.ts";
 import { askTable, statesOf, Tallies } from "./tallies.ts";
 
@@ -32,10 +31,7 @@ export async function forEachGroup(
   names: readonly string[],
   visit: (name: string) => Promise<void> | void,
 ): Promise<void> {
-  for (let at = 0; at < names.length; at += groupsPerTurn) {
-    if (at > 0) await nextTurn();
-    await Promise.all(names.slice(at, at + groupsPerTurn).map(async (name) => visit(name)));
-  }
+  await inBatches(names, groupsPerTurn, async (some) => Promise.all(some.map(async (name) => visit(name))));
 }
 
 export async function metricsOf(agent: AgentRuntime): Promise<string> {

@@ -1,6 +1,4 @@
 /** Reads what the page shows of a group's state, as plain rows: what waits for people, and who does what. */
-import { setImmediate as nextTurn } from "node:timers/promises";
-
 import { QuorateError } from "../core/errors.ts";
 import { type MotionState, openMotions } from "../faces/votes/motion-face.ts";
 import { checkRead, type ReadCall } from "../faces/options.ts";
@@ -11,6 +9,7 @@ import type { AreaHolder } from "../state/areas.ts";
 import type { DeadTask, GateState, Json, LeaseState, QueueState, TaskPlace } from "../state/index.ts";
 import type { ClaimedTask } from "../state/queues.ts";
 import type { StockKind } from "../platform/stock-machines.ts";
+import { inBatches } from "../platform/turns.ts";
 import { type CallerGroup, hasState } from "./callers.ts";
 
 /** `missing`: the approvers that it waits for. */
@@ -114,13 +113,7 @@ export async function inSteps<Row, Result>(
   rows: readonly Row[],
   work: (some: readonly Row[]) => readonly Result[],
 ): Promise<readonly Result[]> {
-  const results: Result[] = [];
-  for (let at = 0; at < rows.length; at += rowsAtOnce) {
-    // oxlint-disable-next-line no-await-in-loop -- lets the agent work in between
-    if (at > 0) await nextTurn();
-    results.push(...work(rows.slice(at, at + rowsAtOnce)));
-  }
-  return results;
+  return inBatches(rows, rowsAtOnce, work);
 }
 
 export function shownGate(gate: GateState): ShownGate {

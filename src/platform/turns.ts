@@ -11,3 +11,19 @@ export async function inTurns<T>(steps: Steps<T>): Promise<T> {
     await nextTurn();
   }
 }
+
+/** Works on `size` items at a time, with a turn of the event loop in between. Returns all results in order. */
+export async function inBatches<Item, Result>(
+  items: readonly Item[],
+  size: number,
+  work: (some: readonly Item[]) => Promise<readonly Result[]> | readonly Result[],
+): Promise<readonly Result[]> {
+  const results: Result[] = [];
+  for (let at = 0; at < items.length; at += size) {
+    // oxlint-disable-next-line no-await-in-loop -- to wait in between is what it is for
+    if (at > 0) await nextTurn();
+    // oxlint-disable-next-line no-await-in-loop -- one batch at a time
+    results.push(...(await work(items.slice(at, at + size))));
+  }
+  return results;
+}

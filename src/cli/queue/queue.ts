@@ -24,6 +24,7 @@ import { count, duration } from "../../platform/numbers.ts";
 import { tableLines } from "../terminal/table.ts";
 import { withValue } from "../input/value-input.ts";
 import { shownText, textFromValue } from "../input/values.ts";
+import { inBatches } from "../../platform/turns.ts";
 
 interface EnqueueOptions extends ConnectionOptions, FileOptions {
   readonly key?: string;
@@ -71,9 +72,7 @@ function listCommand(context: CommandContext): Command {
       const blockedTasks = await log.state.queues.blocked(queue.name, call).catch(() => []);
       return { ...queue, blockedTasks };
     };
-    const queues: ShownQueue[] = [];
-    for (let at = 0; at < all.length; at += askedAtOnce)
-      queues.push(...(await Promise.all(all.slice(at, at + askedAtOnce).map(shown))));
+    const queues = await inBatches(all, askedAtOnce, async (some) => Promise.all(some.map(shown)));
     context.result({ queues }, [...queueLines(queues, context), ...blockedLines(queues, context)]);
   });
 }
