@@ -5,7 +5,7 @@
  * An agent whose pong is overdue may hang, but its link may also just be slow, and a move would begin each upload anew. So we only
  * watch the status of another agent meanwhile, and move once that has a later term, or the link has timed out.
  */
-import { QuorateError } from "../core/errors.ts";
+import { notDone, QuorateError } from "../core/errors.ts";
 import type { GroupName } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { StatusReport } from "../net/client-wire.ts";
@@ -324,13 +324,10 @@ function noMember(group: GroupName, agent: string): QuorateError {
 }
 
 function noStatus(group: GroupName, agent: string): QuorateError {
-  return new QuorateError(
+  return notDone(
     "GROUP_MISMATCH",
     `Agent ${agent} does not serve the group ${group} at the moment.`,
-    {
-      outcome: "notDone",
-      hint: "It may wait for the others to repair its journal: see its log, and `quorate doctor`.",
-    },
+    "It may wait for the others to repair its journal: see its log, and `quorate doctor`.",
   );
 }
 

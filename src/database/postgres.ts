@@ -7,6 +7,7 @@ import pg from "pg";
 import { notDone, QuorateError } from "../core/errors.ts";
 import type { Engine, Head, Part, PartKey, Transaction } from "./engine.ts";
 import { type DatabaseUrl, escaped, readKeyFile } from "./url.ts";
+import { leaseMs as usualLeaseMs } from "./writer.ts";
 import { badOption } from "../core/arguments.ts";
 
 /** `docs/database.md` has the same text, for those who create the tables themselves. */
@@ -45,8 +46,7 @@ const ofPoolers = new Set(["26000", "42P05"]);
 const refusedLogin =
   /SASL|SSL|certificate|authentication failed|no such (user|database)|unsupported startup parameter/;
 const answerMsMax = 5000;
-/** Twice the usual lease. */
-const stillMsMax = 3000;
+const stillMsMax = 2 * usualLeaseMs;
 
 type Parameter = boolean | string | number | readonly number[] | Uint8Array;
 /** A key that no part follows has one row, without a text. */
@@ -226,7 +226,7 @@ export class Postgres implements Engine {
     if (!this.#pool.ending) this.#pool.end().catch(() => {});
   }
 
-  /** An old primary may stay up after a failover. One who only reads gets no error there, and would never hear of the next replica. */
+  /** An old primary may stay up after a failover. A process that only reads gets no error there, and would never hear of the next replica. */
   #leaveIfStill(number: number): void {
     const nowMs = performance.now();
     if (number === this.#seen.number) {

@@ -1,5 +1,6 @@
 /** Intervals and timeouts. The profiles use the defaults of Go's memberlist, which are proven in large fleets. */
 import type { Micros } from "../core/index.ts";
+import { dayMs } from "../core/time-text.ts";
 
 /** All durations are in milliseconds. */
 export interface GossipTimings {
@@ -30,8 +31,6 @@ export interface GossipTimings {
 }
 
 export type GossipProfile = "local" | "lan" | "wan";
-
-const dayMs = 24 * 60 * 60 * 1000;
 
 const lan: GossipTimings = {
   probeIntervalMs: 1000,

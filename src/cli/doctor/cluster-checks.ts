@@ -19,12 +19,12 @@ import { findSyncTimes } from "./disk.ts";
 import { type Finding, Findings, names } from "../../client/diagnosis/findings.ts";
 import { whyNoStatus } from "../../client/diagnosis/quorum-findings.ts";
 import { grouped } from "../../platform/grouped.ts";
+import { dayMs } from "../../core/time-text.ts";
 
 /** Log entries carry the leader's clock: with a larger difference, logged time jumps when the leader changes. */
 const aheadMsMax = 500;
 /** Statuses are asked for after the wall clock, which takes seconds with thousands of groups. */
 const loggedAheadMsMax = 60_000;
-const dayMs = 24 * 60 * 60 * 1000;
 
 /** `start`: the command that starts the agents of this machine. */
 export function clusterFindings(

@@ -16,6 +16,7 @@ import {
 } from "../../net/tls/credentials.ts";
 import { refusal, usageFailure, withHint } from "../failure.ts";
 import { compareNames } from "../name-order.ts";
+import { dayMs } from "../../core/time-text.ts";
 
 export interface KeyFile extends Party {
   readonly file: string;
@@ -47,7 +48,6 @@ export interface NewKeys {
 }
 
 const authorityName = "authority";
-const dayMs = 24 * 60 * 60 * 1000;
 
 /**
  * Rejects with `DATA_EXISTS` if such a key exists, `DATA_MISSING` if the authority is missing, and `BAD_OPTION` if it has expired. Then

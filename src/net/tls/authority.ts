@@ -10,6 +10,7 @@ import {
 import type { Extension } from "pkijs";
 import { badOption } from "../../core/arguments.ts";
 import { ipBytes } from "../../platform/address.ts";
+import { dayMs } from "../../core/time-text.ts";
 import type { Party } from "./credentials.ts";
 
 /** Object identifiers, as X.509 has them (RFC 5280). */
@@ -35,7 +36,6 @@ const keyUsages = {
 const hostKinds = { name: 2, address: 7 } as const;
 
 const keyKind = { name: "ECDSA", namedCurve: "P-256" } as const;
-const dayMs = 24 * 60 * 60 * 1000;
 const authorityDays = 3650;
 
 /** What is signed. */

@@ -9,6 +9,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions, typ
 import { badOption } from "../../core/arguments.ts";
 import type { QuorateError } from "../../core/errors.ts";
 import { silentLogger, type Logger } from "../../platform/logger.ts";
+import { dayMs } from "../../core/time-text.ts";
 
 /**
  * The name in a certificate. Groups give it a role; only an agent's allows its holder to take part as that agent.
@@ -23,9 +24,8 @@ export const nobody: Party = { name: "", isAgent: false };
 
 /** Extended key usage "TLS server": only agents have it. One without any usage may do everything. */
 const serverUse = "1.3.6.1.5.5.7.3.1";
-/** Extended key usage "TLS client": whoever dials needs it, also an agent. */
+/** Extended key usage "TLS client": clients and agents need it to dial. */
 const clientUse = "1.3.6.1.5.5.7.3.2";
-const dayMs = 24 * 60 * 60 * 1000;
 /** We log once a day that a certificate expires, starting this many days before. */
 export const warningDays = 30;
 
