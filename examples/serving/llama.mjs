@@ -67,7 +67,7 @@ export async function loadLlama(model) {
     } catch (error) {
       // The library may take a model for busy that has answered. To load it again takes a few milliseconds.
       if (!/in progress/.test(String(error))) throw error;
-      await llama.release();
+      // We leave the old one to the garbage collector, because its `release` would write to freed memory.
       llama = await open();
       await run(request, response);
     }
