@@ -296,7 +296,10 @@ function poolFor(
       agents: [finder.address],
       others,
       acceptsNewClusterAt: (address) => finder.hasNewClusterAt(address),
-      hintIfUnreachable: noReplicaHint,
+      hintIfUnreachable: () =>
+        finder.failure === undefined
+          ? noReplicaHint
+          : `This client can't look for another replica. ${finder.failure.message} ${finder.failure.hint}`,
       credentials: keys,
       retryMsMax: takeoverRetryMs,
     });

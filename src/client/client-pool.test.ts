@@ -32,9 +32,9 @@ describe("connecting", () => {
 
   test("gives its caller's hint if no agent answers", async () => {
     const agents = [`127.0.0.1:${await freePort()}`];
-    const hintIfUnreachable = "The replicas can't use the database.";
+    const hintIfUnreachable = (): string => "The replicas can't use the database.";
     const { hint } = await failure(async () => ClientPool.connect({ agents, hintIfUnreachable }));
-    expect(hint).toBe(hintIfUnreachable);
+    expect(hint).toBe(hintIfUnreachable());
   });
 
   test("accepts another cluster at an address that it was given, but not at one that it has only learnt", async () => {

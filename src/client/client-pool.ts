@@ -31,7 +31,7 @@ export interface ClientOptions {
   /** Whether another cluster than ours may answer at this address. Default: only at `agents` and `others`. */
   readonly acceptsNewClusterAt?: (address: string) => boolean;
   /** Replaces the hint of `CANNOT_CONNECT`. */
-  readonly hintIfUnreachable?: string;
+  readonly hintIfUnreachable?: () => string;
   /** For the agents' logs. */
   readonly name?: string;
   /** How long `connect` looks for an agent that answers. Default 5,000 ms. */
@@ -287,7 +287,7 @@ export class ClientPool {
         if (this.#links.get(target) === shared) this.#links.delete(target);
         const left = [...watchers];
         watchers.clear();
-        const told = withHintIfUnreachable(error, hintIfUnreachable);
+        const told = withHintIfUnreachable(error, hintIfUnreachable?.());
         for (const watcher of left) watcher.lost(isOwnOnly ? unlessForeign(told) : told);
       },
     });

@@ -23,6 +23,8 @@ let proven = { url: "", writer: "", untilMs: 0 };
 export class Finder {
   /** The last known address of an active replica. */
   address = "";
+  /** Why the last read has failed, if it has. `address` may be outdated then. */
+  failure: QuorateError | undefined;
   /** Called if the database was rolled back. */
   onDiverged: (error: QuorateError) => void = () => {};
   readonly #engine: Engine;
@@ -111,11 +113,15 @@ export class Finder {
     void this.#watch
       .look()
       .then((head) => this.#note(head))
-      .catch((error: QuorateError) => void (error.code === "DIVERGED" && this.onDiverged(error)))
+      .catch((error: QuorateError) => {
+        this.failure = error;
+        if (error.code === "DIVERGED") this.onDiverged(error);
+      })
       .finally(() => (this.#isChecking = false));
   }
 
   #note(head: Head | undefined): void {
+    this.failure = undefined;
     if (head === undefined || head.address === "") return;
     this.address = head.address;
     this.#generation = head.generation;

@@ -6,7 +6,7 @@ import { LocalCopy } from "../../src/database/local-copy.ts";
 import { schema } from "../../src/database/postgres.ts";
 import { openEngine } from "../../src/database/url.ts";
 import { Writer } from "../../src/database/writer.ts";
-import { Agent } from "../../src/index.ts";
+import { Agent, connect, type QuorateError } from "../../src/index.ts";
 import { silentLogger } from "../../src/platform/logger.ts";
 import { missingPackage } from "../support/debian.ts";
 
@@ -104,6 +104,21 @@ describe.skipIf(missing !== undefined)("in Postgres", { timeout: 60_000 }, () =>
     await readLater();
     await readLater();
     await expect(readLater()).rejects.toThrow("not permitted to log in");
+  });
+
+  test("a client that has lost its replica says that the database refuses its login", async () => {
+    const { url, admin } = await placeOf("locked_out");
+    await using agent = await Agent.start({ id: "a", dataDir: url });
+    await using host = await connect({ data: url });
+    await agent.close();
+    await admin(`ALTER ROLE locked_out NOLOGIN;
+      SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'locked_out'`);
+    const failure = async (): Promise<unknown> =>
+      host
+        .group()
+        .state.map.get("k", { timeoutMs: 500 })
+        .catch((error: QuorateError) => error.hint);
+    await expect.poll(failure).toContain("not permitted to log in");
   });
 
   test("a writer names a table that was dropped", async () => {
