@@ -16,7 +16,7 @@ export interface TrustedKeys extends Signers {
 
 /** Throws `MalformedError`. */
 export function readKeys(bytes: Uint8Array): TrustedKeys {
-  const { cluster, agents, mechanism, clients = {} } = objectIn("the file of keys", strictJson(bytes));
+  const { cluster, agents, mechanism, clients = {} } = objectIn("it", strictJson(bytes));
   const signers = signersFrom(cluster, agents);
   const byName = Object.entries(objectIn("clients", clients)).map(([name, keys]) => {
     const all = listIn(`the keys of ${name}`, keys, limits.keysPerNameMax);

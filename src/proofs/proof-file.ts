@@ -4,6 +4,7 @@ import { MalformedError } from "../core/errors.ts";
 import { fromBase64, toBase64Url, toHex } from "../core/byte-text.ts";
 import {
   decodeSigners,
+  fromKeys,
   groupFrom,
   membersToJson,
   mismatch,
@@ -65,7 +66,7 @@ export function verified<Verdict>(
 ): Verdict | { readonly kind: "invalid"; readonly why: string } {
   try {
     const { roster, proof } = decodeProofFile(bytes, kind);
-    const other = mismatch(roster, decodeSigners(members));
+    const other = mismatch(roster, fromKeys(members, decodeSigners));
     return other === undefined ? judge(roster, proof) : { kind: "invalid", why: other };
   } catch (error) {
     if (error instanceof MalformedError) return { kind: "invalid", why: error.message };

@@ -73,6 +73,16 @@ export function decodeSigners(bytes: Uint8Array): Signers {
   return signersFrom(cluster, agents);
 }
 
+/** Reads a verifier's keys. Its {@link MalformedError} names them, or the fault would seem to be the proof's. */
+export function fromKeys<T>(keys: Uint8Array, read: (keys: Uint8Array) => T): T {
+  try {
+    return read(keys);
+  } catch (cause) {
+    if (!(cause instanceof MalformedError)) throw cause;
+    throw new MalformedError(`the file of keys can't be used: ${cause.message}`, { cause });
+  }
+}
+
 /** Throws {@link MalformedError}. */
 export function signersFrom(cluster: unknown, members: unknown): Signers {
   if (!Array.isArray(members) || members.length === 0 || members.length > limits.votersMax)

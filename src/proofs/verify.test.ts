@@ -88,6 +88,12 @@ describe("a certificate of statements", () => {
     expect(verify(unproven, known)).toHaveProperty("notProven", [...always, honest]);
   });
 
+  it("is not blamed for the keys of another cluster, or for keys that can't be read", () => {
+    const others = { cluster: "1".repeat(32), agents: [{ id: "a", publicKey: keyOf("bob") }] };
+    expect(verify(statements(), keysWith(others))).toEqual(invalid("another cluster than the keys"));
+    expect(verify(statements(), { keys: encodeText("{") })).toEqual(invalid("the file of keys can't be"));
+  });
+
   it("has no end if its statements have none", () => {
     expect(verify(statements())).not.toHaveProperty("untilMs");
   });

@@ -6,6 +6,7 @@ import type { VerifierOf } from "../core/cryptography.ts";
 import { encodeText, limits, MalformedError } from "../core/index.ts";
 import { type CertificateVerdict, verifyDecision } from "./decisions.ts";
 import { readKeys, sealsOn } from "./keys.ts";
+import { fromKeys } from "./roster.ts";
 import {
   type ProofSummary,
   motionIn,
@@ -72,12 +73,13 @@ function verify(verifierOf: VerifierOf, bytes: Uint8Array, options: VerifyOption
     throw new MalformedError(`it has more than ${limits.certificateBytesMax} bytes`);
   const file = objectIn("it", strictJson(bytes));
   if (file["kind"] === "certificate") return decisionIn(verifierOf, bytes, options);
-  const keys = readKeys(options.keys);
+  const keys = fromKeys(options.keys, readKeys);
   const envelope = readEnvelope(file);
-  const signers = sealsOn(verifierOf, envelope, keys);
   const content = contentOf(envelope);
+  // Before the signatures: with the keys of another cluster, they would all seem forged.
   if (content.predicate["cluster"] !== toHex(keys.cluster))
-    throw new MalformedError("it is of another cluster");
+    throw new MalformedError("it is of another cluster than the keys given");
+  const signers = sealsOn(verifierOf, envelope, keys);
   const read = readers.get(content.type);
   if (read === undefined)
     throw new MalformedError(`this version reads no certificate of the type ${content.type}`);

@@ -185,8 +185,9 @@ describe.each([
     writeFileSync("app.tgz", "version 2");
     expect(await verify("app.cert", "--about", "app.tgz")).toMatchObject({
       code: 1,
-      stderr: /about another thing/,
+      stderr: /about another thing.*verify it without/s,
     });
+    expect((await verify("keys.json", "--about", "app.tgz")).stderr).not.toContain("verify it without");
     const blob = `sha256-${subject.sha256}`;
     writeFileSync(blob, "version 1");
     expect((await verify("app.cert", "--about", blob)).code).toBe(0);

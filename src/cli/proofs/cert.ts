@@ -133,15 +133,13 @@ export function verifyCommand(context: CommandContext): Command {
       says,
       policy: policy === undefined ? undefined : checkPolicy(policy),
     };
-    const verdict = verifyCertificate(bytes, {
-      keys: membersFor(keys === undefined ? {} : { members: keys }),
-      ...expected,
-    });
+    const trusted = { keys: membersFor(keys === undefined ? {} : { members: keys }) };
+    const verdict = verifyCertificate(bytes, { ...trusted, ...expected });
     if (verdict.kind === "invalid") {
       throw invalidProof(
         file,
         shownText(verdict.why),
-        (about ?? says ?? policy) === undefined
+        verifyCertificate(bytes, trusted).kind === "invalid"
           ? "Don't rely on it. Check that the file is complete, and that it was made by these members. Use the keys from its time."
           : "Don't rely on it for that. To see what it does prove, verify it without --about, --says and --policy.",
       );
