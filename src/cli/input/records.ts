@@ -23,6 +23,8 @@ interface RecordOptions {
   readonly name: string;
   /** Finds the header, since there may be a title above it. By default, it is the first row with several cells. */
   readonly isHeader?: (cells: readonly string[]) => boolean;
+  /** Skips unnamed columns before the first named one. Data frames of pandas and R number their rows there. */
+  readonly skipsRowNames?: boolean;
   /** Creates the error for a line; `what` follows "Line 7". */
   readonly fail: (line: number, what: string, hint: string) => Error;
 }
@@ -161,9 +163,10 @@ function cellsBelow(
   header: readonly string[],
   cells: readonly string[],
   line: number,
-  { fail }: RecordOptions,
+  { fail, skipsRowNames = false }: RecordOptions,
 ): Readonly<Record<string, string>> {
-  const extra = cells.find((cell, at) => cell.trim() !== "" && (header[at] ?? "") === "");
+  const first = skipsRowNames ? header.findIndex((name) => name !== "") : 0;
+  const extra = cells.find((cell, at) => at >= first && cell.trim() !== "" && (header[at] ?? "") === "");
   if (extra !== undefined)
     throw fail(
       line,

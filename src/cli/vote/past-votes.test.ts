@@ -21,3 +21,14 @@ test("two columns that could say what was right are refused, and `said` may be a
   writeFileSync(file, "right,said\nyes,yes\n");
   expect(await readPastVotes(file)).toEqual([{ right: "yes", said: { said: "yes" } }]);
 });
+
+test.each([",right,ann\n0,x,y\n", '"","right","ann"\n"1","x","y"\n', ",Unnamed: 0,right,ann\n0,0,x,y\n"])(
+  "the row numbers of a data frame are no voter: %j",
+  async (text) => {
+    const file = join(temporaryFolder(), "past");
+    writeFileSync(file, text);
+    expect(await readPastVotes(file)).toEqual([{ right: "x", said: { ann: "y" } }]);
+    writeFileSync(file, `${text.trim()},z\n`);
+    await expect(readPastVotes(file)).rejects.toThrow("a cell without a name above it: z");
+  },
+);

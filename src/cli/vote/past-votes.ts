@@ -7,14 +7,16 @@ import { linesOf } from "../input/text-lines.ts";
 
 const hint =
   'Give a table with a column `right` and one for each voter, or JSON like {"right":"a","ann":"b"}.';
-const rightNames = ["right", "correct", "answer", "truth"];
-const otherNames = ["question", "id", "name"];
+const rightName = /^\s*(right|correct|answer|truth)\s*$/i;
+/** When pandas reads a file of its own, it calls the column of row numbers `Unnamed: 0`. */
+const otherName = /^\s*(question|id|name|unnamed: 0(\.\d+)?)\s*$/i;
 
 /** Rejects with what is wrong, and in which line. */
 export async function readPastVotes(file: string): Promise<readonly PastVote[]> {
   const records = recordsIn(linesOf([await wholeFile(file)], file), {
     name: file,
-    isHeader: (cells) => cells.some(isNamed(rightNames)),
+    isHeader: (cells) => cells.some((cell) => rightName.test(cell)),
+    skipsRowNames: true,
     fail: (line, what) => refusal("BAD_FILE", `Line ${line} ${what}.`, hint),
   });
   const past = [...records].flatMap((record) => {
@@ -28,16 +30,11 @@ export async function readPastVotes(file: string): Promise<readonly PastVote[]> 
 
 type Row = Readonly<Record<string, unknown>>;
 
-const isNamed =
-  (wanted: readonly string[]) =>
-  (name: string): boolean =>
-    wanted.includes(name.trim().toLowerCase());
-
 function pastVote(row: Row, line: number): PastVote {
   // In a table, `said` is a voter like any other.
   const { said, ...cells } = typeof row["said"] === "string" ? { ...row, said: { said: row["said"] } } : row;
   const names = Object.keys(cells);
-  const [right, second] = names.filter(isNamed(rightNames));
+  const [right, second] = names.filter((name) => rightName.test(name));
   if (second !== undefined)
     throw refusal(
       "BAD_FILE",
@@ -46,7 +43,7 @@ function pastVote(row: Row, line: number): PastVote {
     );
   if (right === undefined || textIn(cells[right]) === "")
     throw refusal("BAD_FILE", `Line ${line} does not say what was right.`, hint);
-  const voters = names.filter((name) => name !== right && !isNamed(otherNames)(name));
+  const voters = names.filter((name) => name !== right && !otherName.test(name));
   const answers = [...voters.map((name) => [name, cells[name]] as const), ...Object.entries(said ?? {})];
   const given = answers.map(([name, answer]) => [name, textIn(answer)] as const);
   return {
