@@ -3,6 +3,7 @@ export {
   ballotError,
   electorateError,
   namedRules,
+  placesOf,
   questionError,
   usualQuorum,
   type Ballot,

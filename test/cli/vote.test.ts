@@ -102,6 +102,7 @@ describe("quorate vote", { timeout: 120_000 }, () => {
       numberWithRule,
       [...open.slice(1), "ann=5,ann=1"],
       ["cast", "merge:17", "merge", "--abstain", "--as", "ann"],
+      ["cast", "merge:17", "", "--as", "ann"],
     ])
       expect(await place.run(["vote", ...contradiction])).toMatchObject({ code: 2 });
     await place.json(["vote", "cast", "merge:17", "merge", "--as", "ann"]);

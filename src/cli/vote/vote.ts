@@ -5,7 +5,7 @@ import { shellQuoted } from "../../core/shell-quoted.ts";
 import type { ChoiceMotion, MotionState, NumberMotion } from "../../faces/votes/motion-face.ts";
 import { typedBallot } from "../../faces/votes/typed-ballot.ts";
 import type { CastAnswer } from "../../state/index.ts";
-import type { Ballot, Outcome, Rule } from "../../voting/index.ts";
+import { type Ballot, type Outcome, placesOf, type Rule } from "../../voting/index.ts";
 import { type OpenLog, useGroup, useGroupAsPerson } from "../connection.ts";
 import type { CommandContext } from "../context.ts";
 import { type CommandFailure, exitCodes, refusal, usageFailure, type ExitCode } from "../failure.ts";
@@ -210,6 +210,8 @@ function castCommand(context: CommandContext): Command {
           "This vote asks for one number.",
           "Write it in digits, without spaces, like 1500.",
         );
+      if (placesOf(ballot).flat().includes(""))
+        throw usageFailure("A choice is empty.", "Name a choice, or give --abstain.");
       // A prompt can stay open for hours. If the vote was replaced meanwhile, the ballot would count for the new question.
       if (given.length === 0 && (await existing(group, name)).question !== motion.question)
         throw refusal("ARGUMENTS_DIFFER", `${shownText(name)} asks another question by now.`, "Vote again.");
