@@ -4,6 +4,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { collectGarbage } from "../../test/support/collect-garbage.ts";
 import { GroupHub } from "../agent/group-hub.ts";
 import type { LoggedCommand } from "../faces/history.ts";
+import { clockTickMs } from "../faces/keep-alive.ts";
+import { TableClient } from "../faces/table-client.ts";
 import { type AgentByHttp, agentByHttp } from "./test-agent-by-http.ts";
 import { rawRequest } from "./test-raw-request.ts";
 
@@ -103,6 +105,15 @@ test("a client that waits under an Idempotency-Key gets the outcome of a motion"
   expect(await outcome()).toMatchObject({ status: 200, outcome: null });
   await agent.ask("POST", "/v1/motions/go/cast?as=ann", { ballot: { choice: "yes" } });
   expect(await outcome()).toMatchObject({ outcome: { choice: "yes" } });
+});
+
+test("a client that waits for a motion looks again at its deadline", async () => {
+  using waits = vi.spyOn(TableClient.prototype, "waitForNews");
+  const motion = { question: "Go?", choices: ["yes", "no"], voters: ["ann"], closesInMs: 100 };
+  await agent.ask("PUT", "/v1/motions/soon", motion);
+  const answer = await agent.ask("GET", "/v1/motions/soon/outcome?wait=10s");
+  expect(answer).toMatchObject({ outcome: { kind: "undecided" } });
+  expect(waits.mock.calls.filter((call) => call[2].timeoutMs >= clockTickMs)).toEqual([]);
 });
 
 test("an action runs once, and its receipt is kept", async () => {

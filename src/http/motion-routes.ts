@@ -1,7 +1,7 @@
 /** Motions: questions that people and programs decide by vote. */
 import * as v from "valibot";
 
-import type { ChoiceMotion, NumberMotion } from "../faces/votes/motion-face.ts";
+import { type ChoiceMotion, msUntilClosed, type NumberMotion } from "../faces/votes/motion-face.ts";
 import { motionTopic, type MotionState } from "../state/index.ts";
 import { askUntil, checkedCall } from "./claims.ts";
 import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
@@ -149,7 +149,7 @@ export const motionRoutes: readonly Route[] = [
         table,
         motionTopic(name, "closed"),
         async () => table.commandToRead<MotionState | null>("look", { name }, checkedCall(request)),
-        (state) => (state === null || state.outcome !== undefined ? undefined : Infinity),
+        msUntilClosed,
         request.query.wait ?? 0,
         request.signal,
       );

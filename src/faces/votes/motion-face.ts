@@ -237,15 +237,18 @@ async function awaitOutcome(
     claim,
     motionTopic(name, "closed"),
     async () => claim.ask<StoredMotion | null>("look", {}),
-    (motion) => {
-      if (motion === null || motion.outcome !== undefined) return undefined;
-      return motion.closesAtMs - motion.seenAtMs + closeMarginMs;
-    },
+    msUntilClosed,
   ).catch((error: unknown) => {
     throw asNotDone(error);
   });
   if (answer?.outcome === undefined) throw badOption(`There is no motion ${shown(name)}.`, "Open it first.");
   return answer.outcome;
+}
+
+/** When to look again at the latest. Undefined if there is no open motion. */
+export function msUntilClosed(motion: StoredMotion | null): number | undefined {
+  if (motion === null || motion.outcome !== undefined) return undefined;
+  return motion.closesAtMs - motion.seenAtMs + closeMarginMs;
 }
 
 function seenBy(
