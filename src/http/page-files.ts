@@ -1,8 +1,9 @@
 /** Serves the files of the agent's page. They are the same for everybody, and hold nothing of the group. */
-import { readFile } from "node:fs/promises";
+import { access, readFile } from "node:fs/promises";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createRequire } from "node:module";
 import { dirname, extname, join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 
 import { refuse } from "./api.ts";
@@ -49,8 +50,10 @@ export async function sendPage(
   const path = pagePath.exec(url)?.[1] ?? "";
   const name = pages[path] ?? path;
   const file = loaded.get(name) ?? (await load(name).catch(() => undefined));
-  if (file === undefined)
-    return refuse(response, new HttpError("NOT_FOUND", `The page has no file ${name}.`, "It begins at /."));
+  if (file === undefined) {
+    const hint = "It begins at /. If a bundle runs this agent, keep quorate external.";
+    return refuse(response, new HttpError("NOT_FOUND", `The page has no file ${name}.`, hint));
+  }
   loaded.set(name, file);
   const isPacked = /\bgzip\b(?!;\s*q=0(?:\.0*)?(?:,|$))/.test(headers["accept-encoding"] ?? "");
   const body = isPacked ? file.gzip : file.plain;
@@ -65,10 +68,14 @@ export async function sendPage(
 }
 
 async function load(name: string): Promise<{ readonly plain: Buffer; readonly gzip: Buffer }> {
+  // Not `new URL(name, import.meta.url)`: webpack and Turbopack would take each file of the package for an asset.
+  const folder = dirname(dirname(fileURLToPath(import.meta.url)));
+  // In a bundle, this is a folder of the user's program. Its chunks are not ours to serve.
+  await access(join(folder, "simulator/stories"));
   const library = libraries[name];
   const plain = await readFile(
     library === undefined
-      ? new URL(`../${name}`, import.meta.url)
+      ? join(folder, name)
       : join(dirname(createRequire(import.meta.url).resolve(library[0])), library[1]),
   );
   return { plain, gzip: gzipSync(plain) };
