@@ -7,7 +7,7 @@ import { checkMember } from "./callers.ts";
 import { callOf, eventsOf } from "./news.ts";
 import { waiting } from "./query.ts";
 import { route, type Route } from "./route.ts";
-import { next } from "./shapes.ts";
+import { integer, next } from "./shapes.ts";
 
 const prefixes = v.optional(
   v.pipe(
@@ -28,7 +28,7 @@ const grant = v.object({
 const changed = v.object({ before: v.nullable(grant) });
 
 const logged = v.object({
-  index: v.number(),
+  index: integer,
   timeMs: v.number(),
   proposer: v.pipe(v.string(), v.description("The name that the client claimed.")),
   via: v.picklist(["agent", "local", "certificate", "token", "unknown"]),

@@ -18,7 +18,7 @@ import { callOf, eventsOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, reading, waiting } from "./query.ts";
 import { route, type Request, type Route } from "./route.ts";
-import { claim, index, next, token } from "./shapes.ts";
+import { claim, index, integer, next, token } from "./shapes.ts";
 
 const areas = v.pipe(
   v.array(v.string()),
@@ -30,7 +30,7 @@ const holder = v.object({
   areas,
   intent: v.optional(v.string()),
   shared: v.boolean(),
-  token: v.pipe(v.number(), v.description("The fencing token; 0 while waiting.")),
+  token: v.pipe(integer, v.description("The fencing token; 0 while waiting.")),
   sinceMs: v.number(),
   heardMs: v.number(),
   remainingMs: v.number(),

@@ -8,9 +8,9 @@ import { callOf, fromNow, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { optional, reading, waiting, whole, withDefault } from "./query.ts";
 import { route, type Event, type Route } from "./route.ts";
-import { index, json, next } from "./shapes.ts";
+import { index, integer, json, next } from "./shapes.ts";
 
-const version = v.pipe(v.number(), v.description("The log index of the key's last write."));
+const version = v.pipe(integer, v.description("The log index of the key's last write."));
 const entry = { key: v.string(), value: json, version };
 const keyChange = v.object({ index, key: v.string(), value: v.optional(json) });
 const expected = optional(whole, "Only if the key has this version. 0 means that the key must not exist.");
@@ -127,7 +127,7 @@ export const mapRoutes: readonly Route[] = [
     path: "/v1/map",
     does: "Writes and deletes keys atomically, if every key in `compare` has the given version.",
     body: v.strictObject({
-      compare: v.optional(v.record(v.string(), v.number())),
+      compare: v.optional(v.record(v.string(), integer)),
       put: v.optional(v.record(v.string(), json)),
       delete: v.optional(v.array(v.string())),
     }),

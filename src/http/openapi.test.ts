@@ -47,6 +47,18 @@ test.each([
   expect(JSON.stringify(response)).toContain(`"${word}"`);
 });
 
+test("generated clients keep numbers exact, and those that they send back whole", () => {
+  const text = JSON.stringify(openApi(routes));
+  expect(text.match(/"type":"number"/g)?.length).toBe(text.match(/"format":"double"/g)?.length);
+  expect(text.match(/"(?:token|next|version|index|id)":{"type":"number"/g)).toBeNull();
+});
+
+test("generated clients may give an event's id as `from`", () => {
+  const [, pattern = '""'] = /"name":"from".*?"pattern":(".*?")/.exec(JSON.stringify(openApi(routes))) ?? [];
+  const from = new RegExp(JSON.parse(pattern) as string);
+  expect(["12", "12-5f3a09c1", "x"].map((text) => from.test(text))).toEqual([true, true, false]);
+});
+
 test("docs/http-api.md is what `npm run http-reference` writes from the routes", () => {
   expect(readFileSync(new URL("../../docs/http-api.md", import.meta.url), "utf8")).toBe(referencePage());
 });

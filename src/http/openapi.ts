@@ -14,6 +14,9 @@ function schemaOf(schema: v.GenericSchema, typeMode: "input" | "output"): Record
     typeMode,
     errorMode: "ignore",
     target: "draft-2020-12",
+    // Without a format, generators for Go choose 32 bits, which round a time to two minutes.
+    overrideSchema: ({ jsonSchema }) =>
+      jsonSchema.type === "number" ? { ...jsonSchema, format: "double" } : undefined,
   });
   return described;
 }

@@ -84,7 +84,11 @@ export const waiting: {
   readonly from: QueryParameter<number | undefined>;
   readonly wait: QueryParameter<number>;
 } = {
-  from: optional(whole, "Wait for a change since the response that had this `next`."),
+  from: v.pipe(
+    optional(whole, "Wait for a change since the response that had this `next`."),
+    // It also takes an event's id. `queryOf` checks and removes its mark.
+    v.metadata({ pattern: "^\\d+(-[\\da-f]{8})?$" }),
+  ),
   wait: withDefault(waitTime, "30s", "With `from`: how long to wait for a change."),
 };
 

@@ -11,9 +11,9 @@ import { callOf, readCallOf, readWithNews } from "./news.ts";
 import { HttpError } from "./problem.ts";
 import { reading, waiting, whole } from "./query.ts";
 import { route, type Request, type Route } from "./route.ts";
-import { json, next, token } from "./shapes.ts";
+import { integer, json, next, token } from "./shapes.ts";
 
-const id = v.pipe(v.number(), v.description("The task's id, the same for every attempt."));
+const id = v.pipe(integer, v.description("The task's id, the same for every attempt."));
 
 const queue = v.object({
   name: v.string(),
@@ -139,7 +139,7 @@ export const queueRoutes: readonly Route[] = [
       key: v.optional(
         v.pipe(v.string(), v.description("Tasks with the same key are done one at a time, in order.")),
       ),
-      after: v.optional(v.pipe(v.array(v.number()), v.description("Ids of tasks that must be done first."))),
+      after: v.optional(v.pipe(v.array(integer), v.description("Ids of tasks that must be done first."))),
       delayMs: v.optional(v.number()),
       attemptsMax: v.optional(v.number()),
     }),
