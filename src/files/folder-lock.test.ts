@@ -61,6 +61,7 @@ describe("the lock of a folder", { timeout: 30_000 }, () => {
     const lock = await FolderLock.acquire(path);
     const error = await failure(async () => FolderLock.acquire(path));
     expect(error.code).toBe("DATA_LOCKED");
+    expect(error.hint).toContain("That is this process");
     expect(error.message).toContain(String(process.pid));
     expect(await lockHolder(path)).toBe(process.pid);
     lock.release();

@@ -381,6 +381,8 @@ function locked(folder: string, number: number, owner: Owner): QuorateError {
 }
 
 function remedyFor(folder: string, number: number, owner: Owner): string {
+  if (hasLocalPid(owner) && owner.pid === process.pid)
+    return "That is this process: use what it has opened there, or close that first. Hot reload runs a module twice.";
   if (hasLocalPid(owner))
     return `Stop that process first (kill ${owner.pid}), or give this agent a folder of its own.`;
   const where = isSameKernel(owner) ? "on this machine, in or outside of a container" : "on another machine";
