@@ -3,7 +3,7 @@
  * `DENIED` error that names the inaccessible path, its owner and a remedy.
  */
 import { existsSync, lstatSync, readFileSync, statSync } from "node:fs";
-import { userInfo } from "node:os";
+import { constants, userInfo } from "node:os";
 import { dirname, join, resolve, sep } from "node:path";
 import { notDone, QuorateError } from "../core/errors.ts";
 import { shellQuoted } from "../core/shell-quoted.ts";
@@ -63,10 +63,16 @@ export function denied(path: string, cause: unknown): QuorateError {
   return notDone("DENIED", message, hint, cause);
 }
 
+/** Node has no code for this error: it says `UNKNOWN`, or `Unknown system error -122`. */
+export function isOverQuota({ code, errno }: NodeJS.ErrnoException): boolean {
+  return code === "EDQUOT" || errno === -constants.errno.EDQUOT;
+}
+
 const hints: Readonly<Record<string, string>> = {
   ELOOP: "A link on that path leads back to itself: correct it.",
   ENAMETOOLONG: "Choose a shorter name.",
   EFBIG: "Raise the limit on the size of files (ulimit -f).",
+  EIO: "The disk failed: check it.",
   EMFILE: "Raise the limit on open files (ulimit -n).",
 };
 
@@ -74,7 +80,7 @@ const hints: Readonly<Record<string, string>> = {
 export function unusable(path: string, cause: unknown): unknown {
   const error = cause as NodeJS.ErrnoException;
   if (cause instanceof QuorateError || typeof error.code !== "string") return cause;
-  if (error.code === "ENOSPC" || error.code === "EDQUOT") {
+  if (error.code === "ENOSPC" || isOverQuota(error)) {
     return notDone(
       "DISK_FULL",
       `There is no room left for ${path}.`,

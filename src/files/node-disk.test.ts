@@ -7,11 +7,13 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
+import { constants } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { failure, temporaryFolder } from "../../test/support/runtime.ts";
 import { DiskError, isDiskFull, type DiskFile } from "../journal/disk.ts";
-import { NodeDisk } from "./node-disk.ts";
+import { unusable } from "./access.ts";
+import { diskError, NodeDisk } from "./node-disk.ts";
 
 const bytes = (...values: number[]): Uint8Array => Uint8Array.from(values);
 
@@ -227,3 +229,16 @@ describe("the disk over node:fs", () => {
     expect((await failure(() => new NodeDisk(join(path, "file", "journal")))).code).toBe("ENOTDIR");
   });
 });
+
+// Which code Node gives depends on the call.
+test.runIf(process.platform !== "win32").each(["UNKNOWN", "Unknown system error -122"])(
+  "a used-up quota is a full disk, and another error without a name a failed one: %s",
+  (code) => {
+    const thrown = (errno: number): Error =>
+      Object.assign(new Error(code), { code, errno: -errno, syscall: "write" });
+    const { EDQUOT, ESTALE } = constants.errno;
+    expect(isDiskFull(diskError(thrown(EDQUOT)))).toBe(true);
+    expect(unusable("data", thrown(EDQUOT))).toMatchObject({ code: "DISK_FULL" });
+    expect(diskError(thrown(ESTALE))).toMatchObject({ code: "EIO" });
+  },
+);
