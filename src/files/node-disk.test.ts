@@ -242,3 +242,13 @@ test.runIf(process.platform !== "win32").each(["UNKNOWN", "Unknown system error 
     expect(diskError(thrown(ESTALE))).toMatchObject({ code: "EIO" });
   },
 );
+
+test("a sync of the folder counts as under way until it ends, so that a hang is reported", async () => {
+  const disk = new NodeDisk(temporaryFolder());
+  const syncingMs = (): number => disk.syncTimes.syncingMs(performance.now() + 5000);
+  const sync = new Promise((resolve) => disk.syncDirectory(resolve));
+  expect(syncingMs()).toBeGreaterThanOrEqual(5000);
+  expect(await sync).toBeUndefined();
+  expect(syncingMs()).toBe(0);
+  disk.close();
+});

@@ -103,7 +103,12 @@ export class NodeDisk implements Disk {
     attempt(() => renameSync(join(this.#path, from), join(this.#path, to)));
   }
 
-  syncDirectory(done: (error?: Error) => void): void {
+  syncDirectory(then: (error?: Error) => void): void {
+    const ended = this.syncTimes.begin(performance.now());
+    const done = (error?: Error): void => {
+      ended(performance.now());
+      then(error);
+    };
     if (this.#folder === undefined) setImmediate(done);
     else fsync(this.#folder, (error) => finish(error, done));
   }
