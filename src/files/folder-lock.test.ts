@@ -347,3 +347,14 @@ ctypes.CDLL(None).pthread_exit(None)`;
     expect(leftIn(path)).toEqual(["owner.2"]);
   },
 );
+
+test.runIf(isLinux)("a lock is released although its files can be neither written nor removed", async () => {
+  const path = temporaryFolder();
+  const lock = await FolderLock.acquire(path);
+  const socket = leftIn(path).find((name) => name.endsWith(".sock"))!;
+  // Folders in their places make these calls fail, also for root.
+  rmSync(join(path, socket));
+  for (const name of [socket, `${socket}.new`]) mkdirSync(join(path, name));
+  lock.release();
+  expect(await lockHolder(path)).toBeUndefined();
+});

@@ -145,7 +145,11 @@ export class FolderLock {
     if (this.#released) return;
     this.#released = true;
     clearInterval(this.#timer);
-    if (this.loss() === undefined) this.#markReleased();
+    try {
+      if (this.loss() === undefined) this.#markReleased();
+    } catch {
+      // The disk is full or has failed. The lock then ends with its socket.
+    }
     this.#socket.close();
     if (this.#opened !== undefined) closeSync(this.#opened);
   }
@@ -179,8 +183,7 @@ export class FolderLock {
     try {
       writeFileSync(temporary, JSON.stringify({ ...this.#owner, released: true }));
       renameSync(temporary, ownerPath(this.#folder, this.#number));
-    } catch {
-      // The disk is full. The lock then ends with this process.
+    } finally {
       rmSync(temporary, { force: true });
     }
   }

@@ -54,7 +54,7 @@ export function throughShortPath<T>(path: string, use: (short: string) => T): T 
  */
 export function prepareSocketPath(folder: string, name: string): string {
   const direct = directPath(folder, name);
-  removeSocket(folder, name);
+  removeFiles(folder, name);
   return fits(direct) || hasDescriptorPaths ? direct : makeShortPath(folder, name);
 }
 
@@ -99,8 +99,16 @@ export function socketExists(path: string): boolean {
   return path.startsWith(pipePrefix) || existsSync(path);
 }
 
-/** Removes the socket and its pointer file. */
+/** Removes the socket and its pointer file, if the disk allows it. */
 export function removeSocket(folder: string, name: string): void {
+  try {
+    removeFiles(folder, name);
+  } catch {
+    // A failed disk must not keep its agent from releasing the rest. The files may stay, as after `kill -9`.
+  }
+}
+
+function removeFiles(folder: string, name: string): void {
   const direct = directPath(folder, name);
   if (!direct.startsWith(pipePrefix)) rmSync(direct, { force: true });
   const elsewhere = readPointer(folder, name);
