@@ -1,12 +1,14 @@
-/** What the users of a group hear of its links. Three agents in this process, on a network that the test cuts. */
+/** What the users of a group hear of its links, and what closing logs. Agents in this process, on a network that the test cuts. */
 import { expect, onTestFinished, test } from "vitest";
+import { ManualTime } from "../../test/support/manual-time.ts";
 import { until } from "../../test/support/runtime.ts";
-import { agentId } from "../core/ids.ts";
+import { agentId, type Micros } from "../core/ids.ts";
 import { beginJournal } from "../journal/begin.ts";
 import { MemoryDisk } from "../journal/memory-disk.ts";
 import { MemoryNetwork } from "../net/memory-network.ts";
 import { checksum } from "../platform/checksum.ts";
 import { systemClock } from "../platform/clock.ts";
+import { silentLogger } from "../platform/logger.ts";
 import { Hosting } from "./hosting.ts";
 import { Listener, scheduler, turn } from "./test-hub.ts";
 
@@ -40,4 +42,34 @@ test("a follower interrupts its users when the link to the leader is back", asyn
   network.setConnected(self, leader!, true);
   await turn();
   expect(listener.log).toContain("interrupted");
+});
+
+test.each([
+  { syncMs: 10, warnings: 0 },
+  { syncMs: 5000, warnings: 1 },
+])("closing says so if it waits for the disk: $syncMs ms", async ({ syncMs, warnings }) => {
+  const time = new ManualTime();
+  const self = agentId("a");
+  const journalId = new Uint8Array(16);
+  const soon = (task: () => void): void => void time.at((time.monotonic() + syncMs * 1000) as Micros, task);
+  const disk = new MemoryDisk({ soon });
+  beginJournal(disk, journalId, checksum);
+  const warned: string[] = [];
+  const hosting = new Hosting({
+    self,
+    clock: time,
+    scheduler: time,
+    disk,
+    snapshots: new MemoryDisk({ soon }),
+    journalId,
+    logger: { ...silentLogger, warn: (message) => void warned.push(message) },
+    network: (events) => new MemoryNetwork().join(self, time, events),
+    onFatal: (error) => expect.unreachable(error.message),
+  });
+  hosting.host({ name: "main", mechanism: "raft", members: [self] });
+  time.pass(1);
+  const closed = hosting.close();
+  time.pass(20_000);
+  await closed;
+  expect(warned.filter((line) => line.includes("its disk"))).toHaveLength(warnings);
 });

@@ -199,7 +199,17 @@ export class Hosting {
       this.#disk?.close();
       this.#noteDecided();
       for (const hub of this.#hubs.values()) hub.close();
-      this.#driver.close(() => resolve());
+      const { clock, scheduler } = this.#options;
+      // Nobody can ask for our status any more, so only the log can say why we don't end.
+      const cancel = scheduler.at((clock.monotonic() + microsFromMs(limits.syncMsMax)) as Micros, () =>
+        this.#log.warn(
+          "this agent stops once its disk responds; kill -9 loses nothing that was acknowledged",
+        ),
+      );
+      this.#driver.close(() => {
+        cancel();
+        resolve();
+      });
     });
     return this.#closing;
   }
