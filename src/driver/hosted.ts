@@ -157,7 +157,7 @@ export interface HostedStatus extends LogStatus {
   readonly baseBytes: number;
   /** After the same entries up to this index, its state differed from the leader's. */
   readonly divergedAt?: LogIndex;
-  /** Why it takes no snapshot, so that its log grows. */
+  /** Why it takes no snapshot, so that its log grows; or stores none, so that it stays behind. */
   readonly snapshotFailure?: string | undefined;
   /** The rules that the group follows, and the members that keep it from following newer ones. */
   readonly rules?: Rules & { readonly waitsFor: readonly AgentId[] };

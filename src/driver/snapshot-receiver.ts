@@ -63,6 +63,8 @@ export class SnapshotReceiver {
   #current: Current | undefined;
   /** No attempt before this time, because the disk had no room. */
   #pausedUntil = 0;
+  /** The snapshot for which it had none. */
+  #noRoomFor: LogIndex | undefined;
 
   constructor(group: GroupRunner, snapshots: GroupSnapshots) {
     this.#group = group;
@@ -77,6 +79,12 @@ export class SnapshotReceiver {
   /** Index of the snapshot that is arriving. */
   get index(): LogIndex | undefined {
     return this.#current?.arrival.snapshot.index;
+  }
+
+  /** Why this member can't catch up. */
+  get failure(): string | undefined {
+    if (this.#noRoomFor === undefined || this.#snapshots.isLate(this.#noRoomFor)) return undefined;
+    return "its disk has no room for the one that it needs to catch up";
   }
 
   // ── messages of the sender ──
@@ -290,6 +298,7 @@ export class SnapshotReceiver {
 
   #noRoom(from: AgentId, snapshot: FiledSnapshot): void {
     this.#pausedUntil = this.#now + pausedMicros;
+    this.#noRoomFor = snapshot.index;
     this.#reject(from, snapshot, "noRoom");
   }
 

@@ -102,7 +102,7 @@ export class GroupSnapshots {
 
   /** Why the last snapshot failed, or the next one will. */
   get failure(): string | undefined {
-    return this.#loss() ?? this.#lastFailure;
+    return this.#loss() ?? this.receiving.failure ?? this.#lastFailure;
   }
 
   // ── inputs ──

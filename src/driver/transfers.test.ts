@@ -418,6 +418,7 @@ describe("a receiver", () => {
     world.hear(pieces[1]!);
     expect(short(world.said())).toEqual(["failed 10"]);
     expect(world.files()).toEqual([]);
+    expect(world.group.status().snapshotFailure).toContain("no room");
     disk.isFull = false;
     world.hear(offered);
     expect(short(world.said())).toEqual(["failed 10"]);
@@ -430,6 +431,8 @@ describe("a receiver", () => {
     world.hear(offered);
     expect(short(world.said())).toEqual(["ask 10: 0 + 4"]);
     expect(world.failures).toEqual([]);
+    world.apply(10);
+    expect(world.group.status().snapshotFailure).toBeUndefined();
   });
 
   it("tells the sender to keep the file while its own disk is slow", () => {
