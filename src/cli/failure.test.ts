@@ -1,3 +1,4 @@
+import { constants } from "node:os";
 import { CommanderError } from "commander";
 import { describe, expect, test } from "vitest";
 
@@ -64,6 +65,8 @@ describe("what an error looks like", () => {
   test("errors of the operating system are explained", () => {
     const full = Object.assign(new Error("ENOSPC: no space left on device, write"), { code: "ENOSPC" });
     expect(shown(full)).toBe("✖ The disk is full.  ENOSPC\n  Make room, or name a folder on another disk.\n");
+    const quota = Object.assign(new Error("unknown"), { code: "UNKNOWN", errno: -constants.errno.EDQUOT });
+    expect(shown(quota)).toContain("The disk quota is used up.  EDQUOT");
     const missing = Object.assign(new Error("ENOENT"), { code: "ENOENT", path: "d.jsonl" });
     expect(shown(missing)).toContain("There is no such file or folder: d.jsonl");
     const removed = Object.assign(new Error("ENOENT"), { code: "ENOENT", syscall: "uv_cwd" });

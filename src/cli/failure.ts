@@ -5,7 +5,7 @@
 import { CommanderError } from "commander";
 
 import { type ErrorOutcome, QuorateError } from "../core/errors.ts";
-import { denied } from "../files/access.ts";
+import { denied, isOverQuota } from "../files/access.ts";
 import type { Environment, Printer } from "./terminal/printer.ts";
 
 /** `quorate --help` and `docs/cli.md` say what they mean. */
@@ -151,7 +151,10 @@ const systemErrors: Readonly<Record<string, readonly [what: string, hint: string
   EFBIG: ["The file would be too large", "Raise the limit (ulimit -f), or name a folder on another disk."],
   ENOSPC: ["The disk is full", "Make room, or name a folder on another disk."],
   EDQUOT: ["The disk quota is used up", "Make room, or name a folder on another disk."],
-  EIO: ["The disk failed", "Check the disk. What was acknowledged is also on other agents' disks."],
+  EIO: [
+    "The disk failed",
+    "Check the disk. In a group of several agents, others have what was acknowledged.",
+  ],
   EADDRINUSE: ["Another process listens on that address", "Choose another port, or stop that process."],
   EADDRNOTAVAIL: ["This machine has no such address", "Use 127.0.0.1 or localhost."],
   EMFILE: ["Too many open files in this process", "Raise the limit (ulimit -n)."],
@@ -159,7 +162,8 @@ const systemErrors: Readonly<Record<string, readonly [what: string, hint: string
 
 function fromSystem(error: unknown): Failure | undefined {
   if (!(error instanceof Error)) return undefined;
-  const { code, path, syscall } = error as NodeJS.ErrnoException;
+  const { code: given, path, syscall } = error as NodeJS.ErrnoException;
+  const code = isOverQuota(error) ? "EDQUOT" : given;
   if (code === "ENOENT" && syscall === "uv_cwd")
     return refusal(code, "The current folder was removed.", "Change to another one.").failure;
   const known = code === undefined ? undefined : systemErrors[code];
