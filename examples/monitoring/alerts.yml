@@ -42,7 +42,7 @@ groups:
         expr: quorate_snapshot_failing == 1
         for: 5m
         annotations:
-          summary: "{{ $labels.instance }} can't compact the log of {{ $labels.group }}. quorate doctor says why."
+          summary: "{{ $labels.instance }} can't store a snapshot of {{ $labels.group }}. quorate doctor says why."
       - alert: QuorateTasksWait
         expr: max by (job, group, queue) (quorate_queue_wait_seconds) > 600
         for: 1m

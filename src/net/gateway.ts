@@ -58,7 +58,7 @@ export interface GroupStatus {
   readonly digest: string;
   /** The disk has no room, so nothing more is decided there. Absent where the agent's program does not say it. */
   readonly diskFull?: boolean;
-  /** Why it takes no snapshot, so that its log grows. Absent again once it has a new one. */
+  /** Why it can't take a snapshot, or store one that it needs. Absent again once it has a new one. */
   readonly snapshotFailure?: string;
   /** Set if it has stopped because others have lost entries that it knows to be decided. */
   readonly contradiction?: Contradiction;

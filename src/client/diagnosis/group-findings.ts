@@ -189,7 +189,10 @@ function compareMembers(found: Findings, group: string, allViews: readonly Agent
   for (const [why, those] of grouped(statuses, ({ status }) => status.snapshotFailure)) {
     if (why === undefined) continue;
     const what = `a snapshot fails at ${names(those)}: ${why}`;
-    found.warning(what, "Remove the cause, because the log grows until a snapshot succeeds.");
+    found.warning(
+      what,
+      "Remove the cause. Until a snapshot succeeds, the agent's log grows, or it stays behind.",
+    );
   }
   compareDigests(found, statuses);
 }
