@@ -7,7 +7,6 @@ import { wantsJson } from "./options.ts";
 import { run } from "./program.ts";
 import { type CommandIo, printersFor } from "./terminal/printer.ts";
 
-const showCursor = "\u001B[?25h";
 /** After its program was killed, a command has this long to give back its task or lease. */
 const giveBackMsMax = 3000;
 
@@ -38,7 +37,6 @@ export function runInProcess(): void {
   const interrupts = interruptSignal(() => {
     if (isCutShort) return;
     isCutShort = true;
-    if (process.stdout.isTTY) process.stdout.write(showCursor);
     // Agents that this process started end with it, because they watch their channel to it.
     if (killers.size === 0) exit(exitCodes.interrupted);
     for (const kill of killers) kill();

@@ -1,9 +1,9 @@
-/** Lines at the end of a terminal that are redrawn in place; `print` writes above them. */
+/**
+ * Lines at the end of a terminal that are redrawn in place; `print` writes above them. The cursor stays visible, because a process
+ * that is stopped or killed could not show it again.
+ */
 import type { Printer } from "./printer.ts";
 import { truncated } from "./width.ts";
-
-const hideCursor = "\u001B[?25l";
-const showCursor = "\u001B[?25h";
 
 export class LiveRegion {
   readonly #printer: Printer;
@@ -21,7 +21,7 @@ export class LiveRegion {
   draw(lines: readonly string[]): void {
     if (!this.isLive) return;
     this.#lines = lines;
-    this.#printer.raw(hideCursor + this.#eraser() + this.#text());
+    this.#printer.raw(this.#eraser() + this.#text());
     this.#drawn = lines.length;
   }
 
@@ -36,7 +36,6 @@ export class LiveRegion {
 
   /** Leaves the lines on the screen, with the cursor below them. */
   finish(): void {
-    if (this.#drawn > 0) this.#printer.raw(showCursor);
     this.#drawn = 0;
     this.#lines = [];
   }

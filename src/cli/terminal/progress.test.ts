@@ -32,7 +32,7 @@ test("after two seconds, a terminal shows the current step until the end", async
   const { before, all } = await written(4400, true);
   expect(before).toContain("first");
   expect(before).toContain("second");
-  expect(all.slice(before.length)).toBe("\u001B[1A\r\u001B[J\u001B[?25h");
+  expect(all.slice(before.length)).toBe("\u001B[1A\r\u001B[J");
 });
 
 test("quick commands, pipes and --json show nothing", async () => {

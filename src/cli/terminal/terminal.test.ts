@@ -166,11 +166,11 @@ describe("the live region", () => {
     expect(screen.rows).toEqual(["something happened", "four", ""]);
   });
 
-  test("the cursor is visible again after any end", () => {
+  test("the cursor is visible at all times, since Ctrl-Z or a kill may come at any", () => {
     const screen = new Screen();
     const region = new LiveRegion(new Printer(screen, {}));
     region.draw(["one"]);
-    expect(screen.cursorHidden).toBe(true);
+    expect(screen.cursorHidden).toBe(false);
     region.erase();
     expect(screen.cursorHidden).toBe(false);
     expect(screen.rows).toEqual([""]);
