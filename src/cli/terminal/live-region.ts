@@ -17,12 +17,14 @@ export class LiveRegion {
     this.isLive = isLive;
   }
 
-  /** Replaces the lines. Each is cut to the terminal's width, because a wrapped line could not be erased. */
+  /** Replaces the lines. They are cut to the terminal's size, because what wraps or scrolls away could not be erased. */
   draw(lines: readonly string[]): void {
     if (!this.isLive) return;
-    this.#lines = lines;
+    // The cursor takes a row, too.
+    const room = Math.max(1, this.#printer.rows - 1);
+    this.#lines = lines.length <= room ? lines : [...lines.slice(0, room - 1), "…"];
     this.#printer.raw(this.#eraser() + this.#text());
-    this.#drawn = lines.length;
+    this.#drawn = this.#lines.length;
   }
 
   /** Prints a permanent line above the region. */

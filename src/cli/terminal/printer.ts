@@ -11,6 +11,7 @@ export interface OutputStream {
   once?(event: "drain", resume: () => void): unknown;
   readonly isTTY?: boolean | undefined;
   readonly columns?: number | undefined;
+  readonly rows?: number | undefined;
 }
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -40,6 +41,10 @@ export class Printer {
   get columns(): number {
     // A terminal whose size was never set reports 0.
     return this.#stream.columns || 80;
+  }
+
+  get rows(): number {
+    return this.#stream.rows || Infinity;
   }
 
   line(text: string): void {

@@ -12,7 +12,7 @@ import { padded, paddedLeft, truncated, visibleLength } from "./width.ts";
 class Screen {
   readonly isTTY = true;
   readonly columns: number;
-  readonly rows: string[] = [""];
+  readonly lines: string[] = [""];
   cursorHidden = false;
 
   constructor(columns = 40) {
@@ -27,15 +27,15 @@ class Screen {
   #take(piece: string): void {
     // oxlint-disable-next-line no-control-regex -- the same
     const up = /^\u001B\[(\d+)A$/.exec(piece);
-    if (piece === "\n") this.rows.push("");
+    if (piece === "\n") this.lines.push("");
     else if (piece === "\u001B[?25l") this.cursorHidden = true;
     else if (piece === "\u001B[?25h") this.cursorHidden = false;
     else if (up !== null) {
       // The program always clears everything below the cursor next, so those rows can go.
-      this.rows.length -= Number(up[1]);
-      this.rows[this.rows.length - 1] = "";
+      this.lines.length -= Number(up[1]);
+      this.lines[this.lines.length - 1] = "";
     } else if (piece !== "\r" && !piece.startsWith("\u001B")) {
-      this.rows[this.rows.length - 1] += piece;
+      this.lines[this.lines.length - 1] += piece;
     }
   }
 }
@@ -67,6 +67,11 @@ describe("widths", () => {
   test("a longer text is cut and marked", () => {
     expect(truncated("agent_1", 5)).toBe("agen…");
     expect(visibleLength(truncated(coloured("bold", "agent_1 leads"), 8))).toBe(8);
+  });
+
+  test("wide characters take two columns, and combining ones none", () => {
+    expect(["日本語", "한글", "🚀go", "cafe\u0301", "✔█…"].map(visibleLength)).toEqual([6, 4, 4, 4, 3]);
+    expect(truncated("日本語のキー", 6)).toBe("日本…");
   });
 
   test("numbers line up on the right", () => {
@@ -163,7 +168,7 @@ describe("the live region", () => {
     region.print("something happened");
     region.draw(["four"]);
     region.finish();
-    expect(screen.rows).toEqual(["something happened", "four", ""]);
+    expect(screen.lines).toEqual(["something happened", "four", ""]);
   });
 
   test("the cursor is visible at all times, since Ctrl-Z or a kill may come at any", () => {
@@ -173,7 +178,7 @@ describe("the live region", () => {
     expect(screen.cursorHidden).toBe(false);
     region.erase();
     expect(screen.cursorHidden).toBe(false);
-    expect(screen.rows).toEqual([""]);
+    expect(screen.lines).toEqual([""]);
     region.draw(["two"]);
     region.finish();
     expect(screen.cursorHidden).toBe(false);
@@ -183,7 +188,16 @@ describe("the live region", () => {
     const screen = new Screen(10);
     const region = new LiveRegion(new Printer(screen, {}));
     region.draw(["0123456789abcdef"]);
-    expect(screen.rows[0]!.length).toBeLessThan(10);
+    expect(screen.lines[0]!.length).toBeLessThan(10);
+  });
+
+  test("lines that would scroll off a low terminal are left out", () => {
+    const written: string[] = [];
+    const screen = { write: (text: string) => written.push(text), isTTY: true, rows: 3 };
+    const region = new LiveRegion(new Printer(screen, {}));
+    region.draw(["one", "two", "three"]);
+    region.draw(["one", "two"]);
+    expect(written).toEqual(["one\n…\n", "\u001B[2A\r\u001B[Jone\ntwo\n"]);
   });
 
   test("without a terminal nothing is redrawn, and lines are plain", () => {
@@ -199,5 +213,5 @@ describe("the live region", () => {
 test("a terminal that reports no width still shows live lines", () => {
   const screen = new Screen(0);
   new LiveRegion(new Printer(screen, {})).draw(["agent_1  leader"]);
-  expect(screen.rows).toEqual(["agent_1  leader", ""]);
+  expect(screen.lines).toEqual(["agent_1  leader", ""]);
 });
