@@ -10,6 +10,7 @@ import { inputFile, type Output, outputPipe, signalExitCode } from "./child-stre
 import { refusal } from "./failure.ts";
 import { killers } from "./interrupts.ts";
 import { ProcessTree } from "./process-tree.ts";
+import { lendTerminal } from "./terminal/job.ts";
 
 /** Suspends a running program, where the system supports that. */
 export class Suspender {
@@ -67,6 +68,7 @@ export async function runChild(options: ChildOptions): Promise<number> {
   if (program === "") throw refusal("NO_SUCH_PROGRAM", "The program's name is empty.", "Name it after --.");
   // It gets its own process group, unless it may read from the terminal: then it must stay in ours.
   const isGroup = process.platform !== "win32" && (input !== undefined || !isatty(0));
+  lendTerminal();
   const tree = new ProcessTree(isGroup);
   // Before the start, because a signal may come as soon as the program runs.
   using _ = forwardSignals(tree, suspender);

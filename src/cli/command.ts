@@ -5,6 +5,7 @@ import { failureFrom, showFailure, showStack, exitCodes } from "./failure.ts";
 import { dieOfCtrlCUnderShell, interruptSignal, killers } from "./interrupts.ts";
 import { wantsJson } from "./options.ts";
 import { run } from "./program.ts";
+import { leaveTerminal } from "./terminal/job.ts";
 import { type CommandIo, printersFor } from "./terminal/printer.ts";
 
 /** After its program was killed, a command has this long to give back its task or lease. */
@@ -13,6 +14,7 @@ const giveBackMsMax = 3000;
 /** Exits the process at the end. */
 export function runInProcess(): void {
   finishPartialWrites(process.stdout);
+  process.once("exit", leaveTerminal);
   let isOutputLost = false;
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     // EPIPE is no failure: the reader has seen enough (`quorate watch k | head -1`).

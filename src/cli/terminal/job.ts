@@ -1,0 +1,53 @@
+/** This process as a job of a shell. It shares the terminal with the shell, and with other jobs. */
+import { spawnSync } from "node:child_process";
+import { closeSync, fstatSync, openSync } from "node:fs";
+import { devNull } from "node:os";
+import { isatty } from "node:tty";
+
+let hasLentTerminal = false;
+
+/** Call it for a program that may change the terminal's modes, and may be killed before it restores them. */
+export function lendTerminal(): void {
+  hasLentTerminal = true;
+}
+
+/**
+ * For the exit. Node then gives the terminal the modes that it had at our start, also if another job uses it by now, and aborts
+ * if the terminal was closed. It does neither for a descriptor that has been replaced.
+ */
+export function leaveTerminal(): void {
+  if (process.platform === "win32") return;
+  const descriptors = [0, 1, 2];
+  const restores = hasLentTerminal && descriptors.some(isatty) && !isInBackground();
+  for (const descriptor of descriptors) {
+    if (restores && isatty(descriptor)) continue;
+    try {
+      if (!fstatSync(descriptor).isCharacterDevice()) continue;
+      closeSync(descriptor);
+      openSync(devNull, "r+");
+    } catch {
+      // Node skips a closed one, too.
+    }
+  }
+}
+
+/** Whether another job has the terminal. False if `ps` can't tell. */
+function isInBackground(): boolean {
+  if (process.platform === "win32") return false;
+  // Detached, or Ctrl-Z would stop it, and we would wait for ever.
+  const options = { encoding: "utf8", detached: true } as const;
+  const { stdout, error } = spawnSync(
+    "ps",
+    ["-o", "pgid=", "-o", "tpgid=", "-p", String(process.pid)],
+    options,
+  );
+  if (error !== undefined) return false;
+  const [own, foreground = 0] = stdout.trim().split(/\s+/).map(Number);
+  if (foreground <= 0 || foreground === own) return false;
+  try {
+    return process.kill(-foreground, 0);
+  } catch (failure) {
+    // A shell that we ran and killed could not give the terminal back.
+    return (failure as NodeJS.ErrnoException).code !== "ESRCH";
+  }
+}

@@ -1,0 +1,35 @@
+/** Goal: a command is a good job of its shell, also in the background and once its terminal is closed. Method: bash with job control, at a terminal. */
+import { existsSync, readFileSync } from "node:fs";
+import { describe, expect, test, vi } from "vitest";
+
+import { atTerminal, type Running, Workplace } from "./harness.ts";
+
+/** In the script, `"$@"` is `quorate`. */
+function inShell(place: Workplace, script: string): Running {
+  return place.start([], { TERM: "xterm" }, [...atTerminal, "bash", "-mc", script, "bash"]);
+}
+
+describe.runIf(process.platform === "linux")("at a terminal", () => {
+  test("a command ends with its exit code after the terminal was closed", async () => {
+    await using place = new Workplace();
+    await place.up();
+    const waits = "echo runs; while test -t 0; do sleep 0.02; done; exit 7";
+    const shell = inShell(place, `set +m; trap "" HUP; "$@" lock a -- sh -c '${waits}'; echo $? >code`);
+    await shell.shows(/runs/);
+    await shell.end("SIGKILL");
+    await vi.waitUntil(() => existsSync("code") && readFileSync("code").length > 0, { timeout: 20_000 });
+    expect(readFileSync("code", "utf8")).toBe("7\n");
+  });
+
+  test("the terminal's modes are restored after a program in the foreground, but not from the background", async () => {
+    await using place = new Workplace();
+    await place.up();
+    const script = `mkfifo runs go
+      "$@" lock a -- sh -c 'stty -echo; kill -9 $$'; echo foreground $(stty -a | grep -o '.echo ').
+      "$@" lock a -- sh -c ': >runs; : <go' & cat runs; stty -echo; : >go; wait
+      echo background $(stty -a | grep -o '.echo ').`;
+    const shell = inShell(place, script);
+    await shell.exited;
+    expect(shell.stdout.match(/ground -?echo/g)).toEqual(["ground echo", "ground -echo"]);
+  });
+});
