@@ -5,7 +5,7 @@ import { failureFrom, showFailure, showStack, exitCodes } from "./failure.ts";
 import { dieOfCtrlCUnderShell, interruptSignal, killers } from "./interrupts.ts";
 import { wantsJson } from "./options.ts";
 import { run } from "./program.ts";
-import { leaveTerminal } from "./terminal/job.ts";
+import { leaveTerminal, OwnJob } from "./terminal/job.ts";
 import { type CommandIo, printersFor } from "./terminal/printer.ts";
 
 /** After its program was killed, a command has this long to give back its task or lease. */
@@ -45,7 +45,12 @@ export function runInProcess(): void {
     setTimeout(() => exit(exitCodes.interrupted), giveBackMsMax);
   });
 
-  const io: CommandIo = { out: process.stdout, err: process.stderr, environment: process.env };
+  const io: CommandIo = {
+    out: process.stdout,
+    err: process.stderr,
+    environment: process.env,
+    job: new OwnJob(),
+  };
 
   // An error outside of any call: shown like every other error.
   process.on("uncaughtException", (error) => {

@@ -49,7 +49,7 @@ export class CommandContext {
   /** Lines that are redrawn in place, for people at a terminal. */
   liveRegion(where: keyof Printers): LiveRegion {
     const printer = this.printers[where];
-    return new LiveRegion(printer, printer.isTerminal && !this.json);
+    return new LiveRegion(printer, printer.isTerminal && !this.json, this.io.job);
   }
 
   /** Parses a typed value; with `--text`, keeps it as text. If the outcome may surprise, the next result has a note. */

@@ -65,7 +65,7 @@ class SeedSearch {
     const workers = Array.from({ length: this.#workers }, () =>
       this.#workers === 1 ? localWorker(this.#runner, interrupts) : childWorker(this.#options, interrupts),
     );
-    const timer = setInterval(() => this.#showProgress(), this.#live.isLive ? progressMs : progressLogMs);
+    const timer = setInterval(() => this.#showProgress(), this.#live.isWatched ? progressMs : progressLogMs);
     try {
       await Promise.all(workers.map(async (worker) => this.#keepBusy(worker)));
     } finally {
@@ -108,7 +108,7 @@ class SeedSearch {
   #showProgress(): void {
     const of = this.#seedsMax === Number.POSITIVE_INFINITY ? "" : ` of ${count(this.#seedsMax)}`;
     const line = `${count(this.#tally.seeds)}${of} seeds, ${this.#pace()}, ${counted(this.#tally.failures.length, "failure")}`;
-    if (this.#live.isLive) this.#live.draw([line]);
+    if (this.#live.isWatched) this.#live.draw([line]);
     else if (!this.#context.json) this.#context.printers.err.line(line);
   }
 

@@ -4,6 +4,32 @@ import { closeSync, fstatSync, openSync } from "node:fs";
 import { devNull } from "node:os";
 import { isatty } from "node:tty";
 
+/** What a command needs to know before it redraws lines. */
+export interface Job {
+  readonly isInBackground: boolean;
+  /** How often Ctrl-Z has stopped it. Meanwhile others have written to the terminal. */
+  readonly stopCount: number;
+}
+
+/** It looks only when it is asked, because most commands redraw nothing. */
+export class OwnJob implements Job {
+  stopCount = 0;
+  #isInBackground: boolean | undefined;
+
+  get isInBackground(): boolean {
+    if (this.#isInBackground !== undefined) return this.#isInBackground;
+    // Not SIGCONT: we might redraw before its listener runs.
+    process.once("SIGTSTP", () => {
+      // Without our listener, this stops us until the shell continues us.
+      process.kill(process.pid, "SIGTSTP");
+      this.stopCount += 1;
+      this.#isInBackground = undefined;
+    });
+    this.#isInBackground = isInBackground();
+    return this.#isInBackground;
+  }
+}
+
 let hasLentTerminal = false;
 
 /** Call it for a program that may change the terminal's modes, and may be killed before it restores them. */

@@ -2,29 +2,43 @@
  * Lines at the end of a terminal that are redrawn in place; `print` writes above them. The cursor stays visible, because a process
  * that is stopped or killed could not show it again.
  */
+import type { Job } from "./job.ts";
 import type { Printer } from "./printer.ts";
 import { truncated } from "./width.ts";
 
 export class LiveRegion {
   readonly #printer: Printer;
-  /** If false, `draw` does nothing. */
-  readonly isLive: boolean;
+  readonly #job: Job | undefined;
+  /** Whether people watch it at a terminal. */
+  readonly isWatched: boolean;
   #lines: readonly string[] = [];
-  #drawn = 0;
+  #stopCountAtDraw: number | undefined;
 
-  constructor(printer: Printer, isLive: boolean = printer.isTerminal) {
+  constructor(printer: Printer, isWatched: boolean = printer.isTerminal, job?: Job) {
     this.#printer = printer;
-    this.isLive = isLive;
+    this.isWatched = isWatched;
+    this.#job = job;
+  }
+
+  /** If false, `draw` does nothing. In the background it would erase what the shell shows. */
+  get isLive(): boolean {
+    return this.isWatched && this.#job?.isInBackground !== true;
+  }
+
+  /** How many of the terminal's last lines are ours. */
+  get #drawn(): number {
+    return this.#job?.stopCount === this.#stopCountAtDraw ? this.#lines.length : 0;
   }
 
   /** Replaces the lines. They are cut to the terminal's size, because what wraps or scrolls away could not be erased. */
   draw(lines: readonly string[]): void {
     if (!this.isLive) return;
+    const eraser = this.#eraser();
     // The cursor takes a row, too.
     const room = Math.max(1, this.#printer.rows - 1);
     this.#lines = lines.length <= room ? lines : [...lines.slice(0, room - 1), "…"];
-    this.#printer.raw(this.#eraser() + this.#text());
-    this.#drawn = this.#lines.length;
+    this.#stopCountAtDraw = this.#job?.stopCount;
+    this.#printer.raw(eraser + this.#text());
   }
 
   /** Prints a permanent line above the region. */
@@ -38,7 +52,6 @@ export class LiveRegion {
 
   /** Leaves the lines on the screen, with the cursor below them. */
   finish(): void {
-    this.#drawn = 0;
     this.#lines = [];
   }
 

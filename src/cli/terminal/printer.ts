@@ -1,5 +1,6 @@
 /** An output stream, which may be a terminal. */
 import { type Paint, coloured, plain, showsColours } from "./colours.ts";
+import type { Job } from "./job.ts";
 
 /** The parts of a stream that we use, so that tests can pass a buffer. */
 export interface OutputStream {
@@ -21,6 +22,7 @@ export interface CommandIo {
   readonly out: OutputStream;
   readonly err: OutputStream;
   readonly environment: Environment;
+  readonly job?: Job;
 }
 
 export class Printer {

@@ -200,6 +200,22 @@ describe("the live region", () => {
     expect(written).toEqual(["one\n…\n", "\u001B[2A\r\u001B[Jone\ntwo\n"]);
   });
 
+  test("what the shell has shown after Ctrl-Z stays, and nothing is drawn in the background", () => {
+    const screen = new Screen();
+    const job = { stopCount: 0, isInBackground: false };
+    const region = new LiveRegion(new Printer(screen, {}), true, job);
+    region.draw(["one"]);
+    screen.write("$ bg\n");
+    Object.assign(job, { stopCount: 1, isInBackground: true });
+    region.draw(["two"]);
+    region.print("news");
+    screen.write("$ fg\n");
+    Object.assign(job, { stopCount: 2, isInBackground: false });
+    region.draw(["three"]);
+    region.draw(["four"]);
+    expect(screen.lines).toEqual(["one", "$ bg", "news", "$ fg", "four", ""]);
+  });
+
   test("without a terminal nothing is redrawn, and lines are plain", () => {
     const written: string[] = [];
     const region = new LiveRegion(new Printer({ write: (text) => written.push(text) }, {}));

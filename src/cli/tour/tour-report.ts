@@ -40,8 +40,8 @@ export class TourReport {
   }
 
   /** Whether people watch it at a terminal. */
-  get isLive(): boolean {
-    return this.#live.isLive;
+  get isWatched(): boolean {
+    return this.#live.isWatched;
   }
 
   /** Prints a permanent line. */

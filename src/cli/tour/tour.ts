@@ -145,7 +145,7 @@ async function guide(
     if (context.interrupts.aborted) return exitCodes.interrupted;
     throw error;
   }
-  if (!report.isLive) return exitCodes.ok;
+  if (!report.isWatched) return exitCodes.ok;
   const last = ["Agents are running.", `Try: ${nextCommands(running)}`];
   const oneLine = last.join(" ");
   for (const words of oneLine.length <= context.printers.out.columns ? [oneLine] : last) report.words(words);
