@@ -34,8 +34,8 @@ export class LiveRegion {
   draw(lines: readonly string[]): void {
     if (!this.isLive) return;
     const eraser = this.#eraser();
-    // The cursor takes a row, too.
-    const room = Math.max(1, this.#printer.rows - 1);
+    // The cursor takes a row, too. And if we erase from the first row, tmux keeps a copy of the screen.
+    const room = Math.max(1, this.#printer.rows - 2);
     this.#lines = lines.length <= room ? lines : [...lines.slice(0, room - 1), "…"];
     this.#stopCountAtDraw = this.#job?.stopCount;
     this.#printer.raw(eraser + this.#text());

@@ -193,7 +193,7 @@ describe("the live region", () => {
 
   test("lines that would scroll off a low terminal are left out", () => {
     const written: string[] = [];
-    const screen = { write: (text: string) => written.push(text), isTTY: true, rows: 3 };
+    const screen = { write: (text: string) => written.push(text), isTTY: true, rows: 4 };
     const region = new LiveRegion(new Printer(screen, {}));
     region.draw(["one", "two", "three"]);
     region.draw(["one", "two"]);
