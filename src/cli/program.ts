@@ -130,7 +130,8 @@ function configure(program: Command, context: CommandContext): void {
     .exitOverride()
     // `corrected` makes better ones.
     .showSuggestionAfterError(false)
-    .configureHelp({ helpWidth: Math.min(100, out.columns) })
+    // By default, the list of commands would not be wrapped at 80 columns.
+    .configureHelp({ helpWidth: Math.min(100, out.columns), minWidthToWrap: 15 })
     .configureOutput({
       writeOut: (text) => out.raw(text),
       writeErr: (text) => err.raw(text),

@@ -67,6 +67,13 @@ describe("help", () => {
     expect(out).toContain("3  unknown");
   });
 
+  test("the list of commands fits a terminal of 80 columns", async () => {
+    let text = "";
+    const out = { write: (more: string) => (text += more), columns: 80 };
+    await run(["--help"], { out, err: out, environment: {} }, new AbortController().signal);
+    expect(text.split("Exit codes:")[0]).not.toMatch(/.{81}/);
+  });
+
   test("the guide lists the same exit codes", () => {
     const guide = readFileSync(join(root, "docs/cli.md"), "utf8");
     for (const code of ["0", "1", "2", "3", "130"]) expect(guide).toContain(`| ${code} |`);
