@@ -20,7 +20,7 @@ import {
 import { firstPosition } from "../core/search.ts";
 
 /** Bytes of entries between two sampled points. */
-const pointDistanceBytes = 4 * 1024;
+export const pointDistanceBytes = 4096;
 /** Recovery may read entries before it knows the term of the entry before them. */
 const unknownTerm = -1 as Term;
 
@@ -226,9 +226,12 @@ export class Log {
     return index > this.#last ? undefined : this.#heldAt(index)?.run;
   }
 
-  /** Bytes appended up to the end of the run that holds `index`. If that is not in memory: up to the oldest run that is. */
+  /** Bytes appended up to the end of the run that holds `index`. If that is not in memory: up to the next point, or run that is. */
   bytesThrough(index: LogIndex): number {
-    return this.#heldAt(index)?.end ?? this.#bytesAppended - this.#tailBytes;
+    const held = this.#heldAt(index);
+    if (held !== undefined) return held.end;
+    const next = this.#points[positionOf(this.#points, index) + 1];
+    return Math.min(next?.before ?? Infinity, this.#bytesAppended - this.#tailBytes);
   }
 
   #heldAt(index: LogIndex): HeldRun | undefined {

@@ -18,6 +18,19 @@ import { started } from "./test-membership.ts";
 
 const to = (id: string) => (sent: Envelope) => sent.to === id;
 
+/** The first agent steps down, and leads again. No entry reaches the others meanwhile. */
+function electAgain(cluster: ReturnType<typeof started>, term: number): void {
+  const leader = cluster.agent(1);
+  cluster.pass(400);
+  cluster.wake(leader);
+  expect(leader.core.role).toBe("follower");
+  cluster.step(leader, (core, out) => core.campaign(cluster.now, out));
+  cluster.tell(leader, "a2", preVoteAnswerOf(leader.preVote, "granted"));
+  cluster.sync(leader);
+  cluster.tell(leader, "a2", voteAnswer(term, "granted"));
+  expect([leader.core.role, leader.core.term]).toEqual(["leader", term]);
+}
+
 describe("limits", () => {
   test("pitfall 29: R16: proposals beyond the limit on uncommitted bytes are refused completely, until more is committed", () => {
     const cluster = started({ limits: { uncommittedBytesMax: 300 } });
@@ -42,14 +55,7 @@ describe("limits", () => {
     const leader = cluster.agent(1);
     expect(cluster.propose(leader, "1", "2", "3")).toMatchObject({ kind: "accepted" });
     for (const term of [2, 3, 4]) {
-      cluster.pass(400);
-      cluster.wake(leader);
-      expect(leader.core.role).toBe("follower");
-      cluster.step(leader, (core, out) => core.campaign(cluster.now, out));
-      cluster.tell(leader, "a2", preVoteAnswerOf(leader.preVote, "granted"));
-      cluster.sync(leader);
-      cluster.tell(leader, "a2", voteAnswer(term, "granted"));
-      expect([leader.core.role, leader.core.term]).toEqual(["leader", term]);
+      electAgain(cluster, term);
       expect(cluster.propose(leader, "4", "5", "6")).toMatchObject({ kind: "overloaded" });
     }
     cluster.run(200);
@@ -59,6 +65,19 @@ describe("limits", () => {
       "3",
     ]);
     expect(cluster.propose(leader, "4", "5", "6")).toMatchObject({ kind: "accepted" });
+  });
+
+  test("pitfall 29: R16: uncommitted entries of earlier leaders count, even if they have left memory", () => {
+    const cluster = started({
+      limits: { uncommittedBytesMax: 300, logTailBytesMax: 60, logKeptBytesMax: 200 },
+    });
+    const leader = cluster.agent(1);
+    for (const text of ["1", "2", "3", "4", "5"]) cluster.propose(leader, text);
+    cluster.sync(leader);
+    electAgain(cluster, 2);
+    expect(cluster.propose(leader, "6")).toMatchObject({ kind: "overloaded" });
+    cluster.run(200);
+    expect(cluster.propose(leader, "6")).toMatchObject({ kind: "accepted" });
   });
 
   test("R16: uncommitted bytes may reach their limit", () => {

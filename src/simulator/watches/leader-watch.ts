@@ -2,6 +2,7 @@
 import { entryHeaderBytes } from "../../core/entry.ts";
 import { jointVoteResult } from "../../core/quorum.ts";
 import type { AgentId } from "../../core/ids.ts";
+import { pointDistanceBytes } from "../../log/log.ts";
 import type { SimulatedAgent } from "../agents/agent.ts";
 import type { Mirror } from "../agents/mirror.ts";
 import type { SimulationOptions } from "../options.ts";
@@ -12,6 +13,8 @@ import { Violation } from "../violation.ts";
 const timeoutsMax = 3;
 /** Entries of the leader itself, such as configurations, don't count towards the limit. */
 const ownEntriesMax = 3;
+/** A log knows the size of entries that have left memory only up to the distance of its samples. */
+const overlookedEntriesMax = Math.ceil(pointDistanceBytes / entryHeaderBytes);
 /** How late a message may arrive that was sent before a link broke. Only very few repeats take longer. */
 export function lateMessageMicros({ links }: SimulationOptions): number {
   return 2_000_000 + 6 * links.repeatDelayMicros;
@@ -67,8 +70,8 @@ export class LeaderWatch {
   }
 
   /**
-   * One batch may exceed the limit; after that the leader must accept nothing until some entries are committed. The entries from
-   * before its election don't count, nor do partly committed runs. We estimate the size by the headers, the minimum of an entry.
+   * One batch may exceed the limit; after that the leader must accept nothing until some entries are committed. It may overlook a
+   * partly committed run, and a few entries from before its election. We estimate the size by the headers, the minimum of an entry.
    */
   #checkUndecided({ index, name, core }: SimulatedAgent): void {
     const { checker, options } = this.#stage;
@@ -78,7 +81,8 @@ export class LeaderWatch {
     if (leadership?.term !== term)
       leadership = this.#leaderships[index] = { term, from: lastIndex, full: undefined };
     const { uncommittedBytesMax, appendBytesMax } = options.log.limits;
-    const count = lastIndex - Math.max(committed, leadership.from);
+    const overlooked = Math.min(Math.max(0, leadership.from - committed), overlookedEntriesMax);
+    const count = lastIndex - committed - overlooked;
     if (count * entryHeaderBytes <= uncommittedBytesMax + appendBytesMax) leadership.full = undefined;
     else if (leadership.full?.committed !== committed) leadership.full = { committed, last: lastIndex };
     else if (lastIndex > leadership.full.last + ownEntriesMax)

@@ -167,6 +167,15 @@ export const flowBugs = [
   },
   {
     pitfall: 29,
+    bug: "a new leader counts only the uncommitted bytes in memory",
+    file: "src/log/log.ts",
+    text: "Math.min(next?.before ?? Infinity, this.#bytesAppended - this.#tailBytes)",
+    becomes: "this.#bytesAppended - this.#tailBytes",
+    test: "src/log/cluster/flow.test.ts",
+    title: "pitfall 29: R16: uncommitted entries of earlier leaders count, even if they have left memory",
+  },
+  {
+    pitfall: 29,
     bug: "commands of one client are handed in without end",
     file: "src/agent/server/command-window.ts",
     text: `return this.#waiting.count > 0 || this.#underWay >= limits.clientRequestsMax;
