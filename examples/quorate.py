@@ -81,19 +81,21 @@ class Quorate:
     @contextmanager
     def lock(self, name: str, wait: float = DAY, ttl: float = 30) -> Iterator[Lease]:
         """Only one process at a time is in the block. Raises at its end if the lock was lost meanwhile."""
-        path, claim = f"/v1/leases/{quote(name)}", uuid.uuid4().hex
+        path, claim, pid = f"/v1/leases/{quote(name)}", uuid.uuid4().hex, os.getpid()
         try:
             with self._held(wait, ttl, "PUT", path, claim=claim) as (_, lease):
                 yield lease
                 lease.check()
         finally:
-            # If this fails, the lock expires. An error would hide what became of the block.
-            with suppress(QuorateError):
-                self.ask("DELETE", path, claim=claim)
+            answer = self._give_back(pid, "DELETE", path, claim=claim)
+        # It was gone before its time was over, so somebody has evicted it since the last renewal.
+        if answer and not answer["released"] and _now() < lease._until:
+            raise _lost()
 
     def once(self, name: str, args: Any, action: Callable[[Any], Any], wait: float = DAY, ttl: float = 30) -> Any:
         """Returns what `action(args)` returned, now or when it ran before. In doubt if that raises, except for `NothingDone`."""
         path, claim, begun = f"/v1/gates/{quote(name, safe='')}", uuid.uuid4().hex, None
+        pid = os.getpid()
         try:
             with self._held(wait, ttl, "POST", f"{path}/begin", {"args": args}, claim=claim) as (begun, _):
                 return begun["receipt"] if begun["kind"] == "alreadyRan" else self._finish(path, claim, action(args))
@@ -104,8 +106,7 @@ class Quorate:
             if isIdle:
                 error._isSpent = True
             if isUnanswered or isIdle:
-                with suppress(QuorateError):
-                    self.ask("POST", f"{path}/withdraw", claim=claim, timeout="1s", seconds=2)
+                self._give_back(pid, "POST", f"{path}/withdraw", claim=claim, timeout="1s", seconds=2)
             raise
 
     def _finish(self, path: str, claim: str, receipt: Any) -> Any:
@@ -132,14 +133,13 @@ class Quorate:
             if _now() >= until:
                 yield None
                 return
-        mine = {"id": task["id"], "token": task["token"]}
+        mine, pid = {"id": task["id"], "token": task["token"]}, os.getpid()
         try:
             with self._held(0, 30, "POST", f"{path}/renew", mine):
                 yield task
         except BaseException as error:
             delay = 1000 * 2 ** min(task["attempt"] - 1, 16)
-            with suppress(QuorateError):
-                self.ask("POST", f"{path}/back", {**mine, "reason": repr(error)[:150], "delayMs": delay})
+            self._give_back(pid, "POST", f"{path}/back", {**mine, "reason": repr(error)[:150], "delayMs": delay})
             raise
         try:
             self.ask("POST", f"{path}/done", mine)
@@ -147,6 +147,12 @@ class Quorate:
             # The block has run.
             error.outcome = "unknown"
             raise
+
+    def _give_back(self, pid: int, *request: Any, **query: Any) -> Any:
+        """A forked child leaves the block too, while its parent `pid` may still be in it. None if there is no answer."""
+        # If this fails, what we hold expires. An error would hide what became of the block.
+        with suppress(QuorateError):
+            return self.ask(*request, **query) if os.getpid() == pid else None
 
     @contextmanager
     def _held(self, wait: float, ttl: float, *request: Any, **query: Any) -> Iterator[tuple[Any, Lease]]:
@@ -218,17 +224,17 @@ class Lease:
     def __init__(self, token: int, ttl: float, asked: float, renew: Callable[[], Any]) -> None:
         self.token, self._ttl, self._renew = token, ttl, renew
         self._until, self._ended = asked + ttl * 0.9, threading.Event()
-        self._thread = threading.Thread(target=self._keep, daemon=True)
+        self._pid, self._thread = os.getpid(), threading.Thread(target=self._keep, daemon=True)
         self._thread.start()
 
     @property
     def lost(self) -> bool:
-        return _now() > self._until
+        """Also after the block, and in a forked child, which can't know when its parent leaves the block."""
+        return _now() > self._until or self._ended.is_set() or os.getpid() != self._pid
 
     def check(self) -> None:
         if self.lost:
-            hint = "Stop: another process may have it."
-            raise QuorateError("LEASE_LOST", "The lock was lost.", hint, "unknown")
+            raise _lost()
 
     def end(self) -> None:
         self._ended.set()
@@ -263,6 +269,10 @@ class _Connection(HTTPConnection):
         self.sock.settimeout(self.timeout)
         # The path of a socket has to be short.
         self.sock.connect(min(self._path, os.path.relpath(self._path), key=len))
+
+
+def _lost() -> QuorateError:
+    return QuorateError("LEASE_LOST", "The lock was lost.", "Stop: another process may have it.", "unknown")
 
 
 def _now() -> float:

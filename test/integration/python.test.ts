@@ -114,6 +114,39 @@ test("a process that stood still while it was granted a lock or a gate does not 
   expect(await outputOf(program)).toBe("CONFLICT\nby the other");
 });
 
+test("a forked child that leaves the block frees nothing of its parent's, and holds no lock", async () => {
+  const program = python(
+    "def fork(error, lease=None):",
+    "  if os.fork(): return os.wait()",
+    "  if lease: print(lease.lost)",
+    "  raise error",
+    "def refusal(call):",
+    "  try: call()",
+    "  except QuorateError as error: print(error.code)",
+    "with q.lock('forked') as lease:",
+    "  fork(SystemExit, lease)",
+    "  refusal(q.lock('forked', wait=0).__enter__)",
+    "q.add('forked', 1)",
+    "with q.take('forked'): fork(SystemExit)",
+    "def action(args):",
+    "  fork(NothingDone)",
+    "  refusal(lambda: q.once('forked', 1, print, wait=0))",
+    "with suppress(NothingDone): q.once('forked', 1, action)",
+  );
+  expect(await outputOf(program)).toBe("True\nCONFLICT\nCONFLICT");
+});
+
+test("a lock is lost once its block has ended, and an eviction shows at that end", async () => {
+  const program = python(
+    "with q.lock('evicted') as lease: pass",
+    "print(lease.lost)",
+    "try:",
+    "  with q.lock('evicted') as lease: q.ask('POST', '/v1/leases/evicted/evict', {'token': lease.token})",
+    "except QuorateError as error: print(error.code)",
+  );
+  expect(await outputOf(program)).toBe("True\nLEASE_LOST");
+});
+
 test("a task that fails is tried again", async () => {
   const work = python(
     "q.add('mail/letters', 'ann')",
