@@ -8,9 +8,11 @@ import { connect } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { freePort } from "../../../test/support/ports.ts";
 import { failure, Notes, until } from "../../../test/support/runtime.ts";
+import { agentId } from "../../core/ids.ts";
 import { bodyOf, kinds } from "./memberlist.ts";
 import { MemberlistAgent } from "./memberlist-agent.ts";
 import { Unpacker } from "./msgpack.ts";
+import { encodeSerf } from "./serf.ts";
 import { SerfAgent, type SerfAnswer, type SerfOptions } from "./serf-agent.ts";
 
 async function start(name: string, options: Partial<SerfOptions> = {}): Promise<SerfAgent> {
@@ -100,8 +102,11 @@ describe("two agents", () => {
     expect(await asked).toEqual([]);
   });
 
-  test("report a crash as dead, even if the member once left in good order", async () => {
-    const first = await start("first");
+  test("report a crash as dead, even if the member once left in good order, and then a forced leave", async () => {
+    let reported: string | undefined;
+    const first: SerfAgent = await start("first", {
+      onMembers: () => (reported = statusOf(first, "second")),
+    });
     const options = { join: [first.address] };
     const second = await start("second", options);
     await second.joined();
@@ -117,6 +122,9 @@ describe("two agents", () => {
     socket.send(verdict, Number(first.address.split(":")[1]), "127.0.0.1");
     await until(() => statusOf(first, "second") !== "alive", "the verdict arrives");
     expect(statusOf(first, "second")).toBe("dead");
+    const forced = encodeSerf({ kind: "leave", time: 100, member: agentId("second") });
+    socket.send([Uint8Array.of(kinds.note), forced], Number(first.address.split(":")[1]), "127.0.0.1");
+    await until(() => reported === "left", "the forced leave is reported");
   });
 
   test("log an answer that is too long to send", async () => {

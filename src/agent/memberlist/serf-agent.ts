@@ -202,6 +202,7 @@ export class SerfAgent {
   #receive(bytes: Uint8Array): void {
     const { forward, message } = this.#broadcasts.hear(bytes);
     if (forward !== undefined) this.#agent.tell(forward);
+    if (message?.kind === "leave") this.#handleLeave(message.member);
     if (message?.kind === "event") this.#handleUserEvent(message);
     if (message?.kind === "query") this.#handleQuery(message);
     if (message?.kind === "answer" && !message.isReceipt)
@@ -216,7 +217,16 @@ export class SerfAgent {
 
   #handleMembers(changes: readonly MemberChange[]): void {
     for (const { change, card } of changes) if (change === "joined") this.#broadcasts.joined(card.member);
-    const names = changes.map(({ card }) => card.member);
+    this.#reportMembers(changes.map(({ card }) => card.member));
+  }
+
+  /** `serf force-leave` turns a dead member into one that has left. For memberlist, nothing changes. */
+  #handleLeave(member: AgentId): void {
+    if (this.#agent.members.some(({ name, status }) => name === member && status === "dead"))
+      this.#reportMembers([member]);
+  }
+
+  #reportMembers(names: readonly string[]): void {
     void this.#callUser("a change of members", () => this.#options.onMembers?.(names));
   }
 

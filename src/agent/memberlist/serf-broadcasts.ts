@@ -16,10 +16,10 @@ import {
   encodeSerf,
   encodeState,
   intentTimeIn,
-  type Answer,
   type Filter,
   type Intent,
   type Query,
+  type SerfMessage,
   type Tags,
   type UserEvent,
 } from "./serf.ts";
@@ -28,7 +28,7 @@ export interface BroadcastResult {
   /** The message to pass on, or a reply that contradicts it. */
   readonly forward?: Note | undefined;
   /** For this agent's program. */
-  readonly message?: UserEvent | Query | Answer | undefined;
+  readonly message?: SerfMessage | undefined;
 }
 
 /** As in serf. Older messages count as seen. */
@@ -93,8 +93,10 @@ export class SerfBroadcasts {
     const message = decodeSerf(bytes);
     switch (message?.kind) {
       case "join":
-      case "leave":
-        return { forward: this.#hearIntent(message, bytes) };
+      case "leave": {
+        const forward = this.#hearIntent(message, bytes);
+        return forward === undefined ? {} : { forward, message };
+      }
       case "event":
         return this.#hearEvent(message) ? { forward: this.#note(bytes), message } : {};
       case "query": {
