@@ -184,7 +184,10 @@ class Quorate:
     def ask(self, method: str, path: str, body: Any = ..., *, seconds: float = 20, **query: Any) -> Any:
         """Any request of /v1/openapi.json. Goes to the next agent if one is gone, or silent for `seconds`."""
         headers = {"Idempotency-Key": uuid.uuid4().hex, "Content-Type": "application/json", **self._proof}
-        content = None if body is ... else json.dumps(body)
+        try:
+            content = None if body is ... else json.dumps(body, allow_nan=False)
+        except (TypeError, ValueError) as error:
+            raise QuorateError("BAD_VALUE", f"{error}.", "Give a value that JSON can hold.", "notDone") from error
         hint = "Start one with `quorate up --detach`, or say where one is."
         problem = {"code": "CANNOT_CONNECT", "detail": "No agent was found.", "hint": hint, "outcome": "notDone"}
         unknown = {}

@@ -178,8 +178,12 @@ test("errors say what happened, in any working folder", async () => {
     "os.chdir('/')",
     "try: q.once('large', 1, lambda _: 1234567890123456789)",
     "except QuorateError as error: print(error.code, error.outcome, error.found['receipt'])",
+    "try: q.once('bytes', 1, lambda _: b'paid')",
+    "except QuorateError as error: print(error.code, error.outcome, error.found['receipt'])",
   );
-  expect(await outputOf(program)).toBe("NOT_FOUND\nBAD_VALUE unknown 1234567890123456789");
+  expect(await outputOf(program)).toBe(
+    "NOT_FOUND\nBAD_VALUE unknown 1234567890123456789\nBAD_VALUE unknown b'paid'",
+  );
 });
 
 test("an error can be pickled, and an outage at the end of a block never says notDone", async () => {
