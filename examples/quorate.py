@@ -175,7 +175,7 @@ class Quorate:
         if request[0] == "PUT":
             # Only renew: without its token, a lost lock would be taken again.
             query["token"] = answer["token"]
-        lease = Lease(answer.get("token", 0), ttl, asked, lambda: self.ask(*request, **query, seconds=ttl / 4))
+        lease = Lease(answer.get("token", 0), ttl, asked, lambda: self.ask(*request, **query, seconds=min(ttl / 4, 20)))
         try:
             yield answer, lease
         finally:
@@ -193,7 +193,7 @@ class Quorate:
         unknown = {}
         # Twice: an agent closes the connections of a client whose role has changed.
         for agent in self._agents * 2:
-            connection, sent = _Connection(agent, self._tls, min(seconds, 20)), False
+            connection, sent = _Connection(agent, self._tls, seconds), False
             try:
                 connection.connect()
                 sent = True
@@ -258,6 +258,7 @@ class _Connection(HTTPConnection):
     """To http://host:port or https://host:port, with the path prefix of a proxy if any, or to the path of a Unix socket."""
 
     def __init__(self, agent: str, tls: Optional[ssl.SSLContext], seconds: float) -> None:
+        self.default_port = 443 if agent.startswith("https:") else 80
         super().__init__(urlsplit(agent).netloc or "localhost", timeout=seconds)
         self._path = "" if "://" in agent else agent
         self.prefix = "" if self._path else urlsplit(agent).path.rstrip("/")
@@ -270,8 +271,15 @@ class _Connection(HTTPConnection):
             return
         self.sock = socket.socket(socket.AF_UNIX)
         self.sock.settimeout(self.timeout)
-        # The path of a socket has to be short.
-        self.sock.connect(min(self._path, os.path.relpath(self._path), key=len))
+        if len(os.fsencode(self._path)) <= 100:
+            self.sock.connect(self._path)
+            return
+        # The path of a socket has to be short. Only on Linux does an agent listen at a longer one.
+        folder = os.open(os.path.dirname(self._path), os.O_RDONLY)
+        try:
+            self.sock.connect(f"/proc/self/fd/{folder}/{os.path.basename(self._path)}")
+        finally:
+            os.close(folder)
 
 
 def _lost() -> QuorateError:
@@ -306,10 +314,10 @@ def _places(here: Path) -> list[Path]:
 
 
 def _sockets() -> list[str]:
-    """Those in QUORATE_DATA, or in the nearest .quorate folder."""
+    """Those in QUORATE_DATA, or in the nearest .quorate folder. Also of agents that are stopped now, as for a restart."""
     named = os.environ.get("QUORATE_DATA")
     for folder in [Path(named)] if named else [above / ".quorate" for above in _places(Path.cwd())]:
         if folder.is_dir():
-            found = [*folder.glob("agent.sock"), *folder.glob("*/agent.sock")]
-            return [os.path.abspath(path) for path in found]
+            found = [path for name in ("agent.sock", "identity.json") for path in (*folder.glob(name), *folder.glob(f"*/{name}"))]
+            return list(dict.fromkeys(os.path.abspath(path.with_name("agent.sock")) for path in found))
     return []

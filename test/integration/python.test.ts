@@ -186,6 +186,29 @@ test("errors say what happened, in any working folder", async () => {
   );
 });
 
+test("agents are reached from a removed folder, at a long path, and if they start later", async () => {
+  const program = python(
+    "later = Path('x' * 120, 'later').absolute()",
+    "later.mkdir(parents=True), (later / 'identity.json').touch()",
+    "os.environ['QUORATE_DATA'] = str(later.parent)",
+    "early = Quorate()",
+    "q.put('far', 1), (later / 'agent.sock').symlink_to(q._agents[0])",
+    "os.mkdir('gone'), os.chdir('gone'), os.rmdir('../gone')",
+    "print(q.get('far'), early.get('far'))",
+  );
+  expect(await outputOf(program)).toBe("1 1");
+});
+
+test("a connection has the port of its scheme, and the time that its caller gives", async () => {
+  const program = python(
+    "import quorate",
+    "def show(connection): raise SystemExit(print(connection.port, connection.timeout))",
+    "quorate._Connection.connect = show",
+    "Quorate('https://localhost/quorate').ask('GET', '/v1/map', wait='30s', seconds=40)",
+  );
+  expect(await outputOf(program)).toBe("443 40");
+});
+
 test("an error can be pickled, and an outage at the end of a block never says notDone", async () => {
   const program = python(
     "import pickle",
