@@ -6,6 +6,8 @@ export async function askLine(prompt: string, signal: AbortSignal): Promise<stri
   // readline intercepts Ctrl-C and Ctrl-D, and leaves the question unanswered.
   const closing = new AbortController();
   terminal.once("SIGINT", () => closing.abort()).once("close", () => closing.abort());
+  // After Ctrl-Z and fg, readline pauses its input.
+  terminal.on("SIGCONT", () => terminal.resume());
   const over = AbortSignal.any([signal, closing.signal]);
   try {
     return await terminal.question(prompt, { signal: over });

@@ -21,6 +21,17 @@ describe.runIf(process.platform === "linux")("at a terminal", () => {
     expect(readFileSync("code", "utf8")).toBe("7\n");
   });
 
+  test("a question takes its answer after Ctrl-Z and fg", async () => {
+    await using place = new Workplace();
+    const shell = inShell(place, `"$@" plan; echo stopped; fg`);
+    await shell.shows(/1\. What/);
+    shell.child.stdin!.write("\u001A");
+    await shell.shows(/stopped[^]*1\. What/);
+    shell.child.stdin!.write("5\r");
+    await shell.shows(/2\. What/);
+    expect(shell.stdout).not.toContain("There is no plan");
+  });
+
   test("the terminal's modes are restored after a program in the foreground, but not from the background", async () => {
     await using place = new Workplace();
     await place.up();
