@@ -214,7 +214,8 @@ class Quorate:
                 problem = answer
                 unknown = {"outcome": "unknown"} if answer["outcome"] == "unknown" else unknown
             except (OSError, HTTPException, json.JSONDecodeError) as error:
-                problem = {**problem, "detail": f"{agent} does not answer: {error!r}."}
+                if problem["code"] == "CANNOT_CONNECT":
+                    problem = {**problem, "detail": f"{agent} does not answer: {error!r}."}
                 unknown = {"outcome": "unknown"} if sent else unknown
             finally:
                 connection.close()
@@ -317,7 +318,8 @@ def _sockets() -> list[str]:
     """Those in QUORATE_DATA, or in the nearest .quorate folder. Also of agents that are stopped now, as for a restart."""
     named = os.environ.get("QUORATE_DATA")
     for folder in [Path(named)] if named else [above / ".quorate" for above in _places(Path.cwd())]:
-        if folder.is_dir():
+        # Windows has no such sockets.
+        if folder.is_dir() and hasattr(socket, "AF_UNIX"):
             found = [path for name in ("agent.sock", "identity.json") for path in (*folder.glob(name), *folder.glob(f"*/{name}"))]
             return list(dict.fromkeys(os.path.abspath(path.with_name("agent.sock")) for path in found))
     return []

@@ -186,6 +186,26 @@ test("errors say what happened, in any working folder", async () => {
   );
 });
 
+test("stopped agents don't hide the answer of another, nor fail a system without Unix sockets", async () => {
+  const program = python(
+    "def problem(client):",
+    "  try: client.get('k')",
+    "  except QuorateError as error: print(error.code, error.detail)",
+    "import http.server",
+    "class Agent(http.server.BaseHTTPRequestHandler):",
+    "  log_message = lambda *_: None",
+    "  def do_GET(self):",
+    "    self.send_response(503), self.end_headers()",
+    "    self.wfile.write(json.dumps(dict(code='DISK_FULL', detail='No room.', hint='', outcome='notDone')).encode())",
+    "full = http.server.HTTPServer(('127.0.0.1', 0), Agent)",
+    "threading.Thread(target=full.serve_forever, daemon=True).start()",
+    "problem(Quorate(f'http://127.0.0.1:{full.server_port} stopped/agent.sock'))",
+    "del socket.AF_UNIX",
+    "problem(Quorate())",
+  );
+  expect(await outputOf(program)).toBe("DISK_FULL No room.\nCANNOT_CONNECT No agent was found.");
+});
+
 test("agents are reached from a removed folder, at a long path, and if they start later", async () => {
   const program = python(
     "later = Path('x' * 120, 'later').absolute()",
