@@ -189,7 +189,8 @@ function scenarioOf(world: WorldOptions): Scenario | undefined {
   return scenario;
 }
 
-const stepsPerSlice = 20_000;
+/** Ctrl-C and Ctrl-Z wait for the end of a slice. */
+const stepsPerSlice = 1000;
 
 /** Undefined if `interrupts` aborted it. */
 export async function runPlan(

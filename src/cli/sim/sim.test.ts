@@ -7,6 +7,7 @@ import { drawOptions, Simulation, worldText } from "../../simulator/index.ts";
 import { exitCodes } from "../failure.ts";
 import { run } from "../program.ts";
 import { planText } from "./plan-file.ts";
+import { runPlan } from "./runners.ts";
 
 async function sim(
   args: readonly string[],
@@ -283,6 +284,10 @@ describe("quorate sim", () => {
     await run(args, { out: { write }, err: { write }, environment: {} }, new AbortController().signal);
     expect(err).toContain("--seed 7");
     expect(err).toContain("EISDIR");
+  });
+
+  it("handles signals during a run, and not only after it", async () => {
+    expect(await runPlan({ options: drawOptions(7) }, {}, AbortSignal.abort())).toBeUndefined();
   });
 
   it("refuses options that exclude each other", async () => {
