@@ -28,6 +28,28 @@ describe("a member that lacks decisions", () => {
     expect(member.sentOf("decisionsRequest", 2)).toEqual([{ kind: "decisionsRequest", after: 1 }]);
   });
 
+  test("B29: fetches no more while its state machine is far behind, also after a restart", () => {
+    const member = TestMember.woken({ limits: { uncommittedBytesMax: 1000, applyBytesMax: 400 } });
+    const offer = (): void => {
+      member.deliver(0, status({ executed: at(100) }));
+      for (let count = 0; count < 10; count++) {
+        const batch = member.batch("x".repeat(300));
+        const decision = member.messages.decision(member.core.executed + 1, batch, [0, 2, 3]);
+        member.deliver(0, { kind: "decisions", decisions: [decision] });
+      }
+    };
+    offer();
+    expect(member.core.executed).toBe(4);
+    expect(member.sentOf("decisionsRequest").at(-1)?.after).toBe(3);
+    member.sync();
+    member.restart();
+    offer();
+    expect(member.core.executed).toBe(4);
+    member.settle();
+    member.clearSent().advance(10 * statusMs);
+    expect(member.sentOf("decisionsRequest").at(-1)?.after).toBe(4);
+  });
+
   test("B11: executes only batches that a quorum committed, no matter who sends them", () => {
     const member = TestMember.woken();
     const { messages } = member;

@@ -159,12 +159,18 @@ export function receiveBatchRequest(
 
 // ── decisions ──
 
+/** False while a snapshot is installed, or the state machine is far behind: no window limits decisions, and they wait in memory (B29). */
+function takesDecisions({ log, delivery, limits: { uncommittedBytesMax } }: PbftState): boolean {
+  const waitingBytes = log.bytesAppended - log.bytesThrough(delivery.delivered);
+  return !delivery.isPaused && waitingBytes <= uncommittedBytesMax;
+}
+
 /**
  * Asks a peer that is ahead for decisions. Asks another one each time, because the last one may be faulty. `wait`: how long
  * to ask no other.
  */
 function askForDecisions(state: PbftState, wait: number): void {
-  if (state.delivery.isPaused) return;
+  if (!takesDecisions(state)) return;
   const ahead = state.others.filter(
     ({ status, isCutOff }) => !isCutOff && (status?.executed ?? 0) > state.executed,
   );
@@ -247,7 +253,7 @@ function offerSnapshot(state: PbftState, to: ReplicaIndex): void {
 
 /** Executes proven decisions in order, whichever member sent them. */
 export function receiveDecisions(state: PbftState, { asked }: Peer, decisions: readonly Decision[]): void {
-  if (state.delivery.isPaused) return;
+  if (!takesDecisions(state)) return;
   const before = state.executed;
   for (const decision of decisions) {
     if (decision.sequence !== state.executed + 1) continue;

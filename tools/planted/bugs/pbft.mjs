@@ -478,4 +478,14 @@ export const pbftBugs = [
     title: "B28: a member does not restart with other members",
     unseen: "simulated members keep their options",
   },
+  {
+    pitfall: 29,
+    bug: "a PBFT member fetches decisions faster than it applies them, without end",
+    file: "src/pbft/catch-up.ts",
+    text: " && waitingBytes <= uncommittedBytesMax",
+    becomes: "",
+    test: "src/pbft/catch-up.test.ts",
+    title: "B29: fetches no more while its state machine is far behind, also after a restart",
+    unseen: "it costs memory, and nothing else",
+  },
 ].map((bug) => ({ ...bug, mechanism: "pbft" }));
