@@ -36,12 +36,15 @@ describe("a member that lacks decisions", () => {
         const batch = member.batch("x".repeat(300));
         const decision = member.messages.decision(member.core.executed + 1, batch, [0, 2, 3]);
         member.deliver(0, { kind: "decisions", decisions: [decision] });
+        // Its disk keeps up.
+        member.timeMs += 10;
+        member.wake();
+        member.sync();
       }
     };
     offer();
     expect(member.core.executed).toBe(4);
     expect(member.sentOf("decisionsRequest").at(-1)?.after).toBe(3);
-    member.sync();
     member.restart();
     offer();
     expect(member.core.executed).toBe(4);

@@ -259,6 +259,7 @@ export class PbftCore implements LogCore<PbftProtocol> {
     if (!state.woken || place < 0 || place === state.place) return;
     // The others decide without us while our disk hangs, and all their batches would pile up in memory. We catch up later.
     if (state.nextRecord - state.durableRecord > unsyncedRecordsMax) return;
+    if (state.unsyncedBytes > state.limits.uncommittedBytesMax) return;
     (handlers[message.kind] as Handler<typeof message>)(state, place, message);
     this.#finish();
   }

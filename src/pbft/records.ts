@@ -14,6 +14,7 @@ import {
   type Sequence,
   type Term,
 } from "../core/index.ts";
+import { bytesOf } from "./batches.ts";
 import { encodeContent } from "./fields.ts";
 import type {
   AcceptedRecord,
@@ -221,7 +222,9 @@ const deferredFor = microsFromMs(10);
  * `isLast`: a checkpoint follows. Then we write at once, because the vote for the checkpoint must wait for the record (B20).
  */
 export function persistExecuted(state: PbftState, record: ExecutedRecord, isLast: boolean): void {
-  foldNext(state, record);
+  const bytes = bytesOf(record.decision.batch.requests);
+  state.unsyncedBytes += bytes;
+  state.onceDurable(foldNext(state, record), () => void (state.unsyncedBytes -= bytes));
   const content = isLast ? state.content() : undefined;
   state.deferredRecords.push(content === undefined ? record : { ...record, content });
   if (content !== undefined) {

@@ -229,6 +229,21 @@ describe("after a restart", () => {
   });
 });
 
+test("B30: a member whose disk hangs gathers only a few large batches, and continues afterwards", () => {
+  const member = TestMember.woken({ limits: { uncommittedBytesMax: 1000 } });
+  const decideNext = (): void => {
+    const batch = member.batch("x".repeat(300));
+    const decision = member.messages.decision(member.core.executed + 1, batch, [0, 2, 3]);
+    member.deliver(0, { kind: "decisions", decisions: [decision] });
+    member.applyNext();
+  };
+  for (let count = 0; count < 10; count++) decideNext();
+  expect(member.core.executed).toBe(3);
+  member.settle();
+  decideNext();
+  expect(member.core.executed).toBe(4);
+});
+
 test("a member whose disk hangs does not gather records without end, and continues afterwards", () => {
   const member = TestMember.woken();
   const decideNext = (): void => {

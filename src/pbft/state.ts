@@ -129,6 +129,8 @@ export class PbftState extends MemberState<PbftProtocol> {
 
   // ── volatile ──
   durableRecord = 0 as RecordNumber;
+  /** Bytes of executed batches whose records are not durable. */
+  unsyncedBytes = 0;
   /** `neededFrom` will rise once all records so far are durable. */
   isReleasing = false;
   /** Sequence number of the newest base that is both proven and durable. */

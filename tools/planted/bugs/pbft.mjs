@@ -488,4 +488,14 @@ export const pbftBugs = [
     title: "B29: fetches no more while its state machine is far behind, also after a restart",
     unseen: "it costs memory, and nothing else",
   },
+  {
+    pitfall: 29,
+    bug: "a PBFT member counts the records that wait for its disk, but not their bytes",
+    file: "src/pbft/pbft.ts",
+    text: "if (state.unsyncedBytes > state.limits.uncommittedBytesMax) return;",
+    becomes: "",
+    test: "src/pbft/restarts.test.ts",
+    title: "B30: a member whose disk hangs gathers only a few large batches, and continues afterwards",
+    unseen: "it costs memory, and nothing else",
+  },
 ].map((bug) => ({ ...bug, mechanism: "pbft" }));
