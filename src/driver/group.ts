@@ -167,10 +167,11 @@ export class GroupRunner implements HostedGroup, Timed {
     this.#tracking.dropSession(session);
   }
 
-  query(question: Uint8Array, at: "linearizable" | "local", done: (answer: QueryAnswer) => void): void {
-    this.#queries.add(question, at, done);
+  query(question: Uint8Array, at: "linearizable" | "local", done: (answer: QueryAnswer) => void): () => void {
+    const cancel = this.#queries.add(question, at, done);
     if (this.#closed) this.host.soon(() => this.#queries.refuseAll({ kind: "closed" }));
     else this.host.activate(this);
+    return cancel;
   }
 
   entries(from: LogIndex, bytesMax: number): AppliedEntries | undefined {

@@ -204,8 +204,16 @@ export interface HostedGroup {
   propose(commands: readonly Uint8Array[], options: ProposeOptions): void;
   /** Stops reporting the progress of that session's commands. */
   untrack(session: number): void;
-  /** `linearizable`: reflects every command acknowledged anywhere before the call. Calls `done` exactly once, asynchronously. */
-  query(question: Uint8Array, at: "linearizable" | "local", done: (answer: QueryAnswer) => void): void;
+  /**
+   * `linearizable`: reflects every command acknowledged anywhere before the call. Calls `done` exactly once, asynchronously, unless the
+   * returned function cancels it. Cancel when the caller leaves: under overload, its retries would wait behind replies that nobody reads.
+   * Implementations written for the first release return nothing.
+   */
+  query(
+    question: Uint8Array,
+    at: "linearizable" | "local",
+    done: (answer: QueryAnswer) => void,
+  ): (() => void) | void;
   /** Applied entries from `from` on, at most `bytesMax` bytes but at least one entry. Undefined if `from` is not applied yet. */
   entries(from: LogIndex, bytesMax: number): AppliedEntries | undefined;
   /** The journal record that holds that entry, if it is applied and written. Only for mechanisms that never replace entries. */

@@ -56,6 +56,22 @@ describe("queries", () => {
     expect(answers.filter(({ kind }) => kind === "refused")).toHaveLength(4);
   });
 
+  it("D10: cancelled ones cost the state nothing, and later ones don't wait for them", () => {
+    const world = new World().host();
+    world.settle();
+    const query = vi.spyOn(world.state, "query").mockReturnValue(new Uint8Array(300_000));
+    const answers: QueryAnswer[] = [];
+    const cancels = Array.from({ length: 100 }, () => ask(world, "local", answers));
+    world.turn();
+    for (const cancel of cancels.slice(0, -1)) cancel?.();
+    world.turn();
+    expect([query.mock.calls.length, answers.length]).toEqual([3, 3]);
+    ask(world, "linearizable", answers)?.();
+    world.group.close();
+    world.settle();
+    expect(answers).toHaveLength(3);
+  });
+
   it("D10: slow queries take several turns, so that heartbeats go on", () => {
     const world = new World().host();
     world.settle();

@@ -1,6 +1,7 @@
 /** Queries to the state. Local ones are answered in the next turn, linearizable ones once the core confirms them. */
 import { assert } from "../core/assert.ts";
 import type { Refusal } from "../core/boundary.ts";
+import { emptyBytes } from "../core/bytes.ts";
 import type { Ticket } from "../core/ids.ts";
 import { NumberTable } from "../core/number-table.ts";
 import { pushAll } from "../core/push-all.ts";
@@ -10,8 +11,9 @@ import { stepSlice } from "./time-slice.ts";
 import type { Clock } from "./world.ts";
 
 interface Query {
-  readonly question: Uint8Array;
-  readonly done: (answer: QueryAnswer) => void;
+  question: Uint8Array;
+  /** Undefined once it is cancelled. */
+  done: ((answer: QueryAnswer) => void) | undefined;
 }
 
 /** A thousand large or slow replies in one turn would hold up the heartbeats for seconds. */
@@ -41,8 +43,14 @@ export class Queries {
     return this.#new.length > 0;
   }
 
-  add(question: Uint8Array, at: "linearizable" | "local", done: (answer: QueryAnswer) => void): void {
-    (at === "local" ? this.#local : this.#new).push({ question, done });
+  /** Returns a function that cancels it. */
+  add(question: Uint8Array, at: "linearizable" | "local", done: (answer: QueryAnswer) => void): () => void {
+    const query: Query = { question, done };
+    (at === "local" ? this.#local : this.#new).push(query);
+    return () => {
+      query.question = emptyBytes;
+      query.done = undefined;
+    };
   }
 
   answerReady(): void {
@@ -105,6 +113,7 @@ export class Queries {
 
   /** Returns the size of the reply. */
   #reply({ question, done }: Query): number {
+    if (done === undefined) return 0;
     const bytes = this.#state.query(question);
     done({ kind: "reply", bytes });
     return bytes.length;
@@ -119,5 +128,5 @@ function batchBudget(clock: Clock): (replyBytes: number) => boolean {
 }
 
 function refuse(queries: readonly Query[], refusal: Refusal): void {
-  for (const { done } of queries) done({ kind: "refused", refusal });
+  for (const { done } of queries) done?.({ kind: "refused", refusal });
 }

@@ -24,7 +24,7 @@ import {
   type RequestFailure,
   type StatusReport,
 } from "../../net/client-wire.ts";
-import { PendingRequests } from "./pending-requests.ts";
+import { type Begin, PendingRequests } from "./pending-requests.ts";
 import { CommandWindow } from "./command-window.ts";
 import type { Connection, ConnectionHandler, FrameSource } from "../../net/connection.ts";
 import { FrameWriter, hasFrame, type Frame, type FrameKind } from "../../net/frame.ts";
@@ -301,11 +301,11 @@ export class ClientConnection implements ConnectionHandler, FrameSource {
       this.#fail(group, number, "overloaded");
       return;
     }
-    this.#requests.ask(number, mayWait, (answer) =>
+    const start: Begin = (answer) =>
       begin((write, asKind = kind) => {
         answer(() => this.#send(asKind, group, (writer) => write(writer.uint32(number))));
-      }),
-    );
+      });
+    this.#requests.ask(number, mayWait, start, kind === "queryAnswer" ? "query" : "other");
   }
 
   /** The client has so many unread bytes that another answer would only wait, too. */

@@ -12,7 +12,7 @@ class Client {
   #most = 0;
 
   /** `atOnce`: the group answers from inside the call. */
-  ask(number: number, how: "atOnce" | "later" | "canBeTakenBack"): void {
+  ask(number: number, how: "atOnce" | "later" | "canBeTakenBack" | "query"): void {
     const begin: Begin = (answer) => {
       const send = (): void => {
         this.open.delete(number);
@@ -29,7 +29,7 @@ class Client {
       this.#most = Math.max(this.#most, this.open.size);
       return how === "later" ? undefined : () => void this.open.delete(number);
     };
-    this.requests.ask(number, true, begin);
+    this.requests.ask(number, true, begin, how === "query" ? "query" : "other");
   }
 
   /** The most that were open at once since the last call. */
@@ -68,14 +68,17 @@ describe("a client that reads slowly", () => {
     },
   );
 
-  test("has at most 16 uncancellable requests restarted at a time", () => {
-    const client = new Client();
-    client.unread = 10;
-    for (const number of numbers) client.ask(number, "later");
-    expect(client.most).toBe(0);
-    client.read();
-    expect(client.most).toBe(16);
-  });
+  test.each(["later", "query"] as const)(
+    "has at most 16 restarted at a time, except long polls: %s",
+    (how) => {
+      const client = new Client();
+      client.unread = 10;
+      for (const number of numbers) client.ask(number, how);
+      expect(client.most).toBe(0);
+      client.read();
+      expect(client.most).toBe(16);
+    },
+  );
 
   test("gets no answers to cancelled requests", () => {
     const client = new Client();

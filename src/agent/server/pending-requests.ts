@@ -11,10 +11,14 @@ import type { Cancel } from "../../net/gateway.ts";
  */
 export type Begin = (answer: (send: () => void) => void) => Cancel | undefined;
 
+/** A query is never a long poll, although it can be cancelled like one. */
+type RequestKind = "query" | "other";
+
 interface Request {
   readonly number: number;
   readonly begin: Begin;
   readonly mayWait: boolean;
+  readonly kind: RequestKind;
   /** Identifies the latest attempt; 0 while deferred, and once answered. Answers to other attempts are dropped. */
   attempt: number;
   takeBack: Cancel | undefined;
@@ -46,8 +50,8 @@ export class PendingRequests {
   }
 
   /** `mayWait`: the request is read-only, so it can be deferred and restarted. */
-  ask(number: number, mayWait: boolean, begin: Begin): void {
-    const request: Request = { number, begin, mayWait, attempt: 0, takeBack: undefined };
+  ask(number: number, mayWait: boolean, begin: Begin, kind: RequestKind = "other"): void {
+    const request: Request = { number, begin, mayWait, kind, attempt: 0, takeBack: undefined };
     this.#requests.add(number, request);
     if (mayWait && (this.#held.size > 0 || this.#isBehind())) this.#held.set(number, request);
     else this.#start(request);
@@ -68,9 +72,9 @@ export class PendingRequests {
       if (this.#isBehind() || this.#resumed.size >= resumedMax) return;
       this.#held.delete(number);
       this.#start(request);
-      // Don't count a cancellable request: it may be a long poll, and defers itself if needed. Nor one that is already
-      // answered.
-      if (request.takeBack === undefined && request.attempt > 0) this.#resumed.add(request);
+      // Don't count what may be a long poll: it defers itself if needed. Nor a request that is already answered.
+      const mayBeLongPoll = request.takeBack !== undefined && request.kind !== "query";
+      if (!mayBeLongPoll && request.attempt > 0) this.#resumed.add(request);
     }
   }
 

@@ -274,4 +274,14 @@ export const flowBugs = [
     title:
       "D10: one ticket covers all queries of a turn; they are answered once the core confirms it, not before",
   },
+  {
+    pitfall: 29,
+    bug: "queries whose callers have left are still answered, and their retries wait behind them",
+    file: "src/driver/queries.ts",
+    text: "query.done = undefined;",
+    becomes: "",
+    test: "src/driver/queries.test.ts",
+    title: "D10: cancelled ones cost the state nothing, and later ones don't wait for them",
+    unseen: "it costs time, and nothing else",
+  },
 ];
