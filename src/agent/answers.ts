@@ -15,10 +15,8 @@ export type RequestHandler<Kind extends keyof Questions> = (
 ) => Cancel | undefined;
 
 export const answers: { readonly [Kind in HubRequest]: RequestHandler<Kind> } = {
-  query: (hub, { question, at }, settle, _resume, client) => {
-    hub.query(questionOf(client, question), at, settle);
-    return undefined;
-  },
+  query: (hub, { question, at }, settle, _resume, client) =>
+    hub.query(questionOf(client, question), at, settle) ?? undefined,
   changes: (hub, { filter, from }, settle, resume) =>
     hub.changes(filter, from, settle, undefined, (through) => resume({ filter, from: through + 1 })),
   entries: (hub, { from }, settle) => hub.entries(from, settle),

@@ -387,16 +387,19 @@ export class GroupHub implements GroupObserver {
     });
   }
 
-  query(question: Uint8Array, at: "linearizable" | "local", done: (answer: QueryAnswer) => void): void {
+  query(
+    question: Uint8Array,
+    at: "linearizable" | "local",
+    done: (answer: QueryAnswer) => void,
+  ): Cancel | void {
     const hosted = this.#readable;
     const { seal, isCurrent } = this.#services;
-    if (hosted === undefined || this.#closed) this.#refuse(done);
-    else if (isCurrent?.() === false) this.#refuse(done, "notLeader");
-    else if (seal === undefined || !isForRecord(question)) hosted.query(question, at, done);
-    else
-      hosted.query(question, at, (answer) =>
-        done(answer.kind === "reply" ? { ...answer, bytes: seal(question, answer.bytes) } : answer),
-      );
+    if (hosted === undefined || this.#closed) return this.#refuse(done);
+    if (isCurrent?.() === false) return this.#refuse(done, "notLeader");
+    if (seal === undefined || !isForRecord(question)) return hosted.query(question, at, done);
+    return hosted.query(question, at, (answer) =>
+      done(answer.kind === "reply" ? { ...answer, bytes: seal(question, answer.bytes) } : answer),
+    );
   }
 
   /** Undefined if its state may differ from the group's. */

@@ -1,8 +1,9 @@
 /** The gateway of a member that is still starting: it talks to a hub without a group, then moves to the group's own. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { FakeGroup } from "../../test/support/fake-group.ts";
 import { encodeCommand } from "../core/entry.ts";
 import type { GroupName } from "../core/ids.ts";
+import type { HostedGroup } from "../driver/hosted.ts";
 import { systemClock } from "../platform/clock.ts";
 import { LoopScheduler } from "../platform/scheduler.ts";
 import { GroupHub } from "./group-hub.ts";
@@ -50,6 +51,15 @@ test("callers ask again, and repeat their commands, once the group has come up",
   gateway.propose([command]);
   group.apply(1, 1, Uint8Array.of(1));
   expect(told.at(-1)).toBe("answered");
+});
+
+test("D10: the group hears that a caller has cancelled its query", () => {
+  const { gateway, group, hub } = starting();
+  const cancel = vi.fn<() => void>();
+  vi.spyOn(group as HostedGroup, "query").mockReturnValue(cancel);
+  gateway.moveTo(hub);
+  gateway.query(new Uint8Array(1), "local", () => {})();
+  expect(cancel).toHaveBeenCalledOnce();
 });
 
 test("a gateway that was closed before does not move", async () => {
