@@ -14,6 +14,11 @@ import { dirname, resolve } from "node:path";
 /** Writes a temporary file, syncs it, renames it, and syncs the folder. */
 export function writeFileDurably(path: string, text: string, mode: number, temporary = `${path}.new`): void {
   writeSynced(temporary, text, mode);
+  renameDurably(temporary, path);
+}
+
+/** Gives a synced file its name, in the same folder. */
+export function renameDurably(temporary: string, path: string): void {
   renameSync(temporary, path);
   syncFolder(dirname(path));
 }

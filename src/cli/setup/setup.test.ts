@@ -1,9 +1,19 @@
 /** Goal: setup respects a file's owner, permissions and links. Method: real files in a temporary folder. */
-import { chmodSync, chownSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 
+import { whileFailing } from "../../files/test-failing.ts";
 import { checkWritable, write } from "./setup.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-setup-"));
@@ -37,4 +47,10 @@ test.skipIf(process.platform === "win32")("a file keeps permissions that the uma
   chmodSync(path("shared"), 0o666);
   write(path("shared"), "{}");
   expect(statSync(path("shared")).mode & 0o777).toBe(0o666);
+});
+
+test.runIf(process.platform !== "win32")("a file stays as it was if its permissions can't be kept", () => {
+  writeFileSync(path("settings"), "old");
+  expect(() => whileFailing("chmodSync", "EIO", () => write(path("settings"), "new"))).toThrow("EIO");
+  expect(readFileSync(path("settings"), "utf8")).toBe("old");
 });

@@ -14,7 +14,7 @@ import {
 import { dirname, resolve } from "node:path";
 import { Argument, type Command, Option } from "commander";
 
-import { writeFileDurably } from "../../files/durable-file.ts";
+import { renameDurably, writeSynced } from "../../files/durable-file.ts";
 import type { CommandContext } from "../context.ts";
 import { usageFailure } from "../failure.ts";
 import { newCommand } from "../options.ts";
@@ -122,8 +122,14 @@ export function write(path: string, text: string | undefined): void {
   const isNew = !existsSync(path);
   const file = isNew ? resolve(path) : realpathSync(path);
   const { uid, gid, mode } = statSync(isNew ? dirname(made ?? path) : file);
-  writeFileDurably(file, text, 0o600, `${file}.quorate-new`);
-  if (!isNew) chmodSync(file, mode);
-  if (process.getuid?.() !== 0 || uid === 0) return;
-  for (let own = file; own !== dirname(made ?? file); own = dirname(own)) lchownSync(own, uid, gid);
+  const giveAway = (own: string): void => {
+    if (process.getuid?.() === 0 && uid !== 0) lchownSync(own, uid, gid);
+  };
+  for (let own = dirname(file); own !== dirname(made ?? file); own = dirname(own)) giveAway(own);
+  // The file gets its name last: after a failure, the next run would find its text right and change nothing.
+  const temporary = `${file}.quorate-new`;
+  writeSynced(temporary, text, 0o600);
+  if (!isNew) chmodSync(temporary, mode);
+  giveAway(temporary);
+  renameDurably(temporary, file);
 }
